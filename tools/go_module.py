@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
-from tools.go_toolchain import go, go_environment, numbers
+from tools.go_toolchain import go, go_environment
 
 
 @dataclass(frozen=True)
@@ -39,11 +39,6 @@ class GoModule:
         """The module's own import path."""
         return self._line(r"^module (\S+)$")
 
-    @property
-    def go_version(self) -> tuple[int, ...]:
-        """The oldest Go that can build what it pins."""
-        return numbers(self._line(r"^go (\S+)$"))
-
     def module_of(self, package: str) -> tuple[str, str]:
         """Return the path and the version of the pinned module that `package` lies in."""
         pinned = re.findall(r"^\s*(?:require )?(\S+) (v\S+)", self.text, re.MULTILINE)
@@ -57,7 +52,7 @@ class GoModule:
     def source_of(self, module: str) -> Path:
         """Return the folder with the source of a pinned module; raises SystemExit without it."""
         answer = subprocess.run(
-            [go(self.go_version), "mod", "download", "-json", module],
+            [go(), "mod", "download", "-json", module],
             cwd=self.folder,
             env=go_environment(),
             capture_output=True,

@@ -9,8 +9,7 @@ another is built from. To add one:
 
 A program may be our own: then its source lies in the folder, and `tool` names the module itself.
 
-Programs are built with the Go on PATH, or with the one of requirements/go.lock where there is none
-or an older one than a go.mod asks for. Standard library only.
+tools/go_toolchain.py selects the Go version. Standard library only.
 """
 
 from __future__ import annotations
@@ -59,11 +58,6 @@ class GoProgram:
         return package
 
     @property
-    def go_version(self) -> tuple[int, ...]:
-        """The oldest Go that can build it."""
-        return self.module.go_version
-
-    @property
     def version(self) -> str:
         """The version of the module that `package` lies in; our own have none, so their digest."""
         if self.package == self.module.path:
@@ -103,7 +97,7 @@ def _build(wanted: GoProgram) -> None:
     BINARIES.mkdir(parents=True, exist_ok=True)
     unfinished = wanted.path.with_suffix(".unfinished")
     command = [
-        *(str(go(wanted.go_version)), "build", COMPILED_QUICKLY),
+        *(str(go()), "build", COMPILED_QUICKLY),
         # Programs print their own version from here, as their releases do.
         *("-ldflags", f"-s -w -X main.version={wanted.version}"),
         *("-o", str(unfinished), wanted.package),

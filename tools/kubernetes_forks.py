@@ -44,7 +44,7 @@ class Forks:
         file.write_text(module.text, encoding="utf-8")
         shutil.copyfile(module.folder / "go.sum", file.with_suffix(".sum"))
         replacements = [f"-replace={path}={folder}" for path, folder in self.folders.items()]
-        command = [str(go(module.go_version)), "mod", "edit", *replacements, str(file)]
+        command = [str(go()), "mod", "edit", *replacements, str(file)]
         if subprocess.run(command, env=go_environment(), check=False).returncode != 0:
             raise SystemExit("kubernetes_forks: Go does not take these replacements")
         return file

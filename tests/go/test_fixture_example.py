@@ -10,7 +10,6 @@ import pytest
 
 from tests.packaging.tree import ROOT
 from tests.serving import environment
-from tools.go_module import GoModule
 from tools.go_toolchain import COMPILED_QUICKLY, go, go_environment
 
 EXAMPLE = ROOT / "docs" / "fixtures" / "go"
@@ -19,7 +18,7 @@ pytestmark = [pytest.mark.go, pytest.mark.slow]
 
 
 def test_its_tests_pass() -> None:
-    program = go(GoModule(EXAMPLE).go_version)
+    program = go()
     mockdriver = Path(sys.executable).parent / "mockdriver"
 
     done = subprocess.run(

@@ -32,7 +32,6 @@ def test_every_program_has_a_version_a_go_and_hashes(name: str) -> None:
     one = GoProgram(SOURCES / name)
 
     assert one.version.startswith("v")
-    assert one.go_version >= (1, 24)  # the first that knows the `tool` line
     assert f"{one.version} h1:" in (one.folder / "go.sum").read_text(encoding="utf-8")
 
 
