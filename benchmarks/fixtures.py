@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from contextlib import closing
+from typing import Any
 
 from mockdriver.testing.driver import Driver, start
 from mockdriver.testing.options import ServeOptions, scenario_source
@@ -27,7 +28,7 @@ def start_seconds() -> float:
         return time.perf_counter() - began_at
 
 
-def reset_seconds(scenario: str | dict[str, object]) -> list[float]:
+def reset_seconds(scenario: str | dict[str, Any]) -> list[float]:
     """Return how long each of some resets takes, after a test that changed what it could."""
     found = []
     with start(scenario) as driver:

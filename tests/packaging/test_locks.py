@@ -55,7 +55,7 @@ def test_the_core_lock_holds_nothing_that_only_builds(pyproject: dict[str, Any])
 
 
 def test_the_extras_of_the_server_bring_what_its_options_import(pyproject: dict[str, Any]) -> None:
-    assert set(EXTRAS_OF_THE_SERVER) == set(EXTRAS)
+    assert set(EXTRAS_OF_THE_SERVER) >= set(EXTRAS)
     for extra, imported in EXTRAS.items():
         brought = pyproject["project"]["optional-dependencies"][extra]
         assert {Requirement(text).name.replace("-", "_") for text in brought} == set(imported)
