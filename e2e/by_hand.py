@@ -26,7 +26,7 @@ from e2e.cluster.waiting import NotSeen
 from e2e.objects.volumes import csi_driver, storage_class
 from mockdriver.scenario import shipped
 from mockdriver.scenario.load import LoadedScenario, load
-from mockdriver.scenario.mistakes import ScenarioMistakes
+from mockdriver.validation.mistakes import ScenarioMistakes
 from tools.go_programs import BINARIES
 from tools.node_images import DEBIAN
 from tools.real_node import what_is_missing

@@ -13,7 +13,7 @@ import click
 
 import mockdriver
 from mockdriver.endpoint import EndpointMistake
-from mockdriver.scenario.mistakes import ScenarioMistakes, unknown_name
+from mockdriver.validation.mistakes import ScenarioMistakes, unknown_name
 
 # gRPC writes lines of its own to standard error, about connections that end, for one: they are
 # neither text nor JSON of our log. Who wants them sets the variable.

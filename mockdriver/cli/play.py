@@ -18,7 +18,7 @@ from mockdriver.play import play as play_story
 from mockdriver.play.outcome import described
 from mockdriver.play.targets import RemoteTarget
 from mockdriver.scenario.load import LoadedScenario, load
-from mockdriver.scenario.mistakes import ScenarioMistakes, printable
+from mockdriver.validation.mistakes import ScenarioMistakes, printable
 
 
 @click.command()

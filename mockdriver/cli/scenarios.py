@@ -8,9 +8,9 @@ import sys
 import click
 
 from mockdriver.scenario.load import load
-from mockdriver.scenario.mistakes import ScenarioMistakes
 from mockdriver.scenario.schema import json_schema
 from mockdriver.scenario.shipped import shipped
+from mockdriver.validation.mistakes import ScenarioMistakes
 
 
 @click.command()

@@ -30,7 +30,6 @@ from mockdriver.control.messages import (
     required,
 )
 from mockdriver.control.v1 import cloud_pb2 as pb
-from mockdriver.control.world import World
 from mockdriver.driver import node_info
 from mockdriver.driver.access import is_out_of_band
 from mockdriver.scenario.build import PUBLISHED_TAGS, add_instance, add_snapshot, plan_instance
@@ -44,8 +43,9 @@ from mockdriver.scenario.cloud_model import (
     TransitionsModel,
 )
 from mockdriver.scenario.codec import data, record, short_data
-from mockdriver.scenario.kinds import DISK_ID, ID, TAGS, name_of, wait_text, whole_number
-from mockdriver.scenario.mistakes import InvalidInput
+from mockdriver.state.world import World
+from mockdriver.validation.kinds import DISK_ID, ID, TAGS, name_of, wait_text, whole_number
+from mockdriver.validation.mistakes import InvalidInput
 
 MAX_AT_ONCE = 1_000
 """Network interfaces that one call adds or removes."""

@@ -6,18 +6,18 @@ from typing import Any
 
 import mockdriver
 from mockdriver.control.errors import StateNotSayable
-from mockdriver.control.world import WorldSnapshot
 from mockdriver.driver.capabilities import ALL, is_on_by_default
 from mockdriver.driver.context import DriverConfig
 from mockdriver.durations import format_duration
 from mockdriver.faults.engine import Snapshot
+from mockdriver.faults.fault_model import data_of
 from mockdriver.scenario.cloud_data import cloud_data
 from mockdriver.scenario.codec import short_data
 from mockdriver.scenario.composing import decode, file_text
 from mockdriver.scenario.driver_model import DriverModel, TopologyKeysModel
-from mockdriver.scenario.fault_model import data_of
 from mockdriver.scenario.load import LoadedScenario, loads
-from mockdriver.scenario.mistakes import ScenarioMistakes
+from mockdriver.state.world import WorldSnapshot
+from mockdriver.validation.mistakes import ScenarioMistakes
 
 
 def export(name: str, present: WorldSnapshot, loaded: LoadedScenario, config: DriverConfig) -> str:

@@ -12,12 +12,12 @@ from mockdriver.control.messages import DEFAULT_TIMEOUT, checked, message, plain
 from mockdriver.control.v1 import faults_pb2 as pb
 from mockdriver.driver.in_flight import MAX_WAITING
 from mockdriver.faults.engine import ActingFault, FaultEngine
+from mockdriver.faults.fault_model import FaultModel, message_of
 from mockdriver.faults.field_paths import filled
 from mockdriver.faults.targets import CLOUD_FIELDS, Call, cloud_call, rpc_call, rpcs
 from mockdriver.runtime import Runtime
-from mockdriver.scenario.fault_model import FaultModel, message_of
-from mockdriver.scenario.kinds import DURATION, whole_number
-from mockdriver.scenario.mistakes import InvalidInput, not_allowed, unknown_name
+from mockdriver.validation.kinds import DURATION, whole_number
+from mockdriver.validation.mistakes import InvalidInput, not_allowed, unknown_name
 
 _CALLS = whole_number(0, MAX_WAITING)
 _JSON = 'JSON, so a text has quotes of its own: "\\"a\\""'

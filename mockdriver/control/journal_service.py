@@ -17,8 +17,8 @@ from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.records import record
 from mockdriver.journal.waiting import wait_for_calls, watch_calls
 from mockdriver.runtime import Runtime
-from mockdriver.scenario.kinds import DURATION, whole_number
-from mockdriver.scenario.mistakes import InvalidInput
+from mockdriver.validation.kinds import DURATION, whole_number
+from mockdriver.validation.mistakes import InvalidInput
 
 DEFAULT_LIMIT = 1_000
 """How many calls are listed where the request does not say."""

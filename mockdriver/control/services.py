@@ -20,9 +20,9 @@ from mockdriver.control.messages import fitting
 from mockdriver.control.state_service import ClockService, StateService
 from mockdriver.control.status import ERROR_KEY, status_of
 from mockdriver.control.v1 import cloud_pb2, faults_pb2, journal_pb2, state_pb2
-from mockdriver.control.world import World
 from mockdriver.journal.entry import decoded
-from mockdriver.scenario.mistakes import InvalidInput
+from mockdriver.state.world import World
+from mockdriver.validation.mistakes import InvalidInput
 
 DESCRIPTORS: Mapping[str, ServiceDescriptor] = {
     name: service

@@ -15,13 +15,13 @@ from mockdriver.control.errors import ScenarioRefused
 from mockdriver.control.export import export
 from mockdriver.control.messages import checked, required
 from mockdriver.control.v1 import state_pb2 as pb
-from mockdriver.control.world import World, WorldSnapshot
 from mockdriver.runtime.utc import LAST_SECOND
 from mockdriver.scenario import shipped
 from mockdriver.scenario.composing import decode, read_text
-from mockdriver.scenario.kinds import DURATION, ID
 from mockdriver.scenario.load import NAME, LoadedScenario, loads
-from mockdriver.scenario.mistakes import InvalidInput, ScenarioMistakes, not_allowed, unknown_name
+from mockdriver.state.world import World, WorldSnapshot
+from mockdriver.validation.kinds import DURATION, ID
+from mockdriver.validation.mistakes import InvalidInput, ScenarioMistakes, not_allowed, unknown_name
 
 MAX_CLOCK_SECONDS = 100 * 365 * 86_400
 """A hundred years: records tell times, and no calendar goes beyond the year 9999."""

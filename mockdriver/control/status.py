@@ -13,7 +13,7 @@ from mockdriver.control import errors
 from mockdriver.driver import status
 from mockdriver.faults import errors as faults
 from mockdriver.journal import waiting as journal
-from mockdriver.scenario.mistakes import InvalidInput
+from mockdriver.validation.mistakes import InvalidInput
 
 Code = grpc.StatusCode
 

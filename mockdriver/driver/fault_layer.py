@@ -15,9 +15,9 @@ from mockdriver.driver.errors import DriverError
 from mockdriver.driver.in_flight import RpcCaller
 from mockdriver.faults.engine import ActingFault
 from mockdriver.faults.errors import InjectedFailure, ProcessEnds
+from mockdriver.faults.fault_model import Does
 from mockdriver.faults.matching import failure
-from mockdriver.faults.status_codes import OK
-from mockdriver.scenario.fault_model import Does
+from mockdriver.validation.status_codes import OK
 
 _Reply = TypeVar("_Reply")
 

@@ -11,7 +11,7 @@ from typing import Any
 from google.protobuf import json_format
 
 from mockdriver.faults.field_paths import protobuf_words
-from mockdriver.scenario.mistakes import unknown_name
+from mockdriver.validation.mistakes import unknown_name
 
 
 def kinds() -> tuple[str, ...]:

@@ -22,7 +22,7 @@ from google.protobuf.message import Message
 
 from csi_spec import csi_pb2
 from mockdriver.faults.pattern import Pattern
-from mockdriver.scenario.mistakes import UnknownName, not_allowed, not_among, printable, shown
+from mockdriver.validation.mistakes import UnknownName, not_allowed, not_among, printable, shown
 
 MAX_PATH_CHARACTERS = 1_000
 

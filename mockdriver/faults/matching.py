@@ -17,17 +17,17 @@ from google.protobuf.descriptor import MethodDescriptor
 
 from mockdriver.faults import error_details, field_paths
 from mockdriver.faults.errors import InjectedFailure
+from mockdriver.faults.fault_model import Does, FaultModel
 from mockdriver.faults.field_paths import FieldPath, Words
 from mockdriver.faults.pattern import Pattern
-from mockdriver.faults.status_codes import OK, STATUS_CODES
 from mockdriver.faults.targets import CLOUD_ERRORS, CLOUD_FIELDS, rpcs
-from mockdriver.scenario.fault_model import Does, FaultModel
-from mockdriver.scenario.mistakes import (
+from mockdriver.validation.mistakes import (
     Path,
     Problem,
     not_allowed,
     not_among,
 )
+from mockdriver.validation.status_codes import OK, STATUS_CODES
 
 KUBELET_REGISTRATION = "pluginregistration.Registration"
 """A service that is none of CSI's, whose calls stand in the journal of a server that has it."""

@@ -8,14 +8,14 @@ from typing import Any
 
 from mockdriver.faults.matching import Condition, calls_meant, too_large
 from mockdriver.faults.pattern import Pattern
-from mockdriver.faults.status_codes import STATUS_CODES, code_name
 from mockdriver.journal.entry import RUNNING, Entry, decoded
-from mockdriver.scenario.mistakes import (
+from mockdriver.validation.mistakes import (
     not_allowed,
     quoted,
     refuse,
     unknown_code,
 )
+from mockdriver.validation.status_codes import STATUS_CODES, code_name
 
 NO_FIELDS: Mapping[str, str] = {}
 

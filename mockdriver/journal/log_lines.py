@@ -10,11 +10,11 @@ from functools import lru_cache
 
 from google.protobuf.message import Message
 
-from mockdriver.faults.status_codes import go_name
 from mockdriver.journal.entry import Entry, decoded
 from mockdriver.journal.records import json_line
 from mockdriver.journal.redaction import go_json, plain
 from mockdriver.runtime.utc import timestamp
+from mockdriver.validation.status_codes import go_name
 
 MAX_BODY_BYTES = 64 * 1024
 """A longer response is not written out: nobody reads a line of megabytes."""

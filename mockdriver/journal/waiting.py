@@ -11,7 +11,7 @@ from mockdriver.journal.entry import RUNNING, Entry
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.journal import Journal
 from mockdriver.runtime import Runtime
-from mockdriver.scenario.mistakes import InvalidInput, not_allowed
+from mockdriver.validation.mistakes import InvalidInput, not_allowed
 
 
 class CallsNotSeen(Exception):

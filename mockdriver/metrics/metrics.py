@@ -30,12 +30,12 @@ import mockdriver
 from mockdriver.cloud import Cloud, Instance, InstanceDescription, InstanceType, slots
 from mockdriver.cloud.errors import InstanceNotFound
 from mockdriver.cloud.store import Store
-from mockdriver.control.world import World
 from mockdriver.driver import node_info
 from mockdriver.driver.access import is_out_of_band
-from mockdriver.faults.status_codes import go_name
 from mockdriver.journal import Entry
 from mockdriver.runtime import Runtime
+from mockdriver.state.world import World
+from mockdriver.validation.status_codes import go_name
 from mockdriver.web.addresses import listen
 from mockdriver.web.guard import Guard, Token
 from mockdriver.web.http_server import HttpServer

@@ -22,7 +22,7 @@ from yaml.events import (
     ScalarEvent,
 )
 
-from mockdriver.scenario.mistakes import (
+from mockdriver.validation.mistakes import (
     InvalidInput,
     Path,
     Position,

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import mockdriver
 from mockdriver.scenario.composing import compose, read_text
-from mockdriver.scenario.mistakes import refusal, unknown_name
+from mockdriver.validation.mistakes import refusal, unknown_name
 
 DEFAULT = "kep-6011-example"
 """The scenario of a server that is told none."""

@@ -10,12 +10,12 @@ from pathlib import Path
 from typing import Protocol
 
 from mockdriver.cloud.errors import quoted
-from mockdriver.control.world import Endpoints
 from mockdriver.driver.driver import Role
 from mockdriver.endpoint import DEFAULT_ENDPOINT, EndpointMistake, parse_endpoint, require_short
 from mockdriver.runtime import Runtime
 from mockdriver.server.mock_server import MockServer
 from mockdriver.server.own_files import AnnouncedFile
+from mockdriver.state.world import Endpoints
 
 MAX_NODES = 256
 """Each socket has a gRPC server with threads of its own."""

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 
 import mockdriver
 from mockdriver.cloud import Cloud
-from mockdriver.control.world import World
 from mockdriver.driver.calls import EndProcess
 from mockdriver.driver.capabilities import Capabilities, Capability
 from mockdriver.driver.context import DriverConfig, NodeInfoReply
@@ -29,6 +28,7 @@ from mockdriver.server import health
 from mockdriver.server.answers import Answers, CsiAnswers
 from mockdriver.server.sockets import SocketServer
 from mockdriver.server.threads import ServerThreads
+from mockdriver.state.world import World
 
 if TYPE_CHECKING:
     from mockdriver.control.services import ControlServices

@@ -22,7 +22,7 @@ from mockdriver.client.encoding import ApiName, Duration, code
 from mockdriver.client.rpc import StreamRpc
 from mockdriver.cloud.api import API_NAMES
 from mockdriver.control.v1 import cloud_pb2, faults_pb2, journal_pb2
-from mockdriver.faults.status_codes import STATUS_CODES, code_name, go_name
+from mockdriver.validation.status_codes import STATUS_CODES, code_name, go_name
 from tests.client.fake_control import METHODS, FakeControl
 
 CALL = ParseDict(

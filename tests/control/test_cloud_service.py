@@ -24,7 +24,7 @@ from mockdriver.cloud.errors import (
 )
 from mockdriver.control.errors import AttachmentGone
 from mockdriver.scenario.build import PUBLISHED_TAGS
-from mockdriver.scenario.mistakes import InvalidInput, path_text
+from mockdriver.validation.mistakes import InvalidInput, path_text
 from tests.control.small_world import SmallWorld
 from tests.seeded_runtime import SeededRuntime
 

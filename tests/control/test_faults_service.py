@@ -15,9 +15,9 @@ from mockdriver.control.v1 import faults_pb2
 from mockdriver.faults.errors import (
     NotHeldInTime,
 )
+from mockdriver.faults.fault_model import FaultModel
 from mockdriver.runtime import VirtualRuntime
-from mockdriver.scenario.fault_model import FaultModel
-from mockdriver.scenario.mistakes import InvalidInput, path_text
+from mockdriver.validation.mistakes import InvalidInput, path_text
 from tests.faults.calls import engine, fault, publish, who_acts
 from tests.seeded_runtime import SeededRuntime
 

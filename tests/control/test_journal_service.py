@@ -15,7 +15,7 @@ from mockdriver.control.journal_service import JournalService
 from mockdriver.control.v1 import journal_pb2
 from mockdriver.journal.entry import CloudCall
 from mockdriver.journal.waiting import CallsNotSeen
-from mockdriver.scenario.mistakes import InvalidInput
+from mockdriver.validation.mistakes import InvalidInput
 from tests.journal.recorded import SmallJournal
 
 Filter = journal_pb2.CallFilter

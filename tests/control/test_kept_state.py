@@ -14,11 +14,11 @@ import pytest
 
 from mockdriver.cloud import Caller
 from mockdriver.cloud.errors import ChangeNotKept
-from mockdriver.control.kept_state import KeptState
-from mockdriver.control.state_file import FORMAT, StateFileMistake
 from mockdriver.driver.mounts.files import Use
 from mockdriver.driver.mounts.mount_table import Published
 from mockdriver.runtime import VirtualRuntime
+from mockdriver.state.kept_state import KeptState
+from mockdriver.state.state_file import FORMAT, StateFileMistake
 from tests.control.small_world import SCENARIO, SmallWorld
 
 USE = Use(b"\xff\x00", 1, mount_group="7")

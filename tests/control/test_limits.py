@@ -13,8 +13,8 @@ from mockdriver.cloud import Disk, InstanceType, NetworkInterface, Zone
 from mockdriver.control.messages import MAX_ANSWER_BYTES, fitting
 from mockdriver.control.services import DESCRIPTORS, PLACES
 from mockdriver.control.v1 import faults_pb2, journal_pb2
+from mockdriver.faults.fault_model import FaultModel
 from mockdriver.runtime.utc import timestamp
-from mockdriver.scenario.fault_model import FaultModel
 from tests.control.live_world import LiveWorld, live_world
 from tests.control.test_hostile_requests import SCENARIO, UNARY, sensible
 from tests.waiting import wait_until

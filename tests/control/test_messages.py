@@ -27,7 +27,7 @@ from mockdriver.scenario.cloud_model import (
     SnapshotModel,
 )
 from mockdriver.scenario.codec import data, record, short_data
-from mockdriver.scenario.models import Model
+from mockdriver.validation.models import Model
 
 PLACES: list[tuple[type, type[Model], type[Message], set[str]]] = [
     (InstanceType, InstanceTypeModel, cloud_pb2.InstanceType, {"name"}),

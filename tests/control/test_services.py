@@ -15,7 +15,7 @@ from mockdriver.control.services import DESCRIPTORS
 from mockdriver.control.status import CODES, status_of
 from mockdriver.driver import status as driver_status
 from mockdriver.faults.errors import FaultsError
-from mockdriver.scenario.mistakes import InvalidInput, refuse
+from mockdriver.validation.mistakes import InvalidInput, refuse
 from tests.control.small_world import SmallWorld, request_of
 
 RPCS = [

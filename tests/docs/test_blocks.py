@@ -9,7 +9,7 @@ import pytest
 
 from mockdriver.play import play
 from mockdriver.scenario.load import load, loads
-from mockdriver.scenario.mistakes import ScenarioMistakes
+from mockdriver.validation.mistakes import ScenarioMistakes
 from tests.docs.blocks import (
     ROOT,
     Block,

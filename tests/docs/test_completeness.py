@@ -17,7 +17,6 @@ from mockdriver.co.registration import MAX_RETRIES
 from mockdriver.control import errors as control_errors
 from mockdriver.control import status as control_status
 from mockdriver.control.services import DESCRIPTORS
-from mockdriver.control.world import MAX_SNAPSHOTS, PARTS
 from mockdriver.driver.capabilities import ALL
 from mockdriver.driver.cloud_client import PATIENCE_SECONDS
 from mockdriver.driver.controller import MAX_PAGE_BYTES
@@ -27,17 +26,18 @@ from mockdriver.driver.new_volumes import DEFAULT_SIZE_GIB, MANY_ATTACHMENTS
 from mockdriver.driver.rpcs import BY_NAME
 from mockdriver.driver.status import CODES
 from mockdriver.faults.error_details import kinds
-from mockdriver.faults.status_codes import STATUS_CODES
+from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.targets import CLOUD_ERRORS, CLOUD_FIELDS
 from mockdriver.metrics.metrics import MAX_NODES, METRICS, USERS
 from mockdriver.scenario.control_verbs import FORMS, MORE
-from mockdriver.scenario.fault_model import FaultModel
-from mockdriver.scenario.mistakes import InvalidInput
 from mockdriver.scenario.schema import json_schema
 from mockdriver.scenario.story_model import CO_VERBS
 from mockdriver.server import listening
 from mockdriver.server.threads import CSI_THREADS
+from mockdriver.state.world import MAX_SNAPSHOTS, PARTS
 from mockdriver.testing import ServeOptions, start
+from mockdriver.validation.mistakes import InvalidInput
+from mockdriver.validation.status_codes import STATUS_CODES
 from tests.docs.blocks import ROOT, all_blocks, documents, prose_of, text_of
 from tools.document_tables import rewritten
 

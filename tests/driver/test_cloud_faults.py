@@ -8,9 +8,9 @@ import pytest
 
 from mockdriver.cloud import IMMEDIATELY, Transition, errors
 from mockdriver.driver.status import CODES
+from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.targets import CLOUD_ERRORS
 from mockdriver.journal import Entry
-from mockdriver.scenario.fault_model import FaultModel
 from tests.cloud.small_region import SmallRegion
 from tests.driver.racing_driver import RacingDriver
 from tests.driver.small_driver import SmallDriver

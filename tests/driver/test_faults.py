@@ -13,10 +13,10 @@ from mockdriver.driver.driver import Driver
 from mockdriver.driver.rpcs import RPCS
 from mockdriver.faults.engine import ActingFault
 from mockdriver.faults.errors import ERROR_DETAILS_KEY
+from mockdriver.faults.fault_model import Does, FaultModel, data_of
 from mockdriver.journal import Entry
-from mockdriver.scenario.fault_model import Does, FaultModel, data_of
-from mockdriver.scenario.mistakes import InvalidInput
-from mockdriver.scenario.models import key
+from mockdriver.validation.mistakes import InvalidInput
+from mockdriver.validation.models import key
 from tests.cloud.small_region import SmallRegion
 from tests.driver.racing_driver import RacingDriver
 from tests.driver.small_driver import Peer, SmallDriver, of

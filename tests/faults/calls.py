@@ -9,11 +9,11 @@ from google.rpc import status_pb2
 
 from csi_spec import csi_pb2
 from mockdriver.faults.engine import FaultEngine
+from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.targets import Call
 from mockdriver.faults.targets import cloud_call as _cloud_call
 from mockdriver.faults.targets import rpc_call as _rpc_call
 from mockdriver.runtime import Runtime, VirtualRuntime
-from mockdriver.scenario.fault_model import FaultModel
 
 RPC = "ControllerPublishVolume"
 

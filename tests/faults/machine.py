@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from mockdriver.faults.call_numbers import draw, parse
-from mockdriver.scenario.fault_model import FaultModel
+from mockdriver.faults.fault_model import FaultModel
 
 
 @dataclass

@@ -15,7 +15,7 @@ from mockdriver.faults.errors import (
     InjectedFailure,
     NotHeldInTime,
 )
-from mockdriver.scenario.fault_model import FaultModel
+from mockdriver.faults.fault_model import FaultModel
 from tests.faults.calls import engine, fault, publish
 from tests.seeded_runtime import SeededRuntime
 

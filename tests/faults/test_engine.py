@@ -10,9 +10,9 @@ from mockdriver.faults.errors import (
     FaultNotFound,
     TooManyFaults,
 )
+from mockdriver.faults.fault_model import MAX_FAULTS
 from mockdriver.runtime import VirtualRuntime
-from mockdriver.scenario.fault_model import MAX_FAULTS
-from mockdriver.scenario.mistakes import InvalidInput
+from mockdriver.validation.mistakes import InvalidInput
 from tests.faults.calls import (
     cloud_call,
     counters,

@@ -12,8 +12,8 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.faults.errors import FaultExists, FaultNotFound
+from mockdriver.faults.fault_model import FaultModel
 from mockdriver.runtime import VirtualRuntime
-from mockdriver.scenario.fault_model import FaultModel
 from tests.faults.calls import a_fault, rpc_call, who_acts
 from tests.faults.machine import NaiveFaults
 

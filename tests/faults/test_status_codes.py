@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from mockdriver.faults.status_codes import code_name, go_name
+from mockdriver.validation.status_codes import code_name, go_name
 
 
 @pytest.mark.parametrize(

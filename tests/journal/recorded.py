@@ -7,11 +7,11 @@ from typing import Any
 from google.protobuf.message import Message
 
 from csi_spec import csi_pb2
-from mockdriver.faults.status_codes import STATUS_CODES
 from mockdriver.journal import Entry, Journal
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.journal import MAX_BYTES
 from mockdriver.runtime import Runtime, VirtualRuntime
+from mockdriver.validation.status_codes import STATUS_CODES
 
 
 class SmallJournal:

@@ -16,7 +16,7 @@ from mockdriver.journal import journal
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.waiting import CallsNotSeen, wait_for_calls
 from mockdriver.runtime import VirtualRuntime
-from mockdriver.scenario.mistakes import InvalidInput
+from mockdriver.validation.mistakes import InvalidInput
 from tests.journal.recorded import SmallJournal
 from tests.seeded_runtime import SeededRuntime
 

@@ -17,8 +17,8 @@ from mockdriver.driver.cloud_client import CloudClient
 from mockdriver.driver.node import NodeService
 from mockdriver.driver.topology import TopologyKeys
 from mockdriver.faults.engine import FaultEngine
+from mockdriver.faults.fault_model import FaultModel
 from mockdriver.play import play
-from mockdriver.scenario.fault_model import FaultModel
 from mockdriver.scenario.load import load
 from tests.planting import Plant, replaced
 

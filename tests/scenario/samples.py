@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from mockdriver.scenario.load import loads
-from mockdriver.scenario.mistakes import ScenarioMistakes
+from mockdriver.validation.mistakes import ScenarioMistakes
 
 WORKED_EXAMPLE = """\
 scenario: kep-6011-worked-example

@@ -8,7 +8,7 @@ import pytest
 
 from mockdriver.scenario import composing
 from mockdriver.scenario.composing import compose, plain_value
-from mockdriver.scenario.mistakes import InvalidInput, ScenarioMistakes
+from mockdriver.validation.mistakes import InvalidInput, ScenarioMistakes
 
 
 def data_of(text: str) -> Any:

@@ -12,10 +12,10 @@ from hypothesis import strategies as st
 
 from mockdriver.control import messages
 from mockdriver.durations import format_duration, parse_duration
+from mockdriver.faults.fault_model import FaultModel, data_of
 from mockdriver.faults.matching import examine
-from mockdriver.scenario.fault_model import FaultModel, data_of
 from mockdriver.scenario.load import loads
-from mockdriver.scenario.mistakes import InvalidInput, refuse
+from mockdriver.validation.mistakes import InvalidInput, refuse
 from tests.faults.calls import a_fault
 from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE, mistakes_of
 

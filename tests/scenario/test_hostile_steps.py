@@ -10,9 +10,9 @@ import pytest
 from mockdriver.scenario import validation
 from mockdriver.scenario.control_verbs import MORE, arguments_of
 from mockdriver.scenario.load import loads
-from mockdriver.scenario.mistakes import ScenarioMistakes
 from mockdriver.scenario.story_checks import FAULT_VERBS, VERBS
 from mockdriver.scenario.story_model import CO_VERBS, Expect, StoryFault
+from mockdriver.validation.mistakes import ScenarioMistakes
 
 ODD: list[Any] = [
     None,

@@ -9,7 +9,7 @@ from mockdriver.cloud import Quota, Transition
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import build
 from mockdriver.scenario.load import load, loads
-from mockdriver.scenario.mistakes import ScenarioMistakes
+from mockdriver.validation.mistakes import ScenarioMistakes
 from tests.scenario.said import said
 from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE
 

@@ -2,7 +2,7 @@ from __future__ import annotations
 
 import pytest
 
-from mockdriver.scenario.mistakes import (
+from mockdriver.validation.mistakes import (
     Mistake,
     ScenarioMistakes,
     nearest,

@@ -17,7 +17,7 @@ from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import build
 from mockdriver.scenario.composing import decode
 from mockdriver.scenario.load import loads
-from mockdriver.scenario.mistakes import ScenarioMistakes
+from mockdriver.validation.mistakes import ScenarioMistakes
 from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE
 
 TEXTS = (WORKED_EXAMPLE, EVERY_VERB)

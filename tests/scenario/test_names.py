@@ -6,9 +6,9 @@ import grpc
 
 from mockdriver.driver import capabilities
 from mockdriver.driver.context import NodeInfoReply
-from mockdriver.faults.status_codes import STATUS_CODES
 from mockdriver.scenario.capability_names import NAMES
 from mockdriver.scenario.load import loads
+from mockdriver.validation.status_codes import STATUS_CODES
 
 
 def test_what_scenarios_can_switch_is_what_the_driver_has() -> None:

@@ -7,7 +7,7 @@ import pytest
 import mockdriver
 from mockdriver.scenario import shipped
 from mockdriver.scenario.load import load
-from mockdriver.scenario.mistakes import ScenarioMistakes
+from mockdriver.validation.mistakes import ScenarioMistakes
 
 CHECKOUT = Path(__file__).parents[2]
 

@@ -7,7 +7,7 @@ import pytest
 
 from mockdriver.scenario.composing import MAX_BYTES
 from mockdriver.scenario.load import load
-from mockdriver.scenario.mistakes import ScenarioMistakes
+from mockdriver.validation.mistakes import ScenarioMistakes
 
 TOO_LARGE = "1:1: file: has more than 1048576 bytes, which is all that is allowed"
 

@@ -21,7 +21,7 @@ from mockdriver.co.calling import call
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.driver.in_flight import MAX_WAITING
 from mockdriver.faults.errors import ERROR_DETAILS_KEY
-from mockdriver.scenario.fault_model import FaultModel
+from mockdriver.faults.fault_model import FaultModel
 from mockdriver.server.mock_server import MockServer
 from tests.conftest import Serve
 from tests.faults.calls import a_fault, described

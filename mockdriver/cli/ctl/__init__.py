@@ -27,7 +27,7 @@ from mockdriver.cli.ctl.session import (
     setting,
 )
 from mockdriver.endpoint import DEFAULT_ENDPOINT
-from mockdriver.scenario.mistakes import unknown_name
+from mockdriver.validation.mistakes import unknown_name
 
 Words = Sequence[str]
 

@@ -17,7 +17,7 @@ from typing import Any, TypeAlias
 import click
 
 from mockdriver.cli.ctl.session import Session, setting
-from mockdriver.scenario.mistakes import quoted, unknown_name
+from mockdriver.validation.mistakes import quoted, unknown_name
 
 Data = dict[str, Any]
 Method: TypeAlias = Any

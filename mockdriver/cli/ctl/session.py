@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import click
 
 from mockdriver.endpoint import DEFAULT_ENDPOINT
-from mockdriver.scenario.mistakes import printable, unknown_name
+from mockdriver.validation.mistakes import printable, unknown_name
 
 if TYPE_CHECKING:
     from mockdriver.client import CallFailed

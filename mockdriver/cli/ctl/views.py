@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from mockdriver.control.v1 import is_answered
-from mockdriver.scenario.mistakes import printable
+from mockdriver.validation.mistakes import printable
 
 if TYPE_CHECKING:
     from google.protobuf.message import Message

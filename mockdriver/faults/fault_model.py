@@ -15,7 +15,7 @@ from mockdriver.faults.call_numbers import PATTERN as NUMBERS_PATTERN
 from mockdriver.faults.call_numbers import parse as parse_numbers
 from mockdriver.faults.targets import ERROR_NAMES
 from mockdriver.scenario.codec import short_data
-from mockdriver.scenario.kinds import (
+from mockdriver.validation.kinds import (
     INT64_MAX,
     INT64_MIN,
     Id,
@@ -26,8 +26,8 @@ from mockdriver.scenario.kinds import (
     number,
     whole_number,
 )
-from mockdriver.scenario.mistakes import InvalidInput, not_allowed
-from mockdriver.scenario.models import Model, key
+from mockdriver.validation.mistakes import InvalidInput, not_allowed
+from mockdriver.validation.models import Model, key
 
 if TYPE_CHECKING:
     from mockdriver.control.v1.faults_pb2 import Fault

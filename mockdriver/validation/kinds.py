@@ -13,8 +13,7 @@ from typing import Annotated, Any, Protocol
 
 from mockdriver import durations
 from mockdriver.cloud import Transition
-from mockdriver.faults.status_codes import STATUS_CODES, code_name
-from mockdriver.scenario.mistakes import (
+from mockdriver.validation.mistakes import (
     InvalidInput,
     Path,
     Problem,
@@ -24,6 +23,7 @@ from mockdriver.scenario.mistakes import (
     refuse,
     unknown_code,
 )
+from mockdriver.validation.status_codes import STATUS_CODES, code_name
 
 MAX_ID_BYTES = 256
 MAX_CSI_BYTES = 128

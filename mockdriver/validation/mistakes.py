@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import NamedTuple
 
-from mockdriver.faults.status_codes import STATUS_CODES
+from mockdriver.validation.status_codes import STATUS_CODES
 
 MAX_MISTAKES = 100
 """Nobody goes on looking for mistakes in a file that has so many."""

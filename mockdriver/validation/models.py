@@ -24,8 +24,8 @@ from typing import (
     get_type_hints,
 )
 
-from mockdriver.scenario.kinds import ANYTHING, FLAG, TEXT, Kind, list_of, mapping_of, name_of
-from mockdriver.scenario.mistakes import InvalidInput, Problem, UnknownName, not_allowed, refuse
+from mockdriver.validation.kinds import ANYTHING, FLAG, TEXT, Kind, list_of, mapping_of, name_of
+from mockdriver.validation.mistakes import InvalidInput, Problem, UnknownName, not_allowed, refuse
 
 
 def key(description: str, default: Any = None, *, alias: str | None = None) -> Any:

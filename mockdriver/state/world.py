@@ -22,7 +22,7 @@ from mockdriver.faults.engine import Snapshot as FaultsSnapshot
 from mockdriver.journal import Journal
 from mockdriver.runtime import Runtime
 from mockdriver.scenario.load import LoadedScenario
-from mockdriver.scenario.mistakes import InvalidInput, not_among
+from mockdriver.validation.mistakes import InvalidInput, not_among
 
 PARTS = ("cloud", "driver", "faults", "journal", "clock")
 """What a reset can be limited to."""

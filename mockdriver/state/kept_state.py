@@ -10,11 +10,11 @@ from typing import Any
 from mockdriver.cloud import API_NAMES, CloudSnapshot
 from mockdriver.cloud.quotas import Meter
 from mockdriver.cloud.store import Store
-from mockdriver.control.record_json import from_json, to_json
-from mockdriver.control.state_file import Key, StateFile, StateFileMistake
-from mockdriver.control.world import World
 from mockdriver.driver.mounts.files import Use
 from mockdriver.driver.mounts.mount_table import MountsState, Published, TableState
+from mockdriver.state.record_json import from_json, to_json
+from mockdriver.state.state_file import Key, StateFile, StateFileMistake
+from mockdriver.state.world import World
 
 _MOUNTED: dict[str, Any] = {"staged": Use, "published": Published}
 """The parts of a node's mount table, by their names there."""

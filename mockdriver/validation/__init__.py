@@ -1,0 +1,1 @@
+"""Building blocks for validating user input: the model base, field types and error reports."""
