@@ -94,13 +94,6 @@ class CloudApi:
             self._meters[name].calls += 1
 
     def describe_instance(self, id: str, caller: Caller) -> InstanceDescription:
-        """Describe one instance; a call of describe_instances. What is known costs a look."""
-        meter, core = self._meters["describe_instances"], self._core
-        with core.lock:
-            known = core.store.described.get(id)
-            if known is not None and meter.name not in core.store.quotas:
-                meter.calls += 1
-                return known
         return self.describe_instances([id], caller)[0]
 
     def describe_instances(self, ids: Sequence[str], caller: Caller) -> list[InstanceDescription]:

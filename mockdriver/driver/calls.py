@@ -20,7 +20,7 @@ from mockdriver.cloud.caller import Peer
 from mockdriver.driver import fault_layer
 from mockdriver.driver.capabilities import Capabilities
 from mockdriver.driver.errors import DriverStopped, NotImplementedRpc
-from mockdriver.driver.field_checks import KEPT_BYTES, kept_request, new_request
+from mockdriver.driver.field_checks import new_request
 from mockdriver.driver.in_flight import InFlight, RpcCaller, WaitingCalls
 from mockdriver.driver.mounts.mount_table import MountTables
 from mockdriver.driver.rpcs import BY_NAME, SERVICE_NEEDS, Rpc
@@ -110,8 +110,7 @@ class Calls:
                 if self._is_stopped or refusal is not None:
                     why = DriverStopped() if self._is_stopped else NotImplementedRpc(refusal)
                     raise why  # noqa: TRY301 - answered as any other
-                checked = kept_request if len(body) <= KEPT_BYTES else new_request
-                request = checked(request_type, rpc.required, body)
+                request = new_request(request_type, rpc.required, body)
                 if rpc.notes is not None:
                     entry.notes = tuple(rpc.notes(request, node_id, self._mounts))
                 work = faulty if faults.concerns(rpc.name) else method

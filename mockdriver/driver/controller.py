@@ -13,7 +13,6 @@ from mockdriver.cloud import (
     Disk,
     DiskDescription,
     DiskSnapshot,
-    InstanceDescription,
     Page,
 )
 from mockdriver.cloud.api import MAX_DISK_GIB, MAX_KEPT_PAGES, MIN_DISK_GIB
@@ -56,7 +55,6 @@ MAX_PAGE_BYTES = 3 * 1024 * 1024
 """A page stays below the 4 MiB that a gRPC client receives by default, also with max_entries 0."""
 
 MAX_PAGE_ENTRIES = 1_000
-MAX_KEPT_NODES = 100_000
 _FRAME_BYTES = 8
 """What a field of a message costs at most besides its content: its tag and its length."""
 
@@ -75,8 +73,7 @@ class ControllerService:
         self._client = context.client
         self._ask, self._api = context.client.call, context.cloud.api
         self._capabilities = context.config.capabilities
-        # Replies, each with what the cloud said before it: COs ask again, and little changes.
-        self._node_infos: dict[str, tuple[InstanceDescription, bytes]] = {}
+        # Serialized ListVolumes responses, valid while the cloud returns the same page.
         self._pages: dict[tuple[int, int], tuple[Page[DiskDescription], bytes]] = {}
 
     def ControllerGetCapabilities(
@@ -88,19 +85,8 @@ class ControllerService:
 
     def ControllerGetNodeInfo(
         self, request: csi_pb2.ControllerGetNodeInfoRequest, caller: RpcCaller
-    ) -> bytes:
-        description = self._ask(self._api.describe_instance, request.node_id, caller=caller)
-        kept = self._node_infos.get(request.node_id)
-        if kept is None or kept[0] is not description:
-            kept = description, self._node_info(description, caller).SerializeToString()
-            if len(self._node_infos) >= MAX_KEPT_NODES:
-                self._node_infos.clear()
-            self._node_infos[request.node_id] = kept
-        return kept[1]
-
-    def _node_info(
-        self, description: InstanceDescription, caller: RpcCaller
     ) -> csi_pb2.ControllerGetNodeInfoResponse:
+        description = self._ask(self._api.describe_instance, request.node_id, caller=caller)
         type_ = self._client.type_of(description.instance, caller)
         info = node_info.controller_flow(description, type_)
         return csi_pb2.ControllerGetNodeInfoResponse(

@@ -7,8 +7,7 @@ the exceptions that it names.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
-from functools import lru_cache
+from collections.abc import Sequence
 from typing import Any
 
 from google.protobuf.descriptor import FieldDescriptor
@@ -43,9 +42,6 @@ _BANNED_IN_NAMES = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]")
 
 _Mode = csi_pb2.VolumeCapability.AccessMode.Mode
 
-KEPT_BYTES = 1024
-"""The size of the requests that are kept: COs ask the same again and again."""
-
 
 def new_request(request_type: type[Message], required: Sequence[str], body: bytes) -> Any:
     """Return the request that these bytes are; raises InvalidField if they are no sound one."""
@@ -57,11 +53,6 @@ def new_request(request_type: type[Message], required: Sequence[str], body: byte
         ) from None
     check(request, required)
     return request
-
-
-kept_request: Callable[[type[Message], Sequence[str], bytes], Any]
-kept_request = lru_cache(maxsize=10_000)(new_request)  # type: ignore[assignment]  # classes have hashes
-"""The same, for short ones. Nobody changes a request."""
 
 
 def check(request: Any, required: Sequence[str]) -> None:
