@@ -6,12 +6,12 @@ calls count as reads of the attachments in their answer.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from copy import copy
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from itertools import islice
 from math import inf
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from mockdriver.cloud import attaching
 from mockdriver.cloud.attaching import Judge
@@ -50,10 +50,23 @@ API_NAMES = (
 )
 """The APIs that a quota can be set for."""
 
+MUTATING_APIS = frozenset(name for name in API_NAMES if not name.startswith("describe_"))
+
 MAX_KEPT_PAGES = 100
 
 MIN_DISK_GIB = 1
 MAX_DISK_GIB = 65_536
+
+
+@dataclass(slots=True)
+class ClientToken:
+    """Identifies one mutation across retries, like the ClientToken parameter of EC2.
+
+    The cloud records the outcome on the token itself, so there is no table of tokens to expire.
+    """
+
+    committed: bool = False
+    response: Any = None
 
 
 class CloudApi:
@@ -87,6 +100,20 @@ class CloudApi:
         for kept in state:
             meter = self._meters[kept.name] = copy(kept)
             meter.filled_seconds += later_seconds
+
+    def once(
+        self, token: ClientToken, name: str, mutate: Callable[[], _Item], caller: Caller
+    ) -> _Item:
+        """Run a call of the API `name`, or replay the response if the token has been used.
+
+        A replay is still subject to the API's rate limit and delay.
+        """
+        if token.committed:
+            self._call(name, caller)
+        else:
+            token.response, token.committed = mutate(), True
+        response: _Item = token.response
+        return response
 
     def count_call(self, name: str) -> None:
         """Count a call of an API that comes to an end before the cloud looks at it."""

@@ -14,6 +14,8 @@ from mockdriver.cloud.transitions import NO_WAITING, Pending, Transitions
 
 NO_TAGS: Mapping[str, str] = {}
 
+GIB = 1024**3
+
 DEFAULT_REGION = "region-1"
 DEFAULT_CAPACITY_GIB = 1024 * 1024
 """Room for disks in each zone: 1 PiB."""
@@ -93,6 +95,10 @@ class Disk:
     tags: Mapping[str, str] = field(default_factory=lambda: NO_TAGS)
     health: Mapping[str, str] = field(default_factory=lambda: NO_TAGS)
 
+    @property
+    def size_bytes(self) -> int:
+        return int(self.size_gib * GIB)
+
 
 @dataclass(frozen=True, slots=True)
 class DiskSnapshot:
@@ -109,6 +115,10 @@ class DiskSnapshot:
     zones: tuple[str, ...] = ()
     tags: Mapping[str, str] = field(default_factory=lambda: NO_TAGS)
     pending: Pending | None = None
+
+    @property
+    def size_bytes(self) -> int:
+        return int(self.size_gib * GIB)
 
 
 class AttachmentState(StrEnum):

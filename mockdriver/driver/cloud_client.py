@@ -7,6 +7,7 @@ from functools import partial
 from typing import Any, ParamSpec, TypeVar
 
 from mockdriver.cloud import Attachment, AttachmentState, Cloud, Instance, InstanceType, slots
+from mockdriver.cloud.api import MUTATING_APIS, ClientToken
 from mockdriver.cloud.errors import DiskNotFound, Throttled, quoted
 from mockdriver.driver import fault_layer
 from mockdriver.driver.errors import AttachmentChanged, PatienceExhausted
@@ -70,25 +71,38 @@ class CloudClient:
         *arguments: _Given.args,
         **options: _Given.kwargs,
     ) -> _Answer:
-        """Make a call of the cloud's API, again and again while it is throttled.
+        """Call the cloud API, retrying with backoff while it is throttled.
 
-        Each try is recorded with the CSI call that it is for: that of the `caller` in `options`.
+        Each attempt is recorded in the journal entry of the `caller` in `options`. All attempts
+        share one client token, so a mutation takes effect at most once.
         """
+        return self.call_with_token(ClientToken(), method, *arguments, **options)
+
+    def call_with_token(
+        self,
+        token: ClientToken,
+        method: Callable[_Given, _Answer],
+        *arguments: _Given.args,
+        **options: _Given.kwargs,
+    ) -> _Answer:
+        """Like `call`, with a token that the caller can inspect or reuse."""
         caller: Any = options["caller"]
         api, kinds = _CALLS.get(method.__name__, (method.__name__, ()))
         named: Any = arguments[: len(kinds)]
         if arguments and type(arguments[0]) is list:
             named = (",".join(arguments[0]),)
         ids = named if api != "create_disk" else ()  # a zone has none
+        attempt = partial(method, *arguments, **options)
+        if api in MUTATING_APIS:
+            attempt = partial(self._api.once, token, api, attempt, caller)
         give_up_at, pause_seconds = None, _FIRST_PAUSE_SECONDS
         while True:
             began_at, error_name = self._runtime.now(), ""
             try:
                 if self._faults.concerns(api):
-                    made = partial(method, *arguments, **options)
                     fields = dict(zip(kinds, named, strict=True))
-                    return self._with_faults(api, fields, made, caller)
-                return method(*arguments, **options)
+                    return self._with_faults(api, fields, attempt, caller)
+                return attempt()
             except Throttled:
                 error_name = "Throttled"
             except Exception as error:
