@@ -22,6 +22,17 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 if TYPE_CHECKING:
     from google.protobuf.descriptor_pb2 import FileDescriptorProto, FileDescriptorSet
 
+VERSION_CHECKS = {
+    "_pb2.py": re.compile(r"_runtime_version\.ValidateProtobufRuntimeVersion\(.*?\)\n", re.DOTALL),
+    "_pb2_grpc.py": re.compile(r"GRPC_GENERATED_VERSION = .*?\n    \)\n", re.DOTALL),
+}
+"""The generated statements that reject a runtime older than the generator. The build removes them.
+
+The remaining code is the same as the oldest supported generator emits, which
+tests/packaging/test_lowest_versions.py verifies. Building with that generator is not an option: it
+has no wheels for recent Python versions, and its output triggers a warning on protobuf 6.30.
+"""
+
 
 class Protos(NamedTuple):
     """The .proto files of one package. `folder` is the package's, from the root of the project.
@@ -55,6 +66,9 @@ class Protos(NamedTuple):
         into.mkdir(parents=True, exist_ok=True)
         files = [f"{below}{name}.proto" for name in self.names]
         described = _protoc(source, into, files)
+        for name in self.names:
+            for ending, check in VERSION_CHECKS.items():
+                _remove_once(target / self.folder / f"{name}{ending}", check)
         if self.as_plain_files:
             for name in self.names:
                 self._import_from_package(into, name)
@@ -77,6 +91,10 @@ class Protos(NamedTuple):
             )
 
 
+def _names_in(package: str) -> tuple[str, ...]:
+    return tuple(sorted(file.stem for file in (Path(__file__).parent / package).glob("*.proto")))
+
+
 PROTOS = (
     # Compiled as plain `csi.proto`, the name under which every CSI program registers it.
     Protos(
@@ -86,10 +104,10 @@ PROTOS = (
         rpcs="mockdriver/client/csi_rpcs.py",
         rpc_names="mockdriver/client/names_of_rpcs.py",
     ),
-    Protos("kubelet_spec", ("pluginregistration",)),
+    Protos("kubelet_spec", _names_in("kubelet_spec")),
     Protos(
         "mockdriver/control/v1",
-        ("cloud", "faults", "journal", "state"),
+        _names_in("mockdriver/control/v1"),
         rpcs="mockdriver/client/control_rpcs.py",
     ),
 )
@@ -287,6 +305,13 @@ def _plugin(name: str) -> Path:
         if file.stem == name:
             return Path(str(file.locate())).resolve()
     raise RuntimeError(f"mypy-protobuf is installed without its program {name}")
+
+
+def _remove_once(path: Path, pattern: re.Pattern[str]) -> None:
+    text, count = pattern.subn("", path.read_text(encoding="utf-8"))
+    if count != 1:
+        raise RuntimeError(f"{path.name}: expected one match of {pattern.pattern!r}, found {count}")
+    path.write_text(text, encoding="utf-8")
 
 
 def _replace_once(path: Path, found: str, wanted: str) -> None:

@@ -23,11 +23,10 @@ VENV = ROOT / ".venv"
 VENV_PYTHON = VENV / "bin" / "python"
 STAMP = VENV / "mockdriver-environment.json"
 LEVELS = ("run", "dev")  # each holds all of the one before
-_CONTROL = ("cloud", "faults", "journal", "state")
-PROTO_FILES = (
-    "csi_spec/csi.proto",
-    "kubelet_spec/pluginregistration.proto",
-    *(f"mockdriver/control/v1/{name}.proto" for name in _CONTROL),
+PROTO_FILES = sorted(
+    str(file.relative_to(ROOT))
+    for pattern in ("*_spec/**/*.proto", "mockdriver/**/*.proto")
+    for file in ROOT.glob(pattern)
 )
 # What the editable install is made from.
 PROJECT_FILES = ("pyproject.toml", "hatch_build.py", *PROTO_FILES)

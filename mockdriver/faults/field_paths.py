@@ -21,6 +21,7 @@ from google.protobuf.descriptor import Descriptor, FieldDescriptor, OneofDescrip
 from google.protobuf.message import Message
 
 from csi_spec import csi_pb2
+from mockdriver.descriptors import is_repeated
 from mockdriver.faults.pattern import Pattern
 from mockdriver.validation.mistakes import UnknownName, not_allowed, not_among, printable, shown
 
@@ -62,7 +63,7 @@ class FieldPath(NamedTuple):
         """Yield the values in a message's plain data as text; None for one that is not there."""
         field = self.fields[-1] if self.fields else None
         if_left_out = None  # by JSON, since the field has its default
-        if field is not None and not field.has_presence and not field.is_repeated:
+        if field is not None and not field.has_presence and not is_repeated(field):
             if_left_out = field.enum_type.values[0].name if field.enum_type else field.default_value
         for value in _values(data, self.steps, if_left_out):
             if self.oneof is not None and value is not None:
@@ -108,8 +109,8 @@ def parse(text: str, of: Type) -> FieldPath:
             unknown = not_among(f"field of {type_.name}", name, type_.fields_by_name)
             return path._replace(problem=unknown)
         steps, fields = (*path.steps, name), (*path.fields, field)
-        is_map, is_whole = _is_map(field), field.is_repeated or _is_object(field)
-        place = (_KEY if is_map else _INDEX).match(text, at) if field.is_repeated else None
+        is_map, is_whole = _is_map(field), is_repeated(field) or _is_object(field)
+        place = (_KEY if is_map else _INDEX).match(text, at) if is_repeated(field) else None
         if place is not None:
             where, at = place[1] or place[place.lastindex or 0], place.end()
             steps = (*steps, where if is_map else ANY if where == "*" else int(where))
@@ -117,8 +118,8 @@ def parse(text: str, of: Type) -> FieldPath:
         path = FieldPath(steps, fields, is_whole=is_whole)
         if at == len(text):
             return path
-        if text[at] != "." or not _is_object(field) or is_map or field.is_repeated != bool(place):
-            known = f'{name}["key"]' if is_map else f"{name}[0]" if field.is_repeated else "a.b"
+        if text[at] != "." or not _is_object(field) or is_map or is_repeated(field) != bool(place):
+            known = f'{name}["key"]' if is_map else f"{name}[0]" if is_repeated(field) else "a.b"
             return path._replace(problem=not_allowed(text, f"a path such as {known}"))
         type_, at = cast(Descriptor, field.message_type), at + 1
 
@@ -274,7 +275,7 @@ def _put(
 def _with_ids(field: FieldDescriptor, value: Any) -> Any:
     """Return a value; volumes that have nothing but an id may be written as their ids."""
     inner = field.message_type.fields if field.message_type is not None else []
-    if [(item.type, item.is_repeated) for item in inner] != [(FieldDescriptor.TYPE_STRING, False)]:
+    if [(item.type, is_repeated(item)) for item in inner] != [(FieldDescriptor.TYPE_STRING, False)]:
         return deepcopy(value)
     if isinstance(value, list | tuple):
         return [_with_ids(field, item) for item in value]

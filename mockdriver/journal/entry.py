@@ -8,6 +8,7 @@ from typing import Any, ClassVar, NamedTuple
 
 from google.protobuf.message import DecodeError, Message
 
+from mockdriver.descriptors import is_repeated
 from mockdriver.faults import field_paths
 from mockdriver.journal.redaction import plain
 
@@ -134,7 +135,7 @@ def _shorten(message: Any) -> None:
             kept = {key[:_KEPT_CHARACTERS]: value[key][:_KEPT_CHARACTERS] for key in sorted(value)}
             value.clear()
             value.update(list(kept.items())[:_KEPT_ITEMS])
-        elif field.is_repeated:
+        elif is_repeated(field):
             del value[_KEPT_ITEMS:]
             for index, item in enumerate(value):
                 if isinstance(item, str):

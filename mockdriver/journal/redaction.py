@@ -10,6 +10,7 @@ from typing import Any
 from google.protobuf.descriptor import FieldDescriptor
 from google.protobuf.message import Message
 
+from mockdriver.descriptors import is_repeated
 from mockdriver.faults.field_paths import SERVICE_ACCOUNT_TOKENS, is_secret
 
 STRIPPED = "***stripped***"
@@ -80,5 +81,5 @@ def _writer(field: FieldDescriptor, convert: _Convert) -> _Convert:
     elif field.type == FieldDescriptor.TYPE_BYTES:
         one = lambda value: base64.b64encode(value).decode()  # noqa: E731 - as above
     elif field.message_type is None:
-        return list if field.is_repeated else lambda value: value
-    return (lambda values: [one(value) for value in values]) if field.is_repeated else one
+        return list if is_repeated(field) else lambda value: value
+    return (lambda values: [one(value) for value in values]) if is_repeated(field) else one

@@ -17,6 +17,7 @@ from typing import Any, TypeAlias
 import click
 
 from mockdriver.cli.ctl.session import Session, setting
+from mockdriver.descriptors import is_repeated
 from mockdriver.validation.mistakes import quoted, unknown_name
 
 Data = dict[str, Any]
@@ -55,7 +56,7 @@ def data_of(request: Descriptor, words: Iterable[str], places: Sequence[str] = (
         elif _is_flag(request, word):
             _put(data, request, word, "true")
         elif left:
-            is_list = fields_of(request)[left[0]][1].is_repeated
+            is_list = is_repeated(fields_of(request)[left[0]][1])
             _put(data, request, left[0] if is_list else left.pop(0), word)
         else:
             raise click.BadParameter(f"{quoted(word)} is not allowed, allowed: FIELD=VALUE")
@@ -73,13 +74,15 @@ def _put(data: Data, request: Descriptor, path: str, text: str) -> None:
     if _is_map(field) and rest:
         data.setdefault(name, {})[rest] = _value(field.message_type.fields_by_name["value"], text)
     elif rest and field.message_type is not None:
-        [inside] = data.setdefault(name, [{}]) if field.is_repeated else [data.setdefault(name, {})]
+        [inside] = (
+            data.setdefault(name, [{}]) if is_repeated(field) else [data.setdefault(name, {})]
+        )
         _put(inside, field.message_type, rest, text)
     elif rest:
         raise click.BadParameter(f"{name} has no fields, but {quoted(path)} names one")
     elif _is_map(field):
         data.setdefault(name, {}).update(_json(text))
-    elif field.is_repeated:
+    elif is_repeated(field):
         values = json.loads(text) if text.startswith("[") else [_value(field, text)]
         data.setdefault(name, []).extend(values)
     else:
@@ -114,7 +117,7 @@ def fields_of(request: Descriptor) -> dict[str, tuple[str, FieldDescriptor]]:
     messages = [
         field.name
         for field in request.fields
-        if field.message_type is not None and not field.is_repeated
+        if field.message_type is not None and not is_repeated(field)
     ]
     found: dict[str, tuple[str, FieldDescriptor]] = {}
     for field in request.fields:
@@ -239,5 +242,5 @@ def _ids(session: Session, method: Method, field: str, begun: str) -> list[str]:
     asked = {"id": f"{begun}*", "page_size": 200}
     known = lists[0].request_type.DESCRIPTOR.fields_by_name
     answer = lists[0](**{name: value for name, value in asked.items() if name in known})
-    [items] = [value for field, value in answer.ListFields() if field.is_repeated][:1] or [[]]
+    [items] = [value for field, value in answer.ListFields() if is_repeated(field)][:1] or [[]]
     return [getattr(item, "id", "") or item.name for item in items]

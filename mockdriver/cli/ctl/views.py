@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from mockdriver.control.v1 import is_answered
+from mockdriver.descriptors import is_repeated
 from mockdriver.validation.mistakes import printable
 
 if TYPE_CHECKING:
@@ -59,7 +60,7 @@ def _value(field: Any, value: Any) -> Any:
     if field.message_type is not None and field.message_type.GetOptions().map_entry:
         inside = field.message_type.fields_by_name["value"]
         return {str(key): _item(inside, value[key]) for key in sorted(value)}
-    return [_item(field, item) for item in value] if field.is_repeated else _item(field, value)
+    return [_item(field, item) for item in value] if is_repeated(field) else _item(field, value)
 
 
 def _item(field: Any, value: Any) -> Any:
