@@ -47,28 +47,28 @@ class ControlError(CallFailed):
         if self.error:
             return
         if self.code is grpc.StatusCode.UNIMPLEMENTED:
-            self.message = f"the server at {endpoint} has no control API, or an older one"
+            self.message = f"the server at {endpoint} has no control API or does not support {rpc}"
         elif self.code is grpc.StatusCode.DEADLINE_EXCEEDED:
-            self.message = f"no answer in time from {endpoint}"
+            self.message = f"timed out waiting for a response from {endpoint}"
         else:
-            lost = f"nobody answers at {endpoint}: {self.message}"
+            lost = f"cannot reach {endpoint}: {self.message}"
             self.message = why_unreachable(endpoint) or lost
 
 
 def why_unreachable(endpoint: str) -> str | None:
     """Return why nobody can be asked at an endpoint; None if somebody listens there."""
     path = endpoint.removeprefix("unix://")
-    where = f"nobody answers at {endpoint}"
-    advice = "start a server with `mockdriver serve`, or say where one is"
+    where = f"cannot reach {endpoint}"
+    advice = "start a server with `mockdriver serve`, or specify another endpoint"
     try:
         if not stat.S_ISSOCK(os.stat(path).st_mode):  # noqa: PTH116 - a path is bytes here
-            return f"{where}: this is no socket; {advice}"
+            return f"{where}: the path is not a socket; {advice}"
         with socket.socket(socket.AF_UNIX) as probe:
             probe.connect(path)
     except FileNotFoundError:
-        return f"{where}: there is no such socket; {advice}"
+        return f"{where}: the socket does not exist; {advice}"
     except ConnectionRefusedError:
-        return f"{where}: the server that made this socket has gone; {advice}"
+        return f"{where}: no server is listening on the socket; {advice}"
     except OSError as error:
         return f"{where}: {error.strerror}"
     return None

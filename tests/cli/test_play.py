@@ -231,7 +231,7 @@ def test_nobody_at_the_endpoint_has_an_exit_code_of_its_own(folder: Path) -> Non
 
     assert (code, out) == (3, [])
     [line] = err
-    assert line.startswith("Error: right.yaml: nobody answers at unix://")
+    assert line.startswith("Error: right.yaml: cannot reach unix://")
 
 
 @pytest.mark.parametrize("arguments", [["--keep-state"], ["--endpoint", "tcp://x"]])

@@ -61,7 +61,7 @@ def test_they_show_the_slots_let_a_publish_fail_and_follow_the_calls(
     server = serve()
     see, fail, follow = ctl(server)
 
-    assert "[BIICCCCCCCCO" in shell(see)
+    assert "[BNNCCCCCCCCO" in shell(see)
     shell(fail)
     with pytest.raises(AssertionError, match="Unavailable"):
         copied(server, grpcurl)

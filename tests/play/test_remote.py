@@ -171,7 +171,7 @@ def test_a_server_that_is_not_there_ends_the_story(tmp_path: Path) -> None:
     scenario = told("- refresh: {node: i-1}")
     site = RemoteTarget(str(tmp_path / "none.sock"), scenario, keep_state=False)
 
-    with pytest.raises(ControlError, match="nobody answers"):
+    with pytest.raises(ControlError, match="cannot reach"):
         list(play(scenario, site))
 
 

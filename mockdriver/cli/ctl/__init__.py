@@ -1,7 +1,7 @@
-"""``mockdriver ctl``: steers a running server from a shell, through its control API.
+"""``mockdriver ctl``: inspects and controls a running server through its control API.
 
-A command is an RPC with a name that is easier to remember; `ctl call` has all of them. What they
-take is read by `requests`, and printed by `views`.
+Each command is a shortcut for an RPC, and `ctl call` reaches all of them. `requests` parses the
+arguments and `views` prints the responses.
 """
 
 from __future__ import annotations
@@ -32,11 +32,11 @@ from mockdriver.validation.mistakes import unknown_name
 Words = Sequence[str]
 
 EPILOG = """\
-What is asked for is said in words: values in their order, FIELD=VALUE, a nested field by its path,
-`request.volume_id=vol-1`, and the name alone of a field that is yes or no. A shell completes them.
+Pass request fields by position or as FIELD=VALUE. Use a path for a nested field, as in
+`request.volume_id=vol-1`. The name of a boolean field alone sets it to true.
 
-Exit codes: 0; 1 refused, or not as expected; 2 the command or a value in it is wrong; 3 nobody
-answers; 4 not in time."""
+Exit codes: 0 success; 1 request rejected or assertion failed; 2 invalid usage or argument;
+3 server unreachable; 4 timeout."""
 
 
 class _Commands(click.Group):
@@ -48,7 +48,8 @@ class _Commands(click.Group):
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
         if args[0] not in self.commands and not args[0].startswith("-"):
-            ctx.fail(f"{unknown_name('command', args[0], self.commands)} `ctl call` has all else")
+            problem = unknown_name("command", args[0], self.commands)
+            ctx.fail(f"{problem}\nRun `mockdriver ctl call` to list every RPC.")
         return super().resolve_command(ctx, args)
 
 
@@ -59,7 +60,7 @@ def _settings(*, of_each: bool) -> list[click.Parameter]:
             ["-o", "--output"],
             type=click.Choice(["table", "json"]),
             envvar=None if of_each else "MOCKDRIVER_CTL_OUTPUT",
-            help="A table for people, or JSON for programs.  [default: table]",
+            help="Output format.  [default: table]",
         ),
         click.Option(
             ["--endpoint"],
@@ -73,7 +74,7 @@ def _settings(*, of_each: bool) -> list[click.Parameter]:
 
 @click.command(cls=_Commands, params=_settings(of_each=False), epilog=EPILOG)
 def ctl(endpoint: str | None, output: str | None) -> None:
-    """Steer a running server: see its cloud, change it, make calls fail, see its calls."""
+    """Inspect and control a running server."""
 
 
 class _Command(click.Command):
@@ -148,6 +149,10 @@ def _follow(session: Session, words: Words) -> None:
         views.follow(map(views.plain, answers), as_json=_as_json())
 
 
+def _is_one_id(words: Words) -> bool:
+    return len(words) == 1 and not re.search("[*?=]", words[0])
+
+
 def _as_json() -> bool:
     return setting(click.get_current_context(), "output") == "json"
 
@@ -162,24 +167,43 @@ def _as_json() -> bool:
     rpc="ListInstances",
 )
 def instances(session: Session, words: Words) -> None:
-    """List instances, and who uses their slots; with an ID show one."""
-    is_one = len(words) == 1 and not re.search("[*?=]", words[0])
-    _call(session, "GetInstance" if is_one else "ListInstances", words)
+    """List instances and their slot usage, or show one instance."""
+    _call(session, "GetInstance" if _is_one_id(words) else "ListInstances", words)
+
+
+@_command(
+    "[ID] [FIELD=VALUE]...",
+    "ctl volumes vol-boot",
+    "ctl volumes 'vol-*' instance=i-worker-1",
+    rpc="ListDisks",
+)
+def volumes(session: Session, words: Words) -> None:
+    """List volumes and where they are attached, or show one volume.
+
+    Every cloud disk is listed, including boot disks and disks created out of band.
+    """
+    if _is_one_id(words):
+        _call(session, "GetDisk", words)
+    else:
+        views.show("volumes", _ask(session, "ListDisks", words), as_json=_as_json())
 
 
 @_command("INSTANCE DISK [FIELD=VALUE]...", rpc="Attach")
 def attach(session: Session, words: Words) -> None:
-    """Attach a disk out of band; one that is not there is made.
+    """Attach a disk out of band, creating the disk if necessary.
 
-    `wait`: end only when the transition has ended. `immediately`: without one. `force`: although
-    the cloud would refuse. `published`: as if the CO had done it.
+    Add `wait` to block until the transition finishes, `immediately` to skip the transition,
+    `force` to bypass the cloud's checks, or `published` to record the attachment as made by the CO.
     """
     _call(session, "Attach", words)
 
 
 @_command("INSTANCE DISK [FIELD=VALUE]...", rpc="Detach")
 def detach(session: Session, words: Words) -> None:
-    """Detach a disk, whoever attached it; see attach."""
+    """Detach a disk out of band, even if the CO attached it.
+
+    `wait`, `immediately` and `force` work as they do for `ctl attach`.
+    """
     _call(session, "Detach", words)
 
 
@@ -195,9 +219,9 @@ def detach(session: Session, words: Words) -> None:
     rpc="CreateFault",
 )
 def fail(session: Session, words: Words) -> None:
-    """Have calls of an RPC go wrong: a fault in one line.
+    """Inject a fault into a CSI RPC or a cloud API.
 
-    What has a name in small letters is an API of the cloud.
+    Lowercase names, such as `attach`, select cloud APIs.
     """
     if words and words[0].islower() and "=" not in words[0]:
         words = [f"cloud_api={words[0]}", *words[1:]]
@@ -215,24 +239,41 @@ def _with_json(word: str) -> str:
     return word
 
 
+@_command("[NAME]", rpc="GetFault")
+def faults(session: Session, words: Words) -> None:
+    """List faults in matching order, or show one fault."""
+    if words:
+        _call(session, "GetFault", words)
+    else:
+        views.show("faults", _ask(session, "ListFaults", ()), as_json=_as_json())
+
+
 @_command("RPC [FIELD=VALUE]...", rpc="CreateFault")
 def hold(session: Session, words: Words) -> None:
-    """Hold calls of an RPC, until `ctl release` lets them go on."""
+    """Block calls to an RPC at a barrier until `ctl release`.
+
+    The barrier has the name of the RPC. Add `times=1` to block only the next call.
+    """
     if not words:
-        raise click.UsageError("which calls? allowed: the name of an RPC")
+        raise click.UsageError("missing argument RPC, for example ControllerPublishVolume")
     _call(session, "CreateFault", [f"hold={words[0]}", *words])
 
 
 @_command("[RPC]", rpc="ReleaseBarrier")
 def release(session: Session, words: Words) -> None:
-    """Let held calls go on, and held transitions end.
+    """Release held calls and finish held transitions.
 
-    With an RPC only its calls; later ones are held as before, until `ctl reset faults`.
+    With an RPC or barrier name, only the calls at that barrier are released. The fault stays
+    active and holds later calls too; `ctl call DeleteFault NAME` removes it.
     """
     calls = _ask(session, "ReleaseBarrier", words)["released"]
     transitions = 0 if words else _ask(session, "Release", ())["released"]
     released = views.counted(calls, "call"), views.counted(transitions, "transition")
     click.echo(f"released: {', '.join(released)}")
+    barrier = requests.read(session.rpc("ReleaseBarrier"), words).barrier
+    for fault in _ask(session, "ListFaults", ())["faults"]:
+        if fault["hold"] and barrier in ("", fault["hold"]):
+            views.remaining_hold(fault)
 
 
 # ---------------------------------------------------------------------- what the driver was asked
@@ -244,9 +285,9 @@ def release(session: Session, words: Words) -> None:
     "ctl calls 'Node*' code='!OK' request.volume_id=vol-1 limit=5",
     rpc="ListCalls",
 )
-@click.option("-f", "--follow", is_flag=True, help="Go on with each call that comes, until Ctrl-C.")
+@click.option("-f", "--follow", is_flag=True, help="Stream new calls until interrupted.")
 def calls(session: Session, words: Words, follow: bool) -> None:
-    """List what the driver was asked; with a NUMBER show one call."""
+    """List the CSI calls in the journal, or show one by number."""
     if follow:
         _follow(session, [*words, "from_start"])
     elif len(words) == 1 and words[0].isdecimal():
@@ -263,9 +304,10 @@ def calls(session: Session, words: Words, follow: bool) -> None:
     rpc="ExpectCalls",
 )
 def expect(session: Session, words: Words) -> None:
-    """Tell whether calls were as expected.
+    """Assert that the journal contains the expected calls.
 
-    If not, show why with the nearest calls, and exit with 1. Without a number, one call is enough.
+    If the assertion fails, the command prints the closest calls and exits with 1. The default
+    count is `at_least=1`.
     """
     request = session.rpc("ExpectCalls").request_type.DESCRIPTOR
     parts: list[list[str]] = [[]]
@@ -289,9 +331,9 @@ def expect(session: Session, words: Words) -> None:
 
 @_command("[PART]...", rpc="Reset")
 def reset(session: Session, words: Words) -> None:
-    """Go back to the loaded scenario.
+    """Restore the initial state of the loaded scenario.
 
-    In all, or in some parts: cloud, driver, faults, journal, clock.
+    PART is cloud, driver, faults, journal or clock. By default, all of them are reset.
     """
     _call(session, "Reset", words)
 
@@ -304,13 +346,13 @@ def _scenarios(ctx: click.Context, words: Words, incomplete: str) -> Iterable[st
 
 @_command("FILE", complete=_scenarios)
 def load(session: Session, words: Words) -> None:
-    """Load a scenario in the place of everything.
+    """Load a scenario, replacing all state.
 
-    It is a file, `-` for standard input, or the name of a shipped scenario. What is there as a
-    file, or looks like one (a slash, .yaml, .yml), is a file.
+    FILE is a path, `-` for standard input, or the name of a shipped scenario. It is treated as a
+    path if that file exists, or if it contains a slash or ends in .yaml or .yml.
     """
     if len(words) != 1:
-        raise click.UsageError("which scenario? allowed: a file, or the name of a shipped one")
+        raise click.UsageError("expected one argument: a file or the name of a shipped scenario")
     [name] = words
     data = {"name": name}
     try:
@@ -324,7 +366,7 @@ def load(session: Session, words: Words) -> None:
 
 @_command("[NAME]", rpc="ExportScenario")
 def export(session: Session, words: Words) -> None:
-    """Print the present state as a scenario that can be loaded again."""
+    """Print the current state as a loadable scenario."""
     _call(session, "ExportScenario", words)
 
 
@@ -342,11 +384,11 @@ def _any_rpc(ctx: click.Context, words: Words, incomplete: str) -> Iterable[str]
     "[[SERVICE.]RPC [VALUE]... [FIELD=VALUE]...]",
     "ctl call AddDisk vol-9 size_gib=20 tags.owner=me",
     "ctl call ControllerGetNodeInfo i-worker-1",
-    "ctl call 7  # a call that the driver was asked",
+    "ctl call 7  # show call 7 from the journal",
     complete=_any_rpc,
 )
 def call(session: Session, words: Words) -> None:
-    """Call any RPC, of the control API or of CSI; or list them."""
+    """Call any control API or CSI RPC, or list the RPCs."""
     if not words:
         rpcs = [
             {"rpc": name, "fields": [*requests.fields_of(rpc.request_type.DESCRIPTOR)]}

@@ -50,7 +50,7 @@ def data_of(request: Descriptor, words: Iterable[str], places: Sequence[str] = (
     for word in words:
         path, equals, value = word.partition("=")
         if word.startswith("{"):
-            data |= _json(word)
+            data |= _json_object(word)
         elif equals:
             _put(data, request, path, value)
         elif _is_flag(request, word):
@@ -59,7 +59,7 @@ def data_of(request: Descriptor, words: Iterable[str], places: Sequence[str] = (
             is_list = is_repeated(fields_of(request)[left[0]][1])
             _put(data, request, left[0] if is_list else left.pop(0), word)
         else:
-            raise click.BadParameter(f"{quoted(word)} is not allowed, allowed: FIELD=VALUE")
+            raise click.BadParameter(f"unexpected argument {quoted(word)}; expected FIELD=VALUE")
     return data
 
 
@@ -79,11 +79,11 @@ def _put(data: Data, request: Descriptor, path: str, text: str) -> None:
         )
         _put(inside, field.message_type, rest, text)
     elif rest:
-        raise click.BadParameter(f"{name} has no fields, but {quoted(path)} names one")
+        raise click.BadParameter(f"invalid path {quoted(path)}: {name} has no fields")
     elif _is_map(field):
-        data.setdefault(name, {}).update(_json(text))
+        data.setdefault(name, {}).update(_json_object(text))
     elif is_repeated(field):
-        values = json.loads(text) if text.startswith("[") else [_value(field, text)]
+        values = _json(text) if text.startswith("[") else [_value(field, text)]
         data.setdefault(name, []).extend(values)
     else:
         data[name] = _value(field, text)
@@ -99,13 +99,17 @@ def _value(field: FieldDescriptor, text: str) -> Any:
     return text
 
 
-def _json(text: str) -> Data:
+def _json(text: str) -> Any:
     try:
-        value = json.loads(text)
+        return json.loads(text)
     except ValueError as error:
-        raise click.BadParameter(f"{quoted(text)} is no JSON: {error}") from None
+        raise click.BadParameter(f"{quoted(text)} is not valid JSON: {error}") from None
+
+
+def _json_object(text: str) -> Data:
+    value = _json(text)
     if not isinstance(value, dict):
-        raise click.BadParameter(f"{quoted(text)} is not allowed, allowed: an object of JSON")
+        raise click.BadParameter(f"expected a JSON object, got {quoted(text)}")
     return value
 
 

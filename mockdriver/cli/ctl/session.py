@@ -71,7 +71,7 @@ class Session:
         if len(found) == 1:
             return self.rpcs[found[0]]
         if found:
-            raise click.UsageError(f"{name} is of several services, say {' or '.join(found)}")
+            raise click.UsageError(f"{name} is ambiguous; use {' or '.join(found)}")
         known = self.rpcs if "." in name else [full.partition(".")[2] for full in self.rpcs]
         raise click.UsageError(unknown_name("RPC", name, known))
 

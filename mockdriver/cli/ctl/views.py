@@ -7,6 +7,7 @@ a server may hold anything: what a terminal would not show as text is escaped.
 from __future__ import annotations
 
 import json
+import shlex
 import shutil
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -16,6 +17,7 @@ import click
 
 from mockdriver.control.v1 import is_answered
 from mockdriver.descriptors import is_repeated
+from mockdriver.faults import call_numbers
 from mockdriver.validation.mistakes import printable
 
 if TYPE_CHECKING:
@@ -116,7 +118,7 @@ def _anything(answer: Data) -> None:
         rows = [[_text(item.get(key, "")) for key in columns] for item in items]
         table([key.upper().replace("_", " ") for key in columns], rows)
     if not rest and not lists:
-        _note("nothing" if answer else "done")
+        _note("no results" if answer else "done")
 
 
 def _text(value: Any) -> str:
@@ -169,11 +171,11 @@ def _print_row(row: Row, widths: Sequence[int]) -> None:
 
 # ------------------------------------------------------------------------------------------ slots
 
-_USERS = "B boot disk, I network interfaces, C CSI volumes, O out of band"
+_USERS = "B boot disk, N network interfaces, C CSI volumes, O out of band"
 
 
 def _slots(instance: Data) -> tuple[str, str]:
-    """Return how many slots are used, and a letter for each, `[BICCO.....]`.
+    """Return how many slots are used, and a letter for each, `[BNCCO.....]`.
 
     What has found no slot stands behind the bracket.
     """
@@ -181,7 +183,7 @@ def _slots(instance: Data) -> tuple[str, str]:
     boot = sum(item["boot"] for item in using)
     by_hand = sum(item["out_of_band"] and not item["boot"] for item in using)
     interfaces = instance["slot_users"] - len(using)
-    letters = "B" * boot + "I" * interfaces + "C" * (len(using) - boot - by_hand) + "O" * by_hand
+    letters = "B" * boot + "N" * interfaces + "C" * (len(using) - boot - by_hand) + "O" * by_hand
     slots = instance.get("slots")
     if slots is None:
         return f"{instance['slot_users']}/no limit", letters
@@ -197,7 +199,7 @@ def _instances(answer: Data) -> None:
     if not rows:
         _note("no instances")
         return
-    table(["ID", "TYPE", "ZONE", "SLOTS", "WHO USES THEM"], rows)
+    table(["ID", "TYPE", "ZONE", "SLOTS", "USAGE"], rows)
     _note(_USERS)
 
 
@@ -206,9 +208,26 @@ def _instance(instance: Data) -> None:
     _note(_USERS)
 
 
+def _volumes(answer: Data) -> None:
+    rows = [
+        [
+            disk["id"],
+            disk["tags"].get("csi-volume-name", "-"),
+            f"{disk['size_gib']}Gi",
+            disk["zone"],
+            _text(disk["instances"]),
+        ]
+        for disk in answer["disks"]
+    ]
+    if rows:
+        table(["ID", "CSI NAME", "SIZE", "ZONE", "ATTACHED TO"], rows)
+    else:
+        _note("no volumes")
+
+
 def _attachment(attachment: Data) -> None:
     to = "from" if attachment["state"] == "detaching" else "to"
-    rest = f", waits for: {attachment['waits_for']}" if attachment["waits_for"] else ""
+    rest = f", waiting for: {attachment['waits_for']}" if attachment["waits_for"] else ""
     _line(f"disk {attachment['disk']} is {attachment['state']} {to} {attachment['instance']}{rest}")
 
 
@@ -219,9 +238,54 @@ def _detached(answer: Data) -> None:
         _line("the disk is detached")
 
 
+# ----------------------------------------------------------------------------------------- faults
+
+_FAULT_COLUMNS = {"name", "rpc", "cloud_api", "enabled", "matched", "acted"}
+
+
+def _fault_state(fault: Data) -> str:
+    """Return "active", "disabled", or "exhausted" once `times` or `calls` is used up."""
+    if not fault.get("enabled", True):
+        return "disabled"
+    numbers = call_numbers.parse(fault["calls"])
+    if 0 < fault["times"] <= fault["acted"] or (numbers and numbers[-1] <= fault["matched"]):
+        return "exhausted"
+    return "active"
+
+
+def _fault_row(fault: Data) -> Row:
+    settings = {
+        name: value
+        for name, value in fault.items()
+        if name not in _FAULT_COLUMNS and (value or name == "exit")  # exit=0 is a setting
+    }
+    target = fault["rpc"] or fault["cloud_api"]
+    counters = str(fault["matched"]), str(fault["acted"])
+    return [fault["name"], target, _fault_state(fault), *counters, _text(settings)]
+
+
+def _faults(answer: Data) -> None:
+    if answer["faults"]:
+        headings = ["NAME", "TARGET", "STATE", "MATCHED", "ACTED", "SETTINGS"]
+        table(headings, map(_fault_row, answer["faults"]))
+    else:
+        _note("no faults")
+
+
+def remaining_hold(fault: Data) -> None:
+    """Tell the user if a fault will hold more calls at its barrier."""
+    if _fault_state(fault) == "active":
+        selective = fault["calls"] or fault["probability"]
+        effect = "may hold later calls" if selective else "will hold the next matching call"
+        _note(f"barrier {fault['hold']} {effect} too")
+        _note(
+            f"to stop holding calls: mockdriver ctl call DeleteFault {shlex.quote(fault['name'])}"
+        )
+
+
 # ------------------------------------------------------------------------------------------ calls
 
-_HEADINGS = ["NUMBER", "START", "TOOK", "RPC", "NODE", "CODE", "FAULTS", "REQUEST, ERROR"]
+_HEADINGS = ["NUMBER", "START", "LATENCY", "RPC", "NODE", "CODE", "FAULTS", "REQUEST, ERROR"]
 _WIDTHS_IN_A_STREAM = [6, 12, 10, 25, 12, 18, 6, 0]
 
 
@@ -232,7 +296,7 @@ def _call_row(call: Data) -> Row:
     about = [_text({name: request[name]}) for name in names if name != "node_id"]
     if call["message"]:
         about.append(f"-> {call['message']}")
-    about += [f"[note: {item}]" for item in call["notes"]]
+    about += [f"[spec violation: {item}]" for item in call["notes"]]
     return [
         str(call["sequence"]),
         call.get("start", "")[11:23],
@@ -251,9 +315,9 @@ def _calls(answer: Data) -> None:
         return
     table(_HEADINGS, map(_call_row, answer["calls"]))
     if (total := answer.get("total", 0)) > len(answer["calls"]):
-        _note(f"{total} calls match, these are the newest {len(answer['calls'])}; see limit=")
+        _note(f"showing the newest {len(answer['calls'])} of {total} calls; use limit=N for more")
     if answer.get("forgotten"):
-        _note(f"{answer['forgotten']} older calls are forgotten")
+        _note(f"the journal has dropped {counted(answer['forgotten'], 'older call')}")
 
 
 def _expectation(answer: Data) -> None:
@@ -279,7 +343,7 @@ def _file(answer: Data) -> None:
 
 
 def _loaded(answer: Data) -> None:
-    _line(f"scenario {answer['name']} is loaded")
+    _line(f"loaded scenario {answer['name']}")
     for warning in answer["warnings"]:
         _note(f"warning: {warning}")
 
@@ -297,5 +361,7 @@ _VIEWS: Mapping[str, Callable[[Any], None]] = {
     "ListInstances": _instances,
     "LoadScenario": _loaded,
     "WaitForCalls": _calls,
+    "faults": _faults,
+    "volumes": _volumes,
 }
-"""What prints the answer of an RPC for people; all others are printed by `_anything`."""
+"""Table views by RPC or command name. `_anything` prints all other responses."""

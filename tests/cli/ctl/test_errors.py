@@ -32,9 +32,9 @@ def test_why_nobody_answers_is_told_with_what_to_do(tmp_path: Path) -> None:
     with socket.socket(socket.AF_UNIX) as left:
         left.bind(str(tmp_path / "left"))
     reasons = {
-        "none": "there is no such socket",
-        "left": "the server that made this socket has gone",
-        "file": "this is no socket",
+        "none": "the socket does not exist",
+        "left": "no server is listening on the socket",
+        "file": "the path is not a socket",
     }
 
     for name, reason in reasons.items():
@@ -42,7 +42,7 @@ def test_why_nobody_answers_is_told_with_what_to_do(tmp_path: Path) -> None:
 
         assert done.exit_code == UNREACHABLE
         line = only_line(done.stderr)
-        assert line.startswith(f"Error: nobody answers at unix://{tmp_path}/{name}: {reason}; ")
+        assert line.startswith(f"Error: cannot reach unix://{tmp_path}/{name}: {reason}; ")
         assert "mockdriver serve" in line
 
 

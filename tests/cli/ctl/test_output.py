@@ -39,9 +39,9 @@ def test_instances_are_shown_with_who_uses_their_slots(fake: FakeControl) -> Non
     fake.answers["ListInstances"] = cloud_pb2.ListInstancesResponse(instances=[WORKER, UNLIMITED])
 
     assert ctl("instances", at=fake).lines == [
-        "ID          TYPE       ZONE       SLOTS       WHO USES THEM",
-        "i-worker-1  shared-25  region-1a  6/25        [BIICCO...................]",
-        "i-9         -          region-1a  1/no limit  I",
+        "ID          TYPE       ZONE       SLOTS       USAGE",
+        "i-worker-1  shared-25  region-1a  6/25        [BNNCCO...................]",
+        "i-9         -          region-1a  1/no limit  N",
     ]
 
 
@@ -51,13 +51,13 @@ def test_one_instance_is_shown_whole(fake: FakeControl) -> None:
     lines = ctl("instances", "i-worker-1", at=fake).lines
 
     assert "network_interfaces  eni-1, eni-2" in lines
-    assert "slots               6/25 [BIICCO...................]" in lines
+    assert "slots               6/25 [BNNCCO...................]" in lines
     assert lines[-1].split() == ["4", "pvc-2", "detaching", "false", "false", "true", "1.5s"]
 
 
 @pytest.mark.parametrize(
     ("slots", "users", "shown"),
-    [(2, 4, "[II]II"), (0, 1, "[]I"), (3, 1, "[I..]")],
+    [(2, 4, "[NN]NN"), (0, 1, "[]N"), (3, 1, "[N..]")],
 )
 def test_who_finds_no_slot_stands_behind_the_slot_map(
     fake: FakeControl, slots: int, users: int, shown: str
@@ -104,7 +104,7 @@ def test_an_answer_without_a_view_of_its_own_is_its_fields_and_tables(fake: Fake
 def test_nothing_to_show_is_said_where_it_disturbs_no_program(fake: FakeControl) -> None:
     done = ctl("call", "ListFaults", at=fake)
 
-    assert (done.exit_code, done.stdout, done.stderr) == (0, "", "nothing\n")
+    assert (done.exit_code, done.stdout, done.stderr) == (0, "", "no results\n")
     assert ctl("call", "ListFaults", "-o", "json", at=fake).data == {"faults": []}
     assert ctl("call", "RestartDriver", at=fake).stderr == "done\n"
 
@@ -179,17 +179,18 @@ def test_calls_are_one_line_each(fake: FakeControl) -> None:
 
     start = "10:20:30.405  12.5 ms  ControllerPublishVolume  i-1"
     about = "volume_id=vol-1 volume_capability={a=1}"
+    violation = "[spec violation: odd]"
     assert done.lines == [
         (
-            "NUMBER  START         TOOK     RPC                      NODE  CODE       FAULTS  "
+            "NUMBER  START         LATENCY  RPC                      NODE  CODE       FAULTS  "
             "REQUEST, ERROR"
         ),
-        f"7       {start}   OK         slow    {about} [note: odd]",
-        f"8       {start}   NOT_FOUND  slow    {about} -> no volume\\x0aof that name [note: odd]",
+        f"7       {start}   OK         slow    {about} {violation}",
+        f"8       {start}   NOT_FOUND  slow    {about} -> no volume\\x0aof that name {violation}",
     ]
     assert done.stderr.splitlines() == [
-        "5 calls match, these are the newest 2; see limit=",
-        "2 older calls are forgotten",
+        "showing the newest 2 of 5 calls; use limit=N for more",
+        "the journal has dropped 2 older calls",
     ]
 
 
@@ -226,7 +227,7 @@ def test_a_scenario_is_printed_as_its_file_says_it(fake: FakeControl) -> None:
 
     assert ctl("export", at=fake).stdout == text
     loaded = ctl("load", "x", at=fake)
-    assert (loaded.stdout, loaded.stderr) == ("scenario x is loaded\n", "warning: odd\n")
+    assert (loaded.stdout, loaded.stderr) == ("loaded scenario x\n", "warning: odd\n")
 
 
 def test_on_a_terminal_the_last_column_ends_where_the_line_does(

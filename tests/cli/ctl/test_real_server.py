@@ -87,6 +87,55 @@ def test_a_call_is_held_seen_and_released(server: Serving) -> None:
     at(server, "expect", "Probe", "code=OK", f"after={number - 1}", "exactly=1")
 
 
+@pytest.mark.parametrize(
+    ("setting", "notice"),
+    [
+        ("times=2", ["barrier Probe will hold the next matching call too"]),
+        ("calls=1-3", ["barrier Probe may hold later calls too"]),
+        ("times=1", []),
+        ("calls=first 1", []),
+    ],
+)
+def test_release_reports_whether_later_calls_are_held(server, setting, notice):
+    at(server, "hold", "NodeGetInfo")
+    at(server, "hold", "Probe", setting)
+    with server.connect() as client:
+        call = client.identity.Probe.future(csi_pb2.ProbeRequest(), timeout=60)
+        at(server, "call", "WaitForHeld", "Probe")
+        released = at(server, "release", "Probe")
+        call.result()
+
+    assert released.stderr.splitlines()[:1] == notice
+
+
+def test_faults_lists_state_and_counters(server):
+    assert at(server, "faults").stderr == "no faults\n"
+    at(server, "fail", "Probe", "name=once", "delay=1ms", "times=1")
+    at(server, "fail", "attach", "name=busy", "error=Throttled")
+    at(server, "fail", "Probe", "name=quit", "exit=0", "enabled=false")
+    probe(server)
+
+    assert at(server, "faults").lines == [
+        "NAME  TARGET  STATE      MATCHED  ACTED  SETTINGS",
+        "once  Probe   exhausted  1        1      times=1 delay=1ms",
+        "busy  attach  active     0        0      error=Throttled",
+        "quit  Probe   disabled   0        0      exit=0",
+    ]
+
+
+def test_volumes_lists_csi_names_and_attachments(server):
+    capability = 'volume_capabilities={"mount": {}, "access_mode": {"mode": 1}}'
+    size = f"capacity_range.required_bytes={3 * 2**30}"
+    created = at(server, "call", "CreateVolume", "pvc-1", capability, size, "-o", "json")
+    volume_id = created.data["volume"]["volume_id"]
+    at(server, "attach", "i-worker-1", volume_id)
+
+    rows = [line.split() for line in at(server, "volumes").lines]
+
+    assert [volume_id, "pvc-1", "3Gi", "region-1a", "i-worker-1"] in rows
+    assert at(server, "volumes", "none-*").stderr == "no volumes\n"
+
+
 def test_a_call_of_csi_is_made_and_fails_as_a_fault_says(server: Serving) -> None:
     words = ["call", "ControllerGetNodeInfo", "i-worker-1", "--endpoint", str(server.path)]
     at(server, "fail", "ControllerGetNodeInfo", "code=ABORTED", "times=1", "message=no luck")
@@ -146,5 +195,5 @@ def test_who_follows_a_server_that_stops_is_told(tmp_path: Path) -> None:
         _, errors = process.communicate(timeout=60)
 
     assert process.returncode == 3
-    assert errors.startswith(b"Error: nobody answers at unix://")
+    assert errors.startswith(b"Error: cannot reach unix://")
     assert len(errors.splitlines()) == 1
