@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import tempfile
 from pathlib import Path
 from urllib.parse import quote
 
@@ -63,8 +64,6 @@ def temporary_place(most_bytes: int) -> str:
 
     Of the bytes that a socket's path has the place may take `most_bytes`; else it is /tmp.
     """
-    import tempfile  # noqa: PLC0415 - a server starts without it
-
     usual = tempfile.gettempdir()
     if len(os.fsencode(usual)) <= most_bytes:
         return usual

@@ -29,10 +29,8 @@ from tests.waiting import wait_until
 _PID_DIGITS = 10
 _IMPORTED = (
     "cli.serve",
-    "control.services",
     "dashboard.app",
     "metrics.metrics",
-    "server.reflection",
 )
 """What one server or another needs."""
 

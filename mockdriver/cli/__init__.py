@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import gc
 import os
 import sys
 from importlib import import_module
-from types import ModuleType
 from typing import Any
 
 import click
@@ -18,24 +16,6 @@ from mockdriver.validation.mistakes import ScenarioMistakes, unknown_name
 # gRPC writes lines of its own to standard error, about connections that end, for one: they are
 # neither text nor JSON of our log. Who wants them sets the variable.
 os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
-
-
-def _import_later(name: str) -> None:
-    """Let `import name` take no time: the module is loaded when something of it is first used."""
-
-    def load(attribute: str) -> Any:
-        if sys.modules.get(name) is placeholder:
-            del sys.modules[name]
-        return getattr(import_module(name), attribute)
-
-    placeholder = ModuleType(name)
-    placeholder.__getattr__ = load  # type: ignore[method-assign]
-    sys.modules.setdefault(name, placeholder)
-
-
-# grpc imports them, and we use the rest of it only: a tenth of the start of a server.
-_import_later("asyncio")
-_import_later("grpc.aio")
 
 COMMANDS = {
     "serve": "mockdriver.cli.serve",
@@ -59,11 +39,7 @@ class _LazyCommands(click.Group):
         module = COMMANDS.get(cmd_name)
         if module is None:
             return None
-        # Imports make many objects and no garbage: looking for some costs a tenth of the start.
-        gc.disable()
         command = getattr(import_module(module), cmd_name)
-        gc.freeze()
-        gc.enable()
         assert isinstance(command, click.Command)
         return command
 

@@ -1,4 +1,4 @@
-"""The ways in which a server ends: by a signal, with whoever started it, and as by a crash."""
+"""Supervises a server: stops it on a signal, when stdin closes, or when a socket is removed."""
 
 from __future__ import annotations
 
@@ -7,10 +7,13 @@ import logging
 import os
 import signal
 import stat
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import NoReturn
 
-from mockdriver.runtime import Runtime
+from mockdriver.runtime import Runtime, WallRuntime
+from mockdriver.server.config import ServerConfig
+from mockdriver.server.listening import Listening
 from mockdriver.server.own_files import remove_own_files
 
 STOP_SIGNALS = {signal.SIGTERM, signal.SIGINT, signal.SIGHUP}
@@ -23,6 +26,43 @@ _STDIN = 0
 _READ_BYTES = 65536
 
 _log = logging.getLogger("mockdriver")
+
+
+@contextlib.contextmanager
+def blocked_signals() -> Iterator[None]:
+    """Leave stop signals pending for sigwait(). Threads started in the block inherit the mask."""
+    before = signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
+    try:
+        yield
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, before)
+
+
+def serve_until_stopped(listening: Listening, config: ServerConfig) -> int:
+    """Wait for a reason to stop, shut down gracefully, and return the exit code."""
+    runtime = WallRuntime()
+    wait_for_signal = on_signals(runtime)
+    lost: list[Path] = []
+
+    def stop_for_loss(paths: list[Path]) -> None:
+        lost.extend(paths)
+        _log.error(
+            "socket %s was removed or replaced by somebody else: no client can find this server "
+            "any more, so it ends",
+            ", ".join(map(str, paths)),
+        )
+        os.kill(os.getpid(), signal.SIGTERM)
+
+    if config.until_stdin_closes:
+        stop_when_stdin_closes(runtime)
+    listening.watch(stop_for_loss)
+    name = wait_for_signal().name
+    _log.info("%s: no new calls, those in flight may finish for %g s", name, config.grace_seconds)
+    listening.close(config.grace_seconds)
+    _log.info("stopped")
+    for number in STOP_SIGNALS:  # A late signal must not change the exit code.
+        signal.signal(number, signal.SIG_IGN)
+    return 1 if lost else 0
 
 
 def end_at_once(number: int) -> NoReturn:
@@ -89,20 +129,3 @@ def _is_held_open() -> bool:
     except OSError:
         return False
     return stat.S_ISFIFO(mode) or stat.S_ISSOCK(mode)
-
-
-def crash_with(*last_words: Callable[[], object]) -> Callable[[str, int], None]:
-    """Return what ends the process for a fault, by its name, with an exit code.
-
-    Nothing is stopped, no call is answered, and sockets stay behind: the next start takes them
-    over. But there is no mock any more that could be asked what happened, so `last_words`, which
-    write what is left of the log and of the record of calls, are run first.
-    """
-
-    def end(fault: str, exit_code: int) -> None:
-        _log.error("fault %s ends the process with exit code %d", fault, exit_code)
-        for last_word in last_words:
-            last_word()
-        os._exit(exit_code)
-
-    return end

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from urllib.parse import quote
 
+import mockdriver
 from mockdriver.driver.capabilities import (
     CONTROLLER_SERVICE,
     CREATE_DELETE_VOLUME,
@@ -19,9 +20,32 @@ from mockdriver.driver.capabilities import (
     PUBLISH_UNPUBLISH_VOLUME,
     Capabilities,
 )
+from mockdriver.driver.driver import Role
 from mockdriver.endpoint import DEFAULT_ENDPOINT
+from mockdriver.server.assembly import RunningServer
 
 FIRST_VOLUME = "pvc-1"
+_HTTP = {"metrics": "metrics", "dashboard": "page"}
+
+
+def banner(running: RunningServer) -> str:
+    """Return the text that announces a ready server."""
+    plan, world = running.plan, running.server.world
+    http = [f"{_HTTP[name]} on {url}" for name, url in running.urls.items()]
+    parts = [f"scenario {world.loaded.name}", str(plan), *http]
+    lines = [f"mockdriver {mockdriver.__version__} is ready: {', '.join(parts)}"]
+    if plan.endpoint is not None and plan.role is Role.ALL:
+        driver = world.driver
+        topology = {} if plan.node_id is None else driver.topology_of(plan.node_id)
+        lines += grpcurl_lines(
+            plan.endpoint,
+            plan.node_id,
+            driver.id_of_volume(FIRST_VOLUME),
+            topology,
+            driver.config.capabilities,
+        )
+        lines += ctl_lines(plan.control, running.urls.get("dashboard"))
+    return "\n".join(lines)
 
 
 def grpcurl_lines(

@@ -32,11 +32,3 @@ class ScenarioRefused(ControlError):
 
 class StateNotSayable(ControlError):
     """The state is more than a scenario file can say, or has what none can say."""
-
-
-class SnapshotNotFound(ControlError):
-    """No snapshot has this name."""
-
-
-class TooManySnapshots(ControlError):
-    """There are as many snapshots as there can be."""

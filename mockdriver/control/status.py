@@ -13,6 +13,7 @@ from mockdriver.control import errors
 from mockdriver.driver import status
 from mockdriver.faults import errors as faults
 from mockdriver.journal import waiting as journal
+from mockdriver.state.world import SnapshotNotFound, TooManySnapshots
 from mockdriver.validation.mistakes import InvalidInput
 
 Code = grpc.StatusCode
@@ -33,8 +34,8 @@ CODES: dict[type[Exception], grpc.StatusCode] = {
     errors.CallNotFound: Code.NOT_FOUND,
     errors.ScenarioRefused: Code.INVALID_ARGUMENT,
     errors.StateNotSayable: Code.FAILED_PRECONDITION,
-    errors.SnapshotNotFound: Code.NOT_FOUND,
-    errors.TooManySnapshots: Code.RESOURCE_EXHAUSTED,
+    SnapshotNotFound: Code.NOT_FOUND,
+    TooManySnapshots: Code.RESOURCE_EXHAUSTED,
 }
 
 ERROR_KEY = "mockdriver-error"

@@ -23,9 +23,9 @@ from mockdriver.driver.calls import Handler
 from mockdriver.driver.driver import Role
 from mockdriver.endpoint import EndpointMistake, parse_endpoint, require_short
 from mockdriver.journal import Journal
-from mockdriver.server.answers import Answers
 from mockdriver.server.listening import ListeningPlan
 from mockdriver.server.mock_server import MockServer
+from mockdriver.server.router import Router
 from mockdriver.server.sockets import SocketServer
 
 FOLDER_OPTION = "--kubelet-registration-dir"
@@ -155,11 +155,10 @@ class RegistrationSocket:
         self.path = registration.path
         self._registration = registration
         self._mock = server
-        # Those that no held call keeps: a kubelet waits for GetInfo one second only.
-        self._answers = Answers(server.threads)
+        self._router = Router(server.threads)
         methods = _methods(registration, server.name, server.journal)
-        self._answers.add(SERVICE.full_name, methods, server.threads.desk)
-        self._answers.add_reflection(server.threads.desk)
+        self._router.add(SERVICE.full_name, methods, server.threads.health)
+        self._router.add_reflection()
         self._socket: SocketServer | None = None
         self._made = 0
         self._trouble = ""
@@ -172,7 +171,7 @@ class RegistrationSocket:
         _make_folder(self.path.parent)
         try:
             bind_as = hidden_name(self.path, self._made)
-            self._socket = SocketServer(self.path, self._answers, bind_as)
+            self._socket = SocketServer(self.path, self._router, bind_as)
         except EndpointMistake as mistake:
             raise EndpointMistake(f"{FOLDER_OPTION}: {mistake}") from None
         self._made += 1

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import mockdriver
 from mockdriver.cloud import Cloud
+from mockdriver.control.services import ControlServices
 from mockdriver.driver.calls import EndProcess
 from mockdriver.driver.capabilities import Capabilities, Capability
 from mockdriver.driver.context import DriverConfig, NodeInfoReply
@@ -25,19 +24,12 @@ from mockdriver.scenario.codec import record
 from mockdriver.scenario.driver_model import DriverModel
 from mockdriver.scenario.load import LoadedScenario
 from mockdriver.server import health
-from mockdriver.server.answers import Answers, CsiAnswers
+from mockdriver.server.router import CsiRouter, Router
 from mockdriver.server.sockets import SocketServer
 from mockdriver.server.threads import ServerThreads
 from mockdriver.state.world import World
 
-if TYPE_CHECKING:
-    from mockdriver.control.services import ControlServices
-
 _LOOK_SECONDS = 0.1
-
-_CONTROL = tuple(
-    f"mockdriver.control.v1.{name}" for name in ("Cloud", "Faults", "Journal", "State", "Clock")
-)
 
 
 class MockServer:
@@ -51,20 +43,14 @@ class MockServer:
         self.journal = world.journal
         self.faults = world.faults
         self.on_call = on_call
+        self.control = ControlServices(world)
         self.health = health.Health()
         self.threads = ServerThreads(world.runtime)
         self._sockets: list[SocketServer] = []
         self._stopping: list[SocketServer] = []
-        self._csi: list[CsiAnswers] = []
-        self._following: list[CsiAnswers] = []
+        self._csi: list[CsiRouter] = []
+        self._following: list[CsiRouter] = []
         world.on_switch(self._switch)
-
-    @cached_property
-    def control(self) -> ControlServices:
-        """The control API, imported at its first call: a driver answers without it."""
-        from mockdriver.control.services import ControlServices  # noqa: PLC0415 - see above
-
-        return ControlServices(self.world)
 
     def listen(
         self,
@@ -80,25 +66,24 @@ class MockServer:
         With `control` the control API is served there too. With `follow` the node is the first one
         of each scenario that is loaded later. Raises EndpointMistake.
         """
-        csi = CsiAnswers(self.threads, self.world.driver, node_id, role)
+        csi = CsiRouter(self.threads, self.world.driver, node_id, role)
         self._csi.append(csi)
         if follow:
             self._following.append(csi)
         self._open(path, csi, control=control)
 
     def listen_for_control(self, path: Path) -> None:
-        self._open(path, Answers(self.threads), control=True)
+        self._open(path, Router(self.threads), control=True)
 
-    def _open(self, path: Path, answers: Answers, *, control: bool) -> None:
+    def _open(self, path: Path, router: Router, *, control: bool) -> None:
         if not self._sockets:
             self.threads.start()
         if control:
-            answers.add_later(
-                _CONTROL, lambda: self.control.handlers().items(), self.threads.control
-            )
-        answers.add(health.SERVICE, self.health.methods(answers.services), self.threads.desk)
-        answers.add_reflection(self.threads.reflection)
-        self._sockets.append(SocketServer(path, answers))
+            for service, methods in self.control.handlers().items():
+                router.add(service, methods, self.threads.control)
+        router.add(health.SERVICE, self.health.methods(router.services), self.threads.health)
+        router.add_reflection()
+        self._sockets.append(SocketServer(path, router))
 
     def _switch(self, driver: Driver, loaded: LoadedScenario) -> None:
         instances = loaded.instances

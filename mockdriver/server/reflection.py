@@ -1,33 +1,53 @@
-"""Reflection: the server describes itself, so that its clients need no proto file.
-
-Imported at the first call: with what the library needs it is a tenth of the start of a server.
-"""
+"""gRPC server reflection, v1 and v1alpha, so that clients need no proto files."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
 from typing import Any
 
+import grpc
+from google.protobuf import text_format
 from google.protobuf.descriptor import FileDescriptor
 from google.protobuf.descriptor_pb2 import DescriptorProto, FileDescriptorProto
 from google.protobuf.descriptor_pool import Default
 
-# For what describes the details of errors, and the control API.
+# Registers the descriptors of error details.
 from google.rpc import error_details_pb2 as _details  # noqa: F401
 from google.rpc import status_pb2 as _status  # noqa: F401
 from grpc_reflection.v1alpha import reflection, reflection_pb2
 
-from mockdriver.control import services as _control_services  # noqa: F401
+SERVICES = ("grpc.reflection.v1.ServerReflection", reflection.SERVICE_NAME)
 
 
-def reflect(services: Iterable[str], requests: Iterable[bytes], context: Any) -> Iterator[bytes]:
-    """Answer ServerReflectionInfo on a socket with these services, by their full names."""
-    read = map(reflection_pb2.ServerReflectionRequest.FromString, requests)
-    servicer = _Reflection(services, pool=_PoolWithMethods())
-    for response in servicer.ServerReflectionInfo(read, context):
-        yield response.SerializeToString()
+def methods(services: Sequence[str]) -> dict[str, grpc.RpcMethodHandler[Any, Any]]:
+    """Return the methods of either version. The two have the same wire format."""
+    _register_v1()
+
+    def reflect(requests: Iterator[Any], context: grpc.ServicerContext) -> Iterator[Any]:
+        servicer = _Reflection(services, pool=_PoolWithMethods())
+        return servicer.ServerReflectionInfo(requests, context)
+
+    return {
+        "ServerReflectionInfo": grpc.stream_stream_rpc_method_handler(
+            reflect,
+            reflection_pb2.ServerReflectionRequest.FromString,
+            reflection_pb2.ServerReflectionResponse.SerializeToString,
+        )
+    }
+
+
+def _register_v1() -> None:
+    """Derive the v1 descriptor from v1alpha, the only one that grpcio-reflection ships."""
+    try:
+        Default().FindServiceByName(SERVICES[0])
+    except KeyError:
+        v1alpha = FileDescriptorProto.FromString(reflection_pb2.DESCRIPTOR.serialized_pb)
+        v1alpha.ClearField("options")  # They mark the file as deprecated.
+        text = text_format.MessageToString(v1alpha).replace("v1alpha", "v1")
+        v1 = text_format.Parse(text, FileDescriptorProto())
+        Default().AddSerializedFile(v1.SerializeToString())
 
 
 class _Reflection(reflection.ReflectionServicer):  # type: ignore[misc] # has no types

@@ -9,13 +9,12 @@ import resource
 import socket
 import stat
 from pathlib import Path
-from typing import Any, cast
 
 import grpc
 
 from mockdriver.endpoint import EndpointMistake, grpc_target
-from mockdriver.server.answers import Answers
 from mockdriver.server.own_files import OwnFile
+from mockdriver.server.router import Router
 
 MAX_RECEIVE_BYTES = 64 * 1024 * 1024
 """So that an oversized field reaches our own check, which names it, before gRPC's does."""
@@ -100,7 +99,7 @@ def _answers(path: Path) -> bool:
 class SocketServer:
     """Answers on one socket as soon as it is made."""
 
-    def __init__(self, path: Path, answers: Answers, bind_as: Path | None = None) -> None:
+    def __init__(self, path: Path, router: Router, bind_as: Path | None = None) -> None:
         """Bind and start; raises EndpointMistake.
 
         `bind_as` is another name in the folder to bind first, if the usual one will not do.
@@ -113,8 +112,8 @@ class SocketServer:
         # No maximum_concurrent_rpcs: gRPC would answer RESOURCE_EXHAUSTED by itself, and a CO
         # would take that for a full node.
         self._server = grpc.server(
-            cast(Any, answers),
-            handlers=[answers],
+            router.threads.rejections,
+            handlers=[router],
             options=[
                 ("grpc.max_receive_message_length", MAX_RECEIVE_BYTES),
                 ("grpc.so_reuseport", 0),

@@ -1,114 +1,152 @@
-"""Threads that calls run on: started when needed, and apart by who may keep them."""
+"""The thread pools that run RPCs."""
 
 from __future__ import annotations
 
-import sys
+import logging
 from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
+from functools import partial
 from queue import SimpleQueue
+from typing import Any
 
 from mockdriver.endpoint import EndpointMistake
 from mockdriver.runtime import Runtime, Thread
 
 CSI_THREADS = 1_000
-"""A CSI call that is held, or waits for the cloud, keeps one."""
+"""A CSI call occupies a thread while it is held or waits for the cloud."""
 
 CONTROL_THREADS = 200
-"""Calls of the control API at once. One that waits, and a stream, keep one each."""
+"""Each waiting control RPC and each stream occupies a thread."""
 
 MAX_CALLS = 100_000
-"""Of a kind at once; those beyond the threads wait for one, which comes free: fewer can be held."""
+"""The most running and queued RPCs per pool."""
 
-_FIRST_THREADS = 32
-"""More than a server without calls has, where there are many processors."""
+MAX_IDLE_THREADS = 32
+"""Per pool. Further threads exit when their RPC ends."""
+
+_STARTUP_THREADS = 32
+"""More than an idle server uses, even on a machine with many cores."""
+
+_log = logging.getLogger("mockdriver")
 
 
-class Threads:
-    """At most so many, for at most so many calls at once."""
+class ThreadPool(ThreadPoolExecutor):
+    """A pool that shrinks after a burst and survives a failure to start a thread.
 
-    def __init__(self, runtime: Runtime, name: str, most: int, calls: int = 0) -> None:
+    The standard pool does neither. It is the base class because grpcio checks for that type.
+    """
+
+    def __init__(self, runtime: Runtime, name: str, max_threads: int, max_calls: int = 0) -> None:
+        super().__init__(max_threads)
+        self.calls = 0
+        """The number of running and queued calls."""
         self._runtime = runtime
         self._name = name
-        self._most = most
-        self._calls = max(most, calls)
+        self._max_threads = max_threads
+        self._max_calls = max(max_threads, max_calls)
+        self._rejected = 0
         self._lock = runtime.lock()
-        self._work: SimpleQueue[Callable[[], object] | None] = SimpleQueue()
-        self._threads: list[Thread] = []
-        self.taken = 0
+        self._queue: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
+        self._workers: dict[object, Thread] = {}
 
-    def start(self) -> bool:
-        """Start one more; False where the system has none left."""
+    def start_thread(self) -> bool:
+        """Add a thread. Return False if the operating system refuses."""
+        key = object()
         try:
-            self._threads.append(self._runtime.start(self._work_on, self._name))
+            self._workers[key] = self._runtime.start(partial(self._work, key), self._name)
         except RuntimeError:
             return False
         return True
 
-    def take(self) -> bool:
-        """Take a place for one call, whose `run` comes next; False if there is none."""
+    def admits(self) -> bool:
+        """Return whether the pool has capacity for another call. Nothing is reserved."""
         with self._lock:
-            threads = len(self._threads)
-            if self.taken >= self._calls or (
-                threads <= self.taken and threads < self._most and not self.start()
-            ):
+            if self.calls >= self._max_calls or not self._grow():
+                if not self._rejected:
+                    _log.warning("the %s thread pool is exhausted; rejecting calls", self._name)
+                self._rejected += 1
                 return False
-            self.taken += 1
+            if self._rejected:
+                message = "the %s thread pool recovered after rejecting %d calls"
+                _log.warning(message, self._name, self._rejected)
+                self._rejected = 0
             return True
 
-    def run(self, work: Callable[[], object]) -> None:
-        self._work.put(work)
+    def submit(self, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Future[Any]:
+        future: Future[Any] = Future()
+        with self._lock:
+            self._grow()
+            self.calls += 1
+        self._queue.put(partial(_run, future, partial(function, *args, **kwargs)))
+        return future
 
-    def _work_on(self) -> None:
-        while (work := self._work.get()) is not None:
-            work()
-            del work  # nothing of a call stays while the thread waits for the next one
+    def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
+        """End the threads after all queued calls have run."""
+        with self._lock:
+            workers, self._workers = self._workers, {}
+        for _ in workers:
+            self._queue.put(None)
+        if wait:
+            for thread in workers.values():
+                thread.join()
+
+    def _grow(self) -> bool:
+        """Start a thread if none is idle and the limit allows it. Return False if that fails."""
+        count = len(self._workers)
+        return count > self.calls or count >= self._max_threads or self.start_thread()
+
+    def _work(self, key: object) -> None:
+        while (call := self._queue.get()) is not None:
+            call()
+            del call  # An idle thread must not keep the request alive.
             with self._lock:
-                self.taken -= 1
+                self.calls -= 1
+                if len(self._workers) - self.calls > MAX_IDLE_THREADS:
+                    del self._workers[key]
+                    return
 
-    def close(self) -> None:
-        """End the threads, once all calls have ended."""
-        for _ in self._threads:
-            self._work.put(None)
-        while self._threads:
-            self._threads.pop().join()
+
+def _run(future: Future[Any], function: Callable[[], Any]) -> None:
+    if future.set_running_or_notify_cancel():
+        try:
+            future.set_result(function())
+        except Exception as error:
+            future.set_exception(error)
 
 
 def require_threads(runtime: Runtime) -> None:
-    """Raise EndpointMistake if the system has too few left to begin with.
-
-    gRPC would try to start its own for ever.
-    """
-    spare = Threads(runtime, "spare", _FIRST_THREADS)
-    are_enough = all(spare.start() for _ in range(_FIRST_THREADS))
-    spare.close()
-    if not are_enough:
-        raise EndpointMistake(
-            f"the system has no {_FIRST_THREADS} threads left for this process: raise the limit of "
-            "the container (pids) or of the user (ulimit -u)"
-        )
+    """Raise EndpointMistake if too few threads are available. gRPC would retry forever."""
+    with ThreadPool(runtime, "spare", _STARTUP_THREADS) as spare:
+        if not all(spare.start_thread() for _ in range(_STARTUP_THREADS)):
+            raise EndpointMistake(
+                f"the server cannot start {_STARTUP_THREADS} threads; raise the container's pids "
+                "limit or the user's process limit (ulimit -u)"
+            )
 
 
 class ServerThreads:
-    """All threads for calls. Those who can be held have their own, and never keep another's."""
+    """One pool per kind of RPC, so that blocked calls of one kind never starve another."""
 
     def __init__(self, runtime: Runtime) -> None:
-        self.csi = Threads(runtime, "call", CSI_THREADS, MAX_CALLS)
-        self.identity = Threads(runtime, "identity", CSI_THREADS, MAX_CALLS)
-        self.control = Threads(runtime, "control", CONTROL_THREADS, MAX_CALLS)
-        self.desk = Threads(runtime, "desk", 100, MAX_CALLS)
-        """For health, and for kubelets, who wait for one second only."""
-        self.reflection = Threads(runtime, "reflection", 100)
-        self.refusals = Threads(runtime, "refusal", 1, sys.maxsize)
-        self._all: tuple[Threads, ...] = tuple(vars(self).values())
+        self.csi = ThreadPool(runtime, "csi", CSI_THREADS, MAX_CALLS)
+        self.identity = ThreadPool(runtime, "identity", CSI_THREADS, MAX_CALLS)
+        self.control = ThreadPool(runtime, "control", CONTROL_THREADS, MAX_CALLS)
+        self.health = ThreadPool(runtime, "health", 100, MAX_CALLS)
+        """Also serves kubelet registration, which times out after one second."""
+        self.reflection = ThreadPool(runtime, "reflection", 100)
+        self.rejections = ThreadPool(runtime, "rejection", 1)
+        """gRPC's default pool. It runs handlers without a route, which must not block."""
+        self._pools: tuple[ThreadPool, ...] = tuple(vars(self).values())
 
     def start(self) -> None:
-        """Start one of each, for the time when the system has none left."""
-        for threads in self._all:
-            threads.start()
+        """Start one thread per pool, in case none can be started later."""
+        for pool in self._pools:
+            pool.start_thread()
 
     def are_idle(self) -> bool:
-        """Tell whether no CSI call is in flight: who only watches is waited for by nobody."""
-        return self.csi.taken == self.identity.taken == 0
+        """Return whether no CSI call is in flight. Shutdown does not wait for watchers."""
+        return self.csi.calls == self.identity.calls == 0
 
     def close(self) -> None:
-        for threads in self._all:
-            threads.close()
+        for pool in self._pools:
+            pool.shutdown()

@@ -13,7 +13,6 @@ from dataclasses import dataclass, field
 
 from mockdriver.cloud import Caller, Cloud, CloudSnapshot
 from mockdriver.cloud.errors import quoted
-from mockdriver.control.errors import SnapshotNotFound, TooManySnapshots
 from mockdriver.driver.context import DriverConfig
 from mockdriver.driver.driver import Driver
 from mockdriver.driver.mounts.mount_table import MountsState, MountTables
@@ -32,6 +31,14 @@ MAX_SNAPSHOTS = 100
 
 Switch = Callable[[Driver, LoadedScenario], None]
 """Lets the sockets serve another driver, of the same scenario or of a new one."""
+
+
+class SnapshotNotFound(Exception):
+    """No state snapshot has this name."""
+
+
+class TooManySnapshots(Exception):
+    """The limit of state snapshots is reached."""
 
 
 @dataclass

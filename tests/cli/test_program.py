@@ -28,14 +28,6 @@ def run(*command: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-def loaded_by(*arguments: str) -> set[str]:
-    """Return the modules that the program imports when it is run with arguments."""
-    done = run(sys.executable, "-X", "importtime", "-m", "mockdriver", *arguments)
-    assert done.returncode == 0, done.stderr
-    modules = re.findall(r"^import time:.*\| +(\S+)$", done.stderr, re.MULTILINE)
-    return set(modules)
-
-
 @pytest.mark.parametrize("command", [(SCRIPT,), MODULE], ids=["script", "module"])
 def test_the_version_is_printed(command: tuple[str, ...]) -> None:
     done = run(*command, "--version")
@@ -61,23 +53,6 @@ def test_what_needs_no_grpc_does_not_load_it(arguments: list[str]) -> None:
     assert loaded[0] == "loaded:"
     assert "click" in loaded
     assert HEAVY.isdisjoint(loaded)
-
-
-def test_a_command_loads_what_it_needs_and_no_more() -> None:
-    loaded = loaded_by("serve", "--help")
-    assert "grpc" in loaded
-    # Each costs a start 2 to 10 % of its time.
-    dear = {
-        "asyncio",
-        "difflib",
-        "grpc_reflection.v1alpha",
-        "hashlib",
-        "importlib.metadata",
-        "mockdriver.control.services",
-    }
-    assert dear.isdisjoint(loaded)
-    assert "grpc" not in loaded_by("check", "kep-6011-example")
-    assert "grpc" not in loaded_by("scenarios")
 
 
 def invoke(*arguments: str) -> tuple[int, str]:

@@ -13,7 +13,7 @@ import pytest
 from csi_spec import csi_pb2
 from mockdriver.client import ControlClient
 from mockdriver.co.csi_client import CsiClient
-from mockdriver.server.answers import NODE_KEY
+from mockdriver.server.router import NODE_KEY
 from tests.server.in_process import make
 
 SCENARIO = """

@@ -6,8 +6,6 @@ import logging
 import os
 import signal
 import socket
-import subprocess
-import sys
 from collections.abc import Iterator
 from itertools import pairwise
 from pathlib import Path
@@ -347,13 +345,6 @@ def test_a_kubelet_is_untold_at_once_while_calls_in_flight_go_on(
 
         wait_until(lambda: names_in(folder) == [], "the registration socket is gone")
         assert not publishing.done(), "the call in flight goes on"
-
-
-def test_a_server_without_a_kubelet_does_not_pay_for_the_code() -> None:
-    program = "import sys, mockdriver.cli.serve; print([n for n in sys.modules if 'kubelet' in n])"
-    done = subprocess.run([sys.executable, "-c", program], capture_output=True, check=True)
-
-    assert done.stdout == b"[]\n"
 
 
 # ------------------------------------------------------------------------------- block volumes

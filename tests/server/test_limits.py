@@ -9,8 +9,6 @@ from collections import Counter
 from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
-from types import SimpleNamespace
-from typing import Any
 
 import grpc
 import pytest
@@ -23,7 +21,6 @@ from mockdriver.co.csi_client import CsiClient
 from mockdriver.endpoint import EndpointMistake, grpc_target
 from mockdriver.runtime import Thread, WallRuntime
 from mockdriver.server import threads
-from mockdriver.server.answers import Answers
 from tests.conftest import Serve
 from tests.dashboard.asking import site
 from tests.requests import begin_publish, is_ready, published_ids
@@ -67,8 +64,8 @@ def test_where_no_thread_is_left_a_call_is_refused_and_the_server_lives_on(
         runtime.left = 1_000
         assert len(published_ids(client, "i-1")) == 3
         assert [item.getMessage() for item in caplog.records] == [
-            "no thread or file is left for a call: such calls are refused",
-            "refused for lack of threads or files: 7 calls; now there are some",
+            "the csi thread pool is exhausted; rejecting calls",
+            "the csi thread pool recovered after rejecting 7 calls",
         ]
         monkeypatch.setattr(threading.Thread, "start", no_thread)
         server.stop(3600)
@@ -80,24 +77,8 @@ def test_a_server_does_not_begin_with_too_few_threads() -> None:
     runtime = Sparse()
     threads.require_threads(runtime)
     runtime.left = 20
-    with pytest.raises(EndpointMistake, match="the system has no 32 threads left"):
+    with pytest.raises(EndpointMistake, match="cannot start 32 threads"):
         threads.require_threads(runtime)
-
-
-def test_what_could_not_be_loaded_once_is_loaded_by_the_next_call() -> None:
-    answers = Answers(threads.ServerThreads(WallRuntime()))
-    method: Any = grpc.unary_unary_rpc_method_handler(lambda request, _: request)
-    tries = iter([OSError("Too many open files"), {"s": {"Rpc": method}}.items()])
-
-    def load() -> Any:
-        found = next(tries)
-        if isinstance(found, OSError):
-            raise found
-        return found
-
-    answers.add_later(["s"], load, threads.Threads(WallRuntime(), "x", 1))
-    assert answers.service(SimpleNamespace(method="/s/Rpc")) is not method
-    assert answers.service(SimpleNamespace(method="/s/Rpc")) is method
 
 
 def no_thread(thread: threading.Thread) -> None:
@@ -171,7 +152,7 @@ def test_where_no_descriptor_is_left_what_is_open_goes_on_and_the_log_is_quiet()
         assert page.server.log().count("Too many open files") == 1
 
 
-@pytest.mark.parametrize("kind", ["csi", "identity", "control", "desk"])
+@pytest.mark.parametrize("kind", ["csi", "identity", "control", "health"])
 def test_calls_beyond_the_threads_wait_for_one(kind: str) -> None:
     pool = getattr(threads.ServerThreads(WallRuntime()), kind)
     go_on, done = threading.Event(), list[None]()
@@ -181,8 +162,24 @@ def test_calls_beyond_the_threads_wait_for_one(kind: str) -> None:
         done.append(None)
 
     for _ in range(1_500):
-        assert pool.take()
-        pool.run(work)
+        assert pool.admits()
+        pool.submit(work)
     go_on.set()
-    pool.close()
+    pool.shutdown()
     assert len(done) == 1_500
+
+
+def test_pool_releases_threads_after_a_burst():
+    def alive():
+        return sum(thread.name == "burst" for thread in threading.enumerate())
+
+    release = threading.Event()
+    with threads.ThreadPool(WallRuntime(), "burst", 200) as pool:
+        futures = [pool.submit(release.wait) for _ in range(200)]
+        peak = alive()
+        release.set()
+        assert peak == 200
+        assert all(future.result() for future in futures)
+        wait_until(lambda: alive() == threads.MAX_IDLE_THREADS, "surplus threads exit")
+        assert isinstance(pool.submit(int, "x").exception(), ValueError)
+    assert alive() == 0

@@ -64,6 +64,7 @@ def test_reflection_lists_what_is_there(role: Role, sockets: dict[Role, Path]) -
     assert {name for name in listed if not name.startswith("mockdriver.control.")} == {
         *(f"csi.v1.{service}" for service in SERVICES[role]),
         "grpc.health.v1.Health",
+        "grpc.reflection.v1.ServerReflection",
         "grpc.reflection.v1alpha.ServerReflection",
     }
 

@@ -1,0 +1,61 @@
+"""The settings of one server process."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+from mockdriver.driver.capabilities import Capability
+
+BIND, DIRECTORY = "bind", "directory"
+
+
+@dataclass(frozen=True, kw_only=True)
+class ServerConfig:
+    """One field per option of `mockdriver serve`, which defines the defaults and the help."""
+
+    scenario: str
+    endpoint: str | None
+    control_endpoint: str | None
+    role: str
+    node: str | None
+    node_socket_dir: Path | None
+    node_patterns: tuple[str, ...]
+    registration_dir: str | None
+    csi_socket: str | None
+    node_mounts: str
+    volumes_dir: Path | None
+    switches: Mapping[Capability, bool]
+    driver_name: str | None
+    node_info_reply: str | None
+    log_format: str
+    metrics_address: str | None
+    dashboard_address: str | None
+    dashboard_token: str | None
+    ready_file: Path | None
+    state_path: Path | None
+    resets_state: bool
+    journal_path: Path | None
+    journal_size: int
+    grace_seconds: float
+    until_stdin_closes: bool
+    seed: int | None
+
+
+class OptionError(ValueError):
+    """The value of a command-line option cannot be used."""
+
+    def __init__(self, option: str, message: str) -> None:
+        super().__init__(message)
+        self.option = option
+
+
+@contextmanager
+def option_errors(option: str, kind: type[Exception]) -> Iterator[None]:
+    """Report an exception of this kind as an OptionError."""
+    try:
+        yield
+    except kind as error:
+        raise OptionError(option, str(error)) from None

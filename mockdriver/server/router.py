@@ -1,0 +1,106 @@
+"""Maps the method name of an incoming RPC to its handler and thread pool."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, NamedTuple, TypeAlias
+from urllib.parse import unquote
+
+import grpc
+
+from csi_spec import csi_pb2
+from mockdriver.driver.driver import Driver, Role
+from mockdriver.server import reflection
+from mockdriver.server.threads import ServerThreads, ThreadPool
+
+NODE_KEY = "mockdriver-node"
+"""The metadata key that sends a Node RPC to another node. Its value is percent-encoded."""
+
+_NODE = "/csi.v1.Node/"
+
+Method: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"
+
+
+class Route(NamedTuple):
+    method: Method
+    pool: ThreadPool
+
+
+class Router(grpc.GenericRpcHandler):
+    """The services of one listener."""
+
+    def __init__(self, threads: ServerThreads) -> None:
+        self.services: list[str] = []
+        self.threads = threads
+        self._routes: dict[str, Route] = {}
+
+    def add(self, service: str, methods: Mapping[str, Method], pool: ThreadPool) -> None:
+        if service not in self.services:
+            self.services.append(service)
+        self._routes |= {f"/{service}/{rpc}": _route(item, pool) for rpc, item in methods.items()}
+
+    def add_reflection(self) -> None:
+        for service in reflection.SERVICES:
+            self.add(service, reflection.methods(self.services), self.threads.reflection)
+
+    def service(self, call: Any) -> Method | None:
+        """Return the handler for an RPC, or None if this listener does not serve it."""
+        route = self.find(call)
+        if route is None:
+            return None
+        return route.method if route.pool.admits() else _OVERLOADED
+
+    def find(self, call: Any) -> Route | None:
+        return self._routes.get(call.method)
+
+
+class CsiRouter(Router):
+    """Also routes the CSI services of a role to the current driver."""
+
+    def __init__(
+        self, threads: ServerThreads, driver: Driver, node_id: str | None, role: Role
+    ) -> None:
+        super().__init__(threads)
+        self.node_id = node_id
+        self.role = role
+        self.serve(driver)
+
+    def serve(self, driver: Driver) -> None:
+        """Route new RPCs to `driver`. RPCs in flight stay with the previous one."""
+        self._driver = driver
+        for name, handlers in driver.handlers(self.node_id, self.role).items():
+            pool = self.threads.identity if name == "Identity" else self.threads.csi
+            methods = {rpc: _method(handler) for rpc, handler in handlers.items()}
+            self.add(csi_pb2.DESCRIPTOR.services_by_name[name].full_name, methods, pool)
+
+    def find(self, call: Any) -> Route | None:
+        route = super().find(call)
+        if route is not None and call.method.startswith(_NODE):
+            for key, value in call.invocation_metadata or ():
+                if key == NODE_KEY:
+                    handlers = self._driver.node_handlers(unquote(value))
+                    return _route(_method(handlers[call.method.removeprefix(_NODE)]), route.pool)
+        return route
+
+
+def _route(method: Method, pool: ThreadPool) -> Route:
+    # This attribute is how grpcio selects a pool per method; its own health service uses it.
+    function: Any = (
+        method.unary_unary or method.unary_stream or method.stream_unary or method.stream_stream
+    )
+    function.experimental_thread_pool = pool
+    return Route(method, pool)
+
+
+def _method(handler: Any) -> Method:
+    if hasattr(handler, "experimental_non_blocking"):
+        return grpc.unary_stream_rpc_method_handler(handler)
+    return grpc.unary_unary_rpc_method_handler(handler)
+
+
+def _reject(requests: object, context: grpc.ServicerContext) -> bytes:
+    context.abort(grpc.StatusCode.UNAVAILABLE, "the server has no free thread; retry with backoff")
+
+
+# Declared as client-streaming so that gRPC does not wait for a request message first.
+_OVERLOADED: Method = grpc.stream_unary_rpc_method_handler(_reject)
