@@ -1,0 +1,7 @@
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: mockdriver
+  labels:
+    # The agents mount volumes, which requires privileged containers.
+    pod-security.kubernetes.io/enforce: privileged

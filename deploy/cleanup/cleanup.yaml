@@ -1,0 +1,55 @@
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: mockdriver-cleanup
+  labels:
+    pod-security.kubernetes.io/enforce: privileged
+---
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: mockdriver-cleanup
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: mockdriver-cleanup
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: mockdriver-cleanup
+    spec:
+      automountServiceAccountToken: false
+      terminationGracePeriodSeconds: 1
+      nodeSelector:
+        kubernetes.io/os: linux
+      tolerations:
+        - operator: Exists
+      initContainers:
+        - name: delete-data
+          image: mockdriver:dev
+          command: [sh, -c, "rm -rf /local/* /shared/*"]
+          resources:
+            requests: {cpu: 10m, memory: 8Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL], add: [DAC_OVERRIDE, FOWNER]}
+            runAsUser: 0
+          volumeMounts:
+            - {name: local, mountPath: /local}
+            - {name: shared, mountPath: /shared}
+      containers:
+        - name: done
+          image: mockdriver:dev
+          command: [sleep, infinity]
+          resources:
+            requests: {cpu: 1m, memory: 8Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+      volumes:
+        - name: local
+          hostPath: {path: /var/lib/mockdriver, type: DirectoryOrCreate}
+        - name: shared
+          hostPath: {path: /var/lib/mockdriver-shared, type: DirectoryOrCreate}

@@ -1,0 +1,13 @@
+# A kind cluster whose nodes share the directory that components/shared-data requires.
+apiVersion: kind.x-k8s.io/v1alpha4
+kind: Cluster
+nodes:
+  - role: control-plane
+    extraMounts:
+      - {hostPath: /var/tmp/mockdriver-shared, containerPath: /var/lib/mockdriver-shared}
+  - role: worker
+    extraMounts:
+      - {hostPath: /var/tmp/mockdriver-shared, containerPath: /var/lib/mockdriver-shared}
+  - role: worker
+    extraMounts:
+      - {hostPath: /var/tmp/mockdriver-shared, containerPath: /var/lib/mockdriver-shared}
