@@ -1,4 +1,4 @@
-"""The run: rounds of traffic with an attack each, until the time is over or a promise is broken."""
+"""Run CSI traffic against a local server, with one disruption per round, and check the results."""
 
 from __future__ import annotations
 
@@ -19,9 +19,8 @@ from soak.model import Facts, settle
 from soak.process import Level, Server, Violation
 from soak.traffic import traffic
 
-BOUNDS = Level(memory_mib=80, threads=200, descriptors=20)
-"""How far levels may rise after the warm-up. A burst leaves memory in pieces, and threads in pools
-that need not be full before. What grows with each call exceeds this in ten minutes."""
+BOUNDS = Level(memory_mib=80, threads=50, descriptors=20)
+"""The allowed growth after the warm-up, for heap fragmentation and idle pool threads."""
 
 
 class Run:
@@ -52,12 +51,20 @@ class Run:
                         self._round(attack, server, facts, apis)
                         levels.append(server.level())
                         self.peak_mib = server.peak_mib
+                        self._print_progress(attack, levels[-1], end_at - time.monotonic())
                 if len(levels) == len(attacks):
                     self.levels.append(Level(*map(median_low, zip(*levels, strict=True))))
         # The first series is the warm-up.
         for name, bound, *values in zip(Level._fields, BOUNDS, *self.levels[1:], strict=True):
             if values and values[-1] > values[0] + bound:
-                raise Violation(f"{name} rises, typically by series: {values}")
+                raise Violation(f"{name} keeps growing; the median per series was {values}")
+
+    def _print_progress(self, attack: Attack, level: Level, seconds_left: float) -> None:
+        print(
+            f"round {self.attacks.total()} ({attack.__name__}) passed: "
+            f"{self.outcomes.total():,} calls, {level}, {max(0, seconds_left) / 60:.1f} min left",
+            flush=True,
+        )
 
     def _round(self, attack: Attack, server: Server, facts: Facts, apis: Sequence[Api]) -> None:
         name = attack.__name__
@@ -81,15 +88,15 @@ class Run:
                     server.pages_must_answer()
                 settle(server, facts, apis)
         except (Violation, CallFailed) as violation:
-            raise Violation(f"{name} ({seed}): {violation}") from None
+            raise Violation(f"round {self.attacks.total()} ({name}): {violation}") from None
 
     def __str__(self) -> str:
         """Tell what was reached."""
         return (
             f"calls: {_listed(self.outcomes)}\nattacks: {_listed(self.attacks)}\n"
-            f"longest stops: {', '.join(f'{name} {s:.1f} s' for name, s in self.stops.items())}\n"
-            f"highest memory: {self.peak_mib} MiB\n"
-            f"typical {', '.join(Level._fields)} by series: {[tuple(item) for item in self.levels]}"
+            f"slowest shutdowns: {', '.join(f'{name} {s:.1f} s' for name, s in self.stops.items())}\n"
+            f"peak memory: {self.peak_mib} MiB\n"
+            f"median {', '.join(Level._fields)} per series: {list(map(tuple, self.levels))}"
         )
 
 
@@ -109,8 +116,8 @@ def main() -> None:
     try:
         run.go(given.minutes * 60, [known[name] for name in given.only])
     except Violation as violation:
-        sys.exit(f"{run}\nBROKEN with seed {run.seed}: {violation}")
-    print(run)
+        sys.exit(f"{run}\nFAILED with seed {run.seed}: {violation}")
+    print(f"{run}\nPASSED with seed {run.seed}")
 
 
 if __name__ == "__main__":

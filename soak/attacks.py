@@ -38,7 +38,7 @@ def many_lookups(server: Server, random: Random, size: float) -> None:
         for lookup in lookups:
             lookup.result()
     except CallFailed as error:
-        raise Violation(f"one of {len(lookups)} lookups at once: {error}") from None
+        raise Violation(f"one of {len(lookups)} concurrent lookups failed: {error}") from None
 
 
 def many_publishes_that_wait(server: Server, random: Random, size: float) -> None:
@@ -72,7 +72,7 @@ def malformed_messages(server: Server, random: Random, size: float) -> None:
     for path in random.choices(paths, k=int(300 * size)):
         code = _send(server, path, random.randbytes(random.randrange(1, 100)))
         if code in (*BROKEN, "DEADLINE_EXCEEDED", "UNAVAILABLE"):
-            raise Violation(f"random bytes to {path}: {code}")
+            raise Violation(f"{path} returned {code} for a malformed request")
     with _connections(server, 5) as peers:
         for peer in peers:
             peer.sendall(random.choice([b"", b"GET / HTTP/1.1\r\n"]) + random.randbytes(1_000))
@@ -86,7 +86,7 @@ def large_requests(server: Server, random: Random, size: float) -> None:
         _send(server, "/csi.v1.Controller/ControllerGetVolume", body)
     more = server.level().memory_mib - before
     if more > 150:
-        raise Violation(f"{count} refused requests of 10 MiB take {more} MiB")
+        raise Violation(f"{count} rejected requests of 10 MiB retained {more} MiB")
 
 
 def idle_connections(server: Server, random: Random, size: float) -> None:
@@ -182,7 +182,7 @@ def many_kills(server: Server, random: Random, size: float) -> float:
             return False
         return True
 
-    server.wait_until(is_found, "it is not found again")
+    server.wait_until(is_found, "clients could not reconnect")
     return seconds
 
 
@@ -200,6 +200,9 @@ def _publishes_that_wait(server: Server, count: int) -> Iterator[Calls]:
     finally:
         for call in calls:
             call.cancel()
+        if not server.is_ending:  # The cloud has accepted the attaches, so let them finish.
+            server.control.cloud.SetQuota(api="attach")
+            server.control.clock.advance(3600)
 
 
 def _send(server: Server, path: str, body: bytes) -> str:
@@ -217,7 +220,7 @@ def _must_take_connections(server: Server) -> None:
     try:
         fresh.identity.Probe()
     except CallFailed as error:
-        raise server.broken(f"it takes no new connections: {error}") from None
+        raise server.broken(f"the server accepts no new connections: {error}") from None
     fresh.close()
 
 

@@ -7,7 +7,7 @@ from collections import defaultdict, deque
 from collections.abc import Collection
 
 from mockdriver.control.v1 import cloud_pb2
-from soak.process import NODES, SLOTS, Server, Violation
+from soak.process import NODES, SLOTS, Server, Violation, eventually
 
 Fact = tuple[str, ...]
 """("volume", name), ("snapshot", name), ("attached", volume id, node id), ("target", the same)."""
@@ -43,9 +43,9 @@ class Facts:
         """Raise Violation if what somebody sees cannot be."""
         with self._lock:
             if seen not in self._possible.get(fact, {False}):
-                told = "\n  ".join(self._history[fact[1]]) or "nothing"
-                is_there = "is there" if seen else "is not there"
-                raise Violation(f"{' '.join(fact)} {is_there}, says {by}. Its calls:\n  {told}")
+                told = "\n  ".join(self._history[fact[1]]) or "no calls"
+                state = "exists" if seen else "is missing"
+                raise Violation(f"{by} reports that {' '.join(fact)} {state} after:\n  {told}")
 
     def settle(self, there: Collection[Fact], by: str) -> None:
         """Compare all with what is there while no call is under way, and go on from that."""
@@ -59,11 +59,22 @@ class Facts:
                 del self._history[gone]
 
 
-def settle(server: Server, facts: Facts, quotas: Collection[cloud_pb2.Api]) -> None:
-    """Bring a server to rest that nobody calls any more, and compare it with what clients know.
+def unfinished(server: Server) -> list[str]:
+    """Describe each running call and each attachment that is still changing."""
+    calls = server.control.calls(code="RUNNING").list(10)
+    attachments = server.control.cloud.ListAttachments.all().attachments
+    return [
+        *(f"call {call.sequence} ({call.rpc}) is still running" for call in calls),
+        *(
+            f"{item.disk} on {item.instance} is {item.state} and waits for {item.waits_for}"
+            for item in attachments
+            if item.state != "attached"
+        ),
+    ]
 
-    Raises Violation, also for calls that never end.
-    """
+
+def settle(server: Server, facts: Facts, quotas: Collection[cloud_pb2.Api]) -> None:
+    """Let all work finish, then compare the cloud with the responses. Raises Violation."""
     control = server.control
     control.faults.ClearFaults()
     control.cloud.SetTransitions(attach="immediately", detach="immediately")
@@ -72,12 +83,12 @@ def settle(server: Server, facts: Facts, quotas: Collection[cloud_pb2.Api]) -> N
 
     def is_at_rest() -> bool:
         control.cloud.Release()
-        left = control.cloud.ListAttachments.all().attachments
-        return not control.calls(code="RUNNING").count and all(
-            item.state == "attached" for item in left
-        )
+        for node in NODES:  # Only cloud API reads advance an "after N reads" transition.
+            server.csi.controller.ControllerGetNodeInfo(node_id=node)
+        return not unfinished(server)
 
-    server.wait_until(is_at_rest, "calls or transitions do not come to an end")
+    if not eventually(is_at_rest):
+        raise server.broken(f"the server did not become idle: {'; '.join(unfinished(server))}")
     attachments = control.cloud.ListAttachments.all().attachments
     disks = control.cloud.ListDisks.all().disks
     there: set[Fact] = {("volume", disk.tags["csi-volume-name"]) for disk in disks if disk.tags}
@@ -98,4 +109,7 @@ def settle(server: Server, facts: Facts, quotas: Collection[cloud_pb2.Api]) -> N
             and told.max_volumes_per_node == known.max_volumes_per_node
             and len(on) <= SLOTS
         ):
-            raise Violation(f"{node}: CSI says {told}, the control API {known}, attached are {on}")
+            raise Violation(
+                f"{node} has the disks {on}, but CSI reports {told} "
+                f"and the control API reports {known}"
+            )

@@ -55,6 +55,19 @@ class Level(NamedTuple):
     threads: int
     descriptors: int
 
+    def __str__(self) -> str:
+        return f"{self.memory_mib} MiB, {self.threads} threads, {self.descriptors} descriptors"
+
+
+def eventually(condition: Callable[[], bool]) -> bool:
+    """Poll for at most LIMIT_SECONDS, and return whether the condition became true."""
+    give_up_at = time.monotonic() + LIMIT_SECONDS
+    while not condition():
+        if time.monotonic() > give_up_at:
+            return False
+        time.sleep(0.05)
+    return True
+
 
 class Server:
     """Started in a folder, where a killed one may have left its socket; ready when it is made."""
@@ -95,26 +108,23 @@ class Server:
             self.urls = [str(told.get(name)) for name in ("dashboard", "metrics")]
             return told.get("pid") == self.process.pid
 
-        self.wait_until(is_ready, "it is not ready")
+        self.wait_until(is_ready, "the server did not become ready")
 
     def connect(self) -> CsiStubs:
         """Return stubs on connections of their own."""
         return CsiStubs(self.socket, lambda: self.nodes)
 
     def wait_until(self, look: Callable[[], bool], problem: str) -> None:
-        """Look again and again; raise Violation with the problem if nothing changes."""
-        give_up_at = time.monotonic() + LIMIT_SECONDS
-        while not look():
-            if time.monotonic() > give_up_at:
-                raise self.broken(problem)
-            time.sleep(0.05)
+        """Raise Violation with `problem` unless `look` returns True in time."""
+        if not eventually(look):
+            raise self.broken(problem)
 
     def broken(self, problem: str) -> Violation:
         """End it, and return the problem with what its main thread did last."""
         self.somebody_reads.set()
         self.process.send_signal(signal.SIGABRT)
         self._reader.join(LIMIT_SECONDS)
-        return Violation("\n  ".join([f"{problem}; its log ends with", *self.log]))
+        return Violation("\n  ".join([f"{problem}; the server log ends with:", *self.log]))
 
     def must_answer(self) -> None:
         """Raise Violation unless Probe, health and the control API answer."""
@@ -124,7 +134,7 @@ class Server:
             self.control.clock.GetClock()
             health.Check(health_pb2.HealthCheckRequest(), timeout=LIMIT_SECONDS)
         except (CallFailed, grpc.RpcError) as error:
-            raise self.broken(f"no answer: {error}") from None
+            raise self.broken(f"the server did not respond: {error}") from None
 
     def pages_must_answer(self) -> None:
         """Raise Violation unless the page and the metrics do; they may be full for a while."""
@@ -138,7 +148,7 @@ class Server:
                 return False
             return True
 
-        self.wait_until(answer, f"no answer at one of {self.urls}")
+        self.wait_until(answer, f"one of {self.urls} did not respond")
 
     def level(self) -> Level:
         """Return what it uses now."""
@@ -158,13 +168,13 @@ class Server:
                 self.process.send_signal(number)
             return self.process.poll() is not None
 
-        self.wait_until(has_ended, f"{number.name} does not end it")
+        self.wait_until(has_ended, f"the server did not exit on {number.name}")
         seconds, code = time.monotonic() - sent_at, self.process.returncode
         assert self.process.stdin is not None
         self.process.stdin.close()
         left = [path.name for path in self.folder.rglob("*") if path.is_socket()]
         if code != exit_code or (left and number != signal.SIGKILL):
-            raise Violation(f"after {number.name} it ended with {code}, and left {left}")
+            raise Violation(f"on {number.name} the server exited with {code} and left {left}")
         return seconds
 
     def _read_log(self) -> None:

@@ -105,7 +105,7 @@ class Client:
             on_node = [item.volume_id for item in seen.published_volumes]
             self._facts.check(("attached", id, node), id in on_node, "ControllerGetNodeInfo")
             if len(on_node) > SLOTS:
-                raise Violation(f"{node} has {SLOTS} slots, and {on_node}")
+                raise Violation(f"{node} has {SLOTS} slots but reports the volumes {on_node}")
         code, seen = self._call(controller.ControllerGetVolume, volume_id=id)
         if code == "OK":
             for other in NODES:
@@ -129,7 +129,7 @@ class Client:
         except CsiError as error:
             code, answer = error.code.name, error.message
             if code in BROKEN and not answer.startswith(PLANTED):
-                raise Violation(f"{rpc.name} {fields}: {code} {answer}") from None
+                raise Violation(f"{rpc.name} {fields} failed with {code}: {answer}") from None
             if code == "UNAVAILABLE":
                 time.sleep(moment)
         self.outcomes[code] += 1
@@ -177,7 +177,7 @@ def steer(server: Server, random: Random) -> None:
     except ControlError as error:
         refused = error.code.name not in (*BROKEN, "UNAVAILABLE", "DEADLINE_EXCEEDED")
         if not refused and not server.is_ending:
-            raise Violation(f"the control API does not answer: {error}") from None
+            raise Violation(f"the control API failed: {error}") from None
 
 
 @contextmanager

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from random import Random
+from tempfile import TemporaryDirectory
 
 import pytest
 
 from soak.__main__ import Run
+from soak.model import Facts, settle, unfinished
 from soak.process import LIMIT_SECONDS, Server, Violation
 
 
@@ -17,10 +20,21 @@ def lie(server: Server, random: Random, size: float) -> None:
 
 @pytest.mark.slow
 def test_a_server_that_lies_is_found() -> None:
-    with pytest.raises(Violation, match=r"(?s)is there, says .* DeleteVolume .* -> OK"):
+    with pytest.raises(Violation, match=r"(?s)exists after:.* DeleteVolume .* -> OK"):
         Run(seed=1).go(LIMIT_SECONDS, [lie])
 
 
 @pytest.mark.slow
 def test_what_clients_were_told_is_there_whatever_else_is_done_to_a_server() -> None:
     Run(seed=1, size=0.05).go(seconds=10)
+
+
+@pytest.mark.slow
+def test_settling_finishes_a_transition_that_waits_for_reads():
+    with TemporaryDirectory() as directory, Server(Path(directory)) as server:
+        server.control.cloud.SetTransitions(attach="after 2 reads")
+        server.control.cloud.attach("node-1", "extra")
+        server.control.cloud.Release()
+        assert unfinished(server) == ["extra on node-1 is attaching and waits for 2 reads"]
+        settle(server, Facts(), [])
+        assert unfinished(server) == []
