@@ -209,18 +209,24 @@ class CloudApi:
         with self._call("attach", caller) as store:
             transition = store.region.transitions.attach
             try:
-                return attaching.attach(
+                attachment = attaching.attach(
                     store, disk, instance, judge=judge, tags=tags, transition=transition
                 )
             except AlreadyAttached as present:
-                if present.attachment.tags.keys() & tags.keys() or not tags:
-                    return present.attachment
-                return attaching.adopt(store, present.attachment, tags, judge)
+                attachment = present.attachment
+                if tags and not attachment.tags.keys() & tags.keys():
+                    attachment = attaching.adopt(store, attachment, tags, judge)
+            if attachment.pending is not None:
+                caller.reserve()  # A refusal rolls the attachment back.
+            return attachment
 
     def detach(self, disk: str, instance: str, caller: Caller) -> Attachment | None:
         """Begin to detach; the attachment while it is leaving, None once it is gone."""
         with self._call("detach", caller):
-            return self._core.detach(disk, instance)
+            leaving = self._core.detach(disk, instance)
+            if leaving is not None:
+                caller.reserve()  # A refusal rolls the detachment back.
+            return leaving
 
     def create_disk(
         self,
@@ -335,14 +341,16 @@ class CloudApi:
         core, meter = self._core, self._meters[name]
         with core.lock:
             meter.calls += 1
-            quota = self.quota(name)
-            if not meter.take(quota, core.runtime.now()):
+            quota, now = self.quota(name), core.runtime.now()
+            if not meter.take(quota, now):
                 meter.throttled += 1
                 raise Throttled(name)
         if quota.max_ids is not None and ids > quota.max_ids:
             raise TooManyIds(name, ids, quota.max_ids)
         if quota.delay_seconds > 0:
-            caller.sleep_until(core.runtime.now() + quota.delay_seconds)
+            # As in a real cloud, an accepted mutation completes even if its caller times out.
+            wait = caller.work_until if name in MUTATING_APIS else caller.sleep_until
+            wait(now + quota.delay_seconds)
         return core
 
     def _describe_instance(self, store: Store, id: str) -> InstanceDescription:

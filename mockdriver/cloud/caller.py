@@ -28,6 +28,8 @@ class Caller:
         self._events: tuple[Event, ...] = ()
         self._reason: CallerGone | None = None
         self.gone = False
+        self.abandoned = False
+        """Whether work went on after the peer left."""
 
     def wake(self) -> None:
         """End the wait that this caller is in, if it is in one."""
@@ -36,9 +38,8 @@ class Caller:
 
     def leave(self, reason: CallerGone | None = None) -> None:
         """Mark the caller as gone and end its wait, with `reason` if it is given."""
-        if not self.gone:
-            self._reason = reason
-            self.gone = True
+        self._reason = self._reason or reason
+        self.gone = True
         self.wake()
 
     def begin_to_wait(self) -> None:
@@ -46,16 +47,23 @@ class Caller:
         if self.peer is not None and not self.peer.add_callback(self.leave):
             self.leave()
 
+    def reserve(self) -> None:
+        """Claim the right to wait, which an overloaded server refuses by raising.
+
+        Call this before committing a change that will be waited for.
+        """
+        if not self._events:
+            self.begin_to_wait()
+            self._events = (self._runtime.event(),)
+
     def prepare(self) -> None:
         """Forget earlier wake-ups; what happens from now on ends the next wait.
 
         Called before looking at the state that the wait is for, so that no change is missed.
         """
-        if not self._events:
-            self.begin_to_wait()
-            self._events = (self._runtime.event(),)
+        self.reserve()
         self._events[-1].clear()
-        self._raise_if_gone()
+        self.raise_if_gone()
 
     def wait(self, until_seconds: float | None) -> None:
         """Wait until woken or until the clock reads `until_seconds`.
@@ -64,13 +72,23 @@ class Caller:
         """
         assert self._events, "prepare() comes first"
         self._runtime.wait(self._events[-1], until_seconds)
-        self._raise_if_gone()
+        self.raise_if_gone()
 
     def sleep_until(self, moment_seconds: float) -> None:
         """Let time pass until the clock reads `moment_seconds`; raises CallerGone."""
         while self._runtime.now() < moment_seconds:
             self.prepare()
             self.wait(moment_seconds)
+
+    def work_until(self, moment_seconds: float) -> None:
+        """Like `sleep_until`, but continue if the peer leaves. Only `leave(reason)` interrupts."""
+        self.reserve()
+        while self._runtime.now() < moment_seconds:
+            self._events[-1].clear()
+            if self._reason is not None:
+                raise self._reason
+            self._runtime.wait(self._events[-1], moment_seconds)
+        self.abandoned = self.gone
 
     @contextmanager
     def aside(self) -> Iterator[None]:
@@ -88,6 +106,6 @@ class Caller:
             if outer:  # else nothing around the block has looked at anything yet
                 self._events = outer
 
-    def _raise_if_gone(self) -> None:
+    def raise_if_gone(self) -> None:
         if self.gone:
             raise self._reason or CallerGone("the caller has left")

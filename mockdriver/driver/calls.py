@@ -116,6 +116,8 @@ class Calls:
                 work = faulty if faults.concerns(rpc.name) else method
                 with _HOLDING_NOTHING if rpc.key is None else guard.holding(rpc.key(request)):
                     response = work(request, caller)
+                if caller.abandoned:  # The journal must not show an OK that nobody received.
+                    caller.raise_if_gone()
                 if not isinstance(response, bytes):
                     response = response.SerializeToString()
             except Exception as error:

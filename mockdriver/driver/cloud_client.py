@@ -8,7 +8,7 @@ from typing import Any, ParamSpec, TypeVar
 
 from mockdriver.cloud import Attachment, AttachmentState, Cloud, Instance, InstanceType, slots
 from mockdriver.cloud.api import MUTATING_APIS, ClientToken
-from mockdriver.cloud.errors import DiskNotFound, Throttled, quoted
+from mockdriver.cloud.errors import ChangeNotKept, DiskNotFound, Throttled, quoted
 from mockdriver.driver import fault_layer
 from mockdriver.driver.errors import AttachmentChanged, PatienceExhausted
 from mockdriver.driver.in_flight import RpcCaller
@@ -196,7 +196,12 @@ class CloudClient:
         with self._cloud.core.watching(attachment, caller):
             while True:
                 caller.prepare()
-                present = self._look(attachment, caller)
+                try:
+                    present = self._look(attachment, caller)
+                except ChangeNotKept:
+                    # The transition is committed, so a full state file can only delay its end.
+                    caller.wait(self._runtime.now() + _LONGEST_PAUSE_SECONDS)
+                    continue
                 if present is None or present.pending is None or present.state is end_at:
                     return present
                 next_look_at = present.pending.due_seconds

@@ -16,6 +16,7 @@ from mockdriver.driver.in_flight import RpcCaller
 from mockdriver.faults.engine import ActingFault
 from mockdriver.faults.errors import InjectedFailure, ProcessEnds
 from mockdriver.faults.fault_model import Does
+from mockdriver.faults.field_paths import overridden
 from mockdriver.faults.matching import failure
 from mockdriver.validation.status_codes import OK
 
@@ -29,8 +30,6 @@ def _code(acting: ActingFault, reply: Any, caller: RpcCaller) -> Any:
 
 
 def _reply(acting: ActingFault, reply: Any, caller: RpcCaller) -> Any:
-    from mockdriver.faults.field_paths import overridden  # noqa: PLC0415 - few faults have replies
-
     return overridden(reply, acting.fault.reply)
 
 
@@ -72,6 +71,8 @@ def act(
     if fault.name not in entry.faults:  # one that acts twice stands there once
         entry.faults = (*entry.faults, fault.name or "")
     if fault.acts_after:
+        if fault.given(Does.WAIT) or fault.no_answer or fault.error == "Throttled":
+            caller.reserve()
         try:
             reply = work()
         except (CallerGone, ProcessEnds):

@@ -146,7 +146,7 @@ def test_a_call_shows_the_state_at_the_end_of_its_delay() -> None:
     assert runtime.now() == 5
 
 
-def test_a_caller_that_leaves_during_the_delay_changes_nothing() -> None:
+def test_interrupted_delay_changes_nothing() -> None:
     runtime = SeededRuntime(seed=1)
     region = SmallRegion(runtime=runtime, quotas={"attach": Quota(delay_seconds=60)})
     region.add_instance()
@@ -158,7 +158,7 @@ def test_a_caller_that_leaves_during_the_delay_changes_nothing() -> None:
 
     def leave() -> None:
         Caller(runtime).sleep_until(1)
-        region.caller.leave()
+        region.caller.leave(CallerGone("the driver stopped"))
 
     runtime.run(publish, leave)
     assert region.attached() == []
