@@ -73,6 +73,7 @@ class CloudApi:
     def __init__(self, core: CloudCore) -> None:
         self._core = core
         self._meters = {name: Meter(name) for name in API_NAMES}
+        self._instance_buckets: dict[str, dict[str, Meter]] = {name: {} for name in API_NAMES}
 
     def set_quota(self, name: str, quota: Quota) -> None:
         """Give an API a new quota, with a full bucket."""
@@ -82,6 +83,7 @@ class CloudApi:
                 del quotas[name]
             store.region = replace(store.region, quotas=quotas)
             self._meters[name].tokens = inf
+            self._instance_buckets[name].clear()
 
     def quota(self, name: str) -> Quota:
         return self._core.store.quotas.get(name, UNLIMITED)
@@ -100,6 +102,7 @@ class CloudApi:
         for kept in state:
             meter = self._meters[kept.name] = copy(kept)
             meter.filled_seconds += later_seconds
+            self._instance_buckets[kept.name].clear()
 
     def once(
         self, token: ClientToken, name: str, mutate: Callable[[], _Item], caller: Caller
@@ -199,6 +202,7 @@ class CloudApi:
         *,
         judge: Judge | None = None,
         tags: Mapping[str, str] = NO_TAGS,
+        any_zone: bool = False,
     ) -> Attachment:
         """Attach a disk, or answer with the attachment to this instance that is there already.
 
@@ -206,11 +210,17 @@ class CloudApi:
         them this caller's ownership, unless `judge` refuses. Otherwise refuses as
         `attaching.attach` does.
         """
-        with self._call("attach", caller) as store:
+        with self._call("attach", caller, instance=instance) as store:
             transition = store.region.transitions.attach
             try:
                 attachment = attaching.attach(
-                    store, disk, instance, judge=judge, tags=tags, transition=transition
+                    store,
+                    disk,
+                    instance,
+                    judge=judge,
+                    tags=tags,
+                    transition=transition,
+                    any_zone=any_zone,
                 )
             except AlreadyAttached as present:
                 attachment = present.attachment
@@ -222,7 +232,7 @@ class CloudApi:
 
     def detach(self, disk: str, instance: str, caller: Caller) -> Attachment | None:
         """Begin to detach; the attachment while it is leaving, None once it is gone."""
-        with self._call("detach", caller):
+        with self._call("detach", caller, instance=instance):
             leaving = self._core.detach(disk, instance)
             if leaving is not None:
                 caller.reserve()  # A refusal rolls the detachment back.
@@ -238,25 +248,32 @@ class CloudApi:
         tags: Mapping[str, str] = NO_TAGS,
         source: Disk | DiskSnapshot | None = None,
         id: str | None = None,
+        type: str | None = None,
+        replica_zones: Sequence[str] = (),
+        any_zone: bool = False,
     ) -> Disk:
         """Create a disk, empty or with what is on a `source`; without an `id` it gets a new one.
 
         Raises ZoneNotFound, ZoneFull, DiskSizeNotAllowed; for a source also DiskNotFound,
-        DiskSnapshotNotFound, DiskSnapshotNotReady, DiskSnapshotElsewhere.
+        DiskSnapshotNotFound, DiskSnapshotNotReady and, unless `any_zone`, DiskSnapshotElsewhere.
         """
         with self._call("create_disk", caller) as store:
             smallest_gib = MIN_DISK_GIB
             if source is not None:
-                smallest_gib = _usable(store, source, zone).size_gib
+                smallest_gib = _usable(store, source, None if any_zone else zone).size_gib
             if not smallest_gib <= size_gib <= MAX_DISK_GIB:
                 raise DiskSizeNotAllowed(size_gib, smallest_gib, MAX_DISK_GIB)
-            self._core.refuse_past_room(store.zones[zone].name, size_gib)
+            zones = (zone, *replica_zones)
+            for name in zones:
+                self._core.refuse_past_room(store.zones[name].name, size_gib)
             disk = Disk(
-                id or self._core.fresh_id("vol"),
+                id or self._core.fresh_id("vol", zones),
                 zone,
                 size_gib,
                 max_attachments=max_attachments,
                 tags=dict(tags),
+                type=type and store.disk_types[type].name,
+                replica_zones=tuple(replica_zones),
             )
             store.disks.add(disk)
             return disk
@@ -282,7 +299,8 @@ class CloudApi:
             size_gib = max(size_gib, disk.size_gib)
             if size_gib > max(disk.size_gib, MAX_DISK_GIB):
                 raise DiskSizeNotAllowed(size_gib, disk.size_gib, MAX_DISK_GIB)
-            self._core.refuse_past_room(disk.zone, size_gib - disk.size_gib)
+            for zone in disk.zones:
+                self._core.refuse_past_room(zone, size_gib - disk.size_gib)
             disk = replace(disk, size_gib=size_gib, tags={**disk.tags, **tags})
             store.disks.put(disk)
             return disk
@@ -333,7 +351,7 @@ class CloudApi:
             _read(store, [snapshot for _, snapshot in page.items])
             return page
 
-    def _call(self, name: str, caller: Caller, ids: int = 0) -> CloudCore:
+    def _call(self, name: str, caller: Caller, ids: int = 0, instance: str = "") -> CloudCore:
         """Pass an API's quota and delay; return what the change is then made with.
 
         Raises Throttled, TooManyIds, CallerGone.
@@ -342,7 +360,10 @@ class CloudApi:
         with core.lock:
             meter.calls += 1
             quota, now = self.quota(name), core.runtime.now()
-            if not meter.take(quota, now):
+            bucket = meter
+            if quota.per_instance and instance in core.store.instances:
+                bucket = self._instance_buckets[name].setdefault(instance, Meter(name))
+            if not bucket.take(quota, now):
                 meter.throttled += 1
                 raise Throttled(name)
         if quota.max_ids is not None and ids > quota.max_ids:
@@ -354,7 +375,8 @@ class CloudApi:
         return core
 
     def _describe_instance(self, store: Store, id: str) -> InstanceDescription:
-        description = store.describe(id)
+        lags = store.region.read_lag_seconds > 0
+        description = store.describe_stale(id) if lags else store.describe(id)
         for attachment in store.under_way(id):
             self._core.read(attachment)
         return description
@@ -377,13 +399,13 @@ def _read(store: Store, snapshots: list[DiskSnapshot]) -> list[DiskSnapshot]:
     return snapshots
 
 
-def _usable(store: Store, source: Disk | DiskSnapshot, zone: str) -> Disk | DiskSnapshot:
+def _usable(store: Store, source: Disk | DiskSnapshot, zone: str | None) -> Disk | DiskSnapshot:
     """Return what a disk in a zone is to be made of, as it is now, or refuse."""
     if isinstance(source, Disk):
         return store.disks[source.id]
     snapshot = store.snapshots[source.id]
     if snapshot.pending is not None:
         raise DiskSnapshotNotReady(snapshot.id)
-    if snapshot.zones and zone not in snapshot.zones:
+    if zone is not None and snapshot.zones and zone not in snapshot.zones:
         raise DiskSnapshotElsewhere(snapshot.id, snapshot.zones, zone)
     return snapshot

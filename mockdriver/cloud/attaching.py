@@ -11,6 +11,8 @@ from dataclasses import replace
 from mockdriver.cloud.errors import (
     AlreadyAttached,
     BootDiskInUse,
+    DiskTypeLimitExceeded,
+    DiskTypeNotSupported,
     SlotsExhausted,
     TooManyAttachments,
     TransitionUnderWay,
@@ -40,13 +42,15 @@ def attach(
     tags: Mapping[str, str] = NO_TAGS,
     transition: Transition = IMMEDIATELY,
     force: bool = False,
+    any_zone: bool = False,
 ) -> Attachment:
     """Attach a disk and return the attachment, or refuse.
 
     What is refused, in this order (it is the order in which ControllerPublishVolume must answer):
     DiskNotFound, InstanceNotFound; AlreadyAttached, or TransitionUnderWay if it is leaving this
-    instance; what `judge` refuses, TooManyAttachments, ZoneMismatch; SlotsExhausted. With `force`
-    the last four are not; one that is leaving or busy makes way for the new one.
+    instance; what `judge` refuses, TooManyAttachments, ZoneMismatch (unless `any_zone`);
+    DiskTypeNotSupported, DiskTypeLimitExceeded, SlotsExhausted. `force` skips the checks from
+    `judge` on, and replaces an attachment that is detaching or busy.
     """
     disk, instance = store.disks[disk_id], store.instances[instance_id]
     present = store.attachments.get((disk_id, instance_id))
@@ -58,6 +62,9 @@ def attach(
         store.remove_attachment(present)
     if not force:
         _refuse_elsewhere(store, disk, instance, judge)
+        if not any_zone:
+            check_zone(disk, instance)
+        _check_disk_type(store, instance, disk)
         _refuse_past_slots(store, instance, disk)
     return store.add_attachment(disk, instance_id, tags, transition.begin(store.now_seconds))
 
@@ -148,8 +155,24 @@ def _refuse_elsewhere(store: Store, disk: Disk, instance: Instance, judge: Judge
     allowed = 1 if disk.boot else disk.max_attachments
     if len(others) >= allowed:
         raise TooManyAttachments(disk.id, allowed, [other.instance for other in others])
-    if disk.zone != instance.zone:
-        raise ZoneMismatch(disk.id, disk.zone, instance.id, instance.zone)
+
+
+def check_zone(disk: Disk, instance: Instance) -> None:
+    if instance.zone not in disk.zones:
+        raise ZoneMismatch(disk.id, ", ".join(disk.zones), instance.id, instance.zone)
+
+
+def _check_disk_type(store: Store, instance: Instance, disk: Disk) -> None:
+    type_ = store.type_of(instance)
+    if disk.type is None or not type_.disk_types:
+        return
+    limit = type_.disk_types.get(disk.type)
+    if not limit:
+        supported = [name for name, count in type_.disk_types.items() if count]
+        raise DiskTypeNotSupported(instance.id, disk.type, ", ".join(supported))
+    attached = store.describe(instance.id).attachments_using_slots(type_)
+    if sum(store.disks[item.disk].type == disk.type for item in attached) >= limit:
+        raise DiskTypeLimitExceeded(instance.id, disk.type, limit)
 
 
 def _refuse_past_slots(store: Store, instance: Instance, disk: Disk) -> None:

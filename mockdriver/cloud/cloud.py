@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TypeVar
 
@@ -57,13 +57,17 @@ class Cloud:
             self.api.set_quota(name, quota)
 
     @property
+    def settings(self) -> Region:
+        return self.core.store.region
+
+    @property
     def region(self) -> str:
         return self.core.store.region.region
 
-    def fresh_id(self, kind: str) -> str:
+    def fresh_id(self, kind: str, zones: Sequence[str] = ()) -> str:
         """Return an id that a new disk ("vol") or snapshot ("snap") can be given."""
         with self.core:
-            return self.core.fresh_id(kind)
+            return self.core.fresh_id(kind, zones)
 
     def zones(self) -> list[str]:
         """Return the names of the zones, in the order in which they were added."""
@@ -108,5 +112,6 @@ class Cloud:
         for item in store.all_under_way():
             assert item.pending is not None
             store.change_pending(item, item.pending.later(later_seconds))
+        store.catch_up()
         self.api.put_back(snapshot.apis, later_seconds)
         self.core.wake_all()

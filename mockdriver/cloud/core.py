@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
 
@@ -58,9 +58,9 @@ class CloudCore:
         for caller in woken:
             caller.wake()
 
-    def fresh_id(self, kind: str) -> str:
+    def fresh_id(self, kind: str, zones: Sequence[str] = ()) -> str:
         """Return an id for a new disk ("vol") or snapshot ("snap"), and use it up."""
-        self.store.last_id, id = self.store.next_id(kind, self.run_id)
+        self.store.last_id, id = self.store.next_id(kind, self.run_id, zones)
         return id
 
     def require_zone_if_fixed(self, zone: str) -> None:

@@ -73,6 +73,11 @@ class InstanceTypeNotFound(CloudError):
     text = "no instance type has the name {name}"
 
 
+class DiskTypeNotFound(CloudError):
+    name: str
+    text = "disk type {name} does not exist"
+
+
 class NetworkInterfaceNotFound(CloudError):
     """The instance has fewer than should be removed, or not that one: `wanted` is either."""
 
@@ -142,6 +147,31 @@ class SlotsExhausted(CloudError):
     slots: int
     users: int
     text = "instance {instance} has {slots} slots and {users} slot users"
+
+
+class DiskTypeNotSupported(CloudError):
+    instance: str
+    disk_type: str
+    supported: str
+    text = "instance {instance} does not support disk type {disk_type}; it supports {supported}"
+
+
+class DiskTypeLimitExceeded(CloudError):
+    instance: str
+    disk_type: str
+    limit: int
+    text = "instance {instance} has reached its limit of {limit} for disks of type {disk_type}"
+
+
+class InstanceNotRunning(CloudError):
+    instance: str
+    text = "instance {instance} is stopped"
+
+
+class DiskTypeInUse(CloudError):
+    name: str
+    users: Sequence[str]
+    text = "disk type {name} is still used by {users}"
 
 
 class BootDiskInUse(CloudError):

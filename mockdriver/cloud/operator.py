@@ -11,11 +11,11 @@ from mockdriver.cloud.caller import Caller
 from mockdriver.cloud.core import CloudCore
 from mockdriver.cloud.errors import (
     DiskInUse,
+    DiskTypeInUse,
     InstanceTypeInUse,
     NetworkInterfaceNotFound,
     TooManyAttachments,
     ZoneInUse,
-    ZoneMismatch,
 )
 from mockdriver.cloud.resources import (
     NO_TAGS,
@@ -23,9 +23,11 @@ from mockdriver.cloud.resources import (
     AttachmentState,
     Disk,
     DiskSnapshot,
+    DiskType,
     Instance,
     InstanceType,
     NetworkInterface,
+    Region,
     Zone,
 )
 from mockdriver.cloud.store import Changing, Store
@@ -53,6 +55,16 @@ class Operator:
             store.region = replace(store.region, transitions=transitions)
             return transitions
 
+    def change_settings(self, changed: Callable[[Region], Region]) -> Region:
+        """Replace the cloud-wide settings. A new read lag makes all past changes visible."""
+        with self._core as store:
+            former, region = store.region, changed(store.region)
+            _require_disk_types(store, region.default_disk_type)
+            store.region = region
+            if region.read_lag_seconds != former.read_lag_seconds:
+                store.catch_up()
+            return region
+
     def add_zone(self, zone: str) -> Zone:
         with self._core as store:
             store.zones.add(Zone(zone))
@@ -66,6 +78,7 @@ class Operator:
 
     def add_instance_type(self, type_: InstanceType) -> None:
         with self._core as store:
+            _require_disk_types(store, *type_.disk_types)
             store.instance_types.add(type_)
 
     def change_type(
@@ -74,6 +87,7 @@ class Operator:
         """Put `changed` of a type in its place. Never refused for slots in use."""
         with self._core as store:
             type_ = changed(store.instance_types[name])
+            _require_disk_types(store, *type_.disk_types)
             store.instance_types.put(type_)
             return type_
 
@@ -83,6 +97,27 @@ class Operator:
             store.instance_types.remove(name)
             if not force and (users := store.type_users(name)):
                 raise InstanceTypeInUse(name, users)
+
+    def add_disk_type(self, type_: DiskType) -> None:
+        with self._core as store:
+            store.disk_types.add(type_)
+
+    def change_disk_type(self, name: str, changed: Callable[[DiskType], DiskType]) -> DiskType:
+        """Replace a disk type. Existing disks keep their zones."""
+        with self._core as store:
+            type_ = changed(store.disk_types[name])
+            store.disk_types.put(type_)
+            return type_
+
+    def remove_disk_type(self, name: str) -> None:
+        """Remove a disk type; raises DiskTypeInUse while anything refers to it."""
+        with self._core as store:
+            store.disk_types.remove(name)
+            users = ["default_disk_type"] if store.region.default_disk_type == name else []
+            users += [type_.name for type_ in store.instance_types if name in type_.disk_types]
+            users += [disk.id for disk in store.disks if disk.type == name]
+            if users:
+                raise DiskTypeInUse(name, users)
 
     # ----------------------------------------------------------------------------------- instances
 
@@ -124,6 +159,7 @@ class Operator:
                 attaching.attach(store, id, instance.id, tags=tags, force=force)
             for id in network_interfaces:
                 store.network_interfaces.add(NetworkInterface(id, instance.id))
+            store.catch_up(instance.id)
             return instance
 
     def change_instance(
@@ -141,9 +177,7 @@ class Operator:
             if instance.zone != former.zone:
                 self._core.require_zone_if_fixed(instance.zone)
                 for attachment in () if force else store.attachments_on(id):
-                    disk = store.disks[attachment.disk]
-                    if disk.zone != instance.zone:
-                        raise ZoneMismatch(disk.id, disk.zone, id, instance.zone)
+                    attaching.check_zone(store.disks[attachment.disk], instance)
             store.instances.put(instance)
             store.zones.put(Zone(instance.zone))
             return instance
@@ -198,38 +232,42 @@ class Operator:
     def add_disk(self, disk: Disk, *, check_room: bool = False) -> Disk:
         """Add a disk as given; with `check_room` raises ZoneFull if its zone has no room."""
         with self._core as store:
-            self._core.require_zone_if_fixed(disk.zone)
-            if check_room:
-                self._core.refuse_past_room(disk.zone, disk.size_gib)
+            self._register(store, disk)
+            for zone in disk.zones if check_room else ():
+                self._core.refuse_past_room(zone, disk.size_gib)
             store.disks.add(disk)
-            store.zones.put(Zone(disk.zone))
             return disk
 
     def change_disk(self, id: str, changed: Callable[[Disk], Disk], *, force: bool = False) -> Disk:
         """Put `changed` of a disk in its place.
 
-        Unless forced refused with DiskInUse for another zone while it is attached, ZoneFull for a
+        Unless forced refused with DiskInUse for other zones or type while attached, ZoneFull for a
         size that its zone has no room for, and TooManyAttachments if it is attached to more
         instances than it then could be.
         """
         with self._core as store:
             former = store.disks[id]
             disk = changed(former)
-            self._core.require_zone_if_fixed(disk.zone)
+            self._register(store, disk)
             if not force:
                 self._refuse_change(store, former, disk)
             store.change_disk(disk)
-            store.zones.put(Zone(disk.zone))
             return disk
+
+    def _register(self, store: Store, disk: Disk) -> None:
+        """Check the type and zones that a disk refers to, and add any new zones."""
+        _require_disk_types(store, disk.type)
+        for zone in disk.zones:
+            self._core.require_zone_if_fixed(zone)
+            store.zones.put(Zone(zone))
 
     def _refuse_change(self, store: Store, former: Disk, disk: Disk) -> None:
         instances = [item.instance for item in store.attachments_of(disk.id)]
-        if disk.zone != former.zone:
-            if instances:
-                raise DiskInUse(disk.id, instances)
-            self._core.refuse_past_room(disk.zone, disk.size_gib)
-        elif disk.size_gib > former.size_gib:
-            self._core.refuse_past_room(disk.zone, disk.size_gib - former.size_gib)
+        if instances and (disk.zones, disk.type) != (former.zones, former.type):
+            raise DiskInUse(disk.id, instances)
+        for zone in disk.zones:
+            used_gib = former.size_gib if zone in former.zones else 0
+            self._core.refuse_past_room(zone, disk.size_gib - used_gib)
         if disk.max_attachments < former.max_attachments and disk.max_attachments < len(instances):
             raise TooManyAttachments(disk.id, disk.max_attachments, instances)
 
@@ -270,6 +308,7 @@ class Operator:
         immediately: bool = False,
         force: bool = False,
         make: bool = False,
+        any_zone: bool = False,
     ) -> Attachment:
         """Attach a disk out of band; refuses as the API does, and raises AlreadyAttached.
 
@@ -284,7 +323,13 @@ class Operator:
             present = store.attachments.get((disk, instance))
             transition = IMMEDIATELY if immediately else store.region.transitions.attach
             attachment = attaching.attach(
-                store, disk, instance, tags=tags, transition=transition, force=force
+                store,
+                disk,
+                instance,
+                tags=tags,
+                transition=transition,
+                force=force,
+                any_zone=any_zone,
             )
             if present is not None:  # it made way for this one
                 self._core.wake_watchers(present)
@@ -359,3 +404,9 @@ class Operator:
                 if present is None or present.pending is None:
                     return present
                 caller.wait(present.pending.due_seconds)
+
+
+def _require_disk_types(store: Store, *names: str | None) -> None:
+    """Raise DiskTypeNotFound for an unknown name; None means no type."""
+    for name in filter(None, names):
+        store.disk_types[name]

@@ -11,13 +11,15 @@ class Quota:
     """Limits of one cloud API; what is None is not limited.
 
     `burst` tokens at most, `per_second` new ones (without it none ever comes back), `max_ids` ids
-    in one call, and `delay_seconds` that each call takes before it has its effect.
+    in one call, and `delay_seconds` that each call takes before it has its effect. With
+    `per_instance`, attach and detach use a separate bucket for each instance.
     """
 
     burst: float | None = None
     per_second: float | None = None
     max_ids: int | None = None
     delay_seconds: float = 0.0
+    per_instance: bool = False
 
 
 UNLIMITED = Quota()

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
+from mockdriver.cloud.ids import GENERIC_IDS, IdFormats
 from mockdriver.cloud.quotas import Quota
 from mockdriver.cloud.transitions import NO_WAITING, Pending, Transitions
 
@@ -16,6 +17,7 @@ NO_TAGS: Mapping[str, str] = {}
 
 GIB = 1024**3
 
+GENERIC_PROVIDER = "generic"
 DEFAULT_REGION = "region-1"
 DEFAULT_CAPACITY_GIB = 1024 * 1024
 """Room for disks in each zone: 1 PiB."""
@@ -29,6 +31,9 @@ class Region:
     brings its zone along. `default_zone` is where something goes that names no zone.
     `capacity_gib` is the room for disks that each zone has. An API without one of the `quotas` is
     not limited.
+
+    The request parameter `disk_type_parameter` selects a disk type, and `regional_parameters` make
+    a disk of any type regional. Descriptions of instances lag by `read_lag_seconds`.
     """
 
     region: str = DEFAULT_REGION
@@ -37,6 +42,12 @@ class Region:
     capacity_gib: int = DEFAULT_CAPACITY_GIB
     transitions: Transitions = NO_WAITING
     quotas: Mapping[str, Quota] = field(default_factory=dict)
+    provider: str = GENERIC_PROVIDER
+    id_formats: IdFormats = GENERIC_IDS
+    disk_type_parameter: str = "type"
+    default_disk_type: str | None = None
+    regional_parameters: Mapping[str, str] = field(default_factory=dict)
+    read_lag_seconds: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,13 +59,33 @@ class Zone:
 class InstanceType:
     """A kind of instance and its attachment capacity.
 
-    `slots` is the raw number of slots; None means that the type sets no limit.
+    `slots` is the raw number of slots; None means that the type sets no limit. Each of `gpus` and
+    `local_disks` uses one. `disk_types` maps the accepted disk types to their maximum counts, and
+    is empty if all are accepted. `topology` holds extra segments that the instances report.
     """
 
     name: str
     slots: int | None = None
     network_interfaces_share_slots: bool = False
     boot_disk_uses_slot: bool = True
+    gpus: int = 0
+    local_disks: int = 0
+    disk_types: Mapping[str, int] = field(default_factory=dict)
+    topology: Mapping[str, str] = field(default_factory=lambda: NO_TAGS)
+
+
+@dataclass(frozen=True, slots=True)
+class DiskType:
+    """A kind of disk. New disks span `replicas` zones and report the extra `topology` segments."""
+
+    name: str
+    replicas: int = 1
+    topology: Mapping[str, str] = field(default_factory=lambda: NO_TAGS)
+
+
+class InstanceState(StrEnum):
+    RUNNING = "running"
+    STOPPED = "stopped"
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,6 +100,8 @@ class Instance:
     zone: str
     type: str | None = None
     health: Mapping[str, str] = field(default_factory=lambda: NO_TAGS)
+    state: InstanceState = InstanceState.RUNNING
+    topology: Mapping[str, str] = field(default_factory=lambda: NO_TAGS)
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,6 +118,7 @@ class Disk:
 
     `max_attachments` is the number of instances that it can be attached to at once. `tags` are
     free text that a user of the cloud leaves on it. `health` is what ails it, as for an instance.
+    A regional disk also exists in its `replica_zones`. A disk without a `type` fits any instance.
     """
 
     id: str
@@ -94,6 +128,12 @@ class Disk:
     boot: bool = False
     tags: Mapping[str, str] = field(default_factory=lambda: NO_TAGS)
     health: Mapping[str, str] = field(default_factory=lambda: NO_TAGS)
+    type: str | None = None
+    replica_zones: tuple[str, ...] = ()
+
+    @property
+    def zones(self) -> tuple[str, ...]:
+        return tuple(dict.fromkeys((self.zone, *self.replica_zones)))
 
     @property
     def size_bytes(self) -> int:

@@ -10,22 +10,25 @@ it or has it.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from heapq import heappop, heappush
 from operator import attrgetter
 from typing import Any, TypeVar
 
 from mockdriver.cloud import slots
+from mockdriver.cloud.consistency import ExpiringLog, History
 from mockdriver.cloud.descriptions import DiskDescription, InstanceDescription, Page
 from mockdriver.cloud.errors import (
     DiskNotFound,
     DiskSnapshotNotFound,
+    DiskTypeNotFound,
     InstanceNotFound,
     InstanceTypeNotFound,
     NotAttached,
     ZoneNotFound,
 )
+from mockdriver.cloud.ids import format_id
 from mockdriver.cloud.quotas import Quota
 from mockdriver.cloud.resources import (
     NO_TAGS,
@@ -33,6 +36,7 @@ from mockdriver.cloud.resources import (
     AttachmentState,
     Disk,
     DiskSnapshot,
+    DiskType,
     Instance,
     InstanceType,
     NetworkInterface,
@@ -77,9 +81,14 @@ class Store:
             InstanceType, attrgetter("name"), InstanceTypeNotFound, undo, self.described
         )
 
-        self._of_instances = Sums[Instance](
-            lambda item: ((("zone", item.zone), 1), (("type", item.type), 1))
-        )
+        self.disk_types = Table[str, DiskType](DiskType, attrgetter("name"), DiskTypeNotFound, undo)
+
+        self._past_interfaces = History[NetworkInterface](self._now_and_lag_seconds)
+        self._past_attachments = History[Attachment](self._now_and_lag_seconds)
+        self.recent_writes = ExpiringLog[tuple[str, Attachment | None]]()
+        """Storage for the driver's record of its own writes. The cloud never reads it."""
+
+        self._of_instances = Sums[Instance](_instance_sums)
         self.instances = Table[str, Instance](
             Instance,
             attrgetter("id"),
@@ -96,12 +105,11 @@ class Store:
             KeyError,
             undo,
             self.interfaces_on,
+            self._past_interfaces,
             self.described,
         )
 
-        self._of_disks = Sums[Disk](
-            lambda item: ((("zone", item.zone), 1), (("gib", item.zone), item.size_gib))
-        )
+        self._of_disks = Sums[Disk](_disk_sums)
         self.disks_tagged = Groups[Disk](lambda item: item.tags.items())
         self.disks = Table[str, Disk](
             Disk,
@@ -125,6 +133,7 @@ class Store:
             undo,
             self.attachments_on,
             self.attachments_of,
+            self._past_attachments,
             self._boot_disks,
             self.under_way,
             self._due,
@@ -161,6 +170,7 @@ class Store:
             self._regions,
             self.zones,
             self.instance_types,
+            self.disk_types,
             self.instances,
             self.network_interfaces,
             self.disks,
@@ -220,6 +230,14 @@ class Store:
     def type_users(self, name: str) -> int:
         return self._of_instances["type", name]
 
+    def has_topology_key(self, key: str) -> bool:
+        """Return whether an instance or a type declares an extra topology key."""
+        return bool(self._of_instances["topology", key]) or any(
+            key in type_.topology
+            for types in (self.instance_types, self.disk_types)
+            for type_ in types
+        )
+
     def type_of(self, instance: Instance) -> InstanceType:
         """Return the instance's type; one without limit where it has none, or one that has gone."""
         if instance.type is None:
@@ -256,17 +274,38 @@ class Store:
                 self.described[instance] = found
         return found
 
+    def describe_stale(self, instance: str) -> InstanceDescription:
+        """Describe an instance with the interfaces and attachments it had one read lag ago."""
+        return InstanceDescription(
+            self.instances[instance],
+            self._past_interfaces.visible(instance, self.interfaces_on.by_place(instance)),
+            self._past_attachments.visible(instance, self.attachments_on.by_place(instance)),
+        )
+
+    def catch_up(self, instance: str | None = None) -> None:
+        """Make all past changes visible, for one instance or for the whole cloud."""
+        for log in (self._past_interfaces, self._past_attachments, self.recent_writes):
+            if instance is None:
+                log.clear()
+            else:
+                log.expire(instance)
+
+    def _now_and_lag_seconds(self) -> tuple[float, float]:
+        return self.now_seconds, self.region.read_lag_seconds
+
     # ---------------------------------------------------------------------------------------- disks
 
-    def next_id(self, kind: str, run_id: str) -> tuple[int, str]:
-        """Return number and id of the next new disk ("vol") or snapshot ("snap").
-
-        Ids of a run have its `run_id` in them.
-        """
-        number = self.last_id + 1
-        while (id := f"{kind}-{run_id}{number:08d}") in self.disks or id in self.snapshots:
+    def next_id(self, kind: str, run_id: str, zones: Sequence[str] = ()) -> tuple[int, str]:
+        """Return the number and id of the next disk ("vol"), snapshot ("snap") or "group"."""
+        region, number = self.region, self.last_id
+        formats, zone = region.id_formats, zones[0] if zones else region.default_zone
+        disk = formats.regional_disk if len(zones) > 1 and formats.regional_disk else formats.disk
+        template = {"vol": disk, "snap": formats.snapshot}.get(kind, kind + "-{serial}")
+        while True:
             number += 1
-        return number, id
+            id = format_id(template, f"{run_id}{number:08d}", region=region.region, zone=zone)
+            if id not in self.disks and id not in self.snapshots:
+                return number, id
 
     def change_disk(self, disk: Disk) -> None:
         self.disks.put(disk)
@@ -380,6 +419,19 @@ class _Due(list[tuple[float, int, bool]]):
 
     def take(self, other: _Due) -> None:
         self[:] = other
+
+
+def _instance_sums(instance: Instance) -> Iterator[tuple[Hashable, int]]:
+    yield ("zone", instance.zone), 1
+    yield ("type", instance.type), 1
+    for key in instance.topology:
+        yield ("topology", key), 1
+
+
+def _disk_sums(disk: Disk) -> Iterator[tuple[Hashable, int]]:
+    for zone in disk.zones:
+        yield ("zone", zone), 1
+        yield ("gib", zone), disk.size_gib
 
 
 def _instance_of(record: Any) -> object:

@@ -6,7 +6,7 @@ What SQLite would do, at a quarter of the price of a look: docs/decisions/0029.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Hashable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from typing import Any, Generic, Protocol, TypeVar
 
 from mockdriver.cloud.errors import AlreadyExists
@@ -48,6 +48,9 @@ class Groups(Generic[_Record]):
 
     def __iter__(self) -> Iterator[Hashable]:
         return iter(tuple(self._groups))
+
+    def by_place(self, name: Hashable) -> Mapping[int, _Record]:
+        return self._groups.get(name, {})
 
     def size(self, name: Hashable) -> int:
         return len(self._groups.get(name, ()))

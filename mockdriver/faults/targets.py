@@ -36,6 +36,8 @@ CLOUD_ERRORS: Mapping[str, tuple[str, ...]] = {
         "AttachedElsewhere",
         "TooManyAttachments",
         "ZoneMismatch",
+        "DiskTypeNotSupported",
+        "DiskTypeLimitExceeded",
         "SlotsExhausted",
         "Throttled",
     ),

@@ -1,0 +1,72 @@
+"""Eventually consistent reads: descriptions of instances lag behind changes."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Mapping
+from heapq import merge
+from itertools import count
+from typing import Generic, TypeVar
+
+from mockdriver.cloud.resources import Attachment, NetworkInterface
+
+_Item = TypeVar("_Item")
+_Record = TypeVar("_Record", Attachment, NetworkInterface)
+
+
+class ExpiringLog(Generic[_Item]):
+    """Items grouped by key, each with an expiry time. Adding one frees those that have expired."""
+
+    def __init__(self) -> None:
+        self._by_key: dict[str, deque[tuple[int, float, _Item]]] = {}
+        self._oldest_first: deque[str] = deque()
+        self._sequence = count()
+
+    def add(self, key: str, item: _Item, now_seconds: float, expiry_seconds: float) -> None:
+        while self._oldest_first and self._by_key[self._oldest_first[0]][0][1] <= now_seconds:
+            oldest = self._oldest_first.popleft()
+            self._by_key[oldest].popleft()
+            if not self._by_key[oldest]:
+                del self._by_key[oldest]
+        self._by_key.setdefault(key, deque()).append((next(self._sequence), expiry_seconds, item))
+        self._oldest_first.append(key)
+
+    def get(self, now_seconds: float, *keys: str) -> list[_Item]:
+        """Return the unexpired items of some keys, oldest first."""
+        entries = merge(*(self._by_key.get(key, ()) for key in keys))
+        return [item for _, expiry_seconds, item in entries if expiry_seconds > now_seconds]
+
+    def expire(self, key: str) -> None:
+        if key in self._by_key:
+            self._by_key[key] = deque((n, 0.0, item) for n, _, item in self._by_key[key])
+
+    def clear(self) -> None:
+        self._by_key.clear()
+        self._oldest_first.clear()
+
+
+class History(ExpiringLog[tuple[int, _Record | None]]):
+    """A table index that keeps replaced records, by instance, for the duration of the read lag."""
+
+    def __init__(self, now_and_lag_seconds: Callable[[], tuple[float, float]]) -> None:
+        super().__init__()
+        self._now_and_lag_seconds = now_and_lag_seconds
+
+    def replace(self, place: int, former: _Record | None, record: _Record | None) -> None:
+        now_seconds, lag_seconds = self._now_and_lag_seconds()
+        if not lag_seconds or (changed := former or record) is None:
+            return
+        changed_at = now_seconds
+        if isinstance(former, Attachment) and former.pending and former.pending.due_seconds:
+            # Transitions are settled lazily, possibly long after they ended.
+            changed_at = min(now_seconds, former.pending.due_seconds)
+        self.add(changed.instance, (place, former), now_seconds, changed_at + lag_seconds)
+
+    def take(self, other: object) -> None:
+        self.clear()
+
+    def visible(self, instance: str, current: Mapping[int, _Record]) -> tuple[_Record, ...]:
+        """Return an instance's `current` records, given by place, with recent changes undone."""
+        now_seconds, _ = self._now_and_lag_seconds()
+        stale = {**current, **dict(reversed(self.get(now_seconds, instance)))}
+        return tuple(record for _, record in sorted(stale.items()) if record is not None)
