@@ -15,7 +15,7 @@ class Quota:
     `per_instance`, attach and detach use a separate bucket for each instance.
     """
 
-    burst: float | None = None
+    burst: int | None = None
     per_second: float | None = None
     max_ids: int | None = None
     delay_seconds: float = 0.0
