@@ -253,7 +253,7 @@ class CloudService:
     def RemoveInstance(self, request: pb.RemoveInstanceRequest, caller: Caller) -> None:
         required(request, "id")
         self._operator.terminate_instance(request.id)
-        self._world.mounts.forget_node(request.id, self._world.driver.files)
+        self._world.mounts.forget_node(request.id, self._world.driver.targets)
 
     def GetNodeInfo(self, request: pb.GetNodeInfoRequest, caller: Caller) -> pb.NodeInfo:
         required(request, "node_id")
@@ -319,7 +319,7 @@ class CloudService:
     def RemoveDisk(self, request: pb.RemoveDiskRequest, caller: Caller) -> None:
         required(request, "id")
         self._operator.remove_disk(request.id, force=request.force)
-        self._world.driver.files.remove_contents(request.id)
+        self._world.driver.contents.remove(request.id)
 
     # ------------------------------------------------------------------------------------ snapshots
 
@@ -330,13 +330,13 @@ class CloudService:
         required(request, "id", "disk")
         model = checked(SnapshotModel, _given(request))
         snapshot = add_snapshot(self._world.cloud, model)
-        self._world.driver.files.copy_contents({snapshot.disk: snapshot.id})
+        self._world.driver.contents.copy({snapshot.disk: snapshot.id})
         return self._show(lambda _: snapshot)
 
     def RemoveDiskSnapshot(self, request: pb.RemoveDiskSnapshotRequest, caller: Caller) -> None:
         required(request, "id")
         self._operator.remove_snapshot(request.id)
-        self._world.driver.files.remove_contents(request.id)
+        self._world.driver.contents.remove(request.id)
 
     # ---------------------------------------------------------------------------------- attachments
 

@@ -13,8 +13,10 @@ from mockdriver.cloud.errors import DiskNotFound
 from mockdriver.driver.capabilities import Capabilities
 from mockdriver.driver.cloud_client import CloudClient
 from mockdriver.driver.in_flight import RpcCaller
-from mockdriver.driver.mounts.files import DirectoryFiles, Files
+from mockdriver.driver.mounts.contents import Contents
+from mockdriver.driver.mounts.directory_targets import DirectoryTargets
 from mockdriver.driver.mounts.mount_table import MountTables
+from mockdriver.driver.mounts.targets import Targets
 from mockdriver.driver.topology import TopologyKeys
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.runtime import Runtime
@@ -34,14 +36,15 @@ class DriverConfig:
     """How the driver behaves; `name` is the CSI plugin name.
 
     Without `topology_keys` they are made of the name. `mutable_parameters` are the keys that
-    ControllerModifyVolume knows. `files`, what nodes do to files, outlives the driver.
+    ControllerModifyVolume knows. `targets` and `contents` outlive the driver.
     """
 
     name: str = DEFAULT_NAME
     vendor_version: str = ""
     capabilities: Capabilities = field(default_factory=Capabilities)
     node_info_reply: NodeInfoReply = NodeInfoReply.OMIT
-    files: Files = field(default_factory=DirectoryFiles)
+    targets: Targets = field(default_factory=DirectoryTargets)
+    contents: Contents = field(default_factory=Contents)
     mutable_parameters: tuple[str, ...] = DEFAULT_MUTABLE_PARAMETERS
     topology_keys: TopologyKeys | None = None
 
@@ -60,10 +63,15 @@ class DriverContext:
         self.client = CloudClient(cloud, runtime, faults)
         self.topology_keys = config.topology_keys or TopologyKeys.generic(config.name)
         self.mounts = mounts
-        self.files = config.files
+        self.targets = config.targets
+        self.contents = config.contents
 
     def topology(self, zone: str) -> csi_pb2.Topology:
         return self.topology_keys.of_zone(zone, self.cloud.region)
+
+    def size_of(self, disk_id: str) -> int:
+        """Return a disk's size in bytes, without a cloud API call."""
+        return self.cloud.look(lambda store: store.disks[disk_id].size_bytes)
 
     def describe_volume(self, volume_id: str, caller: RpcCaller) -> DiskDescription:
         """Describe a disk that is a volume; a boot disk is none. Raises DiskNotFound."""
@@ -82,9 +90,9 @@ class DriverContext:
         """
         ids = [self.cloud.fresh_id(kind) for _ in source_ids]
         try:
-            self.files.copy_contents(dict(zip(source_ids, ids, strict=True)))
+            self.contents.copy(dict(zip(source_ids, ids, strict=True)))
             yield ids
         except BaseException:
             for id in ids:
-                self.files.remove_contents(id)
+                self.contents.remove(id)
             raise

@@ -128,7 +128,7 @@ class ControllerService:
         """Delete a disk; one that is gone is deleted, one that is attached is refused."""
         with suppress(DiskNotFound):
             self._ask(self._api.delete_disk, request.volume_id, caller=caller)
-            self._context.files.remove_contents(request.volume_id)
+            self._context.contents.remove(request.volume_id)
         return csi_pb2.DeleteVolumeResponse()
 
     def _check_new(self, request: csi_pb2.CreateVolumeRequest) -> None:
@@ -341,7 +341,7 @@ class ControllerService:
                     f"is one of {quoted(group)}, which DeleteVolumeGroupSnapshot deletes",
                 )
             self._ask(self._api.delete_snapshots, [request.snapshot_id], caller=caller)
-            self._context.files.remove_contents(request.snapshot_id)
+            self._context.contents.remove(request.snapshot_id)
         return csi_pb2.DeleteSnapshotResponse()
 
     def GetSnapshot(

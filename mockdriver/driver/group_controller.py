@@ -57,7 +57,7 @@ class GroupControllerService:
             ids = [snapshot.id for snapshot in found]
             self._ask(self._api.delete_snapshots, ids, caller=caller)
             for id in ids:
-                self._context.files.remove_contents(id)
+                self._context.contents.remove(id)
         return csi_pb2.DeleteVolumeGroupSnapshotResponse()
 
     def GetVolumeGroupSnapshot(

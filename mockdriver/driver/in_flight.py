@@ -10,6 +10,7 @@ from typing import NamedTuple
 from mockdriver.cloud import Caller
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.errors import OperationPending, TooManyWaiting
+from mockdriver.driver.mounts.targets import Targets
 from mockdriver.journal import Entry
 from mockdriver.runtime import Runtime
 
@@ -58,6 +59,8 @@ class RpcCaller(Caller):
 
     entry: Entry
     waiting: WaitingCalls
+    targets: Targets | None = None
+    """The file system of the calling node, if that is not the local one."""
 
     def begin_to_wait(self) -> None:
         self.waiting.add(self)

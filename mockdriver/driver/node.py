@@ -20,9 +20,8 @@ from mockdriver.driver.context import DriverContext, NodeInfoReply
 from mockdriver.driver.errors import CapacityOutOfRange, IncompatibleRepeat, NotAtPath, NotUsable
 from mockdriver.driver.in_flight import RpcCaller
 from mockdriver.driver.mounts import safe_path
-from mockdriver.driver.mounts.files import Use
 from mockdriver.driver.mounts.mount_table import MountTable, Published
-from mockdriver.driver.new_volumes import GIB
+from mockdriver.driver.mounts.targets import Target, Targets, Use
 
 MISLEADING_ZONE = "misleading-zone"
 MISLEADING_LIMIT = 1
@@ -37,7 +36,6 @@ class NodeService:
     def __init__(self, context: DriverContext, node_id: str | None) -> None:
         self._context = context
         self._capabilities = context.config.capabilities
-        self._files = context.files
         self._node_id = node_id
         self._table: MountTable | None = None
         if node_id is not None:
@@ -97,7 +95,7 @@ class NodeService:
                 )
             if present is None:
                 self._require_usable(disk, request.volume_capability)
-                self._files.stage(path, request.volume_id, use)
+                self._targets(caller).stage(Target(path, disk.id, use, disk.size_bytes))
                 table.staged[key] = use
         return csi_pb2.NodeStageVolumeResponse()
 
@@ -135,7 +133,7 @@ class NodeService:
                 self._require_usable(disk, request.volume_capability)
                 self._require_staged(table, request.volume_id, staging)
                 _require_alone(table, request.volume_id, use)
-                made = self._files.publish(path, request.volume_id, use)
+                made = self._targets(caller).publish(Target(path, disk.id, use, disk.size_bytes))
                 table.published[path] = Published(request.volume_id, use, made)
         return csi_pb2.NodePublishVolumeResponse()
 
@@ -152,9 +150,11 @@ class NodeService:
         with table.lock:
             present = table.published.get(path)
             if present is not None and present.volume_id == request.volume_id:
-                self._files.unpublish(path, request.volume_id, present.made)
+                self._targets(caller).unpublish(present.at(path))
                 del table.published[path]
-            elif present is not None or not self._files.unpublish(path, request.volume_id, None):
+            elif present is not None or not self._targets(caller).unpublish(
+                Target(path, request.volume_id)
+            ):
                 self._disk(request.volume_id)
         return csi_pb2.NodeUnpublishVolumeResponse()
 
@@ -162,9 +162,9 @@ class NodeService:
         self, request: csi_pb2.NodeGetVolumeStatsRequest, caller: RpcCaller
     ) -> csi_pb2.NodeGetVolumeStatsResponse:
         """Count what the files at the path use, of the disk's size."""
-        disk, path, use = self._at_path(request)
+        disk, path, use = self._at_path(request, caller)
         response = csi_pb2.NodeGetVolumeStatsResponse()
-        amounts = self._files.usage(path, request.volume_id, use, disk.size_gib)
+        amounts = self._targets(caller).usage(Target(path, disk.id, use, disk.size_bytes))
         for unit, amount in zip((_Unit.BYTES, _Unit.INODES), amounts, strict=False):
             response.usage.add(unit=unit, **amount._asdict())
         return response
@@ -179,7 +179,7 @@ class NodeService:
         new_volumes.check_range(request.capacity_range)
         if request.HasField("volume_capability"):
             self._refuse_modes(request.volume_capability)
-        disk, path, _ = self._at_path(request)
+        disk, path, use = self._at_path(request, caller)
         size_gib = new_volumes.expanded_gib(disk.size_gib, request.capacity_range)
         if size_gib > disk.size_gib:
             if EXPAND_VOLUME in self._capabilities:
@@ -189,8 +189,8 @@ class NodeService:
                 )
             modify = self._context.cloud.api.modify_disk
             disk = self._context.client.call(modify, disk.id, caller=caller, size_gib=size_gib)
-        self._files.grow(disk.id, path, disk.size_gib)
-        return csi_pb2.NodeExpandVolumeResponse(capacity_bytes=disk.size_gib * GIB)
+        self._targets(caller).grow(Target(path, disk.id, use, disk.size_bytes))
+        return csi_pb2.NodeExpandVolumeResponse(capacity_bytes=disk.size_bytes)
 
     def NodeGetVolumeHealth(
         self, request: csi_pb2.NodeGetVolumeHealthRequest, caller: RpcCaller
@@ -211,6 +211,9 @@ class NodeService:
         self._mounts()
         return health.of_storage(self._storage_health())
 
+    def _targets(self, caller: RpcCaller) -> Targets:
+        return caller.targets or self._context.targets
+
     def _storage_health(self) -> Mapping[str, str]:
         assert self._node_id is not None
         node_id = self._node_id
@@ -220,7 +223,7 @@ class NodeService:
         place = disk.id, self._node_id or ""
         return self._context.cloud.look(lambda store: store.attachments.get(place))
 
-    def _at_path(self, request: Any) -> tuple[Disk, str, Use]:
+    def _at_path(self, request: Any, caller: RpcCaller) -> tuple[Disk, str, Use]:
         """Return the disk of a volume, and its use at the volume_path; raises NotAtPath."""
         path = request.volume_path
         if path.startswith("/"):  # csi-sanity wants NOT_FOUND for a relative one, where nothing is
@@ -234,7 +237,9 @@ class NodeService:
             published = table.published.get(path)
             if published is not None and published.volume_id == request.volume_id:
                 use = published.use
-        use = use or self._files.found_at(path, request.volume_id)
+        unlisted = Target(path, disk.id)
+        if use is None and path.startswith("/") and self._targets(caller).is_published(unlisted):
+            use = unlisted.use
         if use is None:
             raise NotAtPath(
                 f"volume_path: volume {quoted(request.volume_id)} is not at {quoted(path)}"

@@ -27,7 +27,7 @@ class SnapshotMetadataService:
     ) -> csi_pb2.GetMetadataAllocatedResponse:
         snapshot = self._snapshot(request.snapshot_id, caller)
         _check(request, snapshot)
-        image = self._context.files.image(snapshot.snapshot_id)
+        image = self._context.contents.image(snapshot.snapshot_id)
         found = blocks.allocated(image, request.starting_offset)
         return _filled(csi_pb2.GetMetadataAllocatedResponse(), snapshot, found)
 
@@ -41,7 +41,7 @@ class SnapshotMetadataService:
         if base.creation_time.ToNanoseconds() > target.creation_time.ToNanoseconds():
             raise InvalidField("target_snapshot_id", "is older than base_snapshot_id")
         _check(request, target)
-        image = self._context.files.image
+        image = self._context.contents.image
         found = blocks.changed(
             image(base.snapshot_id), image(target.snapshot_id), request.starting_offset
         )

@@ -14,7 +14,12 @@ from pathlib import Path
 import mockdriver
 from mockdriver.cloud import Cloud
 from mockdriver.driver.driver import Role
-from mockdriver.driver.mounts.files import DirectoryFiles, Files
+from mockdriver.driver.mounts.bind_targets import BindTargets
+from mockdriver.driver.mounts.contents import Contents
+from mockdriver.driver.mounts.directory_targets import DirectoryTargets
+from mockdriver.driver.mounts.targets import Targets
+from mockdriver.driver.mounts.volume_mounts import CannotMount
+from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
 from mockdriver.endpoint import DEFAULT_ENDPOINT, parse_endpoint
 from mockdriver.journal.journal_file import JournalFile, JournalFileMistake
 from mockdriver.journal.log_lines import LogFormat
@@ -112,10 +117,12 @@ def _make_server(
     cloud = build(loaded, runtime)
     if config.seed is None:
         cloud.core.run_id = f"{runtime.id}-"
+    targets, contents = _node_mounts(config)
     overrides = DriverOverrides(
         name=config.driver_name,
         node_info_reply=config.node_info_reply,
-        files=_node_files(config, cloud),
+        targets=targets,
+        contents=contents,
         switches=config.switches,
     )
     crash = partial(_crash, writers)
@@ -130,18 +137,14 @@ def _crash(writers: Sequence[LineWriter], fault: str, exit_code: int) -> None:
     os._exit(exit_code)
 
 
-def _node_files(config: ServerConfig, cloud: Cloud) -> Files:
+def _node_mounts(config: ServerConfig) -> tuple[Targets, Contents]:
     if config.node_mounts == DIRECTORY:
-        return DirectoryFiles(for_kubelet=config.registration_dir is not None)
+        return DirectoryTargets(for_kubelet=config.registration_dir is not None), Contents()
     if config.node_mounts != BIND:
-        return Files()
-    # This module works on Linux only.
-    from mockdriver.driver.mounts.bound_files import BoundFiles, CannotMount  # noqa: PLC0415
-
+        return Targets(), Contents()
     with option_errors("--node-mounts", CannotMount):
-        return BoundFiles(
-            _volumes_dir(config), lambda disk: cloud.look(lambda store: store.disks[disk].size_gib)
-        )
+        contents = VolumesDirectory(_volumes_dir(config))
+    return BindTargets(contents.mounts), contents
 
 
 def _volumes_dir(config: ServerConfig) -> Path:
@@ -157,7 +160,7 @@ def _open_state(config: ServerConfig, world: World) -> KeptState | None:
     with option_errors("--state", StateFileMistake):
         state = KeptState(config.state_path, world, start_over=config.resets_state)
     if state.is_new:
-        world.driver.files.keep_only(())
+        world.driver.contents.keep_only(())
     else:
         message = "%s has a cloud; that of scenario %s is not used"
         _log.info(message, config.state_path, world.loaded.name)

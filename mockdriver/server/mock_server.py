@@ -13,8 +13,10 @@ from mockdriver.driver.calls import EndProcess
 from mockdriver.driver.capabilities import Capabilities, Capability
 from mockdriver.driver.context import DriverConfig, NodeInfoReply
 from mockdriver.driver.driver import Driver, Role
-from mockdriver.driver.mounts.files import DirectoryFiles, Files
+from mockdriver.driver.mounts.contents import Contents
+from mockdriver.driver.mounts.directory_targets import DirectoryTargets
 from mockdriver.driver.mounts.mount_table import MountTables
+from mockdriver.driver.mounts.targets import Targets
 from mockdriver.driver.topology import TopologyKeys
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.journal import Entry, Journal
@@ -127,7 +129,8 @@ class DriverOverrides:
 
     name: str | None = None
     node_info_reply: str | None = None
-    files: Files = field(default_factory=DirectoryFiles)
+    targets: Targets = field(default_factory=DirectoryTargets)
+    contents: Contents = field(default_factory=Contents)
     switches: Mapping[Capability, bool] = field(default_factory=dict)
 
 
@@ -144,7 +147,8 @@ def driver_config(driver: DriverModel, overrides: DriverOverrides = NO_OVERRIDES
         vendor_version=mockdriver.__version__,
         capabilities=Capabilities({**switches, **overrides.switches}),
         node_info_reply=NodeInfoReply(overrides.node_info_reply or driver.node_info_reply),
-        files=overrides.files,
+        targets=overrides.targets,
+        contents=overrides.contents,
         mutable_parameters=driver.mutable_parameters,
         topology_keys=None if keys is None else record(TopologyKeys, keys),
     )

@@ -10,8 +10,8 @@ from typing import Any
 from mockdriver.cloud import API_NAMES, CloudSnapshot
 from mockdriver.cloud.quotas import Meter
 from mockdriver.cloud.store import Store
-from mockdriver.driver.mounts.files import Use
 from mockdriver.driver.mounts.mount_table import MountsState, Published, TableState
+from mockdriver.driver.mounts.targets import Use
 from mockdriver.state.record_json import from_json, to_json
 from mockdriver.state.state_file import Key, StateFile, StateFileMistake
 from mockdriver.state.world import World

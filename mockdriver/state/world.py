@@ -100,8 +100,8 @@ class World:
         """Let a scenario take the place of everything: all snapshots are forgotten, too."""
         with self._changing, self._driver_stopped(loaded, caller):
             self.cloud.load(loaded.start)
-            self.mounts.put_back({}, self.driver.files)
-            self.driver.files.keep_only(())
+            self.mounts.put_back({}, self.driver.targets)
+            self.driver.contents.keep_only(())
             self.faults.load(loaded.faults)
             self.journal.clear()
             self.runtime.start_clock()
@@ -125,7 +125,7 @@ class World:
                 self.faults.restore(self._start.faults)
             if "cloud" in wanted:
                 self.go_on_from(self._start.cloud, self._start.mounts)
-                self.driver.files.keep_only(())
+                self.driver.contents.keep_only(())
             if "journal" in wanted:
                 self.journal.clear()
             if "clock" in wanted:
@@ -175,13 +175,13 @@ class World:
         A reset still goes back to the scenario.
         """
         self.cloud.restore(cloud)
-        self.mounts.put_back(mounts, self.driver.files)
+        self.mounts.put_back(mounts, self.driver.targets, self.driver.size_of)
         self.drop_contents()
 
     def drop_contents(self) -> None:
         """Remove what disks and snapshots held that the cloud no longer has."""
         there = self.cloud.look(lambda store: [*store.disks, *store.snapshots])
-        self.driver.files.keep_only([item.id for item in there])
+        self.driver.contents.keep_only([item.id for item in there])
 
     def restart_driver(self, caller: Caller) -> None:
         """Stop the driver and start another one over the same cloud."""

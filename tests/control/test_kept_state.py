@@ -14,8 +14,8 @@ import pytest
 
 from mockdriver.cloud import Caller
 from mockdriver.cloud.errors import ChangeNotKept
-from mockdriver.driver.mounts.files import Use
 from mockdriver.driver.mounts.mount_table import Published
+from mockdriver.driver.mounts.targets import Use
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.state.kept_state import KeptState
 from mockdriver.state.state_file import FORMAT, StateFileMistake

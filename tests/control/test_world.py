@@ -10,7 +10,7 @@ import grpc
 import pytest
 
 from csi_spec import csi_pb2
-from mockdriver.driver.mounts.files import DirectoryFiles
+from mockdriver.driver.mounts.contents import Contents
 from mockdriver.server.mock_server import DriverOverrides
 from tests.control.live_world import LiveWorld, live_world
 from tests.requests import (
@@ -258,14 +258,14 @@ def test_a_machine_that_goes_takes_its_mounts_with_it(mounting: LiveWorld, tmp_p
     assert not (tmp_path / "target").exists()
 
 
-class Holding(DirectoryFiles):
+class Holding(Contents):
     """Knows which disks hold something, as real mounts do."""
 
     def __init__(self, *ids: str) -> None:
         super().__init__()
         self.ids = set(ids)
 
-    def remove_contents(self, id: str) -> None:
+    def remove(self, id: str) -> None:
         self.ids.remove(id)
 
     def keep_only(self, ids: Collection[str]) -> None:
@@ -274,7 +274,7 @@ class Holding(DirectoryFiles):
 
 def test_what_volumes_hold_goes_with_their_disks(tmp_path: Path) -> None:
     files = Holding("pvc", "vol", "new", "of-a-former-cloud")
-    with live_world(tmp_path, NO_STAGING, overrides=DriverOverrides(files=files)) as world:
+    with live_world(tmp_path, NO_STAGING, overrides=DriverOverrides(contents=files)) as world:
         world.server.world.drop_contents()
         assert files.ids == {"pvc", "vol"}
         world.call("State.SaveSnapshot", name="a")

@@ -21,7 +21,7 @@ from mockdriver.driver.capabilities import ALL
 from mockdriver.driver.cloud_client import PATIENCE_SECONDS
 from mockdriver.driver.controller import MAX_PAGE_BYTES
 from mockdriver.driver.in_flight import MAX_WAITING
-from mockdriver.driver.mounts.files import MARK
+from mockdriver.driver.mounts.directory_targets import MARK
 from mockdriver.driver.new_volumes import DEFAULT_SIZE_GIB, MANY_ATTACHMENTS
 from mockdriver.driver.rpcs import BY_NAME
 from mockdriver.driver.status import CODES

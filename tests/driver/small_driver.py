@@ -18,7 +18,9 @@ from mockdriver.driver.capabilities import Capabilities, Capability
 from mockdriver.driver.context import DriverConfig, NodeInfoReply
 from mockdriver.driver.driver import Driver
 from mockdriver.driver.in_flight import InFlight
-from mockdriver.driver.mounts.files import DirectoryFiles, Files
+from mockdriver.driver.mounts.contents import Contents
+from mockdriver.driver.mounts.directory_targets import DirectoryTargets
+from mockdriver.driver.mounts.targets import Targets
 from mockdriver.journal import Entry, Journal
 from mockdriver.runtime import Runtime
 from tests.cloud.small_region import ZONE, SmallRegion
@@ -95,7 +97,8 @@ class SmallDriver:
         node: str | None = "i-1",
         switches: Mapping[Capability, bool] | None = None,
         node_info_reply: NodeInfoReply = NodeInfoReply.OMIT,
-        files: Files | None = None,
+        targets: Targets | None = None,
+        contents: Contents | None = None,
         on_end: Callable[[Entry], None] | None = None,
     ) -> None:
         self.region = SmallRegion() if region is None else region
@@ -107,7 +110,8 @@ class SmallDriver:
             vendor_version="1.2.3",
             capabilities=self.capabilities,
             node_info_reply=node_info_reply,
-            files=files or DirectoryFiles(),
+            targets=targets or DirectoryTargets(),
+            contents=contents or Contents(),
         )
         self._guards: list[InFlight] = []
         with self._remembering_guards():

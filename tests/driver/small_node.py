@@ -12,7 +12,7 @@ from csi_spec import csi_pb2
 from mockdriver.cloud import Disk
 from mockdriver.co.calling import Answer
 from mockdriver.driver.capabilities import Capability
-from mockdriver.driver.mounts.files import Files
+from mockdriver.driver.mounts.targets import Targets
 from tests.cloud.small_region import ZONE, SmallRegion
 from tests.driver.small_driver import AccessMode, Mode, SmallDriver, capability, of
 
@@ -35,7 +35,7 @@ class SmallNode:
         *,
         region: SmallRegion | None = None,
         switches: Mapping[Capability, bool] | None = None,
-        files: Files | None = None,
+        targets: Targets | None = None,
         driver: SmallDriver | None = None,
         with_volume: bool = True,
     ) -> None:
@@ -43,7 +43,7 @@ class SmallNode:
             region = SmallRegion()
             region.add_instance("i-1", slots=9)
             region.add_instance("i-2", slots=9)
-        self.driver = driver or SmallDriver(region, switches=switches, files=files)
+        self.driver = driver or SmallDriver(region, switches=switches, targets=targets)
         self.folder = folder
         self.staging, self.pods = folder / "staging", folder / "pods"
         for made in (folder, self.staging, self.pods):

@@ -17,7 +17,8 @@ from mockdriver.driver.capabilities import (
     ONLINE,
     Capability,
 )
-from mockdriver.driver.mounts.files import DirectoryFiles
+from mockdriver.driver.mounts.directory_targets import DirectoryTargets
+from mockdriver.driver.mounts.targets import Target
 from tests.cloud.small_region import ZONE, SmallRegion
 from tests.driver.small_driver import GIB, Mode, SmallDriver, capability, of
 from tests.driver.small_node import SmallNode
@@ -89,15 +90,15 @@ def test_the_node_has_a_part_in_it_if_it_can(on: bool) -> None:
 # ------------------------------------------------------------------------------------- the node
 
 
-class Grown(DirectoryFiles):
+class Grown(DirectoryTargets):
     """Remembers what it was to let grow."""
 
     def __init__(self) -> None:
         super().__init__()
         self.calls: list[tuple[str, str, int]] = []
 
-    def grow(self, volume_id: str, path: str, size_gib: int) -> None:
-        self.calls.append((volume_id, path, size_gib))
+    def grow(self, target: Target) -> None:
+        self.calls.append((target.volume_id, target.path, target.size_bytes // GIB))
 
 
 def expand_at(node: SmallNode, path: Path, wanted: Any = None, volume: str = "vol-1") -> Answer:
@@ -106,12 +107,12 @@ def expand_at(node: SmallNode, path: Path, wanted: Any = None, volume: str = "vo
 
 
 def test_what_is_at_a_path_gets_the_size_of_the_disk(tmp_path: Path) -> None:
-    files = Grown()
-    node = SmallNode(tmp_path, files=files).use()
+    targets = Grown()
+    node = SmallNode(tmp_path, targets=targets).use()
     of(expand(node.driver, size(5), "vol-1"))
     for path, wanted in ((node.target, size(5)), (node.staging, size(4)), (node.staging, None)):
         assert of(expand_at(node, path, wanted)).capacity_bytes == 5 * GIB
-    assert files.calls == [("vol-1", str(path), 5) for path in (node.target, *[node.staging] * 2)]
+    assert targets.calls == [("vol-1", str(path), 5) for path in (node.target, *[node.staging] * 2)]
 
 
 def test_a_node_does_not_make_the_disk_larger_unless_nobody_else_can(tmp_path: Path) -> None:

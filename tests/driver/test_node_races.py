@@ -46,14 +46,14 @@ class Meanwhile:
         *calls: Callable[[], Answer],
     ) -> None:
         self.answers: list[Answer] = []
-        files = node.driver.driver.files
-        original = getattr(files, method)
+        targets = node.driver.driver.targets
+        original = getattr(targets, method)
 
         def busy(*arguments: Any, **options: Any) -> Any:
             self.answers += [call() for call in calls]
             return original(*arguments, **options)
 
-        monkeypatch.setattr(files, method, busy)
+        monkeypatch.setattr(targets, method, busy)
 
     @property
     def codes(self) -> list[str]:

@@ -13,7 +13,7 @@ from mockdriver.driver.capabilities import (
     NODE_SINGLE_NODE_MULTI_WRITER,
     STAGE_UNSTAGE_VOLUME,
 )
-from mockdriver.driver.mounts.files import Files
+from mockdriver.driver.mounts.targets import Targets
 from tests.cloud.small_region import ZONE, SmallRegion
 from tests.driver.small_driver import AccessMode, Mode, SmallDriver, capability, of
 from tests.driver.small_node import BLOCK, SmallNode
@@ -231,7 +231,7 @@ def test_without_the_node_capability_a_node_does_not_know_the_new_modes(
 
 
 def test_without_mounts_the_same_is_answered_and_no_file_changes(tmp_path: Path) -> None:
-    node = SmallNode(tmp_path, files=Files())
+    node = SmallNode(tmp_path, targets=Targets())
     before = sorted(tmp_path.rglob("*"))
     nowhere = "/no-such-folder/target"
     of(node.stage(path="/no-such-folder"))

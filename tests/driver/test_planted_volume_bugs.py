@@ -14,7 +14,7 @@ from mockdriver.driver import access, controller
 from mockdriver.driver import node as node_service
 from mockdriver.driver.capabilities import STAGE_UNSTAGE_VOLUME, VOLUME_MOUNT_GROUP
 from mockdriver.driver.controller import ControllerService
-from mockdriver.driver.mounts import files, safe_path
+from mockdriver.driver.mounts import directory_targets, safe_path
 from mockdriver.driver.node import NodeService
 from tests.driver import (
     test_listing,
@@ -36,7 +36,7 @@ def nothing(*_: object, **__: object) -> None:
 
 def follow_links(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(safe_path, "_WALK", os.O_RDONLY | os.O_DIRECTORY)
-    monkeypatch.setattr(files, "_look_at_no_link", lambda field, place: place.look())
+    monkeypatch.setattr(directory_targets, "_look_at_no_link", lambda field, place: place.look())
 
 
 def walk_by_name(
@@ -84,15 +84,15 @@ BUGS: dict[str, tuple[Plant, Test]] = {
         with_staged(test_targets.test_a_link_on_the_way_to_the_target_is_refused_both_ways),
     ),
     "whatever is at a target is removed": (
-        replaced(files, "_is_own", lambda *_: True),
+        replaced(directory_targets, "_is_own", lambda *_: True),
         with_staged(test_targets.test_what_took_the_place_of_a_target_is_left),
     ),
     "nothing is marked": (
-        replaced(files, "_mark", lambda fd, volume_id: False),
+        replaced(directory_targets, "_mark", lambda fd, volume_id: False),
         with_staged(test_targets.test_a_new_driver_removes_what_the_old_one_made),
     ),
     "a target is not given to its group": (
-        replaced(files, "_give_to_group", nothing),
+        replaced(directory_targets, "_give_to_group", nothing),
         plain(test_mount_group.test_what_a_workload_makes_belongs_to_the_group),
     ),
     "a group makes another mount without the capability": (

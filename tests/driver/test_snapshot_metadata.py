@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from csi_spec import csi_pb2
 from mockdriver.driver.mounts.blocks import BLOCK_BYTES, allocated, changed
-from mockdriver.driver.mounts.files import Files
+from mockdriver.driver.mounts.contents import Contents
 from tests.cloud.small_region import SmallRegion
 from tests.driver.small_driver import GIB, Aborted, Peer, SmallDriver, of
 from tests.faults.calls import a_fault
@@ -20,7 +20,7 @@ BLOCKS = 600
 """So many are read in more than one go."""
 
 
-class Images(Files):
+class Images(Contents):
     """The files behind snapshots, in a folder."""
 
     def __init__(self, folder: Path) -> None:
@@ -96,7 +96,7 @@ def driver(tmp_path: Path) -> SmallDriver:
         region.operator.take_snapshot(name, disk)
         region.runtime.advance(1)
         write(tmp_path / name, blocks)
-    return SmallDriver(region, files=Images(tmp_path))
+    return SmallDriver(region, contents=Images(tmp_path))
 
 
 def delta(driver: SmallDriver, base: str = "old", target: str = "new", **fields: Any) -> Any:

@@ -15,25 +15,25 @@ from mockdriver.driver.capabilities import (
     SNAPSHOT_ACCESSIBILITY_CONSTRAINTS,
 )
 from mockdriver.driver.errors import PathInTheWay
-from mockdriver.driver.mounts.files import Files
+from mockdriver.driver.mounts.contents import Contents
 from tests.cloud.small_region import OTHER_ZONE, ZONE, SmallRegion
 from tests.driver.small_driver import GIB, SmallDriver, in_zone, of, topology
 from tests.driver.test_listing import ids_of as volume_ids_of
 
 
-class Kept(Files):
+class Kept(Contents):
     """What disks and snapshots hold, as a text each."""
 
     def __init__(self) -> None:
         self.contents = {"vol": "hello"}
 
-    def copy_contents(self, copies: Mapping[str, str]) -> None:
+    def copy(self, copies: Mapping[str, str]) -> None:
         for from_id, to_id in copies.items():
             if self.contents.get(from_id) == "damaged":
                 raise PathInTheWay("volume", "cannot be read")
             self.contents[to_id] = self.contents.get(from_id, "")
 
-    def remove_contents(self, id: str) -> None:
+    def remove(self, id: str) -> None:
         self.contents.pop(id, None)
 
 
@@ -43,13 +43,13 @@ def driver_with(**options: Any) -> SmallDriver:
     region.add_instance("i-1", boot_disk="boot")
     region.add_instance("i-2", zone=OTHER_ZONE)
     region.operator.add_disk(Disk("vol", ZONE, size_gib=7))
-    return SmallDriver(region, files=Kept(), **options)
+    return SmallDriver(region, contents=Kept(), **options)
 
 
 def contents(driver: SmallDriver) -> dict[str, str]:
-    files = driver.driver.files
-    assert isinstance(files, Kept)
-    return files.contents
+    kept = driver.driver.contents
+    assert isinstance(kept, Kept)
+    return kept.contents
 
 
 def snapshot(driver: SmallDriver, name: str = "s", volume: str = "vol", **fields: Any) -> Answer:

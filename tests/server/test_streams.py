@@ -36,7 +36,7 @@ def received(stream: Any) -> tuple[list[int], str]:
 
 def test_parts_come_before_an_error(tmp_path: Path) -> None:
     write(tmp_path / "snap-1", {1: b"a", 3: b"a", 5: b"a"})
-    server = make(SCENARIO, overrides=DriverOverrides(files=Images(tmp_path)))
+    server = make(SCENARIO, overrides=DriverOverrides(contents=Images(tmp_path)))
     socket = tmp_path / "csi.sock"
     try:
         server.listen(socket, None)

@@ -21,7 +21,7 @@ from mockdriver.driver.mounts.safe_path import closing
 _OPEN_TREE, _MOVE_MOUNT, _FSOPEN, _FSCONFIG, _FSMOUNT, _MOUNT_SETATTR = 428, 429, 430, 431, 432, 442
 """Numbers of system calls. Python has no names for them, and C libraries only since 2022."""
 
-PLACE = os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC
+PLACE = getattr(os, "O_PATH", 0) | os.O_NOFOLLOW | os.O_CLOEXEC
 """Flags that open what is at a name, even a link itself, and do nothing to it."""
 
 _AT_FDCWD, _AT_EMPTY_PATH, _CLONE, _CLOEXEC = -100, 0x1000, 1, 1

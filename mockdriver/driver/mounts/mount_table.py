@@ -9,7 +9,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from mockdriver.cloud.errors import CloudError
 from mockdriver.driver.errors import DriverError
-from mockdriver.driver.mounts.files import Files, Identity, Use
+from mockdriver.driver.mounts.targets import Identity, Target, Targets, Use
 from mockdriver.runtime import Lock, Runtime
 
 
@@ -19,6 +19,9 @@ class Published(NamedTuple):
     volume_id: str
     use: Use
     made: Identity | None
+
+    def at(self, path: str, size_bytes: int = 0) -> Target:
+        return Target(path, self.volume_id, self.use, size_bytes, self.made)
 
 
 _Key = TypeVar("_Key")
@@ -104,33 +107,40 @@ class MountTables:
                     found[node_id] = dict(table.staged), dict(table.published)
         return found
 
-    def put_back(self, state: MountsState, files: Files) -> None:
+    def put_back(
+        self, state: MountsState, targets: Targets, size_of: Callable[[str], int] = lambda _: 0
+    ) -> None:
         """Let be staged and published what `state` says, and nothing else, on the disk too.
 
         What was unpublished since is made again, as an empty target. Where that cannot be, since
         its parent has gone for one, it is not published any more.
         """
         for node_id in {*self.node_ids(), *state}:
-            _put_back(self.of_node(node_id), state.get(node_id, ({}, {})), files)
+            _put_back(self.of_node(node_id), state.get(node_id, ({}, {})), targets, size_of)
 
-    def forget_node(self, node_id: str, files: Files) -> None:
+    def forget_node(self, node_id: str, targets: Targets) -> None:
         """Unstage and unpublish all on a node, as the end of a machine does."""
         if node_id in self.node_ids():
-            _put_back(self.of_node(node_id), ({}, {}), files)
+            _put_back(self.of_node(node_id), ({}, {}), targets)
 
 
-def _put_back(table: MountTable, state: TableState, files: Files) -> None:
+def _put_back(
+    table: MountTable,
+    state: TableState,
+    targets: Targets,
+    size_of: Callable[[str], int] = lambda _: 0,
+) -> None:
     staged, published = state
     with table.lock:
         for path, present in list(table.published.items()):
             if published.get(path) != present:
                 with suppress(DriverError, CloudError):
-                    files.unpublish(path, present.volume_id, present.made)
+                    targets.unpublish(present.at(path))
                 del table.published[path]
         for path, wanted in published.items():
             if path not in table.published:
                 with suppress(DriverError, CloudError):
-                    made = files.publish(path, wanted.volume_id, wanted.use)
+                    made = targets.publish(wanted.at(path, size_of(wanted.volume_id)))
                     table.published[path] = wanted._replace(made=made)
         for key in table.staged.keys() - staged.keys():
             del table.staged[key]

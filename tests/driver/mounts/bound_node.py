@@ -9,7 +9,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from csi_spec import csi_pb2
-from mockdriver.driver.mounts.bound_files import BoundFiles
+from mockdriver.driver.mounts.bind_targets import BindTargets
+from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
 from tests.cloud.small_region import SmallRegion
 from tests.driver.small_driver import AccessMode, Mode, SmallDriver
 from tests.driver.small_node import SmallNode
@@ -44,15 +45,14 @@ class BoundNode(SmallNode):
             region = SmallRegion()
             region.add_instance("i-1", slots=9)
             region.add_instance("i-2", slots=9)
-        cloud = region.cloud
-        self.files = BoundFiles(
-            folder / "volumes", lambda disk: cloud.look(lambda store: store.disks[disk].size_gib)
-        )
-        super().__init__(folder, driver=SmallDriver(region, files=self.files), with_volume=first)
+        self.contents = VolumesDirectory(folder / "volumes")
+        self.targets = BindTargets(self.contents.mounts)
+        driver = SmallDriver(region, targets=self.targets, contents=self.contents)
+        super().__init__(folder, driver=driver, with_volume=first)
 
     def end(self) -> None:
         """Close what the kernel closes when a process is killed."""
-        for fd in (self.files._lock, *self.files._held.values()):
+        for fd in (self.contents._lock, *self.contents.mounts.held.values()):
             os.close(fd)
 
     def restarted(self) -> BoundNode:

@@ -16,8 +16,9 @@ from pathlib import Path
 from types import FrameType
 
 from mockdriver.driver.mounts import loop_devices
-from mockdriver.driver.mounts.bound_files import BoundFiles
-from mockdriver.driver.mounts.files import Use
+from mockdriver.driver.mounts.bind_targets import BindTargets
+from mockdriver.driver.mounts.targets import Target, Use
+from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
 from tests.driver.mounts.bound_node import own_mounts, wanted
 
 CHANGING = {
@@ -59,25 +60,24 @@ def main(folder: Path, kind: str) -> None:
     use = Use(capability.SerializeToString(), 1, mount_group="77", block=kind == "block")
     file = target if kind == "block" else target / "file"
 
-    def new_driver() -> BoundFiles:
-        return BoundFiles(volumes, lambda _: 1)
-
     def cycle() -> None:
-        files = new_driver()
-        files.publish(str(target), "vol", use)
+        contents = VolumesDirectory(volumes)
+        targets = BindTargets(contents.mounts)
+        targets.publish(Target(str(target), "vol", use, 2**30))
         file.write_bytes(b"hello")
-        files.copy_contents({"vol": "snap"})
-        files.unpublish(str(target), "vol", None)
-        files.remove_contents("vol")
+        contents.copy({"vol": "snap"})
+        targets.unpublish(Target(str(target), "vol"))
+        contents.remove("vol")
 
     def go_on() -> None:
-        files = new_driver()
-        files.publish(str(target), "vol", use)
+        contents = VolumesDirectory(volumes)
+        targets = BindTargets(contents.mounts)
+        targets.publish(Target(str(target), "vol", use, 2**30))
         if kind != "block":
             file.write_bytes(b"again")
-        files.copy_contents({"vol": "snap-2"})
-        assert files.unpublish(str(target), "vol", None)
-        files.keep_only(())
+        contents.copy({"vol": "snap-2"})
+        assert targets.unpublish(Target(str(target), "vol"))
+        contents.keep_only(())
 
     for step in count(1):
 

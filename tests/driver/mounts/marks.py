@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from mockdriver.driver.mounts.files import MARK
+from mockdriver.driver.mounts.directory_targets import MARK
 
 Attributes = dict[tuple[int, int, str], bytes]
 

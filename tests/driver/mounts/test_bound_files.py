@@ -99,7 +99,7 @@ def test_a_block_volume_is_a_device_of_the_disk_s_size_and_is_freed(node: BoundN
     assert stat.S_ISBLK(node.target.stat().st_mode)
     with node.target.open("rb") as device:
         assert device.seek(0, os.SEEK_END) == 3 * GIB
-    image = node.files.image("vol-1")
+    image = node.contents.image("vol-1")
     assert image is not None
     assert len(loop_devices.numbers(image)) == 1
     of(node.unpublish())

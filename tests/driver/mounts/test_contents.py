@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from mockdriver.cloud import Disk
-from mockdriver.driver.mounts.files import Use
+from mockdriver.driver.mounts.targets import Target, Use
 from tests.cloud.small_region import ZONE
 from tests.driver.mounts.bound_node import BoundNode, own_mounts, read, wanted, write
 from tests.driver.small_driver import GIB, of
@@ -40,9 +40,9 @@ def put_away(node: BoundNode, volume: str = "vol-1") -> None:
 def test_a_copy_is_that_of_its_moment(kind: str, node: BoundNode) -> None:
     file = use(node, kind)
     write(file, "hello")  # and no sync, nor is it unmounted
-    node.files.copy_contents({"vol-1": "snap-1"})
+    node.contents.copy({"vol-1": "snap-1"})
     write(file, "other")
-    node.files.copy_contents({"snap-1": "vol-2"})
+    node.contents.copy({"snap-1": "vol-2"})
     copy = use(node, kind, "vol-2")
     assert (read(file), read(copy)) == ("other", "hello")
     write(copy, "third")
@@ -50,9 +50,9 @@ def test_a_copy_is_that_of_its_moment(kind: str, node: BoundNode) -> None:
 
 
 def test_a_copy_of_what_nobody_has_used_stays_empty(node: BoundNode) -> None:
-    node.files.copy_contents({"vol-1": "vol-2"})
+    node.contents.copy({"vol-1": "vol-2"})
     write(use(node, "folder"), "hello")
-    node.files.copy_contents({"vol-1": "vol-2"})  # somebody asks again
+    node.contents.copy({"vol-1": "vol-2"})  # somebody asks again
     assert list(use(node, "folder", "vol-2").parent.iterdir()) == []
 
 
@@ -72,7 +72,7 @@ def test_a_copy_of_a_folder_has_all_that_a_file_can_have(node: BoundNode) -> Non
     (root / "same").chmod(0o6555)
     os.setxattr(root / "same", "user.some", b"thing")
     os.utime(root / "folder", (1, 2))
-    node.files.copy_contents({"vol-1": "vol-2"})
+    node.contents.copy({"vol-1": "vol-2"})
     copy = use(node, "folder", "vol-2").parent
 
     def state(folder: Path) -> dict[str, tuple[object, ...]]:
@@ -102,7 +102,7 @@ def test_a_copy_shares_what_is_on_the_disk_where_the_file_system_can(tmp_path: P
         node = BoundNode(disk)
         use(node, "folder").write_bytes(os.urandom(100_000_000))
         before = os.statvfs(disk).f_bfree
-        node.files.copy_contents({"vol-1": "vol-2"})
+        node.contents.copy({"vol-1": "vol-2"})
         assert (before - os.statvfs(disk).f_bfree) * 4096 < 1_000_000
         node.end()
 
@@ -124,7 +124,7 @@ def test_a_workload_cannot_lead_a_copy_out_of_its_volume(
         real(path, *arguments, **options)
 
     monkeypatch.setattr(os, "mkdir", swapping)
-    node.files.copy_contents({"vol-1": "vol-2"})
+    node.contents.copy({"vol-1": "vol-2"})
     assert not any(path.name == "key" for path in (node.folder / "volumes").rglob("*"))
 
 
@@ -143,7 +143,7 @@ def size_of(path: Path, kind: str) -> int:
 def test_a_volume_grows_while_it_is_used(kind: str, node: BoundNode) -> None:
     file = use(node, kind)
     write(file, "hello")
-    node.files.grow("vol-1", str(node.pods / "vol-1"), 5)
+    node.targets.grow(Target(str(node.pods / "vol-1"), "vol-1", size_bytes=5 * 2**30))
     assert 4.8 * GIB < size_of(file, kind) <= 5 * GIB
     assert read(file) == "hello"
 
@@ -153,7 +153,7 @@ def test_a_volume_grows_while_it_is_staged(kind: str, node: BoundNode) -> None:
     write(use(node, kind), "hello")
     put_away(node)
     of(node.stage(wanted=wanted(kind)))
-    node.files.grow("vol-1", str(node.staging), 5)
+    node.targets.grow(Target(str(node.staging), "vol-1", size_bytes=5 * 2**30))
     file = use(node, kind)
     if kind != "folder":
         assert 4.8 * GIB < size_of(file, kind) <= 5 * GIB
@@ -163,7 +163,7 @@ def test_a_volume_grows_while_it_is_staged(kind: str, node: BoundNode) -> None:
 @every_kind
 def test_a_clone_on_a_larger_disk_has_its_size(kind: str, node: BoundNode) -> None:
     write(use(node, kind), "hello")
-    node.files.copy_contents({"vol-1": "vol-large"})
+    node.contents.copy({"vol-1": "vol-large"})
     node.driver.operator.add_disk(Disk(id="vol-large", zone=ZONE, size_gib=6))
     node.driver.operator.attach("vol-large", "i-1")
     file = use(node, kind, "vol-large")
@@ -176,7 +176,7 @@ def test_a_clone_of_what_a_machine_was_writing_when_it_crashed_grows_too(node: B
     write(use(node, "ext4"), "hello")
     os.sync()
     # As the disk is then: with a journal of what is to be done.
-    image = node.files.image("vol-1")
+    image = node.contents.image("vol-1")
     assert image is not None
     after = node.folder / "volumes" / "vol-large" / "ext4"
     after.parent.mkdir()
@@ -190,14 +190,14 @@ def test_a_clone_of_what_a_machine_was_writing_when_it_crashed_grows_too(node: B
 
 
 def test_what_is_behind_a_volume_is_a_file_unless_it_is_a_folder(node: BoundNode) -> None:
-    assert node.files.image("vol-1") is None
+    assert node.contents.image("vol-1") is None
     write(use(node, "block"), "hello")
     use(node, "folder", "vol-2")
-    node.files.copy_contents({"vol-1": "snap-1"})
-    image = node.files.image("snap-1")
+    node.contents.copy({"vol-1": "snap-1"})
+    image = node.contents.image("snap-1")
     assert image is not None
     assert read(image) == "hello"
-    assert node.files.image("vol-2") is None
+    assert node.contents.image("vol-2") is None
 
 
 # ---------------------------------------------------------------------------------------- removal
@@ -206,8 +206,8 @@ def test_what_is_behind_a_volume_is_a_file_unless_it_is_a_folder(node: BoundNode
 @every_kind
 def test_a_disk_that_goes_while_it_is_mounted_leaves_nothing(kind: str, node: BoundNode) -> None:
     with use(node, kind).open("r+b" if kind == "block" else "wb"):
-        node.files.remove_contents("vol-1")
-        node.files.remove_contents("vol-1")
+        node.contents.remove("vol-1")
+        node.contents.remove("vol-1")
         assert node.mounts() == []
     of(node.unpublish("vol-1", node.pods / "vol-1"))
     assert list(node.pods.iterdir()) == []
@@ -217,7 +217,7 @@ def test_only_what_the_cloud_knows_is_kept(node: BoundNode) -> None:
     for volume in ("vol-1", "vol-2"):
         write(use(node, "folder", volume), "hello")
     (node.folder / "volumes" / ".vol-3").mkdir()  # a copy that was never completed
-    node.files.keep_only(["vol-2"])
+    node.contents.keep_only(["vol-2"])
     assert {path.name for path in (node.folder / "volumes").iterdir()} == {".mockdriver", "vol-2"}
     assert read(node.pods / "vol-2" / "file") == "hello"
 
@@ -228,10 +228,10 @@ def test_any_id_has_a_folder_of_its_own(id: str, node: BoundNode) -> None:
     use = Use(b"", 0)
     node.attach(id)
     for volume in (id, "vol-2"):
-        node.files.publish(str(node.pods / "x"), volume, use)
+        node.targets.publish(Target(str(node.pods / "x"), volume, use))
         assert list((node.pods / "x").iterdir()) == []
         (node.pods / "x" / "file").touch()
-        assert node.files.unpublish(str(node.pods / "x"), volume, None)
+        assert node.targets.unpublish(Target(str(node.pods / "x"), volume))
     assert sorted(node.folder.iterdir()) == before
-    node.files.remove_contents(id)
+    node.contents.remove(id)
     assert [path.name for path in (node.folder / "volumes").glob("[!.]*")] == ["vol-2"]

@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from mockdriver.driver.mounts.files import DirectoryFiles, Use
+from mockdriver.driver.mounts.directory_targets import DirectoryTargets
 from mockdriver.driver.mounts.mount_table import MountTables, Published
+from mockdriver.driver.mounts.targets import Target, Use
 from mockdriver.runtime import VirtualRuntime
 
 FOLDER = Use(b"", 1)
@@ -20,18 +21,18 @@ class Node:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.tables = MountTables(VirtualRuntime())
-        self.files = DirectoryFiles()
+        self.targets = DirectoryTargets()
 
     def mount(self, name: str, volume_id: str = "vol", use: Use = FOLDER) -> Path:
         path = self.folder / name
-        made = self.files.publish(str(path), volume_id, use)
+        made = self.targets.publish(Target(str(path), volume_id, use))
         self.tables.of_node("i-1").published[str(path)] = Published(volume_id, use, made)
         return path
 
     def unmount(self, name: str) -> None:
         table, path = self.tables.of_node("i-1"), str(self.folder / name)
         published = table.published[path]
-        self.files.unpublish(path, published.volume_id, published.made)
+        self.targets.unpublish(Target(path, published.volume_id, made=published.made))
         del table.published[path]
 
     def published(self) -> dict[str, str]:
@@ -48,7 +49,7 @@ def test_what_was_mounted_since_is_gone_from_table_and_disk(node: Node) -> None:
     state = node.tables.state()
     paths = [node.mount("a"), node.mount("b", use=FILE)]
     (paths[0] / "data").write_text("x")
-    node.tables.put_back(state, node.files)
+    node.tables.put_back(state, node.targets)
     assert node.published() == {}
     assert not any(path.exists() for path in paths)
     assert node.tables.of_node("i-1").targets_of("vol") == []
@@ -59,7 +60,7 @@ def test_what_was_unmounted_since_is_there_again(node: Node) -> None:
     state = node.tables.state()
     node.unmount("a")
     node.unmount("b")
-    node.tables.put_back(state, node.files)
+    node.tables.put_back(state, node.targets)
     assert node.published() == {"a": "vol", "b": "vol"}
     assert (folder.is_dir(), file.is_file()) == (True, True)
     node.unmount("a")
@@ -71,7 +72,7 @@ def test_what_cannot_be_mounted_again_is_forgotten(node: Node) -> None:
     state = node.tables.state()
     node.unmount("a")
     (node.folder / "a").write_text("somebody else's")
-    node.tables.put_back(state, node.files)
+    node.tables.put_back(state, node.targets)
     assert node.published() == {}
     assert (node.folder / "a").read_text() == "somebody else's"
 
@@ -79,7 +80,7 @@ def test_what_cannot_be_mounted_again_is_forgotten(node: Node) -> None:
 def test_one_node_can_be_forgotten(node: Node) -> None:
     path = node.mount("a")
     node.tables.of_node("i-2").staged["vol", "/staging"] = FOLDER
-    node.tables.forget_node("i-1", node.files)
-    node.tables.forget_node("none", node.files)
+    node.tables.forget_node("i-1", node.targets)
+    node.tables.forget_node("none", node.targets)
     assert not path.exists()
     assert list(node.tables.state()) == ["i-2"]

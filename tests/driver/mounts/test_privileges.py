@@ -18,7 +18,8 @@ NOBODY = 65_534
 PROGRAM = """
 import os, sys
 from pathlib import Path
-from mockdriver.driver.mounts.files import DirectoryFiles, Use
+from mockdriver.driver.mounts.directory_targets import DirectoryTargets
+from mockdriver.driver.mounts.targets import Target, Use
 
 pods, foreign = map(Path, sys.argv[1:])
 if os.getuid() == 0:
@@ -29,13 +30,13 @@ for block in (False, True):
     for readonly in (False, True):
         target = str(pods / f"target-{{block}}-{{readonly}}")
         use = Use(b"", 1, readonly=readonly, block=block)
-        made = DirectoryFiles().publish(target, "vol-1", use)
+        made = DirectoryTargets().publish(Target(target, "vol-1", use))
         assert os.path.exists(target)
         # By the mark alone, as after a restart, where there are marks.
-        assert DirectoryFiles().unpublish(target, "vol-1", made), target
+        assert DirectoryTargets().unpublish(Target(target, "vol-1", made=made)), target
         assert not os.path.exists(target)
 try:
-    DirectoryFiles().publish(str(foreign / "target"), "vol-1", Use(b"", 1))
+    DirectoryTargets().publish(Target(str(foreign / "target"), "vol-1", Use(b"", 1)))
 except Exception as error:
     print(type(error).__name__, error)
 """
@@ -45,7 +46,7 @@ REAL_MOUNTS = """
 import os, sys
 import encodings.utf_8_sig, mockdriver.cli.serve  # Python may lie where nobody else may read
 from mockdriver.cli import main
-from mockdriver.driver.mounts import bound_files
+from mockdriver.driver.mounts import bind_targets, volumes_directory
 
 if os.getuid() == 0:
     os.setgroups([])

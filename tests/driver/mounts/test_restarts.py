@@ -11,7 +11,8 @@ from pathlib import Path
 import pytest
 
 from mockdriver.driver.mounts import loop_devices
-from mockdriver.driver.mounts.bound_files import BoundFiles, CannotMount
+from mockdriver.driver.mounts.volume_mounts import CannotMount
+from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
 from tests.driver.mounts.bound_node import BoundNode, own_mounts, read, wanted, write
 from tests.driver.small_driver import of
 from tests.packaging.tree import ROOT
@@ -63,7 +64,7 @@ def test_a_device_that_is_somebody_else_s_by_now_is_shown_no_more(tmp_path: Path
     node = BoundNode(tmp_path)
     of(node.stage(wanted=wanted("block")))
     of(node.publish(wanted=wanted("block")))
-    image = node.files.image("vol-1")
+    image = node.contents.image("vol-1")
     assert image is not None
     (number,) = loop_devices.numbers(image)
     node.end()
@@ -88,7 +89,7 @@ def test_a_device_that_is_somebody_else_s_by_now_is_shown_no_more(tmp_path: Path
 
 def refusal(folder: Path) -> str:
     with pytest.raises(CannotMount) as refused:
-        BoundFiles(folder, lambda _: 1)
+        VolumesDirectory(folder)
     return str(refused.value)
 
 
@@ -109,7 +110,7 @@ def test_a_folder_with_something_else_in_it_is_left_alone(tmp_path: Path) -> Non
 def test_a_disk_that_is_there_for_volumes_is_taken(tmp_path: Path) -> None:
     (tmp_path / "volumes" / "lost+found").mkdir(parents=True)
     node = BoundNode(tmp_path)
-    node.files.keep_only(())
+    node.contents.keep_only(())
     assert (tmp_path / "volumes" / "lost+found").is_dir()
     node.end()
 

@@ -11,8 +11,9 @@ from typing import Any
 import pytest
 
 from csi_spec import csi_pb2
-from mockdriver.driver.mounts import files
-from mockdriver.driver.mounts.files import DirectoryFiles, Use
+from mockdriver.driver.mounts import directory_targets
+from mockdriver.driver.mounts.directory_targets import DirectoryTargets
+from mockdriver.driver.mounts.targets import Target, Use
 from tests.driver.mounts import marks
 from tests.driver.mounts.watched_tree import canaries, state_of
 from tests.driver.small_driver import capability, of
@@ -94,7 +95,7 @@ def test_a_readonly_target_cannot_be_written_to(
 
 
 def test_a_kubelet_gets_no_file_for_a_device_but_a_reason(tmp_path: Path) -> None:
-    node = SmallNode(tmp_path, files=DirectoryFiles(for_kubelet=True))
+    node = SmallNode(tmp_path, targets=DirectoryTargets(for_kubelet=True))
     of(node.stage(wanted=BLOCK))
     answer = node.publish(wanted=BLOCK)
     assert answer.code == "INVALID_ARGUMENT"
@@ -242,11 +243,11 @@ def test_the_mark_decides_and_not_the_inode_that_may_be_given_twice(
 ) -> None:
     marks.provide(monkeypatch, tmp_path)
     path = tmp_path / "target"
-    assert DirectoryFiles().publish(str(path), "vol-1", Use(b"", 1)) is None
+    assert DirectoryTargets().publish(Target(str(path), "vol-1", Use(b"", 1))) is None
     made = (path.stat().st_dev, path.stat().st_ino)
-    assert not DirectoryFiles().unpublish(str(path), "vol-2", made)
+    assert not DirectoryTargets().unpublish(Target(str(path), "vol-2", made=made))
     assert path.is_dir()
-    assert DirectoryFiles().unpublish(str(path), "vol-1", None)
+    assert DirectoryTargets().unpublish(Target(str(path), "vol-1"))
     assert not path.exists()
 
 
@@ -282,14 +283,14 @@ def test_a_parent_that_becomes_a_link_before_the_removal_leads_nowhere(
     (birds / "target" / "bird").touch()
     before = state_of(birds)
     of(marked.publish())
-    real = getattr(files, function)
+    real = getattr(directory_targets, function)
 
     def swapping(*arguments: Any, **options: Any) -> Any:
         marked.pods.rename(moved)
         marked.pods.symlink_to(birds)
         return real(*arguments, **options)
 
-    monkeypatch.setattr(files, function, swapping)
+    monkeypatch.setattr(directory_targets, function, swapping)
     of(marked.unpublish())
     assert not (moved / "target").exists()
     assert state_of(birds) == before

@@ -11,24 +11,18 @@ import errno
 import os
 import re
 import stat
-from collections.abc import Collection, Mapping
 from contextlib import suppress
-from pathlib import Path
-from typing import NamedTuple
 
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.errors import InvalidField, PathInTheWay
 from mockdriver.driver.mounts.removal import remove_folder
 from mockdriver.driver.mounts.safe_path import Place, is_link, opened
-from mockdriver.driver.new_volumes import GIB
+from mockdriver.driver.mounts.targets import Amount, Identity, Target, Targets, amounts
 
 MARK = "user.mockdriver.volume"
 _COUNTED_ENTRIES = 10_000
 _COUNTED_DEPTH = 50
 """A walk over a volume's files ends here: a workload can make as many as it likes, and as deep."""
-
-INODES_PER_GIB = 65_536
-"""One inode for each 16 KiB, as ext4 makes them by default."""
 
 _GROUP = re.compile(r"[0-9]{1,10}")
 _MAX_GROUP = 2**32 - 2
@@ -37,107 +31,23 @@ _MAX_GROUP = 2**32 - 2
 _NO_MARK = {errno.ENODATA, errno.ENOTSUP, getattr(errno, "ENOATTR", errno.ENODATA)}
 
 
-class Use(NamedTuple):
-    """How a volume is used at a path: its capability as bytes, and what of it is looked at.
-
-    `mount_group` is volume_mount_group, a group's identifier or "". `block` is for block access.
-    """
-
-    capability: bytes
-    access_mode: int
-    readonly: bool = False
-    mount_group: str = ""
-    block: bool = False
-
-
-class Amount(NamedTuple):
-    """Of bytes or of inodes."""
-
-    total: int
-    used: int = 0
-    available: int = 0
-
-
-Identity = tuple[int, int]
-"""Device and inode. A later file can get them again, so they are the second choice to a mark."""
-
-
-class Files:
-    """The effect of node RPCs on files: none, where the RPCs only have to be answered."""
-
-    def stage(self, path: str, volume_id: str, use: Use) -> None:
-        """Raise PathInTheWay unless there is a folder at `path`, which the CO makes.
-
-        A volume that cannot be used so raises InvalidField, or NotUsable.
-        """
-
-    def publish(self, path: str, volume_id: str, use: Use) -> Identity | None:
-        """Make the target, for a group if one is named; raises InvalidField, PathInTheWay.
-
-        Returns what it is, or None if it carries a mark that tells more.
-        """
-        return None
-
-    def unpublish(self, path: str, volume_id: str, made: Identity | None) -> bool:
-        """Remove the target if it carries this volume's mark, or no mark and is what was made.
-
-        Returns whether there was something to remove. What is not this volume's is left alone,
-        without a word.
-        """
-        return False
-
-    def found_at(self, path: str, volume_id: str) -> Use | None:
-        """Return how a volume is at a path that a former process has published it at, if it is."""
-        return None
-
-    def usage(self, path: str, volume_id: str, use: Use, size_gib: int) -> list[Amount]:
-        """Return the bytes and the inodes of a volume at a path; of a block volume bytes alone."""
-        if use.block:
-            return [Amount(size_gib * GIB)]
-        wholes = size_gib * GIB, size_gib * INODES_PER_GIB
-        used = [min(*both) for both in zip(self._used(path), wholes, strict=True)]
-        return [Amount(all, some, all - some) for all, some in zip(wholes, used, strict=True)]
-
-    def _used(self, path: str) -> tuple[int, int]:
-        """Count the bytes and the names below a path, without following links."""
-        return 0, 0
-
-    # What a volume holds. Ids are those of disks and of snapshots; one that has no contents yet is
-    # an empty one.
-
-    def copy_contents(self, copies: Mapping[str, str]) -> None:
-        """Let new disks or snapshots, by their sources, hold what those hold at one moment."""
-
-    def remove_contents(self, id: str) -> None:
-        """Remove what a disk or a snapshot held; nothing happens if that is gone."""
-
-    def keep_only(self, ids: Collection[str]) -> None:
-        """Remove what all other disks and snapshots held."""
-
-    def grow(self, volume_id: str, path: str, size_gib: int) -> None:
-        """Let a volume that is at `path` have its disk's new size."""
-
-    def image(self, id: str) -> Path | None:
-        """Return the file behind a block volume or a file system; None for a plain folder."""
-        return None
-
-
-class DirectoryFiles(Files):
+class DirectoryTargets(Targets):
     """A published volume is a folder, or for block access a file."""
 
     def __init__(self, *, for_kubelet: bool = False) -> None:
         """Refuse block volumes `for_kubelet`: it wants a device, and never ends a pod without."""
         self._for_kubelet = for_kubelet
 
-    def stage(self, path: str, volume_id: str, use: Use) -> None:
-        field = "staging_target_path"
+    def stage(self, target: Target) -> None:
+        field, path = "staging_target_path", target.path
         with opened(field, path) as place:
             found = _look_at_no_link(field, place)
             if found is None or not stat.S_ISDIR(found.st_mode):
                 what = "nothing is there" if found is None else "it is no folder"
                 raise PathInTheWay(field, f"{quoted(path)} must be a folder, {what}")
 
-    def publish(self, path: str, volume_id: str, use: Use) -> Identity | None:
+    def publish(self, target: Target) -> Identity | None:
+        path, volume_id, use = target.path, target.volume_id, target.use
         if use.block and self._for_kubelet:
             raise InvalidField(
                 "volume_capability.block",
@@ -162,13 +72,17 @@ class DirectoryFiles(Files):
                 os.close(fd)
         return None if marked else (made.st_dev, made.st_ino)
 
-    def unpublish(self, path: str, volume_id: str, made: Identity | None) -> bool:
+    def is_published(self, target: Target) -> bool:
+        with suppress(InvalidField, PathInTheWay), opened("target_path", target.path) as place:
+            found = place.look()
+            return found is not None and _is_own(place, found, target)
+        return False
+
+    def unpublish(self, target: Target) -> bool:
         try:
-            with opened("target_path", path) as place:
+            with opened("target_path", target.path) as place:
                 found = place.look()
-                if found is None or not (_is_kind(found, False) or _is_kind(found, True)):
-                    return False
-                if not _is_own(place, found, volume_id, made):
+                if found is None or not _is_own(place, found, target):
                     return False
                 if stat.S_ISDIR(found.st_mode):
                     self._remove_folder(place)
@@ -183,25 +97,30 @@ class DirectoryFiles(Files):
     def _remove_folder(self, place: Place) -> None:
         remove_folder(place.name, parent_fd=place.parent_fd)
 
-    def _used(self, path: str) -> tuple[int, int]:
-        used_bytes = used_inodes = 0
-        with suppress(PathInTheWay, InvalidField), opened("volume_path", path) as place:
-            found = place.look()
-            if found is None or is_link(found):
-                return 0, 0
-            if not stat.S_ISDIR(found.st_mode):
-                return found.st_size, 1
-            walk = os.fwalk(place.name, dir_fd=place.parent_fd, follow_symlinks=False)
-            for folder, folders, files, fd in walk:
-                used_inodes += len(folders) + len(files)
-                for name in files:
-                    with suppress(OSError):
-                        used_bytes += os.stat(name, dir_fd=fd, follow_symlinks=False).st_size
-                if used_inodes > _COUNTED_ENTRIES:
-                    break
-                if folder.count(b"/") >= _COUNTED_DEPTH:
-                    folders.clear()
-        return used_bytes, used_inodes
+    def usage(self, target: Target) -> list[Amount]:
+        return amounts(target, *_used(target.path))
+
+
+def _used(path: str) -> tuple[int, int]:
+    """Count the bytes and inodes below a path, without following links."""
+    used_bytes = used_inodes = 0
+    with suppress(PathInTheWay, InvalidField), opened("volume_path", path) as place:
+        found = place.look()
+        if found is None or is_link(found):
+            return 0, 0
+        if not stat.S_ISDIR(found.st_mode):
+            return found.st_size, 1
+        walk = os.fwalk(place.name, dir_fd=place.parent_fd, follow_symlinks=False)
+        for folder, folders, files, fd in walk:
+            used_inodes += len(folders) + len(files)
+            for name in files:
+                with suppress(OSError):
+                    used_bytes += os.stat(name, dir_fd=fd, follow_symlinks=False).st_size
+            if used_inodes > _COUNTED_ENTRIES:
+                break
+            if folder.count(b"/") >= _COUNTED_DEPTH:
+                folders.clear()
+    return used_bytes, used_inodes
 
 
 def _look_at_no_link(field: str, place: Place) -> os.stat_result | None:
@@ -255,11 +174,13 @@ def _open(place: Place) -> int:
     return os.open(place.name, flags, dir_fd=place.parent_fd)
 
 
-def _is_own(place: Place, found: os.stat_result, volume_id: str, made: Identity | None) -> bool:
+def _is_own(place: Place, found: os.stat_result, target: Target) -> bool:
+    if not (stat.S_ISDIR(found.st_mode) or stat.S_ISREG(found.st_mode)):
+        return False
     mark = _mark_of(place)
     if mark is None:
-        return (found.st_dev, found.st_ino) == made
-    return mark == volume_id
+        return (found.st_dev, found.st_ino) == target.made
+    return mark == target.volume_id
 
 
 def _mark(fd: int, volume_id: str) -> bool:

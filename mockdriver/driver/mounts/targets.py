@@ -1,0 +1,83 @@
+"""The interface between the Node service and a node's file system.
+
+Every operation takes one `Target` and returns plain data, so it can run in another process.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+BYTES_PER_INODE = 16 * 1024
+"""The default ratio of ext4."""
+
+Identity = tuple[int, int]
+"""Device and inode number. Identifies a target on file systems without extended attributes."""
+
+
+class Use(NamedTuple):
+    """How a volume is used at a path: a serialized VolumeCapability and its relevant fields."""
+
+    capability: bytes
+    access_mode: int
+    readonly: bool = False
+    mount_group: str = ""
+    block: bool = False
+
+
+class Target(NamedTuple):
+    """A volume at a staging path or a target path."""
+
+    path: str
+    volume_id: str
+    use: Use = Use(b"", 0)
+    size_bytes: int = 0
+    made: Identity | None = None
+    """The result of an earlier `publish` at this path."""
+
+
+class Amount(NamedTuple):
+    """Usage in bytes or in inodes."""
+
+    total: int
+    used: int = 0
+    available: int = 0
+
+
+class Targets:
+    """Makes volumes appear at paths. This base class touches no files (`--node-mounts none`).
+
+    Operations are idempotent and report failures as a DriverError.
+    """
+
+    def stage(self, target: Target) -> None:
+        """Check that the staging directory exists and that the volume supports this use."""
+
+    def publish(self, target: Target) -> Identity | None:
+        """Create the target. Return its identity if it cannot be recognized in any other way."""
+        return None
+
+    def unpublish(self, target: Target) -> bool:
+        """Remove the target if it belongs to this volume, and return whether it did."""
+        return False
+
+    def is_published(self, target: Target) -> bool | None:
+        """Return whether the volume is at the path now, or None if there are no files to check."""
+        return None
+
+    def usage(self, target: Target) -> list[Amount]:
+        """Return the usage in bytes and, except for block volumes, in inodes."""
+        return amounts(target)
+
+    def grow(self, target: Target) -> None:
+        """Expand the device or file system to `target.size_bytes`."""
+
+
+def amounts(target: Target, used_bytes: int = 0, used_inodes: int = 0) -> list[Amount]:
+    """Return the usage of a volume that has no file system of its own."""
+    if target.use.block:
+        return [Amount(target.size_bytes)]
+    inodes = max(1, target.size_bytes // BYTES_PER_INODE)
+    return [
+        Amount(total, min(used, total), max(0, total - used))
+        for total, used in ((target.size_bytes, used_bytes), (inodes, used_inodes))
+    ]

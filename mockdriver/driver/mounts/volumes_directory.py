@@ -1,0 +1,105 @@
+"""The directory that stores volumes and snapshots in bind mode (`--volumes-dir`)."""
+
+from __future__ import annotations
+
+import fcntl
+import logging
+import os
+import stat
+from collections.abc import Collection, Mapping
+from contextlib import ExitStack
+from pathlib import Path
+
+from mockdriver.cloud.errors import quoted
+from mockdriver.driver.mounts import file_systems, loop_devices
+from mockdriver.driver.mounts.contents import Contents
+from mockdriver.driver.mounts.volume_data import BLOCK, VolumeData, name_of, remove
+from mockdriver.driver.mounts.volume_mounts import (
+    CannotMount,
+    VolumeMounts,
+    reason_of,
+    reporting_errors,
+    require_mounts,
+    volume_directories,
+)
+
+_CLAIM = ".mockdriver"
+
+_log = logging.getLogger("mockdriver.driver")
+
+
+class VolumesDirectory(Contents):
+    """Keeps one subdirectory for each disk and snapshot."""
+
+    def __init__(self, folder: Path) -> None:
+        """Find again what is mounted; raises CannotMount."""
+        require_mounts()
+        folder = folder.absolute()
+        self._lock = _claim(folder)
+        self._folder = folder
+        self.mounts = VolumeMounts(folder)
+        for found in volume_directories(folder):
+            image = VolumeData(found).image
+            if image and image.name != BLOCK and loop_devices.numbers(image):
+                file_systems.thaw(image)
+
+    def copy(self, copies: Mapping[str, str]) -> None:
+        with ExitStack() as stack:
+            for from_id in sorted(copies):  # or two of these could wait for each other
+                with reporting_errors(from_id):
+                    stack.enter_context(self.mounts.data(from_id).at_rest())
+            for from_id, to_id in copies.items():
+                with reporting_errors(from_id):
+                    self.mounts.data(from_id).copy_to(self._of(to_id))
+
+    def remove(self, id: str) -> None:
+        with reporting_errors(id):
+            self._remove(self._of(id))
+
+    def image(self, id: str) -> Path | None:
+        return self.mounts.data(id).image
+
+    def keep_only(self, ids: Collection[str]) -> None:
+        names = set(map(name_of, ids))
+        for folder in volume_directories(self._folder):
+            if folder.name not in names:
+                try:
+                    self._remove(folder)
+                except OSError as error:
+                    _log.warning("what a disk held cannot be removed: %s", reason_of(error))
+
+    def _of(self, id: str) -> Path:
+        return self._folder / name_of(id)
+
+    def _remove(self, folder: Path) -> None:
+        """Remove what a volume held. Nobody could tell later on whose its mounts are."""
+        self.mounts.unmount_all(folder)
+        remove(folder)
+
+
+def _claim(folder: Path) -> int:
+    """Take a folder for as long as this process lives, by a locked file in it.
+
+    What else is there will be removed, so it must be new or have that file. Raises CannotMount.
+    """
+    what = f"the volumes' folder {quoted(str(folder))}"
+    try:
+        folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        found = folder.lstat()
+        if not stat.S_ISDIR(found.st_mode) or found.st_uid != os.geteuid() or found.st_mode & 0o022:
+            raise CannotMount(f"{what} must be this user's, who alone may write there")
+        file = folder / _CLAIM
+        if not file.exists() and _entries(folder):
+            raise CannotMount(f"{what} is not empty, and holds no volumes")
+        fd = os.open(file, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+        fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        raise CannotMount(f"{what} is used by another server") from None
+    except OSError as error:
+        raise CannotMount(f"{what}: {error.strerror}") from None
+    return fd
+
+
+def _entries(folder: Path) -> list[Path]:
+    """Return what is in a folder, which may be the root of a disk that is there for it."""
+    return [path for path in folder.iterdir() if path.name != "lost+found"]
