@@ -1,11 +1,13 @@
-"""Endpoints: the Unix sockets that a mock is reached at, as people write them and as gRPC does."""
+"""Parses and formats endpoints: Unix sockets and TCP addresses."""
 
 from __future__ import annotations
 
+import ipaddress
 import os
 import tempfile
 from pathlib import Path
-from urllib.parse import quote
+from typing import NamedTuple
+from urllib.parse import quote, urlsplit
 
 DEFAULT_ENDPOINT = "unix:///tmp/mockdriver.sock"
 
@@ -15,6 +17,65 @@ MAX_PATH_BYTES = 107
 
 class EndpointMistake(ValueError):
     """An endpoint that cannot be, or cannot be listened on, with the reason and what to do."""
+
+
+class TcpAddress(NamedTuple):
+    host: str
+    port: int
+
+    def __str__(self) -> str:
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
+
+Address = Path | TcpAddress
+
+
+def parse_host_port(text: str, prefix: str = "") -> TcpAddress:
+    """Parse HOST:PORT, with an IPv6 address in brackets. Raises EndpointMistake."""
+    netloc = text.removeprefix(prefix)
+    try:
+        parts = urlsplit(f"//{netloc}")
+        host, port = parts.hostname, parts.port
+    except ValueError:
+        host = port = None
+    if host is None or port is None or parts.netloc != netloc or "@" in text:
+        raise EndpointMistake(
+            f"{text[:100]!r}: expected HOST:PORT with a port up to 65535, such as 127.0.0.1:8080 "
+            "or [::1]:8080"
+        )
+    return TcpAddress(host, port)
+
+
+def is_loopback(host: str) -> bool:
+    """Return whether `host` is a loopback address or the name localhost."""
+    if host.rstrip(".").lower() == "localhost":
+        return True
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return False
+
+
+def parse_address(endpoint: str | Path) -> Address:
+    """Parse a Unix socket endpoint, or tcp://HOST:PORT on loopback. Raises EndpointMistake."""
+    if isinstance(endpoint, Path) or not endpoint.startswith("tcp://"):
+        return parse_endpoint(endpoint)
+    try:
+        address = parse_host_port(endpoint, prefix="tcp://")
+    except EndpointMistake as error:
+        raise EndpointMistake(f"endpoint {error}") from None
+    if not is_loopback(address.host):
+        raise EndpointMistake(
+            f"endpoint {endpoint!r}: TCP endpoints have no authentication and must use a loopback "
+            f"address, such as tcp://127.0.0.1:{address.port}"
+        )
+    if address.port == 0:
+        raise EndpointMistake(f"endpoint {endpoint!r}: the port must be between 1 and 65535")
+    return address
+
+
+def endpoint_url(address: Address) -> str:
+    return f"tcp://{address}" if isinstance(address, TcpAddress) else f"unix://{address}"
 
 
 def parse_endpoint(endpoint: str | Path) -> Path:
@@ -28,7 +89,7 @@ def parse_endpoint(endpoint: str | Path) -> Path:
         path = rest.removeprefix("//")
         if scheme != "unix":
             raise EndpointMistake(
-                f"endpoint {text!r}: only Unix sockets, as in unix:///run/csi.sock"
+                f"endpoint {text!r}: expected a Unix socket, such as unix:///run/csi.sock"
             )
         if not path.startswith("/"):
             raise EndpointMistake(
@@ -54,8 +115,10 @@ def require_short(path: Path) -> None:
         )
 
 
-def grpc_target(path: Path) -> str:
-    """Return the path as gRPC's name for it, in which it must be encoded like a URL's."""
+def grpc_target(path: Address) -> str:
+    """Return the address in gRPC's syntax, which percent-encodes paths."""
+    if isinstance(path, TcpAddress):
+        return str(path)
     return f"unix:{quote(os.fsencode(path))}"
 
 

@@ -21,7 +21,7 @@ from mockdriver.driver.capabilities import (
     Capabilities,
 )
 from mockdriver.driver.driver import Role
-from mockdriver.endpoint import DEFAULT_ENDPOINT
+from mockdriver.endpoint import DEFAULT_ENDPOINT, Address, TcpAddress, endpoint_url
 from mockdriver.server.assembly import RunningServer
 
 FIRST_VOLUME = "pvc-1"
@@ -49,7 +49,7 @@ def banner(running: RunningServer) -> str:
 
 
 def grpcurl_lines(
-    path: Path,
+    path: Address,
     node_id: str | None,
     volume_id: str,
     topology: Mapping[str, str],
@@ -93,11 +93,12 @@ def grpcurl_lines(
     ]
 
 
-def ctl_lines(control: Path | None, page: str | None) -> list[str]:
+def ctl_lines(control: Address | None, page: str | None) -> list[str]:
     lines = []
     if control is not None:
         is_default = str(control) == DEFAULT_ENDPOINT.removeprefix("unix://")
-        where = "" if is_default else f" --endpoint {shlex.quote(str(control))}"
+        endpoint = endpoint_url(control).removeprefix("unix://")
+        where = "" if is_default else f" --endpoint {shlex.quote(endpoint)}"
         ctl = f"  {_program()} ctl"
         lines += [
             "See who uses the slots, let the next publish fail, watch the calls:",
@@ -117,8 +118,10 @@ def _program() -> str:
     return shlex.quote(str(own.relative_to(here) if own.is_relative_to(here) else own))
 
 
-def _grpcurl(path: Path, rpc: str, request: object) -> str:
+def _grpcurl(path: Address, rpc: str, request: object) -> str:
     body = shlex.quote(json.dumps(request))
+    if isinstance(path, TcpAddress):
+        return f"  grpcurl -plaintext -d {body} {shlex.quote(str(path))} csi.v1.{rpc}"
     # grpcurl takes the path for a part of a URL
     socket = shlex.quote(quote(os.fsencode(path)))
     return f"  grpcurl -plaintext -unix -d {body} {socket} csi.v1.{rpc}"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-from pathlib import Path
 
 import click
 import grpc
@@ -12,7 +11,13 @@ from grpc_health.v1.health_pb2_grpc import HealthStub
 
 from mockdriver.client.rpc import open_channel
 from mockdriver.durations import ALLOWED, parse_duration
-from mockdriver.endpoint import DEFAULT_ENDPOINT, parse_endpoint
+from mockdriver.endpoint import (
+    DEFAULT_ENDPOINT,
+    Address,
+    TcpAddress,
+    endpoint_url,
+    parse_address,
+)
 from mockdriver.runtime import WallRuntime
 
 _PAUSE_SECONDS = 0.1
@@ -39,18 +44,18 @@ def wait(endpoint: str, timeout: str) -> None:
     Exits with 0 when it is; with 1 when the time is over, or when who answers there has no health
     service; with 2 if an option is wrong.
     """
-    path = parse_endpoint(endpoint)
+    path = parse_address(endpoint)
     timeout_seconds = parse_duration(timeout)
     if timeout_seconds is None:
         raise click.BadParameter(f"{timeout[:100]!r} is not {ALLOWED}", param_hint="--timeout")
     problem = _wait(path, timeout_seconds)
     if problem is not None:
-        click.echo(f"unix://{path}: not ready: {problem}", err=True)
+        click.echo(f"{endpoint_url(path)}: not ready: {problem}", err=True)
         sys.exit(1)
-    click.echo(f"unix://{path}: ready")
+    click.echo(f"{endpoint_url(path)}: ready")
 
 
-def _wait(path: Path, timeout_seconds: float) -> str | None:
+def _wait(path: Address, timeout_seconds: float) -> str | None:
     """Return when the server serves, or why it does not when the time is over."""
     runtime = WallRuntime()
     never = runtime.event()
@@ -71,5 +76,9 @@ def _wait(path: Path, timeout_seconds: float) -> str | None:
                     problem = f"{error.code().name}: {error.details()}"
             runtime.wait(never, min(runtime.now() + _PAUSE_SECONDS, timeout_seconds))
     if problem is None:
-        problem = "nobody answers there" if path.exists() else "there is no socket"
+        problem = (
+            "nobody answers there"
+            if isinstance(path, TcpAddress) or path.exists()
+            else "there is no socket"
+        )
     return f"{problem}, after {timeout_seconds:g} s"

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-import os
 import socket
 import stat
 from typing import Any
 
 import grpc
+
+from mockdriver.endpoint import TcpAddress, parse_address
 
 ERROR_METADATA = "mockdriver-error"
 """The trailing metadata in which the control API names the class of an error."""
@@ -57,18 +58,21 @@ class ControlError(CallFailed):
 
 def why_unreachable(endpoint: str) -> str | None:
     """Return why nobody can be asked at an endpoint; None if somebody listens there."""
-    path = endpoint.removeprefix("unix://")
+    path = parse_address(endpoint)
     where = f"cannot reach {endpoint}"
     advice = "start a server with `mockdriver serve`, or specify another endpoint"
     try:
-        if not stat.S_ISSOCK(os.stat(path).st_mode):  # noqa: PTH116 - a path is bytes here
+        if isinstance(path, TcpAddress):
+            socket.create_connection(path, timeout=1).close()
+            return None
+        if not stat.S_ISSOCK(path.stat().st_mode):
             return f"{where}: the path is not a socket; {advice}"
         with socket.socket(socket.AF_UNIX) as probe:
-            probe.connect(path)
+            probe.connect(str(path))
     except FileNotFoundError:
         return f"{where}: the socket does not exist; {advice}"
     except ConnectionRefusedError:
         return f"{where}: no server is listening on the socket; {advice}"
     except OSError as error:
-        return f"{where}: {error.strerror}"
+        return f"{where}: {error.strerror or error}"
     return None

@@ -15,7 +15,12 @@ import grpc
 
 from mockdriver.client.errors import CallFailed
 from mockdriver.durations import parse_duration
-from mockdriver.endpoint import grpc_target, parse_endpoint
+from mockdriver.endpoint import (
+    Address,
+    endpoint_url,
+    grpc_target,
+    parse_address,
+)
 
 TRANSITION_SECONDS = 60.0
 """How long a call may take that waits for the end of a transition."""
@@ -29,7 +34,7 @@ _Response = TypeVar("_Response")
 _Answer = TypeVar("_Answer")
 
 
-def open_channel(path: Path) -> grpc.Channel:
+def open_channel(path: Address) -> grpc.Channel:
     """Return a connection of its own to a socket.
 
     gRPC shares connections between channels to one address, and would meet a server that came back
@@ -56,8 +61,8 @@ class Connection:
     def __init__(
         self, endpoint: str | Path, deadline_seconds: float, error: type[CallFailed]
     ) -> None:
-        path = parse_endpoint(endpoint)
-        self.endpoint = f"unix://{path}"
+        path = parse_address(endpoint)
+        self.endpoint = endpoint_url(path)
         self.deadline_seconds = deadline_seconds
         self.error = error
         self.channel = open_channel(path)

@@ -2,26 +2,26 @@
 
 from __future__ import annotations
 
-from pathlib import Path
 from typing import Any, Self
-from urllib.parse import quote
 
 import grpc
 
 from csi_spec import csi_pb2, csi_pb2_grpc
+from mockdriver.endpoint import Address, grpc_target
 
 
 class CsiClient:
     """Stubs of the CSI services behind a Unix socket; close it, or use it in a `with` block."""
 
-    def __init__(self, socket: Path) -> None:
+    def __init__(self, socket: Address) -> None:
         # A channel of its own: gRPC shares connections between channels to one address, and a
         # restarted driver would be met with the back-off of the one that went away.
         self._channel = grpc.insecure_channel(
-            f"unix:{quote(bytes(socket))}",
+            grpc_target(socket),
             options=[
                 ("grpc.use_local_subchannel_pool", 1),
                 ("grpc.max_receive_message_length", -1),
+                ("grpc.enable_http_proxy", 0),
             ],
         )
         self.identity = csi_pb2_grpc.IdentityStub(self._channel)

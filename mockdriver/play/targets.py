@@ -12,7 +12,11 @@ from google.protobuf.message import Message
 
 from mockdriver.client import ControlClient, ControlError
 from mockdriver.co.csi_client import CsiClient
-from mockdriver.endpoint import parse_endpoint, temporary_place
+from mockdriver.endpoint import (
+    Address,
+    parse_address,
+    temporary_place,
+)
 from mockdriver.journal.entry import RUNNING
 from mockdriver.runtime import Runtime, VirtualRuntime, WallRuntime
 from mockdriver.scenario.build import build
@@ -165,17 +169,17 @@ class RemoteTarget(_Target):
     def controller(self) -> CsiClient:
         if not self._server.endpoint:
             raise NotServed(f"the server at {self._endpoint} has no controller's socket")
-        return CsiClient(parse_endpoint(self._server.endpoint))
+        return CsiClient(parse_address(self._server.endpoint))
 
     def node(self, node_id: str) -> CsiClient:
         """Return a connection to a node; one without a socket is asked by name at another one's."""
         server = self._server
         if node_id in server.node_endpoints:
-            return CsiClient(parse_endpoint(server.node_endpoints[node_id]))
+            return CsiClient(parse_address(server.node_endpoints[node_id]))
         others = [server.endpoint] if server.node_id else list(server.node_endpoints.values())
         if not others:
             raise NotServed(f"the server at {self._endpoint} serves no node")
-        return _NamedNode(parse_endpoint(others[0]), node_id)
+        return _NamedNode(parse_address(others[0]), node_id)
 
     def settle(self, in_flight: Callable[[], int]) -> None:
         """Wait until the story's calls have arrived; there is no telling how far they have come."""
@@ -202,7 +206,7 @@ StoryTarget = PrivateTarget | RemoteTarget
 class _NamedNode(CsiClient):
     """A connection to a Node service whose calls say which node they mean."""
 
-    def __init__(self, socket: Path, node_id: str) -> None:
+    def __init__(self, socket: Address, node_id: str) -> None:
         super().__init__(socket)
         self._metadata = ((NODE_KEY, quote(node_id)),)
         self.node: Any = _NamedStub(self.node, self._metadata)

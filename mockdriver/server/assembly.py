@@ -20,7 +20,12 @@ from mockdriver.driver.mounts.directory_targets import DirectoryTargets
 from mockdriver.driver.mounts.targets import Targets
 from mockdriver.driver.mounts.volume_mounts import CannotMount
 from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
-from mockdriver.endpoint import DEFAULT_ENDPOINT, parse_endpoint
+from mockdriver.endpoint import (
+    DEFAULT_ENDPOINT,
+    TcpAddress,
+    endpoint_url,
+    parse_address,
+)
 from mockdriver.journal.journal_file import JournalFile, JournalFileMistake
 from mockdriver.journal.log_lines import LogFormat
 from mockdriver.journal.log_writer import LineWriter, LogWriter, standard_error
@@ -150,7 +155,9 @@ def _node_mounts(config: ServerConfig) -> tuple[Targets, Contents]:
 def _volumes_dir(config: ServerConfig) -> Path:
     if config.volumes_dir is not None:
         return config.volumes_dir
-    owner = config.state_path or parse_endpoint(config.endpoint or DEFAULT_ENDPOINT)
+    owner = config.state_path or parse_address(config.endpoint or DEFAULT_ENDPOINT)
+    if isinstance(owner, TcpAddress):
+        raise OptionError("--node-mounts", "with a TCP endpoint, bind requires --volumes-dir")
     return Path(f"{owner}.volumes")
 
 
@@ -203,8 +210,8 @@ def _announcements(
             "version": mockdriver.__version__,
             "driver_name": server.name,
             "scenario": server.world.loaded.name,
-            "endpoint": plan.endpoint and f"unix://{plan.endpoint}",
-            "control_endpoint": plan.control and f"unix://{plan.control}",
+            "endpoint": plan.endpoint and endpoint_url(plan.endpoint),
+            "control_endpoint": plan.control and endpoint_url(plan.control),
             "role": plan.role.value,
             "node_id": plan.node_id,
             "node_endpoints": {id: f"unix://{path}" for id, path in plan.node_sockets.items()},

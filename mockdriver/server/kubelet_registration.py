@@ -21,10 +21,15 @@ from google.protobuf.message import DecodeError, Message
 from kubelet_spec import pluginregistration_pb2
 from mockdriver.driver.calls import Handler
 from mockdriver.driver.driver import Role
-from mockdriver.endpoint import EndpointMistake, parse_endpoint, require_short
+from mockdriver.endpoint import (
+    EndpointMistake,
+    TcpAddress,
+    parse_endpoint,
+    require_short,
+)
 from mockdriver.journal import Journal
 from mockdriver.server.listening import ListeningPlan
-from mockdriver.server.mock_server import MockServer
+from mockdriver.server.plugin_server import PluginServer
 from mockdriver.server.router import Router
 from mockdriver.server.sockets import SocketServer
 
@@ -107,6 +112,8 @@ def _csi_sockets(plan: ListeningPlan) -> Mapping[str, Path]:
             "none; use --role node or all, or serve nodes by --node-socket-dir"
         )
     if plan.folder is None and plan.node_id is not None and plan.endpoint is not None:
+        if isinstance(plan.endpoint, TcpAddress):
+            raise EndpointMistake(f"{FOLDER_OPTION}: a kubelet requires a Unix socket endpoint")
         sockets = {plan.node_id: plan.endpoint}
     if not sockets:
         raise EndpointMistake(f"{FOLDER_OPTION}: the scenario has no instance to register")
@@ -151,7 +158,7 @@ def _as_the_kubelet_sees_it(path: Path, csi_socket: str | None, node_id: str) ->
 class RegistrationSocket:
     """Tells one kubelet of one node. Its loss does not end the server: the CSI socket is there."""
 
-    def __init__(self, server: MockServer, registration: Registration) -> None:
+    def __init__(self, server: PluginServer, registration: Registration) -> None:
         self.path = registration.path
         self._registration = registration
         self._mock = server

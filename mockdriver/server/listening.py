@@ -11,7 +11,14 @@ from typing import Protocol
 
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.driver import Role
-from mockdriver.endpoint import DEFAULT_ENDPOINT, EndpointMistake, parse_endpoint, require_short
+from mockdriver.endpoint import (
+    DEFAULT_ENDPOINT,
+    Address,
+    EndpointMistake,
+    endpoint_url,
+    parse_address,
+    require_short,
+)
 from mockdriver.runtime import Runtime
 from mockdriver.server.mock_server import MockServer
 from mockdriver.server.own_files import AnnouncedFile
@@ -38,12 +45,12 @@ class ListeningPlan:
     With `follow` the endpoint's node is the first one of whatever scenario is loaded.
     """
 
-    endpoint: Path | None
+    endpoint: Address | None
     role: Role
     node_id: str | None
     node_sockets: Mapping[str, Path] = field(default_factory=dict)
     folder: Path | None = None
-    control: Path | None = None
+    control: Address | None = None
     follow: bool = False
 
     def __str__(self) -> str:
@@ -52,13 +59,13 @@ class ListeningPlan:
             what = (
                 "controller" if self.role is Role.CONTROLLER else f"node {self.node_id or 'none'}"
             )
-            parts.append(f"{what}, listening on unix://{self.endpoint}")
+            parts.append(f"{what}, listening on {endpoint_url(self.endpoint)}")
         if self.folder is not None:
             count = len(self.node_sockets)
             nodes = "1 node" if count == 1 else f"{count} nodes"
             parts.append(f"{nodes} in {self.folder}, see index.json")
         if self.control is not None and self.control != self.endpoint:
-            parts.append(f"control API on unix://{self.control}")
+            parts.append(f"control API on {endpoint_url(self.control)}")
         return ", ".join(parts)
 
 
@@ -90,10 +97,10 @@ def plan_listening(
         )
     path = None
     if endpoint is not None or role is not Role.NODE or node_socket_dir is None:
-        path = parse_endpoint(endpoint if endpoint is not None else DEFAULT_ENDPOINT)
+        path = parse_address(endpoint if endpoint is not None else DEFAULT_ENDPOINT)
     control = path
     if control_endpoint is not None:
-        control = None if control_endpoint == CONTROL_OFF else parse_endpoint(control_endpoint)
+        control = None if control_endpoint == CONTROL_OFF else parse_address(control_endpoint)
     return ListeningPlan(path, role, node_id, sockets, node_socket_dir, control, follow)
 
 
@@ -216,5 +223,5 @@ class Listening:
         self._server.stop(grace_seconds)
 
 
-def _endpoint(path: Path | None) -> str:
-    return "" if path is None else f"unix://{os.fsencode(path).decode(errors='replace')}"
+def _endpoint(path: Address | None) -> str:
+    return "" if path is None else os.fsencode(endpoint_url(path)).decode(errors="replace")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from pathlib import Path
 
 import mockdriver
 from mockdriver.cloud import Cloud
@@ -18,6 +17,7 @@ from mockdriver.driver.mounts.directory_targets import DirectoryTargets
 from mockdriver.driver.mounts.mount_table import MountTables
 from mockdriver.driver.mounts.targets import Targets
 from mockdriver.driver.topology import TopologyKeys
+from mockdriver.endpoint import Address
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.journal import Entry, Journal
 from mockdriver.journal.journal import DEFAULT_CAPACITY
@@ -25,38 +25,29 @@ from mockdriver.runtime import Runtime
 from mockdriver.scenario.codec import record
 from mockdriver.scenario.driver_model import DriverModel
 from mockdriver.scenario.load import LoadedScenario
-from mockdriver.server import health
+from mockdriver.server.plugin_server import PluginServer
 from mockdriver.server.router import CsiRouter, Router
-from mockdriver.server.sockets import SocketServer
-from mockdriver.server.threads import ServerThreads
 from mockdriver.state.world import World
 
-_LOOK_SECONDS = 0.1
 
-
-class MockServer:
+class MockServer(PluginServer):
     """Driver and sockets over a cloud that outlives them."""
 
     def __init__(self, world: World, on_call: list[Callable[[Entry], None]]) -> None:
         """`on_call` are told of each call that has ended; more may be added before the first."""
+        super().__init__(world.runtime, world.driver.config.name, world.journal)
         self.world = world
         self.cloud = world.cloud
-        self.name = world.driver.config.name
-        self.journal = world.journal
         self.faults = world.faults
         self.on_call = on_call
         self.control = ControlServices(world)
-        self.health = health.Health()
-        self.threads = ServerThreads(world.runtime)
-        self._sockets: list[SocketServer] = []
-        self._stopping: list[SocketServer] = []
         self._csi: list[CsiRouter] = []
         self._following: list[CsiRouter] = []
         world.on_switch(self._switch)
 
     def listen(
         self,
-        path: Path,
+        path: Address,
         node_id: str | None,
         role: Role = Role.ALL,
         *,
@@ -74,18 +65,14 @@ class MockServer:
             self._following.append(csi)
         self._open(path, csi, control=control)
 
-    def listen_for_control(self, path: Path) -> None:
+    def listen_for_control(self, path: Address) -> None:
         self._open(path, Router(self.threads), control=True)
 
-    def _open(self, path: Path, router: Router, *, control: bool) -> None:
-        if not self._sockets:
-            self.threads.start()
+    def _open(self, path: Address, router: Router, *, control: bool) -> None:
         if control:
             for service, methods in self.control.handlers().items():
                 router.add(service, methods, self.threads.control)
-        router.add(health.SERVICE, self.health.methods(router.services), self.threads.health)
-        router.add_reflection()
-        self._sockets.append(SocketServer(path, router))
+        self.open(path, router)
 
     def _switch(self, driver: Driver, loaded: LoadedScenario) -> None:
         instances = loaded.instances
@@ -95,32 +82,6 @@ class MockServer:
                 self.world.endpoints.node_id = csi.node_id
         for csi in self._csi:
             csi.serve(driver)
-
-    def retire(self, socket: SocketServer, grace_seconds: float) -> None:
-        """Take no new calls on a socket and remove it; calls in flight may finish for so long."""
-        socket.begin_stop(grace_seconds)
-        self._stopping.append(socket)
-
-    def stop(self, grace_seconds: float) -> None:
-        """Take no new calls, let those in flight finish, remove the sockets."""
-        while self._sockets:
-            self.retire(self._sockets.pop(), grace_seconds)
-        idle_looks = 0
-        while self._stopping:
-            if not self._stopping[-1].has_stopped(_LOOK_SECONDS):
-                idle_looks = idle_looks + 1 if self.threads.are_idle() else 0
-                # A peer may keep a connection or a stream for ever. Not at the first look: what the
-                # last call has answered is on its way.
-                if idle_looks < 2:
-                    continue
-                self._stopping[-1].end()
-            self._stopping.pop()
-        # A call that was ended has still to notice, and its record to be completed: the log of a
-        # server that has stopped tells of all calls.
-        self.threads.close()
-
-    def lost_sockets(self) -> list[Path]:
-        return [server.path for server in tuple(self._sockets) if not server.file.is_there()]
 
 
 @dataclass(frozen=True)

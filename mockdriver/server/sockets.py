@@ -1,4 +1,4 @@
-"""A gRPC server on one Unix socket, at a path that has to be free."""
+"""gRPC servers on Unix sockets and TCP ports."""
 
 from __future__ import annotations
 
@@ -8,11 +8,16 @@ import os
 import resource
 import socket
 import stat
+from collections.abc import Sequence
 from pathlib import Path
 
 import grpc
 
-from mockdriver.endpoint import EndpointMistake, grpc_target
+from mockdriver.endpoint import (
+    EndpointMistake,
+    TcpAddress,
+    grpc_target,
+)
 from mockdriver.server.own_files import OwnFile
 from mockdriver.server.router import Router
 
@@ -96,18 +101,10 @@ def _answers(path: Path) -> bool:
         return True
 
 
-class SocketServer:
-    """Answers on one socket as soon as it is made."""
+class GrpcServer:
+    """Serves one router. Subclasses bind it to an address and start it."""
 
-    def __init__(self, path: Path, router: Router, bind_as: Path | None = None) -> None:
-        """Bind and start; raises EndpointMistake.
-
-        `bind_as` is another name in the folder to bind first, if the usual one will not do.
-        """
-        self.path = path
-        make_way(path)
-        bound = bind_as or name_to_bind(path)
-        make_way(bound)
+    def __init__(self, router: Router, options: Sequence[tuple[str, int]] = ()) -> None:
         descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
         # No maximum_concurrent_rpcs: gRPC would answer RESOURCE_EXHAUSTED by itself, and a CO
         # would take that for a full node.
@@ -123,8 +120,61 @@ class SocketServer:
                 # Else gRPC cancels calls where thousands come at once.
                 ("grpc.server.max_pending_requests", MAX_PENDING_CALLS),
                 ("grpc.server.max_pending_requests_hard_limit", MAX_PENDING_CALLS),
+                *options,
             ],
         )
+
+    def begin_stop(self, grace_seconds: float) -> None:
+        """Take no new calls; calls in flight may finish for so long."""
+        try:
+            self._stopped = self._server.stop(grace_seconds)
+        except RuntimeError:  # the system has no thread left, which gRPC needs to wait
+            self._stopped = self._server.stop(None)
+
+    def has_stopped(self, patience_seconds: float = 0) -> bool:
+        return self._stopped.wait(patience_seconds)
+
+    def end(self) -> None:
+        """End what still goes on, connections without calls for one."""
+        self._server.stop(None)
+
+
+class TcpServer(GrpcServer):
+    def __init__(
+        self,
+        address: TcpAddress,
+        router: Router,
+        tls: grpc.ServerCredentials | None = None,
+        options: Sequence[tuple[str, int]] = (),
+    ) -> None:
+        """Bind and start. Raises EndpointMistake."""
+        super().__init__(router, options)
+        try:
+            if tls is None:
+                self._server.add_insecure_port(str(address))
+            else:
+                self._server.add_secure_port(str(address), tls)
+        except RuntimeError:
+            raise EndpointMistake(
+                f"cannot listen on {address}: the port is in use or not permitted, or the address "
+                "does not belong to this machine"
+            ) from None
+        self._server.start()
+
+
+class SocketServer(GrpcServer):
+    """Answers on one socket as soon as it is made."""
+
+    def __init__(self, path: Path, router: Router, bind_as: Path | None = None) -> None:
+        """Bind and start; raises EndpointMistake.
+
+        `bind_as` is another name in the folder to bind first, if the usual one will not do.
+        """
+        self.path = path
+        make_way(path)
+        bound = bind_as or name_to_bind(path)
+        make_way(bound)
+        super().__init__(router)
         try:
             self._server.add_insecure_port(grpc_target(bound))
         except RuntimeError:
@@ -140,16 +190,5 @@ class SocketServer:
         self.file = OwnFile(path)
 
     def begin_stop(self, grace_seconds: float) -> None:
-        """Take no new calls and remove the socket; calls in flight may finish for so long."""
-        try:
-            self._stopped = self._server.stop(grace_seconds)
-        except RuntimeError:  # the system has no thread left, which gRPC needs to wait
-            self._stopped = self._server.stop(None)
+        super().begin_stop(grace_seconds)
         self.file.remove()
-
-    def has_stopped(self, patience_seconds: float = 0) -> bool:
-        return self._stopped.wait(patience_seconds)
-
-    def end(self) -> None:
-        """End what still goes on, connections without calls for one."""
-        self._server.stop(None)

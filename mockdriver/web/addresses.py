@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import errno
-import ipaddress
 import os
 import socket
 from typing import NamedTuple
-from urllib.parse import urlsplit
 
 from mockdriver.cloud.errors import quoted
+from mockdriver.endpoint import EndpointMistake, is_loopback, parse_host_port
 
 _REASONS = {
     errno.EADDRINUSE: "in use, another process listens there; stop it or choose another port",
@@ -41,15 +40,9 @@ def listen(option: str, text: str) -> Bound:
     Port 0 means any that is free. An IPv6 address stands in brackets, as in URLs.
     """
     try:
-        parts = urlsplit(f"//{text}")
-        host, port = parts.hostname, parts.port
-    except ValueError:
-        host = port = None
-    if host is None or port is None or parts.netloc != text or "@" in text:
-        raise HttpMistake(
-            f"{option} {quoted(text)}: want HOST:PORT, as in 127.0.0.1:8080 or [::1]:8080; "
-            "0.0.0.0 is every address, and the port a number up to 65535"
-        )
+        host, port = parse_host_port(text)
+    except EndpointMistake as error:
+        raise HttpMistake(f"{option} {error}") from None
     try:
         family, *_, where = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)[0]
         # Two never share a port, but a server can start again where one has just ended.
@@ -61,13 +54,3 @@ def listen(option: str, text: str) -> Bound:
         reason = _REASONS.get(number, f"cannot be listened on: {os.strerror(number)}")
         raise HttpMistake(f"{option} {quoted(text)}: {reason}") from None
     return Bound(listener, host, listener.getsockname()[1], is_loopback(str(where[0])))
-
-
-def is_loopback(host: str) -> bool:
-    """Tell whether a host is this machine and no other can reach it; by name only localhost is."""
-    if host.rstrip(".").lower() == "localhost":
-        return True
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return False

@@ -17,8 +17,9 @@ from starlette.requests import HTTPConnection
 from starlette.responses import JSONResponse, RedirectResponse, Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
+from mockdriver.endpoint import is_loopback
 from mockdriver.runtime.secrecy import new_secret
-from mockdriver.web.addresses import Bound, is_loopback
+from mockdriver.web.addresses import Bound
 
 LOGIN_PATH = "/login"
 _WITHOUT_TOKEN = (LOGIN_PATH, "/static/login.js", "/static/style.css", "/static/icon.svg")

@@ -143,7 +143,7 @@ def test_a_server_that_never_comes_is_told_when_the_time_is_over(
     ("arguments", "reason"),
     [
         (["--timeout", "30"], "'30' is not a duration such as"),
-        (["--endpoint", "tcp://localhost:1"], "only Unix sockets"),
+        (["--endpoint", "tcp://localhost"], "expected HOST:PORT"),
     ],
 )
 def test_a_wrong_option_is_refused_with_what_is_allowed(arguments: list[str], reason: str) -> None:

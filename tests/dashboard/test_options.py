@@ -34,7 +34,7 @@ def test_an_address_that_others_can_reach_needs_a_token(serve: Serve) -> None:
 @pytest.mark.parametrize(
     ("flags", "reason"),
     [
-        (["--dashboard", "8080"], "--dashboard '8080': want HOST:PORT, as in 127.0.0.1:8080"),
+        (["--dashboard", "8080"], "--dashboard '8080': expected HOST:PORT"),
         (
             ["--dashboard", "127.0.0.1:0", "--dashboard-token", "Sesame"],
             "--dashboard-token: has 6 characters, want 16 or more",

@@ -45,9 +45,9 @@ def test_a_path_is_taken_as_it_is_written(scheme: str, name: str) -> None:
 @pytest.mark.parametrize(
     ("written", "reason"),
     [
-        ("tcp://127.0.0.1:10000", "only Unix sockets"),
-        ("tcp:/run/csi.sock", "only Unix sockets"),
-        ("unix-abstract:csi", "only Unix sockets"),
+        ("tcp://127.0.0.1:10000", "expected a Unix socket"),
+        ("tcp:/run/csi.sock", "expected a Unix socket"),
+        ("unix-abstract:csi", "expected a Unix socket"),
         ("unix://relative.sock", "must be absolute"),
         ("unix:relative.sock", "must be absolute"),
         ("unix://", "must be absolute"),
@@ -95,7 +95,7 @@ def test_the_endpoint_can_be_given_as_other_drivers_take_it(folder: Path) -> Non
     assert not path.exists()
 
 
-@pytest.mark.parametrize("endpoint", ["tcp://127.0.0.1:1", "unix://relative", "/" + "s" * 107])
+@pytest.mark.parametrize("endpoint", ["tcp://127.0.0.1", "unix://relative", "/" + "s" * 107])
 def test_a_wrong_endpoint_is_told_in_one_line(endpoint: str) -> None:
     done = CliRunner().invoke(main, ["serve"], env={"CSI_ENDPOINT": endpoint})
 

@@ -23,7 +23,7 @@ def test_what_is_no_address_is_refused_with_what_is_allowed(text: str) -> None:
         listen("--metrics", text)
 
     assert str(caught.value).startswith("--metrics ")
-    assert "want HOST:PORT, as in 127.0.0.1:8080" in str(caught.value)
+    assert "expected HOST:PORT" in str(caught.value)
     assert len(str(caught.value)) < 400
     assert "\n" not in str(caught.value)
 

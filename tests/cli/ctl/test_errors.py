@@ -55,7 +55,7 @@ def test_a_server_without_the_control_api_is_told(fake: FakeControl) -> None:
     assert "has no control API" in only_line(done.stderr)
 
 
-@pytest.mark.parametrize("endpoint", ["tcp://127.0.0.1:80", "unix:", "/" + "x" * 200])
+@pytest.mark.parametrize("endpoint", ["tcp://127.0.0.1", "unix:", "/" + "x" * 200])
 def test_an_endpoint_that_cannot_be_is_a_mistake_of_usage(endpoint: str) -> None:
     done = ctl("call", "GetServer", "--endpoint", endpoint)
 

@@ -1,0 +1,70 @@
+"""The listeners and thread pools of one process, which is a server or an agent."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from mockdriver.endpoint import Address, TcpAddress
+from mockdriver.journal import Journal
+from mockdriver.runtime import Runtime
+from mockdriver.server import health
+from mockdriver.server.router import Router
+from mockdriver.server.sockets import GrpcServer, SocketServer, TcpServer
+from mockdriver.server.threads import ServerThreads
+
+_LOOK_SECONDS = 0.1
+
+
+class PluginServer:
+    def __init__(self, runtime: Runtime, name: str, journal: Journal) -> None:
+        self.name = name
+        self.journal = journal
+        self.health = health.Health()
+        self.threads = ServerThreads(runtime)
+        self._sockets: list[GrpcServer] = []
+        self._stopping: list[GrpcServer] = []
+
+    def open(self, address: Address, router: Router) -> None:
+        """Serve a router, with health checks and reflection. Raises EndpointMistake."""
+        router.add(health.SERVICE, self.health.methods(router.services), self.threads.health)
+        router.add_reflection()
+        if isinstance(address, TcpAddress):
+            self.add(TcpServer(address, router))
+        else:
+            self.add(SocketServer(address, router))
+
+    def add(self, listener: GrpcServer) -> None:
+        """Stop this listener together with the others."""
+        if not self._sockets:
+            self.threads.start()
+        self._sockets.append(listener)
+
+    def retire(self, socket: GrpcServer, grace_seconds: float) -> None:
+        """Take no new calls on a socket and remove it; calls in flight may finish for so long."""
+        socket.begin_stop(grace_seconds)
+        self._stopping.append(socket)
+
+    def stop(self, grace_seconds: float) -> None:
+        """Take no new calls, let those in flight finish, remove the sockets."""
+        while self._sockets:
+            self.retire(self._sockets.pop(), grace_seconds)
+        idle_looks = 0
+        while self._stopping:
+            if not self._stopping[-1].has_stopped(_LOOK_SECONDS):
+                idle_looks = idle_looks + 1 if self.threads.are_idle() else 0
+                # A peer may keep a connection or a stream for ever. Not at the first look: what the
+                # last call has answered is on its way.
+                if idle_looks < 2:
+                    continue
+                self._stopping[-1].end()
+            self._stopping.pop()
+        # A call that was ended has still to notice, and its record to be completed: the log of a
+        # server that has stopped tells of all calls.
+        self.threads.close()
+
+    def lost_sockets(self) -> list[Path]:
+        return [
+            server.path
+            for server in tuple(self._sockets)
+            if isinstance(server, SocketServer) and not server.file.is_there()
+        ]
