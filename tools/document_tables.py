@@ -23,10 +23,10 @@ SCHEMA = json_schema()
 _TABLE = re.compile(r"<!-- (keys|RPCs) of (\w+) -->\n\n(?:\|.*\n)*\n*")
 _LONG = 2**40
 _KINDS = {
-    "integer": "number",
+    "integer": "integer",
     "number": "number",
-    "boolean": "flag",
-    "string": "text",
+    "boolean": "boolean",
+    "string": "string",
     "array": "list",
 }
 
@@ -61,18 +61,20 @@ def _keys(model: str) -> Iterable[tuple[str, ...]]:
             continue
         value = _value(part)
         if key in definition.get("required", ()):
-            value += ", *needed*"
+            value += ", *required*"
         elif isinstance(default := part.get("default", ""), bool | int | float) or default:
             plain = default if isinstance(default, str) else json.dumps(default).removesuffix(".0")
             value += f", default `{plain}`"
         meaning = re.sub(r"(`[^`]*`)|<", lambda found: found[1] or "&lt;", part["description"])
-        yield f"`{key}`", value, meaning.rstrip(".")
+        yield f"`{key}`", value, " ".join(meaning.split()).rstrip(".")
 
 
 def _value(part: dict[str, Any]) -> str:
     """Return in a few words what a key can have."""
-    if "anyOf" in part:
-        choices = [choice for choice in part["anyOf"] if choice != {"type": "null"}]
+    if "$ref" in part:
+        return _value(SCHEMA["$defs"][part["$ref"].rpartition("/")[2]])
+    if union := part.get("anyOf", part.get("oneOf")):
+        choices = [choice for choice in union if choice != {"type": "null"}]
         return " or ".join(dict.fromkeys(map(_value, choices)))
     if "enum" in part or "const" in part:
         names = part.get("enum", [part.get("const")])

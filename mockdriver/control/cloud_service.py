@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from operator import attrgetter
-from typing import Any
+from typing import Annotated, Any
+
+from pydantic import Field
 
 from mockdriver.cloud import (
     Attachment,
@@ -23,7 +25,6 @@ from mockdriver.cloud.store import Store
 from mockdriver.control.errors import AttachmentGone
 from mockdriver.control.messages import (
     changed,
-    checked,
     message,
     page,
     plain,
@@ -34,7 +35,7 @@ from mockdriver.driver import node_info
 from mockdriver.driver.access import is_out_of_band
 from mockdriver.scenario.build import PUBLISHED_TAGS, add_instance, add_snapshot, plan_instance
 from mockdriver.scenario.cloud_model import (
-    API_NAME,
+    ApiName,
     DiskModel,
     InstanceTypeModel,
     NewInstance,
@@ -44,8 +45,9 @@ from mockdriver.scenario.cloud_model import (
 )
 from mockdriver.scenario.codec import data, record, short_data
 from mockdriver.state.world import World
-from mockdriver.validation.kinds import DISK_ID, ID, TAGS, name_of, wait_text, whole_number
+from mockdriver.validation.kinds import DiskId, Id, Tags, wait_text
 from mockdriver.validation.mistakes import InvalidInput
+from mockdriver.validation.models import checked
 
 MAX_AT_ONCE = 1_000
 """Network interfaces that one call adds or removes."""
@@ -55,8 +57,7 @@ DEFAULT_PAGE_SIZE = 1_000
 _ALL = 1_000_000
 """What costs next to nothing comes in pages that only the size of an answer limits."""
 
-_COUNT = whole_number(0, MAX_AT_ONCE)
-_STATE = name_of("state", [state.value for state in AttachmentState])
+_Count = Annotated[int, Field(ge=0, le=MAX_AT_ONCE)]
 
 Rpc = Callable[["CloudService", Any, Caller], Any]
 
@@ -185,7 +186,7 @@ class CloudService:
 
     def AddZone(self, request: pb.AddZoneRequest, caller: Caller) -> Any:
         required(request, "name")
-        zone = self._operator.add_zone(checked(ID, request.name, "name"))
+        zone = self._operator.add_zone(checked(Id, request.name, "name"))
         return self._show(lambda _: zone)
 
     def RemoveZone(self, request: pb.RemoveZoneRequest, caller: Caller) -> None:
@@ -197,7 +198,7 @@ class CloudService:
 
     def AddInstanceType(self, request: pb.AddInstanceTypeRequest, caller: Caller) -> Any:
         new = plain(request.instance_type, "name")
-        name = checked(ID, request.instance_type.name, "instance_type", "name")
+        name = checked(Id, request.instance_type.name, "instance_type", "name")
         type_ = record(InstanceType, checked(InstanceTypeModel, new, "instance_type"), name=name)
         self._operator.add_instance_type(type_)
         return self._show(lambda _: type_)
@@ -231,12 +232,12 @@ class CloudService:
                 problem = "is given with network_interfaces, allowed: one of both"
                 raise InvalidInput(("network_interface_count",), problem)
             count = new.pop("network_interface_count")
-            new["network_interfaces"] = checked(_COUNT, count, "network_interface_count")
+            new["network_interfaces"] = checked(_Count, count, "network_interface_count")
         cloud = self._world.cloud
         zone = cloud.look(lambda store: store.region.default_zone)
         plan = plan_instance(checked(NewInstance, new), request.id, zone=zone)
         for key, id in plan.disks():
-            checked(DISK_ID, id, key)
+            checked(DiskId, id, key)
         instance = add_instance(cloud, plan, force=request.force)
         return self._show(lambda _: instance)
 
@@ -278,7 +279,7 @@ class CloudService:
 
     def AddNetworkInterface(self, request: pb.AddNetworkInterfaceRequest, caller: Caller) -> Any:
         count = _count(request)
-        id = checked(ID, request.id, "id") if request.id else None
+        id = checked(Id, request.id, "id") if request.id else None
         added = self._operator.add_network_interfaces(request.instance, count, id)
         shown = [message(pb.NetworkInterface, interface) for interface in added]
         return pb.AddNetworkInterfaceResponse(network_interfaces=shown)
@@ -296,7 +297,7 @@ class CloudService:
 
     def AddDisk(self, request: pb.Disk, caller: Caller) -> Any:
         required(request, "id")
-        checked(DISK_ID, request.id, "id")
+        checked(DiskId, request.id, "id")
         model = checked(DiskModel, _given(request))
         zone = model.zone or self._world.cloud.look(lambda store: store.region.default_zone)
         disk = record(Disk, model, zone=zone)
@@ -306,7 +307,7 @@ class CloudService:
     def ChangeDisk(self, request: pb.Disk, caller: Caller) -> Any:
         required(request, "id")
         changes = plain(request, "force", "set_tags", "remove_tags")
-        set_tags = checked(TAGS, dict(request.set_tags), "set_tags")
+        set_tags = checked(Tags, dict(request.set_tags), "set_tags")
 
         def new(present: Disk) -> Disk:
             tags = {**changes.get("tags", present.tags), **set_tags}
@@ -345,7 +346,7 @@ class CloudService:
 
     def Attach(self, request: pb.AttachRequest, caller: Caller) -> Any:
         required(request, "instance", "disk")
-        checked(DISK_ID, request.disk, "disk")
+        checked(DiskId, request.disk, "disk")
         made = self._operator.attach(
             request.disk,
             request.instance,
@@ -374,12 +375,12 @@ class CloudService:
 
     def ChangeAttachment(self, request: pb.ChangeAttachmentRequest, caller: Caller) -> Any:
         required(request, "instance", "disk")
-        state = AttachmentState(checked(_STATE, request.state, "state")) if request.state else None
+        state = checked(AttachmentState, request.state, "state") if request.state else None
         attachment = self._operator.change_attachment(
             request.disk,
             request.instance,
             state=state,
-            set_tags=checked(TAGS, dict(request.set_tags), "set_tags"),
+            set_tags=checked(Tags, dict(request.set_tags), "set_tags"),
             remove_tags=frozenset(request.remove_tags),
         )
         return self._show(lambda _: attachment)
@@ -407,7 +408,7 @@ class CloudService:
 
     def SetQuota(self, request: pb.SetQuotaRequest, caller: Caller) -> pb.Api:
         required(request, "api")
-        checked(API_NAME, request.api, "api")
+        checked(ApiName, request.api, "api")
         quota = checked(QuotaModel, plain(request.quota), "quota").quota()
         self._world.cloud.api.set_quota(request.api, quota)
         return next(api for api in self._apis() if api.name == request.api)
@@ -432,7 +433,7 @@ def _given(request: Any) -> dict[str, Any]:
 
 def _count(request: Any) -> int:
     required(request, "instance")
-    count: int = checked(_COUNT, request.count, "count")
+    count: int = checked(_Count, request.count, "count")
     if request.id and count > 1:
         raise InvalidInput(("count",), f"{count} is given with id, allowed: one of both")
     return count or 1

@@ -55,8 +55,7 @@ def export(name: str, present: WorldSnapshot, loaded: LoadedScenario, config: Dr
 
 
 def _driver(config: DriverConfig, notes: list[str]) -> dict[str, Any]:
-    data = short_data(config, DriverModel)
-    data.pop("capabilities", None)
+    data = short_data(config, DriverModel, exclude={"capabilities", "topology_keys"})
     if "node_info_reply" in data:
         data["node_info_reply"] = str(config.node_info_reply)
     if config.topology_keys is not None:

@@ -3,23 +3,26 @@
 from __future__ import annotations
 
 import json
-from typing import Any
+from typing import Annotated, Any
 
 from google.protobuf import message_factory
+from pydantic import Field
 
 from mockdriver.cloud import Caller
-from mockdriver.control.messages import DEFAULT_TIMEOUT, checked, message, plain, required
+from mockdriver.control.messages import DEFAULT_TIMEOUT, message, plain, required
 from mockdriver.control.v1 import faults_pb2 as pb
 from mockdriver.driver.in_flight import MAX_WAITING
 from mockdriver.faults.engine import ActingFault, FaultEngine
-from mockdriver.faults.fault_model import FaultModel, message_of
+from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.field_paths import filled
 from mockdriver.faults.targets import CLOUD_FIELDS, Call, cloud_call, rpc_call, rpcs
 from mockdriver.runtime import Runtime
-from mockdriver.validation.kinds import DURATION, whole_number
+from mockdriver.scenario.fault_message import message_of
+from mockdriver.validation.kinds import Seconds
 from mockdriver.validation.mistakes import InvalidInput, not_allowed, unknown_name
+from mockdriver.validation.models import checked
 
-_CALLS = whole_number(0, MAX_WAITING)
+_Calls = Annotated[int, Field(ge=0, le=MAX_WAITING)]
 _JSON = 'JSON, so a text has quotes of its own: "\\"a\\""'
 
 
@@ -71,15 +74,15 @@ class FaultsService:
 
     def WaitForHeld(self, request: pb.WaitForHeldRequest, caller: Caller) -> pb.Barrier:
         required(request, "barrier")
-        calls = checked(_CALLS, request.calls, "calls") or 1
-        timeout_seconds = checked(DURATION, request.timeout or DEFAULT_TIMEOUT, "timeout")
+        calls = checked(_Calls, request.calls, "calls") or 1
+        timeout_seconds = checked(Seconds, request.timeout or DEFAULT_TIMEOUT, "timeout")
         held = self._faults.wait_until_held(request.barrier, calls, timeout_seconds, caller)
         return message(pb.Barrier, held)
 
     def ReleaseBarrier(
         self, request: pb.ReleaseBarrierRequest, caller: Caller
     ) -> pb.ReleaseBarrierResponse:
-        calls = checked(_CALLS, request.calls, "calls")
+        calls = checked(_Calls, request.calls, "calls")
         released = self._faults.release(request.barrier, calls)
         return pb.ReleaseBarrierResponse(released=released)
 

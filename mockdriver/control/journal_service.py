@@ -8,7 +8,7 @@ from typing import Any
 
 from mockdriver.cloud import Caller
 from mockdriver.control.errors import CallNotFound
-from mockdriver.control.messages import DEFAULT_TIMEOUT, MAX_ANSWER_BYTES, checked, message, plain
+from mockdriver.control.messages import DEFAULT_TIMEOUT, MAX_ANSWER_BYTES, message, plain
 from mockdriver.control.v1 import journal_pb2 as pb
 from mockdriver.journal import Journal
 from mockdriver.journal.entry import Entry
@@ -17,16 +17,15 @@ from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.records import record
 from mockdriver.journal.waiting import wait_for_calls, watch_calls
 from mockdriver.runtime import Runtime
-from mockdriver.validation.kinds import DURATION, whole_number
+from mockdriver.validation.kinds import Count, Seconds
 from mockdriver.validation.mistakes import InvalidInput
+from mockdriver.validation.models import checked
 
 DEFAULT_LIMIT = 1_000
 """How many calls are listed where the request does not say."""
 
 _EXACT_IN_DOUBLE = 2**53
 """Numbers in a Struct are doubles; a larger integer goes as text, as in the JSON of protobuf."""
-
-_NUMBER = whole_number(0)
 
 
 class JournalService:
@@ -38,7 +37,7 @@ class JournalService:
 
     def ListCalls(self, request: pb.ListCallsRequest, caller: Caller) -> pb.ListCallsResponse:
         wanted = _filter(request.filter, "filter")
-        limit = checked(_NUMBER, request.limit, "limit") or DEFAULT_LIMIT
+        limit = checked(Count, request.limit, "limit") or DEFAULT_LIMIT
         calls, lost = self._journal.view()
         matching = wanted.matching(calls)
         shown = self._newest(matching, limit)
@@ -70,7 +69,7 @@ class JournalService:
             caller,
             self._runtime,
             count=request.count or 1,
-            timeout_seconds=checked(DURATION, request.timeout or DEFAULT_TIMEOUT, "timeout"),
+            timeout_seconds=checked(Seconds, request.timeout or DEFAULT_TIMEOUT, "timeout"),
             arrived=request.arrived,
         )
         return pb.WaitForCallsResponse(calls=self._newest(calls, len(calls)))
@@ -137,7 +136,7 @@ def _judged(request: pb.ExpectCallsRequest, journal: Journal) -> Verdict:
     ((kind, number),) = given.items()
     if kind == "never":
         return counted(journal, wanted, at_most=0)
-    checked(_NUMBER, number, kind)
+    checked(Count, number, kind)
     at_least = 0 if kind == "at_most" else number
     return counted(journal, wanted, at_least, None if kind == "at_least" else number)
 

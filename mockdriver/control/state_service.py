@@ -13,15 +13,16 @@ import mockdriver
 from mockdriver.cloud import Caller
 from mockdriver.control.errors import ScenarioRefused
 from mockdriver.control.export import export
-from mockdriver.control.messages import checked, required
+from mockdriver.control.messages import required
 from mockdriver.control.v1 import state_pb2 as pb
 from mockdriver.runtime.utc import LAST_SECOND
 from mockdriver.scenario import shipped
 from mockdriver.scenario.composing import decode, read_text
-from mockdriver.scenario.load import NAME, LoadedScenario, loads
+from mockdriver.scenario.load import LoadedScenario, loads
 from mockdriver.state.world import World, WorldSnapshot
-from mockdriver.validation.kinds import DURATION, ID
+from mockdriver.validation.kinds import Id, Seconds
 from mockdriver.validation.mistakes import InvalidInput, ScenarioMistakes, not_allowed, unknown_name
+from mockdriver.validation.models import checked
 
 MAX_CLOCK_SECONDS = 100 * 365 * 86_400
 """A hundred years: records tell times, and no calendar goes beyond the year 9999."""
@@ -63,7 +64,7 @@ class StateService:
         return pb.LoadScenarioResponse(name=loaded.name, warnings=self._warnings(loaded))
 
     def ExportScenario(self, request: pb.ExportScenarioRequest, caller: Caller) -> pb.Scenario:
-        name = checked(NAME, request.name or self._world.loaded.name, "name")
+        name = request.name or self._world.loaded.name
         return pb.Scenario(name=name, yaml=export(name, *self._world.present()))
 
     def Reset(self, request: pb.ResetRequest, caller: Caller) -> None:
@@ -71,7 +72,7 @@ class StateService:
 
     def SaveSnapshot(self, request: pb.SaveSnapshotRequest, caller: Caller) -> pb.Snapshot:
         required(request, "name")
-        checked(ID, request.name, "name")
+        checked(Id, request.name, "name")
         return self._snapshot(request.name, self._world.save(request.name))
 
     def RestoreSnapshot(self, request: pb.RestoreSnapshotRequest, caller: Caller) -> pb.Snapshot:
@@ -126,7 +127,7 @@ class ClockService:
 
     def AdvanceClock(self, request: pb.AdvanceClockRequest, caller: Caller) -> pb.ClockReading:
         required(request, "by")
-        by_seconds = checked(DURATION, request.by, "by")
+        by_seconds = checked(Seconds, request.by, "by")
         if self._runtime.now() + by_seconds > MAX_CLOCK_SECONDS:
             raise InvalidInput(("by",), not_allowed(request.by, _CLOCK_RANGE))
         self._runtime.advance(by_seconds)

@@ -1,149 +1,127 @@
-"""A fault: the one schema of what goes wrong on purpose.
+"""The schema of a fault.
 
-The model knows keys and kinds of values. What depends on the RPC, such as the fields of its
-request, is told by `faults.matching`.
+Checks that depend on the RPC, such as request field names, are in `faults.matching`.
 """
 
 from __future__ import annotations
 
-import json
 from enum import Enum
-from typing import TYPE_CHECKING, Annotated, Any
+from functools import cache
+from typing import Annotated, Any, Literal
 
-from mockdriver.faults.call_numbers import ALLOWED as ALLOWED_NUMBERS
-from mockdriver.faults.call_numbers import PATTERN as NUMBERS_PATTERN
-from mockdriver.faults.call_numbers import parse as parse_numbers
+from pydantic import BeforeValidator, Field, PositiveInt, WithJsonSchema
+
+from mockdriver.faults import call_numbers
 from mockdriver.faults.targets import ERROR_NAMES
-from mockdriver.scenario.codec import short_data
 from mockdriver.validation.kinds import (
+    ANY_NOTATION,
     INT64_MAX,
-    INT64_MIN,
     Id,
-    Kind,
+    Int64,
+    OneOf,
     Seconds,
     StatusCode,
-    name_of,
-    number,
-    whole_number,
 )
-from mockdriver.validation.mistakes import InvalidInput, not_allowed
-from mockdriver.validation.models import Model, key
-
-if TYPE_CHECKING:
-    from mockdriver.control.v1.faults_pb2 import Fault
-
-BEFORE, AFTER = "before", "after"
+from mockdriver.validation.mistakes import not_allowed
+from mockdriver.validation.models import Model
 
 MAX_FAULTS = 1_000
-"""How many faults there can be: a call may have to look at all of them."""
-
-MAX_EXIT_CODE = 255
+"""A call may be compared with every fault."""
 
 
 class Does(Enum):
-    """What a key makes a fault do; a fault has one answer at most."""
+    """Marks the fields that are actions. A fault has at most one ANSWER action."""
 
     WAIT = "wait"
     ANSWER = "answer"
 
 
-def _check_call_numbers(value: object) -> str:
-    text = str(value) if type(value) is int else value
-    if isinstance(text, str) and parse_numbers(text) is not None:
-        return text
-    raise InvalidInput((), not_allowed(value, ALLOWED_NUMBERS))
+def _call_numbers(value: object) -> str:
+    if call_numbers.parse(str(value)) is None:
+        raise ValueError(not_allowed(value, call_numbers.ALLOWED))
+    return str(value)
 
 
-def _check_wanted(value: object) -> str:
-    if isinstance(value, str | bool | int):
-        return str(value).lower() if isinstance(value, bool) else str(value)
-    allowed = "a text, in which * and ? are as in a shell; a number; a flag"
-    raise InvalidInput((), not_allowed(value, allowed))
-
-
-_NUMBERS = [{"type": "integer", "minimum": 1}, {"type": "string", "pattern": NUMBERS_PATTERN}]
-_TEXTS = {"anyOf": [{"type": "string"}, {"type": "integer"}, {"type": "boolean"}]}
-
-Numbers = Annotated[str, Kind(_check_call_numbers, {"anyOf": _NUMBERS})]
-Wanted = Annotated[str, Kind(_check_wanted, _TEXTS)]
+CallNumbers = Annotated[
+    str,
+    BeforeValidator(
+        _call_numbers,
+        json_schema_input_type=PositiveInt | Annotated[str, Field(pattern=call_numbers.PATTERN)],
+    ),
+]
+FieldPattern = Annotated[
+    str,
+    BeforeValidator(lambda value: str(value).lower() if isinstance(value, int) else value),
+    WithJsonSchema({"type": ["string", "number", "boolean"]}),
+]
+CloudErrorName = Annotated[str, OneOf("cloud error", ERROR_NAMES)]
 
 
 class FaultModel(Model):
-    """Something that goes wrong: which calls it is about, and what it does to them."""
+    """An injected fault: which calls it matches, and what it does to them."""
 
-    name: Id | None = key("Its name. Default: fault-1 and so on.")
-    rpc: str | None = key("The RPC, with * and ? as in a shell. Or cloud_api.")
-    cloud_api: str | None = key("The API of the cloud, with * and ? as in a shell. Or rpc.")
-    node_id: str | None = key("The node that the call is about, with * and ?.")
-    request: dict[str, Wanted] = key("Values of fields of the request by path, with * and ?.", dict)
-    calls: Numbers | None = key(f"{ALLOWED_NUMBERS.capitalize()}; counted are those that match.")
-    times: Annotated[int, whole_number(1)] | None = key("Acts so many times at most.")
-    probability: Annotated[float, number(0, 1)] | None = key(
-        "Acts with this probability, drawn from seed."
-    )
-    seed: Annotated[int, whole_number(INT64_MIN, INT64_MAX)] = key(
-        "The same seed draws the same.", 0
-    )
-    when: Annotated[str, name_of("moment", (BEFORE, AFTER))] | None = key(
-        "before: the work is not done. after: done, then the answer lost."
-    )
-    code: Annotated[StatusCode | None, Does.ANSWER] = key("The status code to answer with.")
-    message: str | None = key("The message beside the code.")
-    details: tuple[dict[str, Any], ...] = key(
-        "google.rpc messages beside the code, each with @type.", ()
-    )
-    error: Annotated[Annotated[str, name_of("cloud error", ERROR_NAMES)] | None, Does.ANSWER] = key(
-        "The error that the cloud API refuses with."
-    )
-    delay_seconds: Annotated[Seconds, Does.WAIT] = key(
-        "Waits so long first, a duration.", 0.0, alias="delay"
-    )
-    hold: Annotated[Id | None, Does.WAIT] = key(
-        "Waits first at this barrier, until it is released."
-    )
-    no_answer: Annotated[bool, Does.ANSWER] = key(
-        "Never answers: the caller's deadline ends the call.", False
-    )
-    reply: Annotated[dict[str, Any], Does.ANSWER] = key(
-        "Fields of the response by path, and their new values.", dict
-    )
-    exit: Annotated[Annotated[int, whole_number(0, MAX_EXIT_CODE)] | None, Does.ANSWER] = key(
-        "Ends the process with this exit code."
-    )
-    lifetime_seconds: Seconds | None = key(
-        "Removed by itself after this duration.", alias="lifetime"
-    )
-    enabled: bool = key("false: it is in the list and matches nothing.", True)
+    name: Id | None = None
+    """The fault's name. Default: `fault-1`, `fault-2` and so on."""
+    rpc: str | None = None
+    """The RPC to match. Supports `*` and `?`. Set either this or `cloud_api`."""
+    cloud_api: str | None = None
+    """The cloud API to match. Supports `*` and `?`. Set either this or `rpc`."""
+    node_id: str | None = None
+    """The node to match. Supports `*` and `?`."""
+    request: dict[str, FieldPattern] = Field(default_factory=dict)
+    """Request fields to match, by path. Values support `*` and `?`."""
+    calls: CallNumbers | None = None
+    """Which matching calls trigger the fault: `3`, `3-5`, `first 2`, `from 3` or `every 2`."""
+    times: Annotated[int, Field(ge=1, le=INT64_MAX), ANY_NOTATION] | None = None
+    """The maximum number of times that the fault triggers."""
+    probability: float | None = Field(default=None, ge=0, le=1)
+    """The probability that a matching call triggers the fault."""
+    seed: Int64 = 0
+    """The random seed for `probability`. The same seed selects the same calls."""
+    when: Literal["before", "after"] | None = None
+    """Whether the fault triggers before or after the operation runs. Default: `before`, or
+    `after` if `reply` is set."""
+    code: Annotated[StatusCode | None, Does.ANSWER] = None
+    """The gRPC status code to return."""
+    message: str | None = None
+    """The error message to return with `code`."""
+    details: tuple[dict[str, Any], ...] = ()
+    """`google.rpc` error details to return with `code`. Each needs an `@type`."""
+    error: Annotated[CloudErrorName | None, Does.ANSWER] = None
+    """The error that the cloud API returns."""
+    delay_seconds: Annotated[Seconds, Does.WAIT] = Field(default=0.0, alias="delay")
+    """The latency to add, as a duration."""
+    hold: Annotated[Id | None, Does.WAIT] = None
+    """The name of a barrier at which calls block until they are released."""
+    no_answer: Annotated[bool, Does.ANSWER] = False
+    """Whether calls hang until the client cancels them or their deadline expires."""
+    reply: Annotated[dict[str, Any], Does.ANSWER] = Field(default_factory=dict)
+    """Response fields to override, by path."""
+    exit: Annotated[int | None, Does.ANSWER] = Field(default=None, ge=0, le=255)
+    """The exit code with which the driver process terminates."""
+    lifetime_seconds: Seconds | None = Field(default=None, alias="lifetime")
+    """The duration after which the fault is removed."""
+    enabled: bool = True
+    """Whether the fault is active. A disabled fault stays listed but matches no calls."""
 
     @classmethod
+    @cache
     def that(cls, kind: Does) -> tuple[str, ...]:
-        """Return the keys that make a fault do something."""
-        return tuple(name for name, key in cls.keys().items() if kind in key.marks)
+        """Return the keys of all actions of one kind."""
+        fields = cls.model_fields.items()
+        return tuple(field.alias or name for name, field in fields if kind in field.metadata)
 
     def given(self, kind: Does) -> tuple[str, ...]:
+        """Return the keys of this fault's actions of one kind."""
         data = data_of(self)
         return tuple(key for key in self.that(kind) if key in data)
 
     @property
     def acts_after(self) -> bool:
-        """Whether the work is done first: only then there is a reply with fields to override."""
-        return self.when == AFTER or (self.when is None and bool(self.reply))
+        """Whether the operation runs first, which overriding its response requires."""
+        return self.when == "after" or (self.when is None and bool(self.reply))
 
 
 def data_of(fault: FaultModel) -> dict[str, Any]:
-    """Return a fault as a scenario file writes it: the keys whose values are not the defaults."""
-    return short_data(fault, type(fault))
-
-
-def message_of(fault: FaultModel) -> Fault:
-    """Return a fault as the control API has it, where a value of any kind is JSON."""
-    from mockdriver.control.v1.faults_pb2 import Fault  # noqa: PLC0415 - files need no messages
-
-    data = {
-        key: value
-        for key, value in data_of(fault).items()
-        if key in Fault.DESCRIPTOR.fields_by_name
-    }
-    data["reply"] = {path: json.dumps(value) for path, value in fault.reply.items()}
-    data["details"] = [json.dumps(detail) for detail in fault.details]
-    return Fault(**data)
+    """Serialize a fault for a scenario file, omitting defaults."""
+    return fault.model_dump(exclude_defaults=True)

@@ -7,7 +7,6 @@ from collections.abc import Collection, Container, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from mockdriver.scenario.codec import short_data
 from mockdriver.scenario.story_model import Expect
 
 _SHOWN_ITEMS = 3
@@ -99,7 +98,7 @@ def described(expect: Expect) -> str:
 
 def _compared_fields(expect: Expect) -> list[str]:
     """Return the fields of an answer that are expected, in the order of the model."""
-    return [name for name in short_data(expect, Expect) if name not in _COMPARED_OTHERWISE]
+    return [name for name in expect.data() if name not in {*_COMPARED_OTHERWISE, *expect.codes}]
 
 
 def _occurring(codes: Mapping[str, int]) -> dict[str, int]:

@@ -1,142 +1,135 @@
-"""Models of what scenario files hold: mappings with known keys, as frozen dataclasses.
-
-The type of a field says what its key takes: a model, a plain type, or the kind that is written into
-it, as `Annotated[type, kind]`.
-"""
+"""The base class of scenario models, and the translation of pydantic's errors."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from dataclasses import MISSING, dataclass, field, fields
+import re
+from collections.abc import Iterator, Mapping
 from functools import cache
-from types import UnionType
-from typing import (
-    Annotated,
-    Any,
-    ClassVar,
-    Literal,
-    NamedTuple,
-    Self,
-    Union,
-    dataclass_transform,
-    get_args,
-    get_origin,
-    get_type_hints,
+from typing import Any, TypeVar, overload
+
+from pydantic import BaseModel, ConfigDict, TypeAdapter, ValidationError, model_validator
+from pydantic_core import ErrorDetails
+
+from mockdriver.validation.keys import fold, respell
+from mockdriver.validation.mistakes import (
+    InvalidInput,
+    Problem,
+    UnknownName,
+    not_allowed,
+    not_among,
 )
 
-from mockdriver.validation.kinds import ANYTHING, FLAG, TEXT, Kind, list_of, mapping_of, name_of
-from mockdriver.validation.mistakes import InvalidInput, Problem, UnknownName, not_allowed, refuse
+_T = TypeVar("_T")
 
 
-def key(description: str, default: Any = None, *, alias: str | None = None) -> Any:
-    """Return a key that can be left out; `default` is its value then, or makes it."""
-    metadata = {"description": description, "alias": alias}
-    if callable(default):
-        return field(default_factory=default, metadata=metadata)
-    return field(default=default, metadata=metadata)
+class Model(BaseModel):
+    """A mapping in a scenario file. Attribute docstrings become JSON Schema descriptions."""
 
-
-def needed(description: str) -> Any:
-    """Return a key that cannot be left out."""
-    return field(metadata={"description": description, "alias": None})
-
-
-class Key(NamedTuple):
-    """What a key of a model is: the field behind it, and what stands in its place.
-
-    `marks` are what its type is annotated with.
-    """
-
-    field: str
-    kind: Kind
-    default: Any
-    description: str
-    marks: tuple[object, ...]
-
-
-@dataclass_transform(frozen_default=True, kw_only_default=True, field_specifiers=(needed,))
-class Model:
-    """A mapping with known keys. A known key whose value is null counts as not written.
-
-    `nulls` names the keys for which null is a value of its own, `more_keys` those without a field.
-    What does not go together is refused by `__post_init__`, which raises InvalidInput.
-    """
-
-    nulls: ClassVar[frozenset[str]] = frozenset()
-    more_keys: ClassVar[tuple[str, ...]] = ()
-
-    def __init_subclass__(cls) -> None:
-        dataclass(frozen=True, kw_only=True)(cls)
+    model_config = ConfigDict(
+        frozen=True,
+        extra="forbid",
+        allow_inf_nan=False,
+        use_attribute_docstrings=True,
+        serialize_by_alias=True,
+        defer_build=True,
+    )
 
     @classmethod
-    @cache
-    def keys(cls) -> Mapping[str, Key]:
-        """Return the keys by their names in a file."""
-        types = get_type_hints(cls, include_extras=True)
+    def key_spellings(cls) -> dict[str, str]:
+        """Map each accepted name of a key to its canonical name."""
         return {
-            item.metadata["alias"] or item.name: Key(
-                item.name,
-                kind_of(types[item.name]),
-                item.default if item.default_factory is MISSING else item.default_factory(),
-                item.metadata["description"],
-                getattr(types[item.name], "__metadata__", ()),
-            )
-            for item in fields(cls)  # type: ignore[arg-type]
-            if item.metadata
+            spelling: field.alias or name
+            for name, field in cls.model_fields.items()
+            for spelling in (field.alias or name, name)
         }
 
+    @model_validator(mode="before")
     @classmethod
-    def check(cls, value: object) -> Self:
-        """Return the model of plain data; raises InvalidInput with all that is wrong."""
-        if not isinstance(value, dict):
-            raise InvalidInput((), not_allowed(value, "a mapping"))
-        keys, found, problems = cls.keys(), dict[str, Any](), list[Problem]()
-        for name, item in value.items():
-            if name not in keys:
-                known = (*keys, *cls.more_keys)
-                problems.append(((name,), UnknownName("unknown key", name, known)))
-            elif item is not None or name in cls.nulls:
-                try:
-                    kind = keys[name].kind
-                    found[keys[name].field] = None if item is None else kind.check(item)
-                except InvalidInput as invalid:
-                    problems += invalid.inside(name).problems
-        for name, missing in keys.items():
-            if missing.default is MISSING and value.get(name) is None:
-                problems.append(((name,), "this key is missing"))
-        refuse(problems)
-        return cls(**found)
+    def _normalize_keys(cls, data: Any) -> Any:
+        """Accept camelCase keys, skip `x-` keys, and let null select a field's default."""
+        if not isinstance(data, dict):
+            return data
+        spellings, nullable = _key_table(cls)
+        result = {}
+        for key, value in respell(data, spellings).items():
+            if fold(key) not in spellings:
+                # pydantic's error has the rejected value but not the model's keys, so the
+                # value carries the suggestions.
+                known = tuple(dict.fromkeys(spellings.values()))
+                result[key] = UnknownName("unknown key", key, known)
+            elif value is not None or key in nullable:
+                result[key] = value
+        return result
 
 
 @cache
-def kind_of(type_: Any) -> Kind:
-    """Return the kind of values that a type stands for in a model."""
-    origin = get_origin(type_)
-    if origin is not None:
-        return _COMPOSED[origin](*get_args(type_))
-    return _PLAIN.get(type_) or Kind(type_.check, {"$ref": f"#/$defs/{type_.__name__}"})
+def _key_table(model: type[Model]) -> tuple[Mapping[str, str], frozenset[str]]:
+    """Return a model's keys by folded spelling, and the keys that default to None."""
+    fields = model.model_fields.items()
+    return (
+        {fold(spelling): key for spelling, key in model.key_spellings().items()},
+        frozenset(field.alias or name for name, field in fields if field.default is None),
+    )
 
 
-def _annotated(type_: Any, *marks: object) -> Kind:
-    return next((mark for mark in marks if isinstance(mark, Kind)), None) or kind_of(type_)
+@overload
+def checked(type_: type[_T], value: object, *path: str | int) -> _T: ...
+@overload
+def checked(type_: object, value: object, *path: str | int) -> Any: ...
+def checked(type_: Any, value: object, *path: str | int) -> Any:
+    """Validate a value against a model or field type, raising InvalidInput below `path`."""
+    try:
+        return _adapter(type_).validate_python(value)
+    except ValidationError as error:
+        details = error.errors(include_url=False)
+        first, *others = (problem for detail in details for problem in _problems(detail))
+        raise InvalidInput(*first, *others).inside(*path) from None
 
 
-_PLAIN: Mapping[Any, Kind] = {str: TEXT, bool: FLAG, Any: ANYTHING}
-_COMPOSED: Mapping[Any, Callable[..., Kind]] = {
-    Annotated: _annotated,
-    Literal: lambda *words: name_of("word", words),
-    UnionType: lambda type_, _: kind_of(type_),  # the other is None, which is no value in a file
-    Union: lambda type_, _: kind_of(type_),
-    dict: lambda keys, values: mapping_of(kind_of(keys), kind_of(values)),
-    tuple: lambda items, _: list_of(kind_of(items)),
+@cache
+def _adapter(type_: Any) -> TypeAdapter[Any]:
+    return TypeAdapter(type_)
+
+
+_EXPECTED = {
+    "bool_parsing": "true or false",
+    "bool_type": "true or false",
+    "dict_type": "a mapping",
+    "finite_number": "a finite number",
+    "float_parsing": "a number",
+    "float_type": "a number",
+    "greater_than": "more than {gt}",
+    "greater_than_equal": "at least {ge}",
+    "int_from_float": "an integer",
+    "int_parsing": "an integer",
+    "int_type": "an integer",
+    "less_than_equal": "at most {le}",
+    "list_type": "a list",
+    "model_type": "a mapping",
+    "string_type": "a string",
+    "too_long": "at most {max_length} items",
+    "tuple_type": "a list",
 }
+"""YAML terms for pydantic's error types. Other types keep pydantic's message."""
+
+_NOT_KEYS = ("[key]", "[count]", "[list]")
+"""Parts of an error's location that mark a dict key or a union member."""
 
 
-def one_or_many(model: Any) -> Kind:
-    """Return the kind that is a list of models, or one mapping for a list of one."""
-    one, many = kind_of(model), list_of(kind_of(model))
-
-    def check(value: object) -> object:
-        return (one.check(value),) if isinstance(value, dict) else many.check(value)
-
-    return Kind(check, {"anyOf": [one.schema, many.schema]})
+def _problems(error: ErrorDetails) -> Iterator[Problem]:
+    path = tuple(part for part in error["loc"] if part not in _NOT_KEYS)
+    kind, value, context = error["type"], error["input"], error.get("ctx", {})
+    if isinstance(value, UnknownName):
+        yield path, value
+    elif isinstance(cause := context.get("error"), InvalidInput):
+        yield from cause.inside(*path).problems
+    elif kind == "value_error":
+        yield path, str(cause)
+    elif kind == "missing":
+        yield path, "this key is required"
+    elif kind in ("literal_error", "enum"):
+        yield path, not_among("value", str(value), re.findall("'(.*?)'", context["expected"]))
+    elif kind in _EXPECTED:
+        yield path, not_allowed(value, _EXPECTED[kind].format_map(context))
+    else:
+        yield path, error["msg"]

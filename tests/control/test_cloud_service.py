@@ -484,7 +484,7 @@ def test_a_quota_takes_the_place_of_all_of_the_old_one(world: SmallWorld) -> Non
 
 def test_a_wrong_quota_is_refused_as_in_a_file(world: SmallWorld) -> None:
     assert problems(world, "Cloud.SetQuota", api="attach", quota={"burst": 2}) == [
-        ("quota", "per_second is missing, burst and per_second come together")
+        ("quota", "burst and per_second must be set together")
     ]
     ((field, problem),) = problems(world, "Cloud.SetQuota", api="attatch", quota={})
     assert field == "api"

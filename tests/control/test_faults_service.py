@@ -81,7 +81,7 @@ def test_a_fault_comes_back_as_it_was_created() -> None:
 
 def test_the_keys_are_those_of_scenario_files() -> None:
     fields = set(faults_pb2.Fault.DESCRIPTOR.fields_by_name) - {"matched", "acted"}
-    assert fields == FaultModel.keys().keys()
+    assert fields == set(FaultModel.key_spellings().values())
 
 
 def test_the_list_is_changed_as_the_rpcs_say() -> None:
@@ -121,7 +121,10 @@ HUGE = "x" * 1_000_000
         ({"probability": math.nan, "hold": "b"}, "probability: nan is not allowed"),
         ({"code": "UNAVAILBLE"}, 'did you mean "UNAVAILABLE"?'),
         ({"message": HUGE, "code": "ABORTED"}, "message: would be headers of 1000000 bytes"),
-        ({"delay": "5"}, 'delay: "5" is not allowed, allowed: a duration such as 50ms'),
+        (
+            {"delay": "5"},
+            'delay: "5" is not allowed, allowed: a duration with a unit, such as 50ms',
+        ),
         ({"reply": {"publish_context": "nope"}}, "allowed: JSON, so a text has quotes of its own"),
         ({"reply": {"publish_context": "[" * 200_000}}, "allowed: JSON"),
         ({"reply": {"publish_context": "[]"}}, "reply.publish_context: a list is not allowed"),

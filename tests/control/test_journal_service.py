@@ -154,7 +154,7 @@ MISTAKES: list[tuple[dict[str, Any], str]] = [
     ({}, "expectation: none is given, exactly one of exactly, at_least, at_most, never, in_this"),
     ({"exactly": 1, "never": True}, "expectation: exactly and never is given"),
     ({"at_least": 0, "at_most": 0}, "expectation: at_least and at_most is given"),
-    ({"exactly": -1}, "exactly: -1 is not allowed, allowed: a whole number of at least 0"),
+    ({"exactly": -1}, "exactly: -1 is not allowed, allowed: at least 0"),
     ({"at_most": -7}, "at_most: -7 is not allowed"),
     ({"filter": Filter(rpc="Prob"), "never": True}, 'filter.rpc: unknown RPC "Prob"'),
     (

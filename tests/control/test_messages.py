@@ -45,16 +45,16 @@ def test_a_field_of_a_record_is_in_the_model_and_in_the_message(
     kind: type, model: type[Model], proto: type[Message], own: set[str]
 ) -> None:
     names = {field.name for field in fields(kind)} - own
-    assert names <= model.keys().keys()
+    assert names <= model.model_fields.keys()
     assert names <= set(proto.DESCRIPTOR.fields_by_name)
 
 
 def test_a_disk_goes_through_all_places_and_comes_back() -> None:
     disk = Disk("vol", "zone-a", size_gib=7, max_attachments=2, boot=True, tags={"a": "b"})
     shown = message(cloud_pb2.Disk, disk, instances=[])
-    assert record(Disk, DiskModel.check(plain(shown))) == disk
-    assert record(Disk, DiskModel.check(data(disk, DiskModel))) == disk
-    assert record(Disk, DiskModel.check(short_data(disk, DiskModel))) == disk
+    assert record(Disk, DiskModel.model_validate(plain(shown))) == disk
+    assert record(Disk, DiskModel.model_validate(data(disk, DiskModel))) == disk
+    assert record(Disk, DiskModel.model_validate(short_data(disk, DiskModel))) == disk
 
 
 def test_none_leaves_a_field_unset() -> None:

@@ -16,7 +16,6 @@ from mockdriver.faults.errors import ERROR_DETAILS_KEY
 from mockdriver.faults.fault_model import Does, FaultModel, data_of
 from mockdriver.journal import Entry
 from mockdriver.validation.mistakes import InvalidInput
-from mockdriver.validation.models import key
 from tests.cloud.small_region import SmallRegion
 from tests.driver.racing_driver import RacingDriver
 from tests.driver.small_driver import Peer, SmallDriver, of
@@ -235,7 +234,7 @@ def test_the_journal_names_the_faults_that_acted() -> None:
 class Shouting(FaultModel):
     """A fault that can do something more."""
 
-    shout: Annotated[bool, Does.ANSWER] = key("Answers in capitals.", False)
+    shout: Annotated[bool, Does.ANSWER] = False
 
 
 def test_a_new_kind_of_fault_is_its_key_and_the_place_where_it_acts(
@@ -246,10 +245,10 @@ def test_a_new_kind_of_fault_is_its_key_and_the_place_where_it_acts(
 
     monkeypatch.setitem(fault_layer.ANSWERS, "shout", shout)
     data = {"name": "f", "rpc": "GetPluginInfo", "when": "after", "shout": True}
-    driver = driver_with(Shouting.check(data))
+    driver = driver_with(Shouting.model_validate(data))
     assert of(driver.call("GetPluginInfo")).name == "MOCK.CSI.EXAMPLE.COM"
     assert last(driver).faults == ("f",)
     # What holds for all of them holds for it: it is written as it is read, and answers alone.
     assert data_of(driver.faults.get("f").fault) == data
     with pytest.raises(InvalidInput, match=r"at most one of .*, shout is allowed"):
-        driver.faults.update(Shouting.check({**data, "code": "ABORTED"}))
+        driver.faults.update(Shouting.model_validate({**data, "code": "ABORTED"}))

@@ -39,7 +39,7 @@ class NaiveFaults:
                 self.names_made += 1
                 if f"fault-{self.names_made}" not in names:
                     break
-            fault = replace(fault, name=f"fault-{self.names_made}")
+            fault = fault.model_copy(update={"name": f"fault-{self.names_made}"})
         lifetime = fault.lifetime_seconds
         return NaiveFault(fault, None if lifetime is None else self.now + lifetime)
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -74,7 +73,7 @@ class FaultMachine(RuleBasedStateMachine):
         if place is not None:
             self.real.enable(name, enabled)
             item = self.naive.items[place]
-            item.fault = replace(item.fault, enabled=enabled)
+            item.fault = item.fault.model_copy(update={"enabled": enabled})
 
     @rule(name=names)
     def delete(self, name: str) -> None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -69,7 +68,7 @@ def not_aside(_: Caller) -> Iterator[None]:
 
 def before_only(acting: ActingFault, *others: Any) -> Any:
     """Act before the work whatever the fault says."""
-    acting.fault = replace(acting.fault, when="before")
+    acting.fault = acting.fault.model_copy(update={"when": "before"})
     return _act(acting, *others)
 
 

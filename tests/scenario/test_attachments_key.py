@@ -90,7 +90,7 @@ def test_a_count_begins_where_it_is_told() -> None:
     assert [item.id for item in cloud.core.store.instances] == ["i-7", "i-8"]
     assert Console(cloud.core).has_disk("d-8")
     (line,) = mistakes_of(file("instances: {id: i-1, count_from: 7}"))
-    assert "count is missing, count_from says where it begins" in line
+    assert "count_from requires count" in line
 
 
 def test_zones_can_be_given_and_still_be_open() -> None:

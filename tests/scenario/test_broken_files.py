@@ -39,9 +39,9 @@ def test_each_mistake_is_told_where_it_is(name: str) -> None:
 @pytest.mark.parametrize(
     ("text", "line"),
     [
-        ("", "1:1: scenario: this key is missing"),
-        ("about: x\n", "1:1: scenario: this key is missing"),
-        ("scenario:\n", "1:1: scenario: this key is missing"),
+        ("", "1:1: scenario: this key is required"),
+        ("about: x\n", "1:1: scenario: this key is required"),
+        ("scenario:\n", "1:1: scenario: this key is required"),
         ("- a\n", "1:1: file: a list is not allowed, allowed: a mapping"),
         ("1.5", "1:1: file: 1.5 is not allowed, allowed: a mapping"),
         ("scenario: x\ncloud: {instances: {count: 3, id: i}}\n", "2:9: cloud.instances: "),

@@ -33,9 +33,9 @@ ODD: list[Any] = [
 
 def names_of(verb: str) -> list[str]:
     if verb in FAULT_VERBS:
-        return list(StoryFault.keys())
+        return list(StoryFault.key_spellings())
     if verb in CO_VERBS:
-        return list(CO_VERBS[verb].keys())
+        return list(CO_VERBS[verb].key_spellings())
     return [*arguments_of(verb), *MORE.get(verb, ())]
 
 
@@ -47,7 +47,7 @@ def test_no_value_ends_in_a_traceback(value: Any, monkeypatch: pytest.MonkeyPatc
         names = names_of(verb)
         steps += [{verb: value}, {verb: dict.fromkeys(names, value)}]
         steps += [{verb: {name: value}} for name in names]
-    steps += [{"refresh": {}, "expect": {name: value}} for name in (*Expect.keys(), "OK")]
+    steps += [{"refresh": {}, "expect": {name: value}} for name in (*Expect.key_spellings(), "OK")]
     with pytest.raises(ScenarioMistakes) as caught:
         loads(json.dumps({"scenario": "x", "story": steps}), "f")
     assert all(line.isprintable() for line in str(caught.value).splitlines())

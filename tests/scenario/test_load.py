@@ -66,7 +66,7 @@ def test_a_file_is_named_in_messages_as_it_was_given(tmp_path: Path) -> None:
 def test_the_name_of_a_file_cannot_break_the_line() -> None:
     with pytest.raises(ScenarioMistakes) as caught:
         loads("", "a\nb\x1b[2J")
-    assert str(caught.value).startswith("a\\x0ab\\x1b[2J:1:1: scenario: this key is missing")
+    assert str(caught.value).startswith("a\\x0ab\\x1b[2J:1:1: scenario: this key is required")
     with pytest.raises(ScenarioMistakes) as caught:
         loads("scenario: !x y", "a\nb")
     assert str(caught.value).startswith("a\\x0ab:1:11: scenario: the tag")

@@ -5,8 +5,9 @@ import re
 from typing import Any
 
 import pytest
+import yaml
+from jsonschema import Draft202012Validator
 
-from mockdriver.scenario.composing import compose
 from mockdriver.scenario.schema import DIALECT, json_schema
 from mockdriver.scenario.shipped import folder
 from mockdriver.scenario.story_checks import VERBS
@@ -15,92 +16,8 @@ from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE
 SCHEMA = json_schema()
 
 
-def problems(value: Any, schema: dict[str, Any], at: str = "") -> list[str]:
-    """Return where a value does not follow a schema, for the keywords that ours uses."""
-    if "$ref" in schema:
-        schema = {**SCHEMA["$defs"][schema["$ref"].removeprefix("#/$defs/")], **schema}
-    found: list[str] = []
-    for keyword, wanted in schema.items():
-        check = KEYWORDS[keyword]
-        if check is not None:
-            found += [f"{at}: {text}" for text in check(value, wanted)]
-    if isinstance(value, dict):
-        named = schema.get("properties", {})
-        others = schema.get("additionalProperties", {})
-        for key, item in value.items():
-            part = named.get(key, others)
-            if part is False:
-                found.append(f"{at}.{key}: no such key")
-            else:
-                found += problems(item, {} if part is True else part, f"{at}.{key}")
-    if isinstance(value, list):
-        for index, item in enumerate(value):
-            found += problems(item, schema.get("items", {}), f"{at}[{index}]")
-    return found
-
-
-TYPES: dict[str, type | tuple[type, ...]] = {
-    "object": dict,
-    "array": list,
-    "string": str,
-    "integer": int,
-    "number": (int, float),
-    "boolean": bool,
-    "null": type(None),
-}
-
-
-def is_type(value: Any, name: str) -> bool:
-    return isinstance(value, TYPES[name]) and (name == "boolean" or not isinstance(value, bool))
-
-
-def one_of(value: Any, schemas: list[dict[str, Any]], *, most: int) -> list[str]:
-    fitting = sum(not problems(value, schema) for schema in schemas)
-    return [] if 1 <= fitting <= most else [f"{fitting} alternatives fit {value!r}"]
-
-
-def failing(holds: bool, text: str) -> list[str]:
-    return [] if holds else [text]
-
-
-KEYWORDS: dict[str, Any] = {
-    "$schema": None,
-    "$defs": None,
-    "$ref": None,
-    "title": None,
-    "description": None,
-    "default": None,
-    "properties": None,
-    "additionalProperties": None,
-    "items": None,
-    "propertyNames": lambda value, part: [text for key in value for text in problems(key, part)],
-    "type": lambda value, name: failing(is_type(value, name), f"{value!r} is no {name}"),
-    "enum": lambda value, names: failing(value in names, f"{value!r} is none of {names}"),
-    "const": lambda value, only: failing(
-        value == only and type(value) is type(only), f"{value!r} is not {only!r}"
-    ),
-    "anyOf": lambda value, schemas: one_of(value, schemas, most=len(schemas)),
-    "oneOf": lambda value, schemas: one_of(value, schemas, most=1),
-    "required": lambda value, keys: [f"{key} is missing" for key in keys if key not in value],
-    "minimum": lambda value, least: failing(
-        not is_type(value, "number") or value >= least, f"{value} < {least}"
-    ),
-    "exclusiveMinimum": lambda value, least: failing(
-        not is_type(value, "number") or value > least, f"{value} <= {least}"
-    ),
-    "maximum": lambda value, most: failing(
-        not is_type(value, "number") or value <= most, f"{value} > {most}"
-    ),
-    "minLength": lambda value, least: failing(len(value) >= least, "too short"),
-    "maxLength": lambda value, most: failing(len(value) <= most, "too long"),
-    "uniqueItems": lambda value, _: failing(
-        not isinstance(value, list) or len(value) == len(set(value)), "repeats itself"
-    ),
-    "pattern": lambda value, pattern: failing(
-        not isinstance(value, str) or re.search(pattern, value) is not None,
-        f"{value!r} is not like {pattern}",
-    ),
-}
+def problems(value, schema):
+    return [error.message for error in Draft202012Validator(schema).iter_errors(value)]
 
 
 def data_of(text: str) -> Any:
@@ -116,11 +33,12 @@ def data_of(text: str) -> Any:
             }
         return [written(item) for item in value] if isinstance(value, list) else value
 
-    return written(compose(text, "f").data)
+    return written(yaml.safe_load(text))
 
 
 def test_the_schema_says_what_it_is() -> None:
     assert SCHEMA["$schema"] == DIALECT == "https://json-schema.org/draft/2020-12/schema"
+    Draft202012Validator.check_schema(SCHEMA)
     assert SCHEMA["title"] == "mockdriver scenario"
     assert SCHEMA["required"] == ["scenario"]
     assert json.loads(json.dumps(SCHEMA)) == SCHEMA
@@ -161,7 +79,7 @@ def test_the_shipped_scenarios_follow_the_schema() -> None:
         "scenario: x\ndriver: {name: -a}",
         "scenario: x\ndriver: {capabilities: {node: {NODE_INFO: true}}}",
         "scenario: x\ndriver: {capabilities: {controller: {LIST_SNAPSHOT: true}}}",
-        "scenario: x\ncloud: {provider: aws}",
+        "scenario: x\ncloud: {provider: nope}",
         "scenario: x\ncloud: {instance_types: {a: {slots: -1}}}",
         "scenario: x\ncloud: {instances: [{attached: x}]}",
         "scenario: x\ncloud: {instances: {cnt: 5}}",

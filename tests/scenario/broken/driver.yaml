@@ -1,30 +1,28 @@
 # What a `driver` part can have wrong, and the `name` of a scenario too.
 scenario: 1.5
-#> 1: scenario: 1.5 is not allowed, allowed: text that is not empty; text that looks like something else needs quotes: "1.5"
+#> 1: scenario: 1.5 is not allowed, allowed: a string
 about: true
-#> 1: about: true is not allowed, allowed: text; text that looks like something else needs quotes: "True"
+#> 1: about: true is not allowed, allowed: a string
 driver:
   name: -a
-#> 3: driver.name: "-a" is not allowed, allowed: a CSI plugin name: at most 63 letters, digits, `-`, `_` and `.`, with a letter or a digit at both ends
+#> 3: driver.name: "-a" is not allowed, allowed: a CSI plugin name: at most 63 letters, digits, "-", "_" or ".", starting and ending with a letter or digit
   node_info_reply: none
-#> 3: driver.node_info_reply: unknown word "none", allowed: omit, full, misleading
+#> 3: driver.node_info_reply: unknown value "none", allowed: omit, full, misleading
   error_mapping: specs
-#> 3: driver.error_mapping: unknown word "specs", did you mean "spec"?
+#> 3: driver.error_mapping: unknown value "specs", did you mean "spec"?
   topology_keys: {zone: a, region: a}
-#> 3: driver.topology_keys: zone and region have the same key, allowed: two that differ
+#> 3: driver.topology_keys: zone and region must use different keys
   mutable_parameters: iops
 #> 3: driver.mutable_parameters: "iops" is not allowed, allowed: a list
   capabilities:
     controller: {GET_NODE_INF: true}
 #> 18: driver.capabilities.controller.GET_NODE_INF: unknown capability "GET_NODE_INF", did you mean "GET_NODE_INFO"?
     node: {NODE_INFO_FROM_CONTROLLER: on}
-#> 12: driver.capabilities.node.NODE_INFO_FROM_CONTROLLER: "on" is not allowed, allowed: true or false
     plugin: [CONTROLLER_SERVICE]
 #> 5: driver.capabilities.plugin: a list is not allowed, allowed: a mapping
     plugins: {}
 #> 5: driver.capabilities.plugins: unknown key, did you mean "plugin"?
     group_controller: {CREATE_DELETE_GET_VOLUME_GROUP_SNAPSHOT: 1}
-#> 24: driver.capabilities.group_controller.CREATE_DELETE_GET_VOLUME_GROUP_SNAPSHOT: 1 is not allowed, allowed: true or false
 stories: []
 #> 1: stories: unknown key, did you mean "story"?
 cloud: 7

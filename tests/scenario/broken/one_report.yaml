@@ -1,5 +1,5 @@
 # Whatever is wrong in one place does not hide what is wrong in another.
-#> 1: scenario: this key is missing
+#> 1: scenario: this key is required
 scenaro: x
 #> 1: scenaro: unknown key, did you mean "scenario"?
 about: y
@@ -9,7 +9,7 @@ cloud:
     small: {slots: 2, slot: 3}
 #> 23: cloud.instance_types.small.slot: unknown key, did you mean "slots"?
     wrong: {slots: x}
-#> 13: cloud.instance_types.wrong.slots: "x" is not allowed, allowed: a whole number from 0 to 1000000
+#> 13: cloud.instance_types.wrong.slots: "x" is not allowed, allowed: an integer
   instances:
     - 5
 #> 7: cloud.instances[0]: 5 is not allowed, allowed: a mapping
@@ -18,14 +18,14 @@ cloud:
     - {id: i-1, type: small, published: [d, d]}
 #> 45: cloud.instances[2].published[1]: "d" is listed twice
     - {id: i-5, type: wrong, attached: x}
-#> 30: cloud.instances[3].attached: "x" is not allowed, allowed: a whole number from 0 to 100000, or a list of ids
+#> 30: cloud.instances[3].attached: "x" is not allowed, allowed: a count or a list of IDs
   disks:
     - {id: d, size_gib: 0}
-#> 15: cloud.disks[0].size_gib: 0 is not allowed, allowed: a whole number from 1 to 65536
+#> 15: cloud.disks[0].size_gib: 0 is not allowed, allowed: at least 1
     - {id: d}
 faults:
   - {rpc: Prob, times: 0, code: ABORTED}
-#> 17: faults[0].times: 0 is not allowed, allowed: a whole number of at least 1
+#> 17: faults[0].times: 0 is not allowed, allowed: at least 1
   - 7
 #> 5: faults[1]: 7 is not allowed, allowed: a mapping
   - {rpc: Probe, cod: ABORTED}
@@ -35,4 +35,4 @@ story:
   - publish: {node: i-1, cont: 3}
 #> 26: story[1].publish.cont: unknown key, did you mean "count"?
   - advance: 5
-#> 5: story[2].advance.by: 5 is not allowed, allowed: a duration such as 50ms, 2s, 1m30s or 1h, at most 8760h; a number needs a unit
+#> 5: story[2].advance.by: "5" is not allowed, allowed: a duration with a unit, such as 50ms, 2s, 1m30s or 1h, up to 8760h

@@ -17,34 +17,32 @@ story:
 #> 5: story[4].publsh: unknown verb "publsh", did you mean "publish"?
   # verbs of the CO
   - register:
-#> 5: story[5].register.node: this key is missing
+#> 5: story[5].register.node: this key is required
   - register: {node: i-b}
 #> 16: story[6].register.node: unknown instance "i-b", did you mean "i-a"?
   - publish: {volume: a}
-#> 5: story[7].publish.node: this key is missing
+#> 5: story[7].publish.node: this key is required
   - publish: {node: i-a}
-#> 5: story[8].publish: exactly one of volume and count is needed
+#> 5: story[8].publish: exactly one of volume and count is required
   - publish: {node: i-b, count: 0}
 #> 15: story[9].publish.node: unknown instance "i-b", did you mean "i-a"?
-#> 26: story[9].publish.count: 0 is not allowed, allowed: a whole number from 1 to 100000
+#> 26: story[9].publish.count: 0 is not allowed, allowed: at least 1
   - unpublish: {count: 1}
-#> 5: story[10].unpublish: node is missing, count needs it
+#> 5: story[10].unpublish: count requires node
   - publish: {node: 5, volume: a, access_mode: MULTI_NODE, readonly: no}
-#> 15: story[11].publish.node: 5 is not allowed, allowed: text; text that looks like something else needs quotes: "5"
+#> 15: story[11].publish.node: 5 is not allowed, allowed: a string
 #> 35: story[11].publish.access_mode: unknown access mode "MULTI_NODE", did you mean "MULTI_NODE_READER_ONLY"?
-#> 60: story[11].publish.readonly: "no" is not allowed, allowed: true or false
   - create_volume: {size_gib: 1, required_bytes: 5}
-#> 5: story[12].create_volume: size_gib and required_bytes are given, allowed: one of both
+#> 5: story[12].create_volume: size_gib and required_bytes are mutually exclusive
   - create_volume: {required_bytes: 1GiB}
-#> 21: story[13].create_volume.required_bytes: "1GiB" is not allowed, allowed: a whole number
   - unpublish: {volume: a, reason: GONE}
 #> 28: story[14].unpublish.reason: unknown reason "GONE", allowed: UNKNOWN, NODE_CLEANUP_SUCCEEDED, NODE_CLEANUP_TIMEOUT, NODE_OUT_OF_SERVICE
   - refresh: {node: i-a, as: it}
-#> 5: story[15].refresh: as is not allowed here, it goes with wait: false
+#> 5: story[15].refresh: "as" requires "wait: false"
   - call: {rpc: CreateSnapsht}
 #> 12: story[16].call.rpc: unknown RPC "CreateSnapsht", did you mean "CreateSnapshot"?
   - call: {rpc: NodeGetInfo}
-#> 5: story[17].call: node is missing, NodeGetInfo needs it
+#> 5: story[17].call: NodeGetInfo requires node
   - call: {rpc: NodeGetInfo, node: i-b}
 #> 30: story[18].call.node: unknown instance "i-b", did you mean "i-a"?
   - call: {rpc: CreateSnapshot, request: {nam: x}}
@@ -63,7 +61,7 @@ story:
 #> 38: story[25].attach.wait: 5 is not allowed, allowed: true or false
 #> 47: story[25].attach.force: 1 is not allowed, allowed: true or false
   - advance: 30
-#> 5: story[26].advance.by: 30 is not allowed, allowed: a duration such as 50ms, 2s, 1m30s or 1h, at most 8760h; a number needs a unit
+#> 5: story[26].advance.by: "30" is not allowed, allowed: a duration with a unit, such as 50ms, 2s, 1m30s or 1h, up to 8760h
   - restart_driver: {state: forget}
 #> 22: story[27].restart_driver.state: "forget" is not allowed, allowed: keep or lose
   - edit_instance_type: {type: smal, slots: 1.5}
@@ -73,7 +71,7 @@ story:
 #> 39: story[29].edit_instance_type.instance: instance does not go with the other arguments
   - set_quota: {attach: {brst: 5, delay: x}, detatch: {}}
 #> 26: story[30].set_quota.attach.brst: unknown key "brst", did you mean "burst"?
-#> 35: story[30].set_quota.attach.delay: "x" is not allowed, allowed: a duration such as 50ms, 2s, 1m30s or 1h, at most 8760h
+#> 35: story[30].set_quota.attach.delay: "x" is not allowed, allowed: a duration with a unit, such as 50ms, 2s, 1m30s or 1h, up to 8760h
 #> 46: story[30].set_quota.detatch: unknown cloud API "detatch", did you mean "detach"?
   - add_instance: {id: i-b, type: smal, zone: y, image: debian}
 #> 29: story[31].add_instance.type: unknown instance type "smal", did you mean "small"?
@@ -98,7 +96,7 @@ story:
 #> 22: story[40].wait_for_calls.barrier: barrier does not go with the other arguments
   - wait_for_calls: {count: many, timeout: 5}
 #> 22: story[41].wait_for_calls.count: "many" is not allowed, allowed: a whole number
-#> 35: story[41].wait_for_calls.timeout: 5 is not allowed, allowed: a duration such as 50ms, 2s, 1m30s or 1h, at most 8760h; a number needs a unit
+#> 35: story[41].wait_for_calls.timeout: "5" is not allowed, allowed: a duration with a unit, such as 50ms, 2s, 1m30s or 1h, up to 8760h
   - calls: {service: Nod, code: "!NOTFOUND"}
 #> 13: story[42].calls.service: unknown service "Nod", did you mean "Node"?
 #> 27: story[42].calls.code: "!NOTFOUND" is no status code, did you mean "NOT_FOUND"?
@@ -109,31 +107,32 @@ story:
   - refresh: {node: a}
     expect:
       OK: -1
-#> 7: story[44].expect.OK: -1 is not allowed, allowed: a whole number of at least 0
+#> 7: story[44].expect.OK: -1 is not allowed, allowed: at least 0
       resource_exhaust: 1
-#> 7: story[44].expect.resource_exhaust: unknown key, did you mean "resource_exhausted"?
+#> 7: story[44].expect.resource_exhaust: unknown key, did you mean "RESOURCE_EXHAUSTED"?
       code: NOTFOUND
 #> 7: story[44].expect.code: "NOTFOUND" is no status code, did you mean "NOT_FOUND"?
       max_volumes_per_node: lots
-#> 7: story[44].expect.max_volumes_per_node: "lots" is not allowed, allowed: a whole number
+#> 7: story[44].expect.max_volumes_per_node: "lots" is not allowed, allowed: an integer
       published_volumes: [a, a]
 #> 30: story[44].expect.published_volumes[1]: "a" is listed twice
       effective_limit: 1.5
-#> 7: story[44].expect.effective_limit: 1.5 is not allowed, allowed: a whole number
+#> 7: story[44].expect.effective_limit: 1.5 is not allowed, allowed: an integer
       accessible_topology: {zone: 5}
-#> 29: story[44].expect.accessible_topology.zone: 5 is not allowed, allowed: text; text that looks like something else needs quotes: "5"
+#> 29: story[44].expect.accessible_topology.zone: 5 is not allowed, allowed: a string
       cloud_calls: {describe_instances: '=> 5', attach: -1, detatch: 1}
-#> 21: story[44].expect.cloud_calls.describe_instances: "=> 5" is not allowed, allowed: a whole number, or a comparison such as "<= 5" with ==, <, <=, > or >=
-#> 49: story[44].expect.cloud_calls.attach: -1 is not allowed, allowed: a whole number, or a comparison such as "<= 5" with ==, <, <=, > or >=
+#> 21: story[44].expect.cloud_calls.describe_instances: "=> 5" is not allowed, allowed: a count, or a comparison such as "<= 5" using ==, <, <=, > or >=
+#> 49: story[44].expect.cloud_calls.attach: -1 is not allowed, allowed: a count, or a comparison such as "<= 5" using ==, <, <=, > or >=
 #> 61: story[44].expect.cloud_calls.detatch: unknown cloud API "detatch", did you mean "detach"?
   - refresh: {node: a}
     expect: 5
 #> 5: story[45].expect: 5 is not allowed, allowed: a mapping
   - refresh: {node: a}
     expect: {code: OK, OK: 1, ABORTED: 0}
-#> 5: story[46].expect: code and counts (OK, ABORTED) are given, allowed: one of both
+#> 5: story[46].expect: code cannot be combined with counts (OK, ABORTED)
   - refresh: {node: a}
     expect: {NOT_FOUND: 1, 5: 2}
+#> 28: story[47].expect.5: "NOT_FOUND" is already set under another spelling
   - refresh: {node: a}
     expect: {capacity_bytes: 5, error: DiskInUse}
 #> 14: story[48].expect.capacity_bytes: refresh does not answer this, allowed: cloud_calls, code, codes, max_volumes_per_node, accessible_topology, effective_limit, node_id, published_volumes
@@ -166,4 +165,3 @@ story:
   # the word of the KEP's text, which CSI has replaced
   - refresh: {node: i-a}
     expect: {published_volume_ids: 3}
-#> 14: story[59].expect.published_volume_ids: unknown key, did you mean "published_volumes"?

@@ -1,0 +1,17 @@
+"""Conversion of a fault to its control API message, for story steps and for responses."""
+
+from __future__ import annotations
+
+import json
+
+from mockdriver.control.v1.faults_pb2 import Fault
+from mockdriver.faults.fault_model import FaultModel, data_of
+
+
+def message_of(fault: FaultModel) -> Fault:
+    """Return the message for a fault. Its `reply` and `details` values are JSON strings."""
+    fields = Fault.DESCRIPTOR.fields_by_name
+    data = {key: value for key, value in data_of(fault).items() if key in fields}
+    data["reply"] = {path: json.dumps(value) for path, value in fault.reply.items()}
+    data["details"] = [json.dumps(detail) for detail in fault.details]
+    return Fault(**data)

@@ -1,0 +1,39 @@
+"""Key spellings: `size_gib`, `sizeGiB` and `size-gib` are the same key.
+
+This applies to keys that the format defines, never to user data such as tag names.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from mockdriver.validation.mistakes import InvalidInput, quoted
+
+EXTENSION_PREFIX = "x-"
+"""Keys with this prefix are ignored. They typically hold YAML anchors."""
+
+
+def fold(key: str) -> str:
+    """Return the form that all spellings of a key share."""
+    return key.replace("_", "").replace("-", "").lower()
+
+
+def by_fold(names: Iterable[str]) -> dict[str, str]:
+    return {fold(name): name for name in names}
+
+
+def respell(data: Mapping[str, Any], names: Mapping[str, str]) -> dict[str, Any]:
+    """Return `data` with canonical keys and without `x-` keys. Unknown keys are kept.
+
+    `names` maps folded spellings to canonical names. Raises InvalidInput for two spellings of
+    one key.
+    """
+    result = {}
+    for key, value in data.items():
+        name = names.get(fold(key), key)
+        if name in result:
+            raise InvalidInput((key,), f"{quoted(name)} is already set under another spelling")
+        if not key.startswith(EXTENSION_PREFIX):
+            result[name] = value
+    return result
