@@ -13,6 +13,7 @@ from google.protobuf.message_factory import GetMessageClass
 
 from mockdriver.cloud import Caller
 from mockdriver.control.cloud_service import CloudService
+from mockdriver.control.decoding import decode
 from mockdriver.control.errors import NoSuchRpc, TooManyWaiting
 from mockdriver.control.faults_service import FaultsService
 from mockdriver.control.journal_service import JournalService
@@ -20,9 +21,7 @@ from mockdriver.control.messages import fitting
 from mockdriver.control.state_service import ClockService, StateService
 from mockdriver.control.status import ERROR_KEY, status_of
 from mockdriver.control.v1 import cloud_pb2, faults_pb2, journal_pb2, state_pb2
-from mockdriver.journal.entry import decoded
 from mockdriver.state.world import World
-from mockdriver.validation.mistakes import InvalidInput
 
 DESCRIPTORS: Mapping[str, ServiceDescriptor] = {
     name: service
@@ -99,13 +98,8 @@ class ControlServices:
         }
 
     def _handler(self, service: str, method: MethodDescriptor) -> grpc.RpcMethodHandler[Any, Any]:
-        request_type = GetMessageClass(method.input_type)
-
         def begin(body: bytes, context: grpc.ServicerContext) -> Any:
-            request = decoded(request_type, body)
-            if request is None:
-                problem = f"{len(body)} bytes that are no {request_type.DESCRIPTOR.full_name}"
-                raise InvalidInput(("request",), problem)
+            request = decode(method, body)
             return self.call(service, method.name, request, Caller(self._runtime, context))
 
         def answer(body: bytes, context: grpc.ServicerContext) -> bytes:
