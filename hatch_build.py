@@ -48,6 +48,8 @@ class Protos(NamedTuple):
     """The module of RPCs that is written of them, as a path from the root of the project."""
     rpc_names: str | None = None
     """The module of the names of these RPCs, for who must not import their messages."""
+    renamed_messages: tuple[str, ...] = ()
+    """The files whose former message names are listed in mockdriver/deprecated.py."""
 
     def generated(self) -> list[str]:
         """Return the paths of what is made of them, from the root of the project."""
@@ -69,6 +71,10 @@ class Protos(NamedTuple):
         for name in self.names:
             for ending, check in VERSION_CHECKS.items():
                 _remove_once(target / self.folder / f"{name}{ending}", check)
+        for name in self.renamed_messages:
+            with (target / self.folder / f"{name}_pb2.py").open("a", encoding="utf-8") as file:
+                file.write("from mockdriver.deprecated import forward_names\n")
+                file.write("forward_names(globals())\n")
         if self.as_plain_files:
             for name in self.names:
                 self._import_from_package(into, name)
@@ -109,6 +115,7 @@ PROTOS = (
         "mockdriver/control/v1",
         _names_in("mockdriver/control/v1"),
         rpcs="mockdriver/client/control_rpcs.py",
+        renamed_messages=("cloud",),
     ),
 )
 

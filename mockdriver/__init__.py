@@ -1,3 +1,9 @@
 """mockdriver: the reference mock CSI driver for KEP-6011, in front of a simulated cloud."""
 
+import sys
+
+from mockdriver.deprecated import MovedModules
+
 __version__ = "0.1.0"
+
+sys.meta_path.append(MovedModules())

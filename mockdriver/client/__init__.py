@@ -17,6 +17,7 @@ from mockdriver.client.control_rpcs import CallConditions, FaultFields
 from mockdriver.client.errors import CallFailed, ControlError, CsiError
 from mockdriver.client.faults import ActiveFault, Held
 from mockdriver.client.names_of_rpcs import CodeName, RpcName
+from mockdriver.deprecated import forward_names
 from mockdriver.endpoint import EndpointMistake
 
 __all__ = [
@@ -36,3 +37,5 @@ __all__ = [
     "Held",
     "RpcName",
 ]
+
+forward_names(globals())

@@ -22,6 +22,7 @@ from mockdriver.client.encoding import (
 )
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
 from mockdriver.control.v1 import journal_pb2
+from mockdriver.deprecated import warn
 
 
 class CallFilter(CallConditions, total=False):
@@ -34,6 +35,8 @@ class Call:
     """One call of the driver."""
 
     def __init__(self, call: journal_pb2.Call) -> None:
+        self.original = call
+        """The message that the control API returned."""
         self.sequence = call.sequence
         """Counts from 1, in the order of arrival."""
         self.start = call.start.ToDatetime(tzinfo=UTC)
@@ -58,6 +61,12 @@ class Call:
         self.notes = tuple(call.notes)
         """Rules of CSI that the CO broke with it, in words."""
 
+    @classmethod
+    def of(cls, call: journal_pb2.Call) -> Call:
+        """Return `Call(call)`. Deprecated."""
+        warn("Call.of(message)", "Call(message)")
+        return cls(call)
+
     def __str__(self) -> str:
         where = f" at node {self.node_id}" if self.node_id else ""
         if self.code == "RUNNING":
@@ -68,7 +77,7 @@ class Call:
             answer = f"{self.code} {self.message}"
         took = "" if self.code == "RUNNING" else f"  [{self.duration_seconds * 1000:.1f} ms]"
         faults = f"  [faults: {', '.join(self.faults)}]" if self.faults else ""
-        notes = "".join(f"  [note: {note}]" for note in self.notes)
+        notes = "".join(f"  [spec violation: {note}]" for note in self.notes)
         line = f"#{self.sequence} {self.rpc}{where} {_json(self.request)} -> {answer}{took}"
         return f"{line}{faults}{notes}"
 
@@ -91,7 +100,7 @@ class Calls:
         """Take conditions; raises TypeError for one that there is not."""
         self._journal = journal
         self._given = filter
-        self._filter = _message(filter)
+        self._filter = filter_message(filter)
 
     @property
     def count(self) -> int:
@@ -110,7 +119,7 @@ class Calls:
         """Return the newest; raises LookupError if there is none."""
         if calls := self.list(1):
             return calls[0]
-        raise LookupError(f"no {self!r}")
+        raise LookupError(f"the journal has no match for {self!r}")
 
     def wait(
         self, count: int = 1, *, timeout_seconds: float = 10.0, arrived: bool = False
@@ -145,10 +154,7 @@ class Calls:
             at_least=at_least,
             at_most=at_most,
             never=never,
-            in_this_order=[
-                _message(cast(CallFilter, {"rpc": item} if isinstance(item, str) else item))
-                for item in in_this_order
-            ],
+            in_this_order=order_messages(in_this_order),
         )
         if not found.met:
             nearest = [f"  {Call(call)}" for call in found.nearest]
@@ -175,9 +181,16 @@ class Calls:
 _Calls: TypeAlias = list[Call]
 
 
-def _message(filter: CallFilter) -> journal_pb2.CallFilter:
+def order_messages(
+    steps: Sequence[CallFilter | RpcName | RpcPattern],
+) -> list[journal_pb2.CallFilter]:
+    filters = [{"rpc": step} if isinstance(step, str) else step for step in steps]
+    return [filter_message(cast(CallFilter, item)) for item in filters]
+
+
+def filter_message(filter: CallFilter) -> journal_pb2.CallFilter:
     encoders: Encoders = {"rpc": rpc_name, "code": code, "request": texts, "response": texts}
     known = CallFilter.__annotations__
-    said = encoded(journal_pb2.CallFilter(), "calls have", filter, known, encoders)
+    said = encoded(journal_pb2.CallFilter(), "filter", filter, known, encoders)
     said.rpc = said.rpc if said.rpc != "*" else ""
     return said

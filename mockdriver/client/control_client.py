@@ -7,15 +7,16 @@ from typing import Self, TypedDict, Unpack
 
 import grpc
 
-from mockdriver.client import control_rpcs
+from mockdriver.client import control_rpcs, deprecated
 from mockdriver.client.calls import CallFilter, Calls
 from mockdriver.client.control_rpcs import CallConditions
 from mockdriver.client.encoding import Duration, duration
 from mockdriver.client.errors import ControlError
 from mockdriver.client.faults import Faults
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
-from mockdriver.client.rpc import Connection
+from mockdriver.client.rpc import TRANSITION_SECONDS, Connection
 from mockdriver.control.v1 import cloud_pb2, state_pb2
+from mockdriver.deprecated import with_attributes
 
 DEADLINE_SECONDS = 10.0
 """How long a call may take that does not wait for anything."""
@@ -39,6 +40,7 @@ class Attaching(Detaching, total=False):
     """As if the driver had published it."""
 
 
+@with_attributes(deprecated.CLOUD)
 class Cloud(control_rpcs.Cloud):
     """The cloud behind a mock. Nothing here counts as a call of the cloud's API, nor as a read.
 
@@ -46,18 +48,47 @@ class Cloud(control_rpcs.Cloud):
     cloud's error, "SlotsExhausted" for one; `force=True` makes them anyway.
     """
 
-    def attach(self, instance: str, disk: str, **how: Unpack[Attaching]) -> cloud_pb2.Attachment:
+    def __init__(self, connection: Connection) -> None:
+        super().__init__(connection)
+        self._deadline_seconds = connection.deadline_seconds
+
+    def _deadline(self, how: Detaching, wait_seconds: float) -> float:
+        return self._deadline_seconds + (wait_seconds if how.get("wait") else 0)
+
+    def attach(
+        self,
+        instance: str,
+        disk: str,
+        *,
+        wait_seconds: float = TRANSITION_SECONDS,
+        **how: Unpack[Attaching],
+    ) -> cloud_pb2.Attachment:
         """Attach a disk out of band; one that is not there is made, in the instance's zone."""
-        return self.Attach(instance=instance, disk=disk, **how)
+        return self.Attach.within(self._deadline(how, wait_seconds))(
+            instance=instance, disk=disk, **how
+        )
 
     def detach(
-        self, instance: str, disk: str, **how: Unpack[Detaching]
+        self,
+        instance: str,
+        disk: str,
+        *,
+        wait_seconds: float = TRANSITION_SECONDS,
+        **how: Unpack[Detaching],
     ) -> cloud_pb2.Attachment | None:
         """Detach a disk out of band; return the attachment as it is now, None once it is gone."""
-        answer = self.Detach(instance=instance, disk=disk, **how)
+        answer = self.Detach.within(self._deadline(how, wait_seconds))(
+            instance=instance, disk=disk, **how
+        )
         return answer.attachment if answer.HasField("attachment") else None
 
 
+@with_attributes(deprecated.STATE)
+class State(control_rpcs.State):
+    """The loaded scenario, state snapshots and server information."""
+
+
+@with_attributes(deprecated.CLOCK)
 class Clock(control_rpcs.Clock):
     """The clock that transitions, quotas and delays go by."""
 
@@ -91,10 +122,11 @@ class ControlClient:
         """What goes wrong on purpose."""
         self.journal = control_rpcs.Journal(connection)
         """What the driver was asked, and what it answered; see `calls` too."""
-        self.state = control_rpcs.State(connection)
+        self.state = State(connection)
         """Scenario, reset, snapshots, the server itself."""
         self.clock = Clock(connection)
 
+    @deprecated.with_journal_methods
     def calls(self, rpc: RpcName | RpcPattern = "*", **filter: Unpack[CallConditions]) -> Calls:
         """Return the calls that the driver was asked: those of an RPC (`*`, `?` as in a shell).
 

@@ -8,12 +8,14 @@ import reprlib
 from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
 from difflib import get_close_matches
+from enum import Enum
 from typing import Any, Literal, TypeVar, get_args
 
 import grpc
 from google.protobuf.message import Message
 
 from mockdriver.client.names_of_rpcs import CodeName, OtherCode, RpcName
+from mockdriver.control.v1 import faults_pb2
 from mockdriver.durations import format_duration, parse_duration
 
 _Message = TypeVar("_Message", bound=Message)
@@ -21,7 +23,8 @@ _Message = TypeVar("_Message", bound=Message)
 Duration = str | float | timedelta
 """Text as in scenario files ("50ms", "2s", "1m30s"), a number of seconds, or a timedelta."""
 
-Code = CodeName | int | grpc.StatusCode
+# Without types-grpcio, grpc.StatusCode is Any and would hide typos.
+Code = CodeName | int | Enum
 """A status code, its name or its number."""
 
 CodeFilter = Code | OtherCode | Literal["RUNNING"]
@@ -51,12 +54,12 @@ def duration(value: Duration) -> str:
     """Return the text of a duration; raises TypeError, ValueError for text that is none."""
     if isinstance(value, str):
         if parse_duration(value) is None:
-            raise ValueError(f"{value!r} is no duration: want seconds, or text as '1m30s', '50ms'")
+            raise ValueError(f"invalid duration {value!r}; expected a value such as '1m30s'")
         return value
     if isinstance(value, int | float) and not isinstance(value, bool) and math.isfinite(value):
         value = timedelta(seconds=value)
     if not isinstance(value, timedelta):
-        raise TypeError(f"{value!r} is no duration: want seconds, text as '1m30s', or a timedelta")
+        raise TypeError(f"invalid duration {value!r}; expected seconds, a string or a timedelta")
     return format_duration(value.total_seconds())
 
 
@@ -76,8 +79,8 @@ def one_of(kind: str, name: str, known: Sequence[str]) -> None:
     if name not in known:
         folded = {item.casefold(): item for item in known}
         near = [folded[item] for item in get_close_matches(name.casefold(), folded, n=1)]
-        meant = f"did you mean {near[0]!r}?" if near else f"there are: {', '.join(known)}"
-        raise ValueError(f"no {kind} is called {name!r}, {meant}")
+        meant = f"did you mean {near[0]!r}?" if near else f"valid names: {', '.join(known)}"
+        raise ValueError(f"unknown {kind} {name!r}; {meant}")
 
 
 def rpc_name(rpc: str) -> str:
@@ -121,7 +124,7 @@ def encoded(
     cannot be.
     """
     if unknown := fields.keys() - known.keys():
-        raise TypeError(f"{kind} no {', '.join(sorted(unknown))}; there are: {', '.join(known)}")
+        raise TypeError(f"unknown {kind} field {min(unknown)!r}; valid fields: {', '.join(known)}")
     for name, value in fields.items():
         try:
             taken = encoders[name](value) if name in encoders else value
@@ -130,3 +133,32 @@ def encoded(
             wrong = ValueError if isinstance(error, ValueError | OverflowError) else TypeError
             raise wrong(f"{name}={reprlib.repr(value)}: {error}") from None
     return message
+
+
+_FAULT_ENCODERS: Encoders = {
+    "code": code,
+    "request": texts,
+    "calls": str,
+    "lifetime": duration,
+    "delay": duration,
+    "details": lambda details: [json.dumps(detail) for detail in details],
+    "reply": as_json,
+}
+
+
+_FAULT_FIELDS = {
+    name: field
+    for name, field in faults_pb2.Fault.DESCRIPTOR.fields_by_name.items()
+    if name not in ("rpc", "cloud_api", "matched", "acted")
+}
+
+
+def fault_message(target: str, fields: Mapping[str, object]) -> faults_pb2.Fault:
+    """Return a fault for a CSI RPC or, if `target` is lowercase, for a cloud API."""
+    fault = encoded(faults_pb2.Fault(), "fault", fields, _FAULT_FIELDS, _FAULT_ENCODERS)
+    if target.islower():
+        one_of("cloud API", target, get_args(ApiName))
+        fault.cloud_api = target
+    else:
+        fault.rpc = rpc_name(target)
+    return fault

@@ -3,36 +3,28 @@
 from __future__ import annotations
 
 import itertools
-import json
 from collections.abc import Mapping
-from typing import Self, Unpack, get_args
+from typing import Self, Unpack
 
 import grpc
 
-from mockdriver.client import control_rpcs
+from mockdriver.client import control_rpcs, deprecated
 from mockdriver.client.control_rpcs import FaultFields
-from mockdriver.client.encoding import (
-    ApiName,
-    Encoders,
-    as_json,
-    code,
-    duration,
-    encoded,
-    one_of,
-    rpc_name,
-    texts,
-)
+from mockdriver.client.encoding import ApiName, duration, fault_message
 from mockdriver.client.errors import ControlError
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
 from mockdriver.control.v1 import faults_pb2
+from mockdriver.deprecated import with_attributes
 
 Target = RpcName | RpcPattern | ApiName
 """What a fault is about: an RPC of CSI, several of them, or an API of the cloud."""
 
 
+@with_attributes(deprecated.FAULTS)
 class Faults(control_rpcs.Faults):
     """What goes wrong on purpose: an ordered list of named faults, the first match wins."""
 
+    @deprecated.accepts_cloud_api
     def add(self, rpc: Target, *, before: str = "", **fault: Unpack[FaultFields]) -> ActiveFault:
         """Add a fault at the end of the list, or before the one that is named.
 
@@ -46,30 +38,13 @@ class Faults(control_rpcs.Faults):
         return Held(self, self._create(rpc, {**conditions, "hold": barrier}))
 
     def _create(self, rpc: str, fields: Mapping[str, object], before: str = "") -> faults_pb2.Fault:
-        known = FaultFields.__annotations__
-        fault = encoded(faults_pb2.Fault(), "a fault has", fields, known, _ENCODERS)
-        if rpc.islower():
-            one_of("API of the cloud", rpc, get_args(ApiName))
-            fault.cloud_api = rpc
-        else:
-            fault.rpc = rpc_name(rpc)
-        return self.CreateFault(fault=fault, before=before)
+        return self.CreateFault(fault=fault_message(rpc, fields), before=before)
 
 
 _HOLDS = itertools.count(1)
 
 
-_ENCODERS: Encoders = {
-    "code": code,
-    "request": texts,
-    "calls": str,
-    "lifetime": duration,
-    "delay": duration,
-    "details": lambda details: [json.dumps(detail) for detail in details],
-    "reply": as_json,
-}
-
-
+@with_attributes(deprecated.ACTIVE_FAULT)
 class ActiveFault:
     """A fault of a running mock. In a `with` block it is removed at the end of it."""
 

@@ -19,6 +19,7 @@ from mockdriver.client import (
     CsiError,
     Held,
 )
+from mockdriver.deprecated import forward_names
 from mockdriver.testing.csi_stubs import CsiStubs, CsiStubsCollide
 from mockdriver.testing.driver import Driver, start
 from mockdriver.testing.options import Scenario, ServeOptions
@@ -40,3 +41,5 @@ __all__ = [
     "StartFailed",
     "start",
 ]
+
+forward_names(globals())

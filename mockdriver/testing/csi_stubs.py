@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from mockdriver.client import CsiError
+from mockdriver.client.deprecated import with_published_volume_ids
 from mockdriver.client.rpc import Connection
 
 if TYPE_CHECKING:
@@ -62,20 +63,24 @@ class CsiStubs:
 def socket_of(node_id: str, nodes: Mapping[str, Path]) -> Path:
     """Return the socket of a node; raises LookupError that tells which there are."""
     if node_id not in nodes:
-        known = ", ".join(list(nodes)[:20]) or "none; start it with nodes=[...] or nodes='*'"
-        raise LookupError(f"no node {node_id!r} has a socket of its own; there are: {known}")
+        known = (
+            ", ".join(list(nodes)[:20]) or "none; start the driver with nodes=[...] or nodes='*'"
+        )
+        raise LookupError(f"node {node_id!r} has no socket; nodes with a socket: {known}")
     return nodes[node_id]
 
 
 def _csi_module() -> ModuleType:
     try:
+        from csi_spec import csi_pb2  # noqa: PLC0415 - it can conflict with the user's stubs
         from mockdriver.client import csi_rpcs  # noqa: PLC0415 - it needs csi_spec
     except (TypeError, KeyError) as error:
         if "csi_spec.csi_pb2" in sys.modules:
             raise
         raise CsiStubsCollide(
-            "driver.csi needs csi_spec.csi_pb2, but this interpreter has another csi.proto, and "
-            "protobuf holds CSI only once. Use those stubs on driver.channel() or driver.endpoint; "
-            "everything but driver.csi works without ours"
+            "driver.csi needs csi_spec.csi_pb2, but this process has already loaded another "
+            "csi.proto, and protobuf allows only one. Use your own stubs with driver.channel() or "
+            "driver.endpoint. All other driver features still work"
         ) from error
+    with_published_volume_ids(csi_pb2.ControllerGetNodeInfoResponse)
     return csi_rpcs

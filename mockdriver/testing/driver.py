@@ -23,6 +23,7 @@ from mockdriver.client.control_client import Clock, Cloud
 from mockdriver.client.faults import Target
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
 from mockdriver.client.rpc import open_channel
+from mockdriver.deprecated import Attribute, with_attributes
 from mockdriver.testing.csi_stubs import CsiStubs, socket_of
 from mockdriver.testing.options import (
     CONTROL_SOCKET,
@@ -57,6 +58,20 @@ def start(scenario: Scenario = DEFAULT_SCENARIO, **options: Unpack[ServeOptions]
     return Driver(scenario_source(scenario), known_options(options))
 
 
+_DEPRECATED = {
+    "log_from": Attribute(
+        "forget_log() and log",
+        lambda driver: lambda start: driver.log.encode()[start:].decode(errors="replace"),
+    ),
+    "log_size": Attribute("forget_log() and log", lambda driver: len(driver.log.encode())),
+    "options": Attribute("control.state.GetServer()", lambda driver: driver._options),
+    "source": Attribute("control.state.GetScenario()", lambda driver: driver._source),
+    "loaded": Attribute("control.state.GetScenario()"),
+    "number": Attribute("endpoint or pid to tell drivers apart"),
+}
+
+
+@with_attributes(_DEPRECATED)
 class Driver(ServerProcess):
     """A mock CSI driver in a process of its own."""
 

@@ -152,7 +152,7 @@ def test_calls_are_counted_filtered_and_expected(driver: Driver) -> None:
         driver.calls().expect(in_this_order=["NodeGetInfo", "ControllerGetNodeInfo"])
     assert driver.control.journal.ClearCalls().forgotten == 2
     assert driver.calls().list() == []
-    with pytest.raises(LookupError, match="no <calls of NodeGetInfo>"):
+    with pytest.raises(LookupError, match="no match for <calls of NodeGetInfo>"):
         driver.calls("NodeGetInfo").last()
 
 

@@ -59,6 +59,7 @@ def test_each_rpc_is_there_with_its_request_and_its_answer(
     services = (client.cloud, client.faults, client.journal, client.state, client.clock)
     assert [type(service).__mro__[-2] for service in services] == list(control_rpcs.SERVICES)
     rpcs = {name: rpc for service in services for name, rpc in vars(service).items()}
+    rpcs = {name: rpc for name, rpc in rpcs.items() if not name.startswith("_")}
     assert rpcs.keys() == METHODS.keys()
 
     for name, rpc in rpcs.items():
@@ -154,15 +155,15 @@ def test_a_duration_is_seconds_a_text_or_a_timedelta(
 @pytest.mark.parametrize(
     ("wrong", "problem"),
     [
-        ({"delay": None}, "is no duration: want seconds, text as"),
-        ({"delay": float("nan")}, "is no duration: want seconds, text as"),
-        ({"delay": "200 ms"}, "'200 ms' is no duration: want seconds, or text as '1m30s'"),
-        ({"lifetime": True}, "is no duration"),
+        ({"delay": None}, "expected seconds, a string or a timedelta"),
+        ({"delay": float("nan")}, "expected seconds, a string or a timedelta"),
+        ({"delay": "200 ms"}, "invalid duration '200 ms'; expected a value such as '1m30s'"),
+        ({"lifetime": True}, "invalid duration"),
         ({"rpc": "ControllerGetNodInfo"}, "did you mean 'ControllerGetNodeInfo'?"),
-        ({"rpc": "atach"}, "no API of the cloud is called 'atach', did you mean 'attach'?"),
+        ({"rpc": "atach"}, "unknown cloud API 'atach'; did you mean 'attach'?"),
         ({"code": "notfound"}, "did you mean 'NOT_FOUND'?"),
-        ({"code": "x"}, "there are: OK, CANCELLED"),
-        ({"timez": 2}, "a fault has no timez; there are: name, "),
+        ({"code": "x"}, "valid names: OK, CANCELLED"),
+        ({"timez": 2}, "unknown fault field 'timez'; valid fields: name, "),
         ({"times": "x"}, "times='x': "),
         ({"delay": 1e30}, "delay=1e+30: "),
         ({"request": 5}, "request=5: "),
@@ -184,7 +185,7 @@ def test_a_wrong_value_is_refused_where_it_is_given_with_what_is_meant(
     [
         ({"rpc": "NodeGetInf"}, "did you mean 'NodeGetInfo'?"),
         ({"code": "!RUNING"}, "did you mean 'RUNNING'?"),
-        ({"node": "i"}, "calls have no node; there are: service, node_id, code"),
+        ({"node": "i"}, "unknown filter field 'node'; valid fields: service, node_id, code"),
     ],
 )
 def test_a_wrong_filter_is_refused_where_it_is_given(
@@ -266,7 +267,7 @@ def test_a_call_is_one_line(changes: dict[str, Any], end: str) -> None:
     changed.response.update({"ratio": 0.5})
     ParseDict({**changes, "notes": ["odd"]}, changed)
 
-    line = f"#7 ControllerGetNodeInfo{end}  [faults: slow]  [note: odd]"
+    line = f"#7 ControllerGetNodeInfo{end}  [faults: slow]  [spec violation: odd]"
     assert str(Call(changed)) == line
 
 

@@ -167,7 +167,7 @@ def test_what_is_no_message_at_all_is_told(world: LiveWorld, service: str, rpc: 
     with pytest.raises(grpc.RpcError) as refusal:
         stub(b"\xff\xff\xff", timeout=30)
     assert refusal.value.code() is grpc.StatusCode.INVALID_ARGUMENT
-    assert "bytes that are no mockdriver.control.v1." in (refusal.value.details() or "")
+    assert "is not a valid mockdriver.control.v1." in (refusal.value.details() or "")
 
 
 def test_an_rpc_that_is_none_is_unimplemented(world: LiveWorld) -> None:

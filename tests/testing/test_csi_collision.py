@@ -66,4 +66,4 @@ def test_their_stubs_work_and_ours_say_why_they_do_not(
     assert (same_endpoint, node_id) == ("True", "i-worker-1")
     assert first == second
     assert "another csi.proto" in first
-    assert "Use those stubs on driver.channel()" in first
+    assert "Use your own stubs with driver.channel()" in first

@@ -104,7 +104,7 @@ def test_other_nodes_have_sockets_of_their_own() -> None:
         stub = csi_pb2_grpc.NodeStub(driver.channel("i-2"))
         answer = stub.NodeGetInfo(csi_pb2.NodeGetInfoRequest(), timeout=PATIENCE_SECONDS)
         assert answer.node_id == "i-2"
-        with pytest.raises(LookupError, match=r"no node 'i-3' .* there are: i-1, i-2"):
+        with pytest.raises(LookupError, match=r"node 'i-3' has no socket; .*: i-1, i-2"):
             driver.csi.node_of("i-3")
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import re
+import shlex
 import sys
 from collections.abc import Callable, Iterable, Sequence
 from inspect import cleandoc
@@ -16,7 +17,7 @@ from typing import Any
 
 import click
 
-from mockdriver.cli.ctl import requests, views
+from mockdriver.cli.ctl import deprecated, requests, views
 from mockdriver.cli.ctl.session import (
     ENDPOINT_VARIABLES,
     REFUSED,
@@ -27,7 +28,7 @@ from mockdriver.cli.ctl.session import (
     setting,
 )
 from mockdriver.endpoint import DEFAULT_ENDPOINT
-from mockdriver.validation.mistakes import unknown_name
+from mockdriver.validation.mistakes import printable, unknown_name
 
 Words = Sequence[str]
 
@@ -47,10 +48,21 @@ class _Commands(click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
+        if not ctx.resilient_parsing and (lines := deprecated.translate(args, self.commands)):
+            return args[0], click.Command(args[0], callback=lambda: self._forward(ctx, lines)), []
         if args[0] not in self.commands and not args[0].startswith("-"):
             problem = unknown_name("command", args[0], self.commands)
             ctx.fail(f"{problem}\nRun `mockdriver ctl call` to list every RPC.")
         return super().resolve_command(ctx, args)
+
+    def _forward(self, ctx: click.Context, lines: list[list[str]]) -> None:
+        """Run the commands that replace a deprecated one."""
+        for name, *args in lines:
+            line = printable(shlex.join([name, *args]))
+            click.echo(f"warning: this syntax is deprecated; use: mockdriver ctl {line}", err=True)
+            command = self.commands[name]
+            with command.make_context(name, args, parent=ctx) as inner:
+                command.invoke(inner)
 
 
 def _settings(*, of_each: bool) -> list[click.Parameter]:
@@ -58,7 +70,7 @@ def _settings(*, of_each: bool) -> list[click.Parameter]:
     return [
         click.Option(
             ["-o", "--output"],
-            type=click.Choice(["table", "json"]),
+            type=click.Choice(["table", "json", "yaml"]),
             envvar=None if of_each else "MOCKDRIVER_CTL_OUTPUT",
             help="Output format.  [default: table]",
         ),
@@ -138,7 +150,7 @@ def _ask(session: Session, name: str, words: Words) -> dict[str, Any]:
 
 def _call(session: Session, name: str, words: Words) -> None:
     answer = _ask(session, name, words)
-    views.show(name.rpartition(".")[2], answer, as_json=_as_json())
+    views.show(name.rpartition(".")[2], answer, _output())
     if answer.get("met") is False:
         sys.exit(REFUSED)
 
@@ -146,15 +158,15 @@ def _call(session: Session, name: str, words: Words) -> None:
 def _follow(session: Session, words: Words) -> None:
     method: Any = session.rpc("WatchCalls")
     with method(requests.read(method, words)) as answers:
-        views.follow(map(views.plain, answers), as_json=_as_json())
+        views.follow(map(views.plain, answers), _output())
 
 
 def _is_one_id(words: Words) -> bool:
     return len(words) == 1 and not re.search("[*?=]", words[0])
 
 
-def _as_json() -> bool:
-    return setting(click.get_current_context(), "output") == "json"
+def _output() -> str:
+    return setting(click.get_current_context(), "output") or "table"
 
 
 # -------------------------------------------------------------------------------------- the cloud
@@ -185,7 +197,7 @@ def volumes(session: Session, words: Words) -> None:
     if _is_one_id(words):
         _call(session, "GetDisk", words)
     else:
-        views.show("volumes", _ask(session, "ListDisks", words), as_json=_as_json())
+        views.show("volumes", _ask(session, "ListDisks", words), _output())
 
 
 @_command("INSTANCE DISK [FIELD=VALUE]...", rpc="Attach")
@@ -245,7 +257,7 @@ def faults(session: Session, words: Words) -> None:
     if words:
         _call(session, "GetFault", words)
     else:
-        views.show("faults", _ask(session, "ListFaults", ()), as_json=_as_json())
+        views.show("faults", _ask(session, "ListFaults", ()), _output())
 
 
 @_command("RPC [FIELD=VALUE]...", rpc="CreateFault")
@@ -268,8 +280,8 @@ def release(session: Session, words: Words) -> None:
     """
     calls = _ask(session, "ReleaseBarrier", words)["released"]
     transitions = 0 if words else _ask(session, "Release", ())["released"]
-    released = views.counted(calls, "call"), views.counted(transitions, "transition")
-    click.echo(f"released: {', '.join(released)}")
+    released = {"released": calls + transitions, "calls": calls, "transitions": transitions}
+    views.show("release", released, _output())
     barrier = requests.read(session.rpc("ReleaseBarrier"), words).barrier
     for fault in _ask(session, "ListFaults", ())["faults"]:
         if fault["hold"] and barrier in ("", fault["hold"]):
@@ -286,10 +298,15 @@ def release(session: Session, words: Words) -> None:
     rpc="ListCalls",
 )
 @click.option("-f", "--follow", is_flag=True, help="Stream new calls until interrupted.")
-def calls(session: Session, words: Words, follow: bool) -> None:
+@click.option("--count", is_flag=True, help="Print only the number of matching calls.")
+def calls(session: Session, words: Words, follow: bool, count: bool) -> None:
     """List the CSI calls in the journal, or show one by number."""
+    if follow and count:
+        raise click.UsageError("--follow and --count cannot be combined")
     if follow:
-        _follow(session, [*words, "from_start"])
+        _follow(session, ["from_start", *words])
+    elif count:
+        views.show("count", _ask(session, "CountCalls", words), _output())
     elif len(words) == 1 and words[0].isdecimal():
         _call(session, "GetCall", words)
     else:
@@ -394,7 +411,7 @@ def call(session: Session, words: Words) -> None:
             {"rpc": name, "fields": [*requests.fields_of(rpc.request_type.DESCRIPTOR)]}
             for name, rpc in session.rpcs.items()
         ]
-        views.show("", {"rpcs": rpcs}, as_json=_as_json())
+        views.show("", {"rpcs": rpcs}, _output())
     elif words[0].isdecimal():
         _call(session, "GetCall", words)
     elif words[0].endswith("WatchCalls"):

@@ -31,9 +31,11 @@ _LEAST_ROOM = 16
 """Where less is left for the last column, the terminal wraps the line."""
 
 
-def show(rpc: str, answer: Data, *, as_json: bool) -> None:
-    if as_json:
+def show(rpc: str, answer: Data, output: str) -> None:
+    if output == "json":
         click.echo(json_text(answer, indent=2))
+    elif output == "yaml":
+        click.echo(_yaml_text(answer))
     else:
         _VIEWS.get(rpc, _anything)(answer)
 
@@ -42,6 +44,12 @@ def json_text(value: object, indent: int | None = None) -> str:
     """Return plain data as JSON that a terminal can show."""
     text = json.dumps(value, ensure_ascii=False, indent=indent)
     return text if text.replace("\n", "").isprintable() else json.dumps(value, indent=indent)
+
+
+def _yaml_text(value: object) -> str:
+    import yaml  # noqa: PLC0415 - keeps --help fast
+
+    return yaml.safe_dump(value, sort_keys=False).removesuffix("\n")
 
 
 def plain(message: Message) -> dict[str, Any]:
@@ -213,8 +221,8 @@ def _volumes(answer: Data) -> None:
         [
             disk["id"],
             disk["tags"].get("csi-volume-name", "-"),
-            f"{disk['size_gib']}Gi",
-            disk["zone"],
+            f"{disk.get('size_gib', 0)}Gi",
+            disk.get("zone", "-"),
             _text(disk["instances"]),
         ]
         for disk in answer["disks"]
@@ -272,6 +280,11 @@ def _faults(answer: Data) -> None:
         _note("no faults")
 
 
+def _released(answer: Data) -> None:
+    calls = counted(answer["calls"], "call")
+    _line(f"released: {calls}, {counted(answer['transitions'], 'transition')}")
+
+
 def remaining_hold(fault: Data) -> None:
     """Tell the user if a fault will hold more calls at its barrier."""
     if _fault_state(fault) == "active":
@@ -326,12 +339,12 @@ def _expectation(answer: Data) -> None:
         table(_HEADINGS, map(_call_row, answer["nearest"]))
 
 
-def follow(calls: Iterable[Data], *, as_json: bool) -> None:
+def follow(calls: Iterable[Data], output: str) -> None:
     """Print calls as they come, as JSON each on a line of its own."""
-    if not as_json:
+    if output == "table":
         table(_HEADINGS, map(_call_row, calls), _WIDTHS_IN_A_STREAM)
     for call in calls:
-        click.echo(json_text(call))
+        click.echo(json_text(call) if output == "json" else f"---\n{_yaml_text(call)}")
 
 
 # ------------------------------------------------------------------------------------------ files
@@ -361,7 +374,9 @@ _VIEWS: Mapping[str, Callable[[Any], None]] = {
     "ListInstances": _instances,
     "LoadScenario": _loaded,
     "WaitForCalls": _calls,
+    "count": lambda answer: _line(str(answer["count"])),
     "faults": _faults,
+    "release": _released,
     "volumes": _volumes,
 }
 """Table views by RPC or command name. `_anything` prints all other responses."""

@@ -1,0 +1,145 @@
+"""Forwards the import paths and names of earlier releases, with a DeprecationWarning.
+
+The tables for client methods, `ctl` commands and flags are in the `deprecated` modules of those
+packages. docs/upgrading.md describes all of them.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Callable, Mapping
+from importlib import import_module
+from importlib.machinery import ModuleSpec
+from types import ModuleType
+from typing import Any, NamedTuple, TypeVar
+
+_Class = TypeVar("_Class", bound=type)
+
+MODULES: Mapping[str, tuple[str, ...]] = {
+    # ae3c9b1
+    "client.clock": ("client.control_client",),
+    "client.cloud": ("client.control_client",),
+    "client.connection": ("client.rpc", "client.control_client"),
+    "client.csi": ("client.csi_rpcs", "client.rpc", "client.errors"),
+    "client.endpoint": ("endpoint",),
+    "client.state": ("client.control_client", "testing.driver"),
+    "client.words": ("client.encoding",),
+    "testing.calls_seen": ("client.calls",),
+    "testing.faulting": ("client.faults",),
+    "testing.scenario_source": ("testing.options",),
+    # fe80cd3
+    "control.kept_state": ("state.kept_state",),
+    "control.state_file": ("state.state_file",),
+    "control.world": ("state.world",),
+    "faults.status_codes": ("validation.status_codes",),
+    "scenario.fault_model": ("faults.fault_model",),
+    "scenario.kinds": ("validation.kinds",),
+    "scenario.mistakes": ("validation.mistakes",),
+    "scenario.models": ("validation.models",),
+}
+"""Each former module and the modules that now define its names, relative to `mockdriver`."""
+
+NAMES: Mapping[str, str] = {
+    "client.Clock": "client.control_client.Clock",
+    "client.Cloud": "client.control_client.Cloud",
+    "client.CloudCall": "control.v1.journal_pb2.CloudCall",
+    "client.DEADLINE_SECONDS": "client.control_client.DEADLINE_SECONDS",
+    "client.Expectation": "client.deprecated.Expectation",
+    "client.FaultConditions": "client.FaultFields",
+    "client.Faults": "client.faults.Faults",
+    "client.State": "client.control_client.State",
+    "client.Watch": "client.deprecated.Watch",
+    "control.v1.cloud_pb2.AddDiskRequest": "control.v1.cloud_pb2.Disk",
+    "control.v1.cloud_pb2.AddInstanceRequest": "control.v1.cloud_pb2.Instance",
+    "control.v1.cloud_pb2.ChangeDiskRequest": "control.v1.cloud_pb2.Disk",
+    "control.v1.cloud_pb2.ChangeInstanceRequest": "control.v1.cloud_pb2.Instance",
+    "control.v1.cloud_pb2.ChangeInstanceTypeRequest": "control.v1.cloud_pb2.InstanceType",
+    "testing.CallsSeen": "testing.Calls",
+    "testing.calls_seen.CallsSeen": "testing.Calls",
+}
+"""Names that left a module that still exists. That module calls `forward_names`."""
+
+REMOVED: Mapping[str, str] = {
+    "client.Connection": "ControlClient(endpoint) and its channel attribute",
+    "testing.running": "the Driver objects that start() returns",
+}
+"""Modules and names that cannot be forwarded, with their replacements."""
+
+_PREFIX = "mockdriver."
+
+
+def warn(old: str, new: str) -> None:
+    """Emit a warning that points at the caller of the function that calls this one."""
+    warnings.warn(f"{old} is deprecated; use {new}", DeprecationWarning, stacklevel=3)
+
+
+def _reject_removed(path: str) -> None:
+    # Not an AttributeError: `from module import name` would discard its message.
+    if replacement := REMOVED.get(path.removeprefix(_PREFIX)):
+        raise ImportError(f"{path} was removed; use {replacement}")
+
+
+def forward_names(namespace: dict[str, Any]) -> None:
+    """Make a module resolve its entries in NAMES and REMOVED. Pass the module's `globals()`."""
+    module = namespace["__name__"]
+
+    def resolve(name: str) -> Any:
+        old = f"{module}.{name}"
+        _reject_removed(old)
+        new = NAMES.get(old.removeprefix(_PREFIX))
+        if new is None:
+            raise AttributeError(f"module {module!r} has no attribute {name!r}")
+        warn(old, _PREFIX + new)
+        home, _, attribute = new.rpartition(".")
+        return getattr(import_module(_PREFIX + home), attribute)
+
+    namespace["__getattr__"] = resolve
+
+
+class MovedModules:
+    """The import hook for MODULES. Python consults it only after it has found no file."""
+
+    def find_spec(self, name: str, path: object, target: object = None) -> ModuleSpec | None:
+        if not name.startswith(_PREFIX):
+            return None
+        _reject_removed(name)
+        loader: Any = self
+        return ModuleSpec(name, loader) if name.removeprefix(_PREFIX) in MODULES else None
+
+    def create_module(self, spec: ModuleSpec) -> None:
+        """Let Python create an empty module."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        homes = [_PREFIX + home for home in MODULES[module.__name__.removeprefix(_PREFIX)]]
+        warn(module.__name__, " or ".join(homes))
+        for home in reversed(homes):
+            names = vars(import_module(home))
+            vars(module).update({name: names[name] for name in names if name[0] != "_"})
+        forward_names(vars(module))
+
+
+class Attribute(NamedTuple):
+    """A former attribute of a class. Without `get`, reading it fails and names the replacement."""
+
+    replacement: str
+    get: Callable[[Any], Any] | None = None
+
+
+def with_attributes(table: Mapping[str, Attribute]) -> Callable[[_Class], _Class]:
+    """Return a class decorator that adds former attributes, hidden from type checkers."""
+
+    def forward(old: str, attribute: Attribute) -> property:
+        def get(self: object) -> Any:
+            if attribute.get is None:
+                raise AttributeError(f"{old} was removed; use {attribute.replacement}")
+            warn(old, attribute.replacement)
+            return attribute.get(self)
+
+        return property(get, doc=f"Deprecated. Use {attribute.replacement}.")
+
+    def decorate(cls: _Class) -> _Class:
+        for name, attribute in table.items():
+            setattr(cls, name, forward(f"{cls.__name__}.{name}", attribute))
+        return cls
+
+    return decorate

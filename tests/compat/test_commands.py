@@ -1,0 +1,103 @@
+"""The flags and `ctl` commands of release ae3c9b1."""
+
+import json
+import shlex
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from mockdriver.cli import main
+from mockdriver.cli.ctl import deprecated
+from tests.cli.ctl.running import ctl
+from tests.compat.surface import differences
+
+RELEASE = Path(__file__).parent / "ae3c9b1"
+SURFACE = json.loads((RELEASE / "surface.json").read_text())
+
+
+def test_recorded_session_gives_the_same_results(mockdriver):
+    """The recording omits times, prose and the differences that docs/upgrading.md lists."""
+    mockdriver.load("kep-6011-example")  # Drops the snapshot that the fixture keeps.
+    mockdriver.csi.identity.Probe()
+    mockdriver.csi.controller.ControllerGetNodeInfo(node_id="i-worker-2")
+    changed = []
+    for recorded in map(json.loads, (RELEASE / "ctl.jsonl").read_text().splitlines()):
+        command = recorded["command"]
+        done = ctl(*shlex.split(command), "-o", "json", "--endpoint", mockdriver.endpoint)
+
+        assert done.exit_code == recorded["exit_code"], done.stderr
+        assert done.stderr.startswith("warning: this syntax is deprecated; use: "), command
+        if recorded["output"]:
+            changed += differences(recorded["output"], done.data, command)
+
+    assert changed == []
+
+
+def test_every_command_and_option_has_an_alias():
+    for line in SURFACE["commands"] + SURFACE["flags"]:
+        _, program, *words = line.replace("VALUE", "a=b").split()
+        if program == "ctl" and " ".join(words[:2]) not in deprecated.REMOVED:
+            [command] = deprecated.translate(words, current=())
+
+            assert {word for word in command if word[0] == "-"} <= {"-f", "--follow", "--count"}
+
+
+def test_warning_names_the_replacement_and_stays_out_of_stdout(mockdriver):
+    done = ctl("--endpoint", mockdriver.endpoint, "calls", "--code", "!OK", "--count")
+
+    assert done.stdout == "0\n"
+    assert done.stderr.endswith("use: mockdriver ctl calls 'code=!OK' --count\n")
+
+
+def test_yaml_output(mockdriver):
+    done = ctl("type", "shared-25", "--output", "yaml", "--endpoint", mockdriver.endpoint)
+
+    assert done.lines[:2] == ["name: shared-25", "slots: 25"]
+
+
+@pytest.mark.parametrize(
+    "command", ["instances i-worker-1", "faults", "calls Probe --count", "hold Probe", "release"]
+)
+def test_current_commands_do_not_warn(mockdriver, command):
+    done = ctl(*command.split(), "--endpoint", mockdriver.endpoint)
+
+    assert done.exit_code == 0
+    assert "deprecated" not in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("command", "error"),
+    [
+        ("faults change f --times 3", "use `ctl call UpdateFault"),
+        ("zones ad z", 'did you mean "add"'),
+        ("zones add a b", 'unexpected argument "b"'),
+        ("disks add d --size-gib", "option --size-gib requires a value"),
+        ("disks add d --tag x", "option --tag expects KEY=VALUE"),
+        ("disks add d --colour", "--colour"),
+    ],
+)
+def test_invalid_commands_are_usage_errors(tmp_path, command, error):
+    done = ctl("--endpoint", str(tmp_path / "s"), *command.split())
+
+    assert done.exit_code == 2
+    assert error in done.stderr
+
+
+def test_aliases_are_not_in_help():
+    assert "restart-driver" not in ctl("--help").stdout
+    assert "--force" not in ctl("attach", "--help").stdout
+    assert "--capability-number" not in CliRunner().invoke(main, ["serve", "--help"]).stdout
+
+
+def test_capability_number_accepts_the_assigned_number(serve):
+    server = serve("--capability-number", "controller.GET_NODE_INFO=18")
+
+    assert "--capability-number is deprecated" in server.log()
+
+
+def test_capability_number_rejects_other_numbers(serve):
+    server = serve(variables={"MOCKDRIVER_CAPABILITY_NUMBER": "GET_NODE_INFO=99"}, ready=False)
+
+    assert server.exit_code() == 2
+    assert "CSI 1.14.0 assigned GET_NODE_INFO=18" in server.log()

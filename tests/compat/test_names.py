@@ -1,0 +1,65 @@
+"""Former Python names either work with a warning or fail with their replacement."""
+
+import json
+import re
+import sys
+from importlib import import_module
+from operator import attrgetter
+from pathlib import Path
+from pkgutil import resolve_name
+
+import pytest
+
+from mockdriver.deprecated import MODULES, NAMES, REMOVED
+
+HERE = Path(__file__).parent
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+def test_every_name_of_ae3c9b1_resolves(mockdriver):
+    for name in json.loads((HERE / "ae3c9b1" / "surface.json").read_text())["names"]:
+        root, _, path = name.partition(".")
+        if root == "ControlClient()":
+            assert callable(attrgetter(path)(mockdriver.control))
+        elif path not in REMOVED:
+            assert resolve_name(name) is not None
+
+
+@pytest.mark.parametrize("old", MODULES)
+def test_moved_module_forwards_its_names(old):
+    sys.modules.pop(f"mockdriver.{old}", None)
+    with pytest.warns(DeprecationWarning, match=f"use mockdriver.{MODULES[old][0]}") as caught:
+        __import__(f"mockdriver.{old}")
+
+    assert caught[0].filename == __file__
+    for name, value in vars(import_module(f"mockdriver.{MODULES[old][0]}")).items():
+        assert name[0] == "_" or getattr(sys.modules[f"mockdriver.{old}"], name) is value
+
+
+@pytest.mark.parametrize(("old", "new"), NAMES.items())
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+def test_moved_name_is_forwarded(old, new):
+    with pytest.warns(DeprecationWarning, match=f"{old} is deprecated; use mockdriver.{new}"):
+        assert resolve_name(f"mockdriver.{old}") is resolve_name(f"mockdriver.{new}")
+
+
+@pytest.mark.parametrize(("old", "replacement"), REMOVED.items())
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+def test_removed_name_fails_with_its_replacement(old, replacement):
+    module, _, name = old.rpartition(".")
+
+    with pytest.raises(ImportError, match=re.escape(f"was removed; use {replacement}")):
+        exec(f"from mockdriver.{module} import {name}")
+    assert f"`mockdriver.{old}`" in (HERE.parents[1] / "docs" / "upgrading.md").read_text()
+
+
+def test_method_warning_points_at_the_caller(mockdriver):
+    with pytest.warns(DeprecationWarning, match=r"Cloud.add_zone .* use AddZone\(\)") as caught:
+        mockdriver.cloud.add_zone("z")
+
+    assert caught[0].filename == __file__
+
+
+def test_removed_attribute_fails_with_its_replacement(mockdriver):
+    with pytest.raises(AttributeError, match=r"use control\.state\.GetScenario"):
+        _ = mockdriver.loaded
