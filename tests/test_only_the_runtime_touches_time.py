@@ -14,6 +14,8 @@ import pytest
 
 PACKAGE = Path(__file__).parents[1] / "mockdriver"
 RUNTIME = PACKAGE / "runtime"
+SIDECAR = PACKAGE / "sidecar"
+"""A Kubernetes controller on asyncio. It is not part of the simulation."""
 
 FORBIDDEN_MODULES = {"threading", "_thread", "time", "random", "secrets", "sched", "uuid"}
 """Modules that bring a clock, threads or chance of their own."""
@@ -69,7 +71,7 @@ def named(path: Path) -> str:
     return path.relative_to(PACKAGE.parent).as_posix()
 
 
-OUTSIDE = [path for path in modules_of(PACKAGE) if RUNTIME not in path.parents]
+OUTSIDE = [path for path in modules_of(PACKAGE) if not {RUNTIME, SIDECAR} & set(path.parents)]
 
 
 @pytest.mark.parametrize("path", OUTSIDE, ids=named)
@@ -80,7 +82,7 @@ def test_no_clock_thread_or_chance_outside_of_the_runtime(path: Path) -> None:
 def test_the_walk_reaches_all_packages() -> None:
     packages = {path.relative_to(PACKAGE).parts[0] for path in OUTSIDE if path.parent != PACKAGE}
     folders = {path.parent.name for path in PACKAGE.glob("*/__init__.py")}
-    assert packages == folders - {"runtime"}
+    assert packages == folders - {"runtime", "sidecar"}
     assert "cloud" in packages
 
 

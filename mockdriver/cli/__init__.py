@@ -20,6 +20,7 @@ os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
 COMMANDS = {
     "serve": "mockdriver.cli.serve",
     "wait": "mockdriver.cli.wait",
+    "node-info-sidecar": "mockdriver.cli.node_info_sidecar",
     "play": "mockdriver.cli.play",
     "ctl": "mockdriver.cli.ctl",
     "check": "mockdriver.cli.scenarios",
@@ -39,7 +40,7 @@ class _LazyCommands(click.Group):
         module = COMMANDS.get(cmd_name)
         if module is None:
             return None
-        command = getattr(import_module(module), cmd_name)
+        command = getattr(import_module(module), cmd_name.replace("-", "_"))
         assert isinstance(command, click.Command)
         return command
 

@@ -1,0 +1,108 @@
+"""``mockdriver node-info-sidecar``."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import signal
+from collections.abc import Coroutine
+from contextlib import suppress
+from importlib.util import find_spec
+from typing import Any
+
+import click
+
+from mockdriver.durations import ALLOWED, parse_duration
+from mockdriver.endpoint import parse_endpoint
+from mockdriver.sidecar.errors import ConfigurationError
+
+
+def _duration(text: str) -> float:
+    seconds = parse_duration(text)
+    if not seconds:
+        raise ValueError(f"{text[:100]!r} must be greater than zero and {ALLOWED}")
+    return seconds
+
+
+def _host_and_port(text: str) -> tuple[str, int]:
+    host, colon, port = text.rpartition(":")
+    if not (colon and port.isdecimal() and int(port) <= 65535):
+        raise ValueError(f"{text[:100]!r} must be [HOST]:PORT, such as :8080 or 127.0.0.1:8080")
+    return host.strip("[]") or "0.0.0.0", int(port)  # noqa: S104 - as in the CSI sidecars
+
+
+@click.command("node-info-sidecar")
+@click.option(
+    "--csi-address",
+    type=parse_endpoint,
+    required=True,
+    metavar="SOCKET",
+    help="Unix socket of the CSI controller plugin.",
+)
+@click.option(
+    "--proxy-address",
+    type=parse_endpoint,
+    metavar="SOCKET",
+    help="Unix socket to create for csi-attacher's --csi-address. With it, the node's count is "
+    "refreshed before the attacher sees RESOURCE_EXHAUSTED; without it, just after.",
+)
+@click.option(
+    "--kubeconfig",
+    type=click.Path(exists=True, dir_okay=False),
+    help="Kubeconfig file. Defaults to $KUBECONFIG, ~/.kube/config or the pod's ServiceAccount.",
+)
+@click.option(
+    "--http-endpoint",
+    type=_host_and_port,
+    metavar="[HOST]:PORT",
+    help="Address for /metrics and /healthz.",
+)
+@click.option(
+    "--timeout", type=_duration, default="15s", metavar="DURATION", help="Timeout of a CSI request."
+)
+@click.option(
+    "--retry-interval-start",
+    type=_duration,
+    default="1s",
+    metavar="DURATION",
+    help="Initial backoff for a failed registration. It doubles after each failure.",
+)
+@click.option(
+    "--retry-interval-max",
+    type=_duration,
+    default="1m",
+    metavar="DURATION",
+    help="Maximum backoff.",
+)
+@click.option(
+    "--workers",
+    type=click.IntRange(1, 5000),
+    default=64,
+    help="Maximum number of concurrent registrations and periodic refreshes.",
+)
+def node_info_sidecar(**options: Any) -> None:
+    """Complete KEP-6011 node registrations for any CSI driver.
+
+    Runs next to csi-attacher, calls ControllerGetNodeInfo, and writes the result to Node labels
+    and CSINode objects. It is a stand-in until external-attacher ships this feature.
+    """
+    if not all(map(find_spec, ("kr8s", "prometheus_client"))):
+        raise click.UsageError(
+            'this command needs the sidecar extra: run pip install ".[sidecar]" in a checkout'
+        )
+    from mockdriver.sidecar.app import Settings, run  # noqa: PLC0415 - needs the extra
+
+    logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")
+    logging.getLogger("mockdriver.sidecar").setLevel(logging.INFO)
+    try:
+        asyncio.run(_run_until_signal(run(Settings(**options))))
+    except ConfigurationError as error:
+        raise click.UsageError(str(error)) from None
+
+
+async def _run_until_signal(work: Coroutine[None, None, None]) -> None:
+    task = asyncio.create_task(work)
+    for number in (signal.SIGINT, signal.SIGTERM):
+        asyncio.get_running_loop().add_signal_handler(number, task.cancel)
+    with suppress(asyncio.CancelledError):
+        await task

@@ -1,0 +1,133 @@
+"""Assemble and run the sidecar."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import socket
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from dataclasses import dataclass
+from pathlib import Path
+from random import Random
+
+import grpc
+from prometheus_client import CollectorRegistry, start_http_server
+
+from mockdriver.endpoint import grpc_target
+from mockdriver.sidecar.attachments import Attachments
+from mockdriver.sidecar.csi_plugin import CsiPlugin, open_channel
+from mockdriver.sidecar.errors import ConfigurationError
+from mockdriver.sidecar.kubernetes import Kubernetes, connect
+from mockdriver.sidecar.proxy import Proxy
+from mockdriver.sidecar.reconciler import Reconciler
+from mockdriver.sidecar.triggers import CsiDrivers, CsiNodes
+from mockdriver.sidecar.work_queue import WorkQueue
+
+log = logging.getLogger(__name__)
+
+
+@dataclass(frozen=True)
+class Settings:
+    """The options of `mockdriver node-info-sidecar`. Durations are in seconds."""
+
+    csi_address: Path
+    proxy_address: Path | None
+    kubeconfig: str | None
+    http_endpoint: tuple[str, int] | None
+    timeout: float
+    retry_interval_start: float
+    retry_interval_max: float
+    workers: int
+
+
+class Controller:
+    """Connects the informers, the work queue and the proxy."""
+
+    def __init__(self, kubernetes: Kubernetes, plugin: CsiPlugin, settings: Settings) -> None:
+        self._settings = settings
+        self._attachments = Attachments(kubernetes, plugin.name, settings.timeout)
+        self._queue = WorkQueue(
+            Reconciler(kubernetes, plugin, self._attachments).reconcile,
+            settings.retry_interval_start,
+            settings.retry_interval_max,
+            Random(),
+        )
+        self._triggers = (
+            CsiDrivers(kubernetes, plugin.name, self._queue),
+            CsiNodes(kubernetes, plugin.name, self._queue),
+        )
+        self._refreshes: set[asyncio.Task[None]] = set()
+        if settings.proxy_address is None:
+            self._attachments.on_exhausted = self._queue.request_refresh
+
+    async def run(self) -> None:
+        async with asyncio.TaskGroup() as tasks:
+            for informer in (self._attachments, *self._triggers):
+                tasks.create_task(informer.run())
+            for _ in range(self._settings.workers):
+                tasks.create_task(self._queue.run_worker())
+
+    def publishing(self, node_id: str, volume_id: str) -> None:
+        for node in self._queue.names_of(node_id):
+            self._attachments.record(node, volume_id)
+
+    def exhausted(self, node_id: str) -> asyncio.Task[None]:
+        task = asyncio.create_task(self._refresh(node_id))
+        self._refreshes.add(task)  # the event loop keeps only a weak reference
+        task.add_done_callback(self._refreshes.remove)
+        return task
+
+    async def _refresh(self, node_id: str) -> None:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(self._settings.timeout):
+                for informer in self._triggers:  # just after a start, node and period are unknown
+                    await informer.synced.wait()
+        await asyncio.gather(*map(self._queue.refresh_now, self._queue.names_of(node_id)))
+
+
+async def run(settings: Settings) -> None:
+    """Run until cancelled. Raises ConfigurationError."""
+    registry = CollectorRegistry()
+    if settings.http_endpoint is not None:
+        _serve_metrics(*settings.http_endpoint, registry)
+    kubernetes = await connect(settings.kubeconfig)
+    async with open_channel(settings.csi_address) as channel, AsyncExitStack() as stack:
+        plugin = CsiPlugin(channel, settings.timeout, registry)
+        log.info("Connecting to the CSI driver at %s", settings.csi_address)
+        await plugin.wait_for_name()
+        controller = Controller(kubernetes, plugin, settings)
+        if settings.proxy_address is not None:
+            proxy = Proxy(channel, controller)
+            await stack.enter_async_context(_serve_proxy(settings.proxy_address, proxy))
+        log.info("Processing node registrations of the driver %s", plugin.name)
+        await controller.run()
+
+
+def _serve_metrics(host: str, port: int, registry: CollectorRegistry) -> None:
+    try:
+        server, _ = start_http_server(port, host, registry)
+    except OSError as error:
+        raise ConfigurationError(f"--http-endpoint {host}:{port}: {error.strerror}") from error
+    log.info("Serving metrics on port %d", server.server_port)
+
+
+@asynccontextmanager
+async def _serve_proxy(path: Path, proxy: Proxy) -> AsyncIterator[None]:
+    with socket.socket(socket.AF_UNIX) as probe:  # gRPC would replace a socket that is in use
+        if probe.connect_ex(str(path)) == 0:
+            raise ConfigurationError(
+                f"--proxy-address {str(path)!r}: another process listens there; use a new path"
+            )
+    server = grpc.aio.server(handlers=[proxy])
+    try:
+        server.add_insecure_port(grpc_target(path))
+    except RuntimeError as error:
+        raise ConfigurationError(
+            f"--proxy-address {str(path)!r}: cannot listen; use a new path in a writable directory"
+        ) from error
+    await server.start()
+    try:
+        yield
+    finally:
+        await server.stop(grace=1)

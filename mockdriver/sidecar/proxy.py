@@ -1,0 +1,74 @@
+"""A gRPC proxy between csi-attacher and the driver.
+
+It forwards requests and responses unchanged. It records each volume before it is published, and
+holds back RESOURCE_EXHAUSTED briefly so that the node's count is corrected first.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from functools import partial
+from typing import Any, Protocol
+
+import grpc
+
+from csi_spec import csi_pb2
+
+log = logging.getLogger(__name__)
+
+_PUBLISH = "/csi.v1.Controller/ControllerPublishVolume"
+_MAX_REFRESH_WAIT_SECONDS = 5.0
+
+
+class PublishObserver(Protocol):
+    def publishing(self, node_id: str, volume_id: str) -> None: ...
+
+    def exhausted(self, node_id: str) -> asyncio.Task[None]:
+        """Start a refresh of the node's count."""
+
+
+class Proxy(grpc.GenericRpcHandler):
+    """Forwards unary RPCs, which are all that csi-attacher uses."""
+
+    def __init__(self, channel: grpc.aio.Channel, observer: PublishObserver) -> None:
+        self._channel = channel
+        self._observer = observer
+
+    def service(
+        self, handler_call_details: grpc.HandlerCallDetails
+    ) -> grpc.RpcMethodHandler[Any, Any]:
+        forward = partial(self._forward, handler_call_details.method)
+        return grpc.unary_unary_rpc_method_handler(forward)
+
+    async def _forward(self, method: str, request: bytes, context: Any) -> bytes:
+        publish = None
+        if method == _PUBLISH:
+            publish = csi_pb2.ControllerPublishVolumeRequest.FromString(request)
+            if publish.volume_id:
+                self._observer.publishing(publish.node_id, publish.volume_id)
+        call: grpc.aio.UnaryUnaryMultiCallable[bytes, bytes] = self._channel.unary_unary(method)
+        try:
+            response = await call(
+                request,
+                timeout=context.time_remaining(),
+                metadata=context.invocation_metadata(),
+                wait_for_ready=True,  # csi-attacher exits if its first requests fail
+            )
+        except grpc.aio.AioRpcError as error:
+            if publish is not None and error.code() is grpc.StatusCode.RESOURCE_EXHAUSTED:
+                await self._wait_for_refresh(publish.node_id, context.time_remaining())
+            await context.abort(error.code(), error.details(), tuple(error.trailing_metadata()))
+        return response
+
+    async def _wait_for_refresh(self, node_id: str, time_remaining: float | None) -> None:
+        # After its deadline, the attacher would see DEADLINE_EXCEEDED instead of the real error.
+        timeout = _MAX_REFRESH_WAIT_SECONDS
+        if time_remaining is not None:
+            timeout = min(timeout, time_remaining / 2)
+        _, unfinished = await asyncio.wait([self._observer.exhausted(node_id)], timeout=timeout)
+        if unfinished:
+            log.warning(
+                "Returning RESOURCE_EXHAUSTED for node id %r while its refresh is still running",
+                node_id,
+            )
