@@ -9,8 +9,8 @@ DASHBOARD ?= 127.0.0.1:0
 environment = python=$$(tools/find-python) && "$$python" -m tools.environment
 venv := .venv/bin
 
-# Programs that win over the ones that are built here.
-programs := $(if $(PROGRAMS),env MOCKDRIVER_E2E_PROGRAMS='$(PROGRAMS)')
+# Overrides for the local cluster; see docs/real-kubernetes.md.
+programs := env $(foreach name,PROGRAMS ATTACHER GATE,$(if $($(name)),MOCKDRIVER_E2E_$(name)='$($(name))'))
 
 # On all cores. A test that takes ten minutes ends with what all threads did (pyproject.toml).
 pytest := $(venv)/pytest -n auto --dist worksteal
@@ -56,7 +56,7 @@ cluster: kubernetes
 kubernetes: environment-dev
 	@$(venv)/python -m tools.kubernetes_programs
 	@$(venv)/python -m tools.go_programs grpcurl >/dev/null
-	@if $(venv)/python -m tools.real_node; then $(venv)/python -m tools.node_images; fi
+	@if $(venv)/python -m tools.real_node; then $(programs) $(venv)/python -m e2e.images; fi
 
 lint: environment-dev
 	$(venv)/ruff format --check

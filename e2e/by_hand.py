@@ -1,29 +1,28 @@
-"""A cluster for hand work: `python -m e2e.by_hand [SCENARIO]`, which is `make cluster`.
+"""Run a local Kubernetes cluster with mockdriver until Ctrl-C. This is `make cluster`.
 
-It runs until Ctrl-C, with a node for each of the first instances of the scenario, and prints what
-to try. Containers run on the nodes where this machine allows for it. Everything is in a folder that
-goes with it.
+The first instances of the scenario become nodes. Where containers can run, the driver is installed
+from the manifests in deploy/. All files are removed when the cluster stops.
 """
 
 from __future__ import annotations
 
 import argparse
-import json
 import shlex
-import shutil
 import sys
 import time
 from pathlib import Path
 
 from e2e.cluster.bench import Bench
 from e2e.cluster.cluster import Cluster, running_cluster
+from e2e.cluster.installation import DRIVER_NAME, Installation
 from e2e.cluster.processes import EndedEarly
 from e2e.cluster.programs import NoSuchProgram, Programs
+from e2e.cluster.published_volumes import create_published_volumes, is_dns_label
 from e2e.cluster.run_folder import RunFolder, run_folder
-from e2e.cluster.sidecars import FLAGS
 from e2e.cluster.signals import interrupt_at_ending_signals
 from e2e.cluster.waiting import NotSeen
 from e2e.objects.volumes import csi_driver, storage_class
+from mockdriver import testing
 from mockdriver.scenario import shipped
 from mockdriver.scenario.load import LoadedScenario, load
 from mockdriver.validation.mistakes import ScenarioMistakes
@@ -32,29 +31,29 @@ from tools.node_images import DEBIAN
 from tools.real_node import what_is_missing
 
 NODES = 5
-"""How many nodes there are at most: each is a process of 100 MiB."""
+"""The maximum number of nodes. Each needs at least 100 MiB."""
 
 BENCH = "mock"
 PERIOD_SECONDS = 10
-"""How often the kubelets ask for the limit; the least that the API server allows."""
+"""The refresh period of the allocatable count. The API server allows no less."""
 
-_LOOK_EVERY_SECONDS = 0.5
+_LOOK_EVERY_SECONDS = 1
 
 
 def main(arguments: list[str]) -> int:
     """Run a cluster until a signal ends it; return the exit code of the program."""
     parser = argparse.ArgumentParser(prog="make cluster", description=__doc__)
     parser.add_argument("scenario", nargs="?", default=shipped.DEFAULT, metavar="SCENARIO")
-    parser.add_argument("--hollow", action="store_true", help="let no container run: it is quicker")
+    parser.add_argument("--hollow", action="store_true", help="use nodes that run no containers")
     given = parser.parse_args(arguments)
     interrupt_at_ending_signals()
     try:
         scenario = load(given.scenario, story=False)
-        missing = "this was asked for" if given.hollow else what_is_missing()
+        missing = "HOLLOW=1 is set" if given.hollow else what_is_missing()
         programs = Programs.from_environment()
         with run_folder() as folder:
             try:
-                _run(given.scenario, scenario, programs, folder, missing)
+                _run(scenario, programs, folder, missing)
             except (EndedEarly, NotSeen):
                 folder.keep_logs()
                 print(f"logs of all programs: {folder.move_logs()}", file=sys.stderr)
@@ -68,85 +67,97 @@ def main(arguments: list[str]) -> int:
 
 
 def _run(
-    name: str, scenario: LoadedScenario, programs: Programs, folder: RunFolder, missing: str | None
+    scenario: LoadedScenario, programs: Programs, folder: RunFolder, missing: str | None
 ) -> None:
-    """Run it with real nodes, unless something is `missing` for them."""
-    driver_name = scenario.driver.name
+    """Run the cluster. `missing` is the reason to use hollow nodes, if there is one."""
+    instances = list(scenario.instances[:NODES])
     with (
         running_cluster(folder, programs) as cluster,
-        cluster.bench(BENCH, driver_name=driver_name) as bench,
+        cluster.bench(BENCH, driver_name=scenario.driver.name) as bench,
     ):
-        instances = list(scenario.instances[:NODES])
-        if missing is None:
-            bench.start_real_nodes(instances)
-        # With a seed, new volumes have the same names each time.
-        bench.start_driver(_scenario_argument(name, bench.folder), ["--seed=0"])
-        for sidecar in FLAGS:
-            bench.start_sidecar(sidecar)
-        bench.namespace.create(
-            csi_driver(driver_name, nodeAllocatableUpdatePeriodSeconds=PERIOD_SECONDS)
-        )
-        bench.namespace.create(storage_class(BENCH, driver=driver_name))
-        if missing is not None:
-            bench.start_nodes(instances)
-        print(_what_to_try(cluster, bench, scenario, missing), flush=True)
+        file = bench.folder / "scenario.yaml"
+        file.write_text(scenario.text, encoding="utf-8")
+        names = {id: id if is_dns_label(id) else bench.node_name(id) for id in instances}
+        with testing.start(file) as initial_state:
+            create_published_volumes(cluster.api, initial_state.control, bench.driver_name, names)
+
+        # The manifests fix the driver's name, and an agent finds its instance by node name.
+        installation = None
+        if (
+            missing is None
+            and bench.driver_name == DRIVER_NAME
+            and all(map(is_dns_label, instances))
+        ):
+            bench.start_standard_nodes(instances or ["node-1", "node-2"])
+            installation = Installation(
+                cluster, bench, ["kep-6011", "shared-data"], scenario.text, control_on_socket=True
+            )
+            installation.apply()
+        else:
+            bench.node_names = names
+            _start_on_host(bench, file, instances, hollow=missing is not None)
+        socket = bench.socket if installation is None else installation.socket
+        print(_what_to_try(cluster, bench, scenario, socket, missing), flush=True)
         while True:
             cluster.processes.require_running()
             bench.go_on()
+            if installation is not None:
+                installation.link_socket()
             time.sleep(_LOOK_EVERY_SECONDS)
 
 
-def _scenario_argument(name: str, folder: Path) -> Path | str:
-    """Return the scenario as the driver is to be given it: a pod sees `folder` alone."""
-    return Path(shutil.copy(name, folder)) if Path(name).exists() else name
+def _start_on_host(bench: Bench, scenario: Path, instances: list[str], *, hollow: bool) -> None:
+    name = bench.driver_name
+    bench.namespace.create(csi_driver(name, nodeAllocatableUpdatePeriodSeconds=PERIOD_SECONDS))
+    bench.namespace.create(storage_class(BENCH, driver=name))
+    if not hollow:
+        bench.start_real_nodes(instances)
+    bench.start_driver(scenario, ["--seed=0"])
+    for sidecar in ("csi-attacher", "csi-provisioner", "csi-resizer"):
+        bench.start_sidecar(sidecar)
+    if hollow:
+        bench.start_nodes(instances)
 
 
 def _what_to_try(
-    cluster: Cluster, bench: Bench, scenario: LoadedScenario, missing: str | None
+    cluster: Cluster, bench: Bench, scenario: LoadedScenario, socket: Path, missing: str | None
 ) -> str:
     nodes = bench.nodes
     kubectl = Path(cluster.programs.command("kubectl")[0])
-    grpcurl = BINARIES / "grpcurl"
-    machines = "\n".join(f"  {node.name} is instance {node.instance}" for node in nodes)
-    left_out = len(scenario.instances) - len(nodes)
-    surprise = json.dumps({"instance": nodes[0].instance, "disk": "by-hand"}) if nodes else "{}"
-    fault = json.dumps({"fault": FAULT})
-    more = f"\n  (and {left_out} instances without a node)" if left_out > 0 else ""
-    if missing is None:
-        look_inside = "kubectl exec first -- cat /data/began"
-    else:
-        more += f"\n  They are hollow, no container runs: {missing}."
-        look_inside = ""
+    path = ":".join(map(str, (kubectl.parent, BINARIES, Path(sys.executable).parent)))
+    lines = [f"  {node.name} (instance {node.instance})" for node in nodes]
+    if len(scenario.instances) > len(nodes):
+        lines.append(f"  Instances without a node: {len(scenario.instances) - len(nodes)}")
+    if missing is not None:
+        lines.append(f"  The nodes are hollow and run no containers: {missing}.")
+    node_list = "\n".join(lines)
     return f"""
-A cluster is up, with the driver {bench.driver_name} on the scenario {scenario.name}.
+The cluster is running the driver {bench.driver_name} with the scenario {scenario.name}.
 Nodes:
-{machines}{more}
+{node_list}
 Logs: {bench.processes.logs.parent}
 
 Try in another terminal:
 
 export KUBECONFIG={shlex.quote(str(cluster.kubeconfig))}
-export PATH={shlex.quote(str(kubectl.parent))}:{shlex.quote(str(grpcurl.parent))}:$PATH
-export SOCKET={shlex.quote(str(bench.driver.socket))}
+export PATH={shlex.quote(path)}:$PATH
+export SOCKET={shlex.quote(str(socket))}
+export MOCKDRIVER_ENDPOINT=$SOCKET
 
-kubectl get csinodes -o yaml
-# A disk that Kubernetes knows nothing of: CSINode's limit falls within {PERIOD_SECONDS} seconds.
-grpcurl -plaintext -unix -d {shlex.quote(surprise)} $SOCKET mockdriver.control.v1.Cloud/Attach
-# The next two attaches fail.
-grpcurl -plaintext -unix -d {shlex.quote(fault)} $SOCKET mockdriver.control.v1.Faults/CreateFault
+kubectl get csinode -o 'custom-columns=NODE:.metadata.name,COUNT:.spec.drivers[0].allocatable.count'
+# Attach a disk out of band. The count drops within about {PERIOD_SECONDS} seconds.
+mockdriver ctl attach {shlex.quote(nodes[0].instance) if nodes else "INSTANCE"} by-hand
+# Make the next two attach requests fail.
+mockdriver ctl fail ControllerPublishVolume code=UNAVAILABLE times=2
 kubectl apply -f - <<'END'
 {FIRST_POD}END
-kubectl wait --for=condition=Ready --timeout=60s pod/first
-{look_inside}
+kubectl wait --for=condition=Ready --timeout=2m pod/first
+{"" if missing else "kubectl exec first -- cat /data/began"}
 kubectl get volumeattachments,persistentvolumes
-
 grpcurl -plaintext -unix $SOCKET csi.v1.Controller/ListVolumes
 
-Ctrl-C here stops everything and removes its files."""
+Ctrl-C here stops the cluster and removes its files."""
 
-
-FAULT = {"rpc": "ControllerPublishVolume", "times": 2, "code": "UNAVAILABLE"}
-"""What goes wrong, to be pasted."""
 
 FIRST_POD = f"""\
 apiVersion: v1

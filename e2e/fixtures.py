@@ -18,8 +18,8 @@
 The mark takes the text of a scenario, and further options of `mockdriver serve`. It may stand at a
 module or class; the nearest one counts.
 
-With `@pytest.mark.real("i-1")` these instances have real nodes, on which containers run, and driver
-and sidecars are pods there. All else is the same, hollow nodes beside them too.
+With `@pytest.mark.real("i-1")`, those instances get real nodes that run containers, and the driver
+makes real mounts. With `@pytest.mark.gate_off`, kubelets start without the KEP-6011 feature gate.
 """
 
 from __future__ import annotations
@@ -72,9 +72,11 @@ def cluster(run: RunFolder) -> Iterator[Cluster]:
 
 
 @pytest.fixture
-def bench(cluster: Cluster) -> Iterator[Bench]:
+def bench(cluster: Cluster, request: pytest.FixtureRequest) -> Iterator[Bench]:
     """What the test's driver, sidecars, nodes and objects have in common; all go with it."""
     with cluster.bench() as bench:
+        if request.node.get_closest_marker("gate_off"):
+            bench.gate = False
         yield bench
 
 

@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Protocol
 
@@ -91,7 +92,7 @@ class Run:
 
     def kill_driver(self) -> None:
         """Kill mockdriver, be it a process or in a pod."""
-        (driver,) = (pid for pid, words in self._processes().items() if "serve" in words)
+        (driver,) = (pid for pid, words in _descendants(self.process.pid) if "serve" in words)
         os.kill(driver, signal.SIGKILL)
 
     def _processes(self) -> dict[int, list[str]]:
@@ -136,10 +137,26 @@ class Run:
         wait_until(look_while_running, what)
 
 
+def _descendants(pid: int) -> Iterator[tuple[int, list[str]]]:
+    """Yield the pid and command line of each process below `pid`, including those in pods."""
+    parents, commands = {}, {}
+    for directory in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError):  # the process has exited
+            commands[int(directory.name)] = os.fsdecode((directory / "cmdline").read_bytes())
+            stat = (directory / "stat").read_bytes()
+            parents[int(directory.name)] = int(stat.rpartition(b")")[2].split()[1])
+    family = [pid]
+    for member in family:
+        children = [child for child, parent in parents.items() if parent == member]
+        family += children
+        yield from ((child, commands[child].split("\0")) for child in children)
+
+
 def _loop_devices() -> set[Path]:
     """Return those upon volumes of any run: what is left of one does not tell whose it was."""
     files = Path("/sys/block").glob("loop*/loop/backing_file")
-    return {file for file in files if "/cloud.db.volumes/" in file.read_text(encoding="utf-8")}
+    ours = re.compile(r"/cloud\.db\.volumes/|\.csi\.example\.com/volumes/")
+    return {file for file in files if ours.search(file.read_text(encoding="utf-8"))}
 
 
 class Starter(Protocol):

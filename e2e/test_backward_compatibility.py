@@ -25,6 +25,8 @@ cloud:
     - {id: i-1, type: t, network_interfaces: 2, boot_disk: vol-boot, attached: 1, published: 8}
 """
 
+pytestmark = pytest.mark.gate_off
+
 BEFORE_THE_KEP = ("--capability=GET_NODE_INFO=off", "--capability=NODE_INFO_FROM_CONTROLLER=off")
 MISLEADING = ("--node-info-reply=misleading",)
 

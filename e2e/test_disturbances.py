@@ -87,6 +87,7 @@ def test_a_kubelet_that_is_killed_takes_down_what_it_published_before(
 
 
 @pytest.mark.scenario(SLOW_ATTACH)
+@pytest.mark.gate_off  # without the proxy, csi-attacher exits when it loses the driver
 def test_a_driver_that_is_killed_in_the_middle_of_an_attach_attaches_when_it_is_back(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:
@@ -108,6 +109,7 @@ def test_a_driver_that_is_killed_in_the_middle_of_an_attach_attaches_when_it_is_
 
 
 @pytest.mark.scenario(SCENARIO)
+@pytest.mark.gate_off  # without the proxy, csi-attacher exits when it loses the driver
 def test_a_driver_that_is_killed_while_a_volume_is_in_use_takes_it_down_when_it_is_back(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from e2e.by_hand import BENCH, FIRST_POD
+from e2e.by_hand import FIRST_POD
 from e2e.running import Starter, by_hand, needs_containers
 from tests.docs.blocks import all_blocks
 from tests.docs.transcripts import commands_of, mismatches
@@ -53,10 +53,10 @@ def test_what_is_printed_to_try_works_when_it_is_pasted(start: Starter, tmp_path
 
     assert shell.returncode == 0, shell.stdout
     assert "pod/first condition met" in shell.stdout
-    assert f"{BENCH}-on-i-a" in shell.stdout
+    assert re.search(r"i-a +9", shell.stdout)
     assert '"volumeId": "vol-shared"' in shell.stdout
-    assert '"disk": "by-hand"' in shell.stdout
-    assert '"code": "UNAVAILABLE"' in shell.stdout
+    assert "by-hand" in shell.stdout
+    assert "UNAVAILABLE" in shell.stdout
 
 
 @pytest.mark.parametrize("options", [("--hollow",), pytest.param((), marks=needs_containers)])

@@ -10,7 +10,6 @@ from e2e.cluster.bench import Bench
 from e2e.cluster.cluster import Cluster
 from e2e.cluster.mock_driver import MockDriver
 from e2e.cluster.namespace import Namespace
-from e2e.cluster.node import Node
 from e2e.cluster.waiting import wait_until
 from e2e.fixtures import StartNodes
 from e2e.objects.kinds import POD, Json
@@ -43,6 +42,7 @@ KUBELET_GIVES_UP_SECONDS = 200.0
 """Longer than a kubelet waits for a volume: 2 minutes and 3 seconds, a constant in its code."""
 
 
+@pytest.mark.gate_off
 @pytest.mark.scenario(THREE_MACHINES)
 def test_csinode_follows_interfaces_and_disks_that_come_and_go_out_of_band(
     driver: MockDriver, nodes: StartNodes, namespace: Namespace
@@ -57,7 +57,7 @@ def test_csinode_follows_interfaces_and_disks_that_come_and_go_out_of_band(
     newest = driver.control.calls().last().sequence
 
     for machine, count in zip(machines, [3, 3, 4], strict=True):
-        wait_for_count(machine, driver, count)
+        machine.wait_for_count(driver.name, count)
         # It took one period: the first question after the change had the answer.
         asked = driver.control.calls("NodeGetInfo", node_id=machine.instance, after=newest).list()
         assert asked[0].response["max_volumes_per_node"] == count
@@ -97,6 +97,7 @@ class FullNode:
 def full_node_bench(cluster: Cluster) -> Iterator[Bench]:
     """A bench of the session, whose driver has two slots."""
     with cluster.bench() as bench:
+        bench.gate = False
         file = bench.folder / "scenario.yaml"
         file.write_text(TWO_SLOTS, encoding="utf-8")
         bench.start_driver(file)
@@ -147,14 +148,6 @@ def test_a_kubelet_that_gives_up_asks_for_the_limit_again_and_fails_the_pod(
         "vol-held",
         "vol-by-hand",
     ]
-
-
-def wait_for_count(machine: Node, driver: MockDriver, count: int) -> None:
-    """Return when CSINode has this limit."""
-    wait_until(
-        lambda: machine.allocatable_count(driver.name) == count,
-        f"CSINode {machine.name} has the limit {count}",
-    )
 
 
 def failed(namespace: Namespace, pod: str) -> Json | None:

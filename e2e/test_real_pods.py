@@ -52,7 +52,7 @@ cloud:
   instances: [{id: i-full, type: t}, {id: i-free, type: t}]
   disks: [{id: vol-1}]
 """
-NOT_IN_THIS_TEST_SECONDS = 600
+NOT_IN_THIS_TEST_SECONDS = 1_000_000
 KUBELET_GIVES_UP_SECONDS = 240.0
 """Longer than a kubelet waits for a volume: 2 minutes and 3 seconds, a constant in its code."""
 
@@ -94,25 +94,28 @@ def test_two_pods_of_one_node_see_the_same_file_and_a_third_finds_it_later(
 def test_the_network_of_a_nodes_pods_has_an_address_that_does_not_go_with_one_of_them(
     bench: Bench,
 ) -> None:
+    bench.namespace.start_pod("pod", claims=[])
+    bench.namespace.wait_until_ready("pod")
     with network_of(bench.nodes[0].process.pid):
         interfaces = json.loads(subprocess.check_output(["ip", "-json", "link"]))
 
     addresses = [interface["address"] for interface in interfaces]
-    assert len(addresses) > 2  # the driver's is there
+    assert len(addresses) > 3  # loopback, bridge, uplink and the pod
     assert len(set(addresses)) == len(addresses)
 
 
 @pytest.mark.scenario(SCENARIO)
 @pytest.mark.real("i-1")
 def test_a_driver_that_is_killed_while_a_pod_writes_comes_back_and_nothing_is_lost(
-    driver: MockDriver, attacher: Sidecar, namespace: Namespace
+    bench: Bench, driver: MockDriver, attacher: Sidecar, namespace: Namespace
 ) -> None:
     namespace.claim_disk("vol-1")
     namespace.start_pod("writer", claims=["vol-1"], script=COUNT)
     namespace.wait_until_ready("writer")
 
     driver.kill()
-    driver.wait_until_ready()
+    driver.start()
+    bench.start_sidecar("csi-attacher")
 
     attached = driver.control.cloud.ListAttachments().attachments
     assert [(each.instance, each.disk) for each in attached] == [("i-1", "vol-1")]

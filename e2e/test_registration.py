@@ -24,7 +24,7 @@ cloud:
     - {id: rack/No_Type, zone: eu-1c}
 """
 
-pytestmark = pytest.mark.scenario(SCENARIO)
+pytestmark = [pytest.mark.scenario(SCENARIO), pytest.mark.gate_off]
 
 
 def test_csinode_has_id_topology_keys_and_limit_and_the_node_has_its_labels(

@@ -6,6 +6,7 @@ programs of the end-to-end suite. What has not changed is not built again. Stand
 
 from __future__ import annotations
 
+import json
 import platform
 import re
 import shutil
@@ -13,10 +14,11 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 from tools.bare_machine import CACHE, ROOT
-from tools.kubernetes_programs import BINARIES
+from tools.kubernetes_programs import BINARIES, programs
 from tools.one_at_a_time import one_at_a_time
 
 IMAGES = CACHE / "kubernetes" / "images"
@@ -26,7 +28,8 @@ UNPACKED = IMAGES / "containerd"
 DEBIAN = "localhost/debian:e2e"
 """Debian with Python. Sleeps if nothing else is asked for, so it serves pods' sandboxes too."""
 
-DRIVER = "localhost/mockdriver:e2e"
+DRIVER = "docker.io/library/mockdriver:dev"
+"""The full name of `mockdriver:dev`, which the manifests use."""
 
 _AGNHOST = "localhost/agnhost:e2e"
 _BASH = "localhost/bash:e2e"
@@ -78,8 +81,8 @@ RUN ln -sf bash /bin/sh
 """The suite's scripts are for a shell that knows more than Debian's."""
 
 
-def main() -> None:
-    """Build all images, and unpack them; raises SystemExit if one cannot be built."""
+def main(command_of: Callable[[str], list[str]] = lambda name: [str(BINARIES / name)]) -> None:
+    """Build and unpack all images. `command_of` returns the binary and flags of a sidecar."""
     with one_at_a_time("node-images"):
         began = time.monotonic()
         IMAGES.mkdir(parents=True, exist_ok=True)
@@ -91,6 +94,10 @@ def main() -> None:
             _BASH: _build(_BASH, IMAGES, _BASH_FILE),
             DRIVER: _build(DRIVER, ROOT, (ROOT / "Dockerfile").read_text(encoding="utf-8")),
         }
+        for program in programs():
+            if program.name.startswith("csi-"):
+                image = f"registry.k8s.io/sig-storage/{program.name}:{program.version}"
+                built[image] = _build_sidecar(image, *command_of(program.name))
         _unpack(built, _names_in_the_suite())
         print(f"node_images: ready after {time.monotonic() - began:.0f} s", flush=True)
 
@@ -140,6 +147,12 @@ def _build(image: str, context: Path, file: str) -> str:
     return printed.split()[-1]
 
 
+def _build_sidecar(image: str, path: str, *flags: str) -> str:
+    binary = Path(path)
+    copy, entrypoint = json.dumps([binary.name, "/sidecar"]), json.dumps(["/sidecar", *flags])
+    return _build(image, binary.parent, f"FROM {DEBIAN}\nCOPY {copy}\nENTRYPOINT {entrypoint}\n")
+
+
 def _names_in_the_suite() -> dict[str, str]:
     """Return what Kubernetes' storage suite calls its images, which has their versions."""
     listed = _run(str(BINARIES / "storage.test"), "--list-images").split()
@@ -158,7 +171,7 @@ def _unpack(built: dict[str, str], other_names: dict[str, str]) -> None:
     print("node_images: unpacking …", flush=True)
     with tempfile.TemporaryDirectory(dir=IMAGES) as layout:
         for image in built:
-            _buildah("push", "--quiet", image, f"oci:{layout}:{image}")
+            _buildah("push", "--quiet", "--disable-compression", image, f"oci:{layout}:{image}")
         shutil.rmtree(UNPACKED, ignore_errors=True)
         alone = ("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
         names = [word for name, image in other_names.items() for word in (image, name)]

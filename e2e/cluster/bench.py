@@ -5,6 +5,7 @@ Benches share the control plane and nothing else, so that tests cannot disturb e
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
@@ -12,12 +13,12 @@ from e2e.cluster.control_plane import ControlPlane
 from e2e.cluster.mock_driver import MockDriver
 from e2e.cluster.namespace import BENCH_LABEL, Namespace
 from e2e.cluster.node import HollowNodes, Node, NodeKind
-from e2e.cluster.places import Beside, Place
-from e2e.cluster.processes import Process, Processes
+from e2e.cluster.processes import Processes
 from e2e.cluster.programs import Programs
 from e2e.cluster.real_nodes import RealNodes
 from e2e.cluster.run_folder import RunFolder
 from e2e.cluster.sidecars import Sidecar
+from e2e.cluster.users import NODE_INFO_SIDECAR
 from mockdriver.server.kubelet_registration import path_component
 
 DOMAIN = "csi.example.com"
@@ -48,14 +49,22 @@ class Bench:
         self.sidecars: list[Sidecar] = []
         self._restarts_left = _RESTARTS
         self._api = plane.api
-        self._run = run
         self._programs = programs
         self._driver: MockDriver | None = None
-        self._kubelets = self.folder / "k"
-        self._kubelets.mkdir(parents=True)
+        self.kubelets = self.folder / "k"
+        self.kubelets.mkdir(parents=True)
         self._hollow = HollowNodes(plane.entrance, programs)
-        self._real = RealNodes(self.folder / "m", self._kubelets, run, plane, programs)
-        self._place: Place = Beside(self.processes, programs, sidecar_kubeconfigs)
+        self.real = RealNodes(
+            self.folder / "m", self.kubelets, run, plane, programs, self.processes
+        )
+        self._kubeconfigs = sidecar_kubeconfigs
+        self._attacher_socket: Path | None = None
+        self.socket = self.folder / "csi.sock"
+        """The controller socket that sidecars connect to."""
+        self.node_names: dict[str, str] = {}
+        """Overrides `node_name` for these instance ids."""
+        self.gate = programs.gate
+        """Whether new kubelets get the CSIControllerGetNodeInfo feature gate."""
 
     @property
     def has_driver(self) -> bool:
@@ -68,61 +77,83 @@ class Bench:
         assert self._driver is not None, "no driver was started"
         return self._driver
 
-    def start_driver(self, scenario: Path | str, flags: Sequence[str] = ()) -> MockDriver:
-        """Start mockdriver on a scenario: a file, or the name of a shipped one.
+    def start_driver(
+        self, scenario: Path | str, flags: Sequence[str] = (), *, node_info: bool = True
+    ) -> MockDriver:
+        """Start mockdriver with a scenario file or name, and wait for existing nodes to register.
 
-        It registers the nodes that there are.
+        With the feature gate on, this also calls `start_node_info` unless `node_info` is false.
         """
         self._driver = MockDriver(
             name=self.driver_name,
             scenario=scenario,
-            flags=flags,
+            flags=["--node-mounts=bind", *flags] if self.real.started else flags,
             folder=self.folder,
-            logs=self.processes.logs,
-            place=self._place,
+            kubelets=self.kubelets,
+            processes=self.processes,
         )
         self._driver.start()
+        if self.gate and node_info:
+            self.start_node_info()
         for node in self.nodes:
             node.wait_until_registered(self.driver_name)
         return self._driver
 
-    def start_sidecar(self, name: str, flags: Sequence[str] = ()) -> Sidecar:
-        """Start a sidecar on the driver's socket; `flags` are more than those that it needs."""
-        sidecar = Sidecar(name, flags, self.driver.socket, self._place)
-        sidecar.start()
-        self.sidecars.append(sidecar)
-        return sidecar
+    def start_node_info(self, flags: Sequence[str] = (), *, proxy: bool = True) -> Sidecar:
+        """Start the caller of ControllerGetNodeInfo: our sidecar, or the user's own attacher."""
+        if self._programs.attacher is not None:
+            return self.start_sidecar("csi-attacher", flags)
+        if proxy:
+            self._attacher_socket = self.folder / "attacher.sock"
+            flags = [f"--proxy-address={self._attacher_socket}", *flags]
+        return self.start_sidecar(NODE_INFO_SIDECAR, flags)
 
-    def start_nodes(self, instances: Sequence[str]) -> list[Node]:
-        """Start a hollow node for each instance; return them when all are registered."""
-        nodes = self._start([self._node(instance, self._hollow) for instance in instances])
-        for node in nodes:
+    def start_sidecar(self, name: str, flags: Sequence[str] = ()) -> Sidecar:
+        """Start a sidecar with additional flags. It replaces a running one of the same name."""
+        for previous in [sidecar for sidecar in self.sidecars if sidecar.name == name]:
+            previous.stop()
+            self.sidecars.remove(previous)
+        socket = (self._attacher_socket if name == "csi-attacher" else None) or self.socket
+        flags = [f"--kubeconfig={self._kubeconfigs[name]}", f"--csi-address={socket}", *flags]
+        if name == NODE_INFO_SIDECAR:
+            command = [sys.executable, "-m", "mockdriver", name, *flags]
+        else:
+            command = self._programs.command(name, "--v=4", *flags)
+        self.sidecars.append(Sidecar(name, command, self.processes))
+        return self.sidecars[-1]
+
+    def start_nodes(self, instances: Sequence[str], *, registered: bool = True) -> list[Node]:
+        """Start a hollow node for each instance, and wait until all are Ready and `registered`."""
+        nodes = self._start({id: self.node_name(id) for id in instances}, self._hollow)
+        for node in nodes if registered else ():
             node.wait_until_registered(self.driver_name)
         return nodes
 
     def start_real_nodes(self, instances: Sequence[str]) -> list[Node]:
-        """Start a real node for each instance; return them when all are Ready.
-
-        To be done before the driver is started: it runs on the first of them, in a pod, and so do
-        its sidecars.
-        """
+        """Start real nodes for a driver that runs on the host. Call it before `start_driver`."""
         assert self._driver is None, "the driver has been started"
-        nodes = self._start([self._node(instance, self._real) for instance in instances])
-        if isinstance(self._place, Beside):
-            self._place = self._real.pods_on(nodes[0], self.name)
-        return nodes
+        return self._start({id: self.node_name(id) for id in instances}, self.real)
+
+    def start_standard_nodes(self, names: Sequence[str]) -> list[Node]:
+        """Start real nodes for an `Installation`. Their names are also their instance ids."""
+        self.real.standard_paths = True
+        return self._start({name: name for name in names}, self.real)
+
+    def node_name(self, instance: str) -> str:
+        """Return a name that differs from the instance id, so that tests catch a mix-up."""
+        letters = "".join(c if c.isalnum() and c.isascii() else "-" for c in instance.lower())
+        return self.node_names.get(instance) or f"{self.name}-on-{letters[-40:]}".rstrip("-")
 
     def go_on(self) -> None:
-        """Start driver and sidecars again if they have ended, as kubelets do with those in pods.
+        """Restart the driver and the sidecars if they have exited, as a kubelet would.
 
-        Raises EndedEarly for another program, and when one ends again and again.
+        Raises EndedEarly if another process has exited, or after too many restarts.
         """
-        all_started: list[MockDriver | Sidecar] = [self.driver, *self.sidecars]
-        for started in all_started:
-            program = started.program
-            if isinstance(program, Process) and program.ended_by_itself and self._restarts_left:
+        restartable: list[MockDriver | Sidecar | None] = [self._driver, *self.sidecars]
+        for started in restartable:
+            if started and started.process.ended_by_itself and self._restarts_left:
                 self._restarts_left -= 1
-                program.wait_for_its_end()
+                started.process.wait_for_its_end()
                 started.start()
         self.processes.require_running()
 
@@ -131,22 +162,22 @@ class Bench:
         if self._driver is not None:
             self._driver.close_control()
         self.processes.stop()
-        self._real.clean_up()
+        self.real.clean_up()
 
-    def _node(self, instance: str, kind: NodeKind) -> Node:
-        # The name must not be the instance's id: who mixes them up is to be found out.
-        letters = "".join(c if c.isalnum() and c.isascii() else "-" for c in instance.lower())
-        return Node(
-            f"{self.name}-on-{letters}".rstrip("-"),
-            instance,
-            kind,
-            folder=self._kubelets / path_component(instance),
-            labels={BENCH_LABEL: self.name},
-            api=self._api,
-            processes=self.processes,
-        )
-
-    def _start(self, nodes: list[Node]) -> list[Node]:
+    def _start(self, names: Mapping[str, str], kind: NodeKind) -> list[Node]:
+        nodes = [
+            Node(
+                name,
+                instance,
+                kind,
+                folder=self.kubelets / path_component(instance),
+                labels={BENCH_LABEL: self.name},
+                api=self._api,
+                processes=self.processes,
+                gate=self.gate,
+            )
+            for instance, name in names.items()
+        ]
         for node in nodes:
             node.start()
         for node in nodes:

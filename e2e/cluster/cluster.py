@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -14,7 +15,9 @@ from e2e.cluster.control_plane import ControlPlane, control_plane
 from e2e.cluster.processes import Processes
 from e2e.cluster.programs import Programs
 from e2e.cluster.run_folder import RunFolder
-from e2e.cluster.sidecars import allow_sidecars
+from e2e.cluster.sidecars import create_account
+from e2e.cluster.users import SIDECAR_RULES
+from e2e.objects.kinds import Json
 from tools import real_node
 
 
@@ -30,10 +33,12 @@ class Cluster:
         self._plane = plane
         self._numbers = itertools.count(1)
         plane.start_etcd()
-        plane.start_api_server()
+        plane.start_api_server(gate=programs.gate)
         plane.start_controllers()
         plane.start_scheduler()
-        self._sidecars = allow_sidecars(self.api, plane.entrance, folder.path)
+        self._sidecars = {
+            name: self.create_account(name, rules) for name, rules in SIDECAR_RULES.items()
+        }
 
     @property
     def api(self) -> Api:
@@ -44,6 +49,22 @@ class Cluster:
     def kubeconfig(self) -> Path:
         """The administrator's kubeconfig."""
         return self._plane.kubeconfig
+
+    def kubectl_command(self, *arguments: str) -> list[str]:
+        return self.programs.command("kubectl", f"--kubeconfig={self.kubeconfig}", *arguments)
+
+    def kubectl(self, *arguments: str) -> str:
+        """Run kubectl as the administrator, and return its output."""
+        return subprocess.check_output(self.kubectl_command(*arguments), text=True)  # noqa: S603
+
+    def create_account(self, name: str, rules: list[Json]) -> Path:
+        """Create a ServiceAccount with these RBAC rules, and return its kubeconfig."""
+        return create_account(self.api, self._plane.entrance, self._folder.path, name, rules)
+
+    def restart_api_server(self, *, gate: bool) -> None:
+        """Kill the API server, and start it with the KEP-6011 feature gate on or off."""
+        self._plane.api_server.kill()
+        self._plane.start_api_server(gate=gate)
 
     def start_snapshot_controller(self, flags: Sequence[str] = ()) -> None:
         """Let the cluster have snapshots; to be done before a sidecar looks for them."""

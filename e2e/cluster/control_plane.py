@@ -13,7 +13,7 @@ from e2e.cluster.gateway import Gateway
 from e2e.cluster.held_port import LOOPBACK, held_port
 from e2e.cluster.machine import API_ADDRESS
 from e2e.cluster.processes import Process, Processes
-from e2e.cluster.programs import Programs
+from e2e.cluster.programs import Programs, gate_flags
 from e2e.cluster.waiting import wait_until
 from e2e.objects.kinds import CLUSTER_ROLE, NAMESPACE
 
@@ -57,9 +57,9 @@ class ControlPlane:
             "--log-level=warn",
         )
 
-    def start_api_server(self) -> None:
+    def start_api_server(self, *, gate: bool) -> None:
         """Start the API server, and return when it is ready."""
-        self._certificates.mkdir()
+        self._certificates.mkdir(exist_ok=True)
         tokens = self._folder / "tokens.csv"
         admin = users.ADMINISTRATOR
         groups = ",".join(admin.groups)
@@ -67,8 +67,9 @@ class ControlPlane:
         tokens.chmod(0o600)
         # The server makes this key, and a certificate, before it reads the key of the accounts.
         key = self._certificates / "apiserver.key"
-        self._start(
+        self.api_server = self._start(
             "kube-apiserver",
+            *gate_flags(gate),
             f"--etcd-servers={self._etcd}",
             f"--bind-address={LOOPBACK}",
             f"--secure-port={self._port}",

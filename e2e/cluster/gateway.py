@@ -58,6 +58,18 @@ class Gateway:
             listening = socket.create_server(("", _API_PORT))
         self._serve(listening, lambda _: socket.create_connection((LOOPBACK, self._port)))
 
+    def add_service(self, router: int, address: str, port: int, pod: Callable[[], str]) -> None:
+        """Forward a Service address to `pod()`, in the network namespace of process `router`."""
+
+        def connect(_: socket.socket) -> socket.socket:
+            target = pod()
+            with network_of(router):
+                return socket.create_connection((target, port))
+
+        with network_of(router):
+            listening = socket.create_server((address, port))
+        self._serve(listening, connect)
+
     def __exit__(self, *_: object) -> None:
         """Take no more connections; those that are there end with the programs that have them."""
         for listening in self._listening:
@@ -103,6 +115,8 @@ def _carry(one: socket.socket, connect: _Connect) -> None:
 
 
 def _pump(source: socket.socket, target: socket.socket) -> None:
+    if target.family == socket.AF_INET:
+        target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     with suppress(OSError):
         while data := source.recv(_CHUNK_BYTES):
             target.sendall(data)

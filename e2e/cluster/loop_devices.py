@@ -6,12 +6,14 @@ It takes it away with the pod. If kubelet and pod are killed, both devices would
 from __future__ import annotations
 
 import subprocess
+from itertools import chain
 from pathlib import Path
 
 
 def detach(folder: Path) -> None:
     """Detach those upon volumes of drivers of a run whose programs have ended."""
-    for file in folder.glob("*/*.volumes/*/*"):  # images, and nodes of the driver's devices
+    patterns = ("*/*.volumes/*/*", "*/m/*/data/*/volumes/*/*")  # on the host, and installed
+    for file in chain(*map(folder.glob, patterns)):  # images, and nodes of the driver's devices
         for device in _losetup("--noheadings", "--output=NAME", f"--associated={file}").split():
             _losetup("--detach", device)
 

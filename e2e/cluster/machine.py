@@ -44,7 +44,7 @@ class Machine:
     name: str
     scratch: str
     folders: Sequence[str]
-    shared: str
+    shared: Sequence[str]
     places: Mapping[str, str]
     address: str
     cgroup: str
@@ -101,7 +101,7 @@ def _change_root(machine: Machine) -> None:
     _run("mount", "-t", "sysfs", "sysfs", f"{root}/sys")
     _run("mount", "-t", "tmpfs", "tmpfs", f"{root}/run")
     binds = [("--bind", folder, folder) for folder in machine.folders]
-    binds += [("--rbind", path, path) for path in ("/dev", "/sys/fs/cgroup", machine.shared)]
+    binds += [("--rbind", path, path) for path in ("/dev", "/sys/fs/cgroup", *machine.shared)]
     binds += [("--rbind", source, target) for target, source in machine.places.items()]
     for how, source, target in binds:
         Path(root + target).mkdir(parents=True, exist_ok=True)

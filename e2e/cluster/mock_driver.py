@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Sequence
 from pathlib import Path
 
 from e2e.cluster.calls import Calls
-from e2e.cluster.places import Place
-from e2e.cluster.processes import Program
+from e2e.cluster.processes import Process, Processes
 from e2e.cluster.waiting import wait_until
 from mockdriver.client import ControlClient
+from mockdriver.testing.process import environment_without_settings
 
 
 class MockDriver:
@@ -22,24 +23,25 @@ class MockDriver:
         scenario: Path | str,
         flags: Sequence[str],
         folder: Path,
-        logs: Path,
-        place: Place,
+        kubelets: Path,
+        processes: Processes,
     ) -> None:
         self.name = name
         self.socket = folder / "csi.sock"
         self._folder = folder
         self._flags = ["--scenario", str(scenario), *flags]
-        self._place = place
-        self._program: Program | None = None
+        self._kubelets = kubelets
+        self._processes = processes
+        self._process: Process | None = None
         self._ready = folder / "ready.json"
-        self.calls = Calls(logs / "calls")
+        self.calls = Calls(processes.logs / "calls")
         self._control: ControlClient | None = None
 
     @property
-    def program(self) -> Program:
+    def process(self) -> Process:
         """The program that runs, or ran last."""
-        assert self._program is not None, "not started yet"
-        return self._program
+        assert self._process is not None, "not started yet"
+        return self._process
 
     @property
     def control(self) -> ControlClient:
@@ -60,14 +62,15 @@ class MockDriver:
     def start(self) -> None:
         """Start it and wait until it is ready; raises EndedEarly if it ends instead."""
         self._ready.unlink(missing_ok=True)  # of one that was killed
-        self._program = self._place.start_driver(self._arguments())
+        command = [sys.executable, "-m", "mockdriver", *self._arguments()]
+        self._process = self._processes.start("mockdriver", command, environment_without_settings())
         self.wait_until_ready()
 
     def wait_until_ready(self) -> None:
-        """Return when it answers. In a pod that was killed it does so again by itself."""
+        """Return when it answers."""
 
         def is_ready() -> bool:
-            self.program.require_running()
+            self.process.require_running()
             return self._ready.exists()
 
         wait_until(is_ready, "mockdriver is ready")
@@ -75,12 +78,12 @@ class MockDriver:
     def stop(self) -> int:
         """Stop it by SIGTERM, and return its exit code."""
         self.close_control()
-        return self.program.stop()
+        return self.process.stop()
 
     def kill(self) -> None:
         """Kill it: calls in flight end nowhere, sockets stay."""
         self.close_control()
-        self.program.kill()
+        self.process.kill()
         self._ready.unlink(missing_ok=True)  # or it would seem to be back
 
     def _arguments(self) -> list[str]:
@@ -90,7 +93,7 @@ class MockDriver:
             *("--endpoint", str(self.socket), "--role", "controller"),
             *("--node-socket-dir", str(self._folder / "nodes")),
             "--kubelet-registration-dir",
-            str(self._folder / "k" / "{node}" / "plugins_registry"),
+            str(self._kubelets / "{node}" / "plugins_registry"),
             *("--state", str(self._folder / "cloud.db")),
             *("--ready-file", str(self._ready)),
             *("--journal", str(self.calls.journal)),

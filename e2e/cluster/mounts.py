@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import subprocess
+from functools import cache
 from pathlib import Path
 
 from e2e.cluster import linux
 
 
+@cache  # a second cluster in this process uses the same namespace
 def have_our_own() -> None:
     """Let no mount that we make be seen elsewhere on this machine; raises PermissionError."""
     linux.unshare(linux.CLONE_NEWNS)

@@ -24,7 +24,7 @@ from e2e.objects.kinds import (
     Kind,
 )
 from e2e.objects.pods import pod
-from e2e.objects.volumes import claim_of_volume, persistent_volume
+from e2e.objects.volumes import claim_of_volume, persistent_volume, volume_attachment
 
 BENCH_LABEL = "e2e.mockdriver.example.com/bench"
 """The label of nodes that tells whose they are: pods of a test run on its own nodes only."""
@@ -78,6 +78,22 @@ class Namespace:
         wait_until(
             lambda: self.get(CLAIM, disk)["status"].get("phase") == "Bound", f"{disk} is bound"
         )
+
+    def attach(self, disk: str, node: str) -> str:
+        """Create a PersistentVolume and a VolumeAttachment, and return the attachment's name."""
+        volume = self.volume_name(disk)
+        self.create(persistent_volume(volume, driver=self.driver, disk=disk))
+        created = self.create(volume_attachment(volume, driver=self.driver, disk=disk, node=node))
+        return str(created["metadata"]["name"])
+
+    def wait_for_attachment(self, disk: str, field: str = "attached") -> Json:
+        """Return the disk's VolumeAttachment as soon as this field of its status is set."""
+
+        def look() -> Json | None:
+            attachment = self.attachment_of(disk)
+            return attachment if attachment and attachment["status"].get(field) else None
+
+        return wait_until(look, f"the VolumeAttachment of {disk} has status.{field}")
 
     def start_pod(self, name: str, *, claims: Sequence[str], **spec: Any) -> None:
         """Make a pod that runs on a node of this test, with these claims; nothing is waited for."""

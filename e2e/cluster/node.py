@@ -9,7 +9,7 @@ from typing import Protocol
 from e2e.cluster import users
 from e2e.cluster.api import Api
 from e2e.cluster.processes import Process, Processes
-from e2e.cluster.programs import Programs
+from e2e.cluster.programs import Programs, gate_flags
 from e2e.cluster.waiting import wait_until
 from e2e.objects.kinds import CSI_NODE, NODE, Json
 
@@ -40,10 +40,13 @@ class Node:
         labels: Mapping[str, str],
         api: Api,
         processes: Processes,
+        gate: bool,
     ) -> None:
         self.name = name
         self.instance = instance
         self.folder = folder
+        self.gate = gate
+        """Whether the kubelet starts with the CSIControllerGetNodeInfo feature gate."""
         self.first_labels = ",".join(f"{key}={value}" for key, value in labels.items())
         self._kind = kind
         self._api = api
@@ -59,6 +62,11 @@ class Node:
     def kill(self) -> None:
         """Kill it; it can be started again, and then knows of no mount."""
         self.process.kill()
+
+    def restart(self, *, gate: bool) -> None:
+        self.kill()
+        self.gate = gate
+        self.start()
 
     @property
     def process(self) -> Process:
@@ -81,9 +89,22 @@ class Node:
 
     def registered(self, driver: str) -> Json | None:
         """Return what CSINode says of a driver now, if anything."""
+        return self._entry("drivers", driver)
+
+    def registration(self, driver: str) -> Json | None:
+        """Return the driver's entry in `spec.driverRegistrations`, which the kubelet writes."""
+        return self._entry("driverRegistrations", driver)
+
+    def wait_for_count(self, driver: str, count: int) -> None:
+        wait_until(
+            lambda: self.allocatable_count(driver) == count,
+            f"CSINode {self.name} has the allocatable count {count}",
+        )
+
+    def _entry(self, field: str, driver: str) -> Json | None:
         found = self._api.find(CSI_NODE, self.name)
-        drivers = (found or {}).get("spec", {}).get("drivers") or []
-        return next((entry for entry in drivers if entry["name"] == driver), None)
+        entries = (found or {}).get("spec", {}).get(field) or []
+        return next((entry for entry in entries if entry["name"] == driver), None)
 
     def allocatable_count(self, driver: str) -> int | None:
         """Return the limit in CSINode; nothing where there is none."""
@@ -115,6 +136,7 @@ class HollowNodes:
             f"-root-dir={node.folder}",
             f"-labels={node.first_labels}",
             "-v=3",
+            *gate_flags(node.gate),
         )
 
     def connect(self, node: Node) -> None:

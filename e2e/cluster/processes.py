@@ -8,7 +8,6 @@ import subprocess
 import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Protocol
 
 from e2e.cluster.signals import held_back
 from e2e.cluster.waiting import wait_until
@@ -21,24 +20,6 @@ _ENDING_WITH_PARENT = Path(__file__).with_name("ending_with_parent.py")
 
 class EndedEarly(AssertionError):
     """A program has ended that should be running."""
-
-
-class Program(Protocol):
-    """A program that was started here, as a process or in a pod."""
-
-    name: str
-
-    def require_running(self) -> None:
-        """Raise EndedEarly, with its last words, if it ended by itself."""
-
-    def last_words(self, characters: int = ...) -> str:
-        """Return the end of its log."""
-
-    def stop(self) -> int:
-        """Let it end, and return its exit code."""
-
-    def kill(self) -> None:
-        """End it by SIGKILL: it cannot clean up."""
 
 
 class Process:

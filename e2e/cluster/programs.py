@@ -11,6 +11,14 @@ from tools.kubernetes_programs import BINARIES
 VARIABLE = "MOCKDRIVER_E2E_PROGRAMS"
 """Names folders, separated by `:`, the programs in which win over the pinned ones."""
 
+ATTACHER_VARIABLE = "MOCKDRIVER_E2E_ATTACHER"
+GATE_VARIABLE = "MOCKDRIVER_E2E_GATE"
+
+
+def gate_flags(enabled: bool) -> list[str]:
+    """Return the flags for the KEP-6011 gate. Older Kubernetes versions reject even `=false`."""
+    return ["--feature-gates=CSIControllerGetNodeInfo=true"] if enabled else []
+
 
 class NoSuchProgram(FileNotFoundError):
     """A program that was never built."""
@@ -25,15 +33,31 @@ class Programs:
     """
 
     folders: tuple[Path, ...]
+    gate: bool = True
+    """Whether the CSIControllerGetNodeInfo feature gate is enabled."""
+    attacher: Path | None = None
+    """A csi-attacher that implements KEP-6011. It replaces the node-info sidecar."""
 
     @classmethod
     def from_environment(cls) -> Programs:
         """Return the folders that the environment names, and that of the pinned programs."""
         named = os.environ.get(VARIABLE, "").split(os.pathsep)
-        return cls((*(Path(name).resolve() for name in named if name), BINARIES))
+        gate = os.environ.get(GATE_VARIABLE) or "on"
+        if gate not in ("on", "off"):
+            raise SystemExit(f"GATE is {gate!r}; it must be on or off")
+        attacher = os.environ.get(ATTACHER_VARIABLE)
+        if attacher and not (Path(attacher).is_file() and os.access(attacher, os.X_OK)):
+            raise SystemExit(f"ATTACHER is {attacher!r}; it must be the path of an executable")
+        return cls(
+            (*(Path(name).resolve() for name in named if name), BINARIES),
+            gate=gate == "on",
+            attacher=Path(attacher).resolve() if attacher else None,
+        )
 
     def command(self, name: str, *flags: str) -> list[str]:
         """Return the command line of a program; raises NoSuchProgram."""
+        if name == "csi-attacher" and self.attacher is not None:
+            return [str(self.attacher), *gate_flags(self.gate), *flags, *self._own_flags(name)]
         return [str(self._find(name)), *flags, *self._own_flags(name)]
 
     def _find(self, name: str) -> Path:

@@ -6,7 +6,10 @@ import json
 import shutil
 import subprocess
 import sys
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import asdict, replace
+from functools import cached_property
 from ipaddress import ip_interface
 from pathlib import Path
 
@@ -14,13 +17,15 @@ from e2e.cluster import mounts, users
 from e2e.cluster.control_plane import ControlPlane
 from e2e.cluster.machine import API_ADDRESS, BRIDGE, Machine
 from e2e.cluster.node import Node
-from e2e.cluster.pod_programs import InPods
-from e2e.cluster.programs import Programs
+from e2e.cluster.processes import Processes
+from e2e.cluster.programs import Programs, gate_flags
+from e2e.cluster.router import Router
 from e2e.cluster.run_folder import RunFolder
 from e2e.objects.kinds import Json
 from tools.node_images import DEBIAN, UNPACKED
 
 _SUBNET_BITS = 24
+_KUBELET_DIRECTORY = "/var/lib/kubelet"
 
 _CONTAINERD = """\
 version = 2
@@ -50,7 +55,13 @@ class RealNodes:
     """Real nodes of one bench. What a driver mounts for any of them is seen on all."""
 
     def __init__(
-        self, folder: Path, kubelets: Path, run: RunFolder, plane: ControlPlane, programs: Programs
+        self,
+        folder: Path,
+        kubelets: Path,
+        run: RunFolder,
+        plane: ControlPlane,
+        programs: Programs,
+        processes: Processes,
     ) -> None:
         self._folder = folder
         self._kubelets = kubelets
@@ -58,25 +69,39 @@ class RealNodes:
         self._plane = plane
         self._programs = programs
         self._addresses: dict[str, str] = {}
-        self._pods: list[InPods] = []
+        self._processes = processes
+        self.standard_paths = False
+        """Whether kubelets use /var/lib/kubelet instead of a path that the host can see too."""
 
-    def pods_on(self, node: Node, bench: str) -> InPods:
-        """Return a place for driver and sidecars."""
-        pods = InPods(
-            bench,
-            node.name,
-            ctr=self._ctr(node),
-            api=self._plane.api,
-            folder=self._run.path,
-            programs=self._programs,
-        )
-        self._pods.append(pods)
-        return pods
+    @property
+    def started(self) -> bool:
+        return bool(self._addresses)
+
+    @cached_property
+    def router(self) -> Router:
+        return Router(self._processes)
+
+    def serve_service(self, address: str, port: int, pod: Callable[[], str]) -> None:
+        """Forward connections from a Service address to the pod address that `pod` returns."""
+        self._plane.gateway.add_service(self.router.pid, address, port, pod)
+
+    @contextmanager
+    def partitioned(self, node: Node) -> Iterator[None]:
+        """Cut a node off from the other nodes and from Services during the block."""
+        self.router.disconnect(self._addresses[node.name])
+        try:
+            yield
+        finally:
+            self.router.connect(self._addresses[node.name])
+
+    def kill_container(self, node: Node, container_id: str) -> None:
+        socket = self._machine_folder(node) / "containerd.sock"
+        ctr = ["ctr", f"--address={socket}", "--namespace=k8s.io"]
+        task = container_id.removeprefix("containerd://")
+        subprocess.run([*ctr, "task", "kill", "--signal=SIGKILL", task], check=True)  # noqa: S603
 
     def clean_up(self) -> None:
-        """Take away what the kernel keeps of nodes that have ended."""
-        for pods in self._pods:
-            pods.clean_up()
+        """Remove the mounts of nodes that have stopped."""
         if self._addresses:
             mounts.drop(self._kubelets)
 
@@ -86,8 +111,16 @@ class RealNodes:
             mounts.share(self._kubelets)
         folder = self._machine_folder(node)
         address = self._addresses[node.name] = self._plane.gateway.new_address()
-        for name in ("scratch", "networks", "logs"):
+        for name in ("scratch", "networks"):
             (folder / name).mkdir(parents=True, exist_ok=True)
+        places = {
+            _KUBELET_DIRECTORY: node.folder,
+            "/var/log": self._processes.logs / node.name,
+            "/var/lib/mockdriver": folder / "data",
+            "/var/lib/mockdriver-shared": self._folder / "shared" / "data",
+        }
+        for directory in places.values():
+            directory.mkdir(parents=True, exist_ok=True)
         _copy_images(folder / "containerd")
         (folder / "containerd.toml").write_text(_CONTAINERD.format(folder=folder, pause=DEBIAN))
         _write(folder / "networks" / "pods.conflist", _pod_network(address))
@@ -100,18 +133,19 @@ class RealNodes:
             "kubelet",
             f"--config={folder}/kubelet.json",
             f"--kubeconfig={kubeconfig}",
-            f"--root-dir={node.folder}",
+            f"--root-dir={_KUBELET_DIRECTORY if self.standard_paths else node.folder}",
             f"--hostname-override={node.name}",
             f"--node-ip={address}",
             f"--node-labels={node.first_labels}",
             "--v=3",
+            *gate_flags(node.gate),
         )
         machine = Machine(
             name=node.name,
             scratch=str(folder / "scratch"),
             folders=[str(path) for path in (self._run.path, *self._programs.folders, UNPACKED)],
-            shared=str(self._kubelets),
-            places={"/var/lib/kubelet": str(node.folder), "/var/log": str(folder / "logs")},
+            shared=[] if self.standard_paths else [str(self._kubelets)],
+            places={target: str(source) for target, source in places.items()},
             address=f"{address}/{_SUBNET_BITS}",
             cgroup=cgroup,
             services={
@@ -125,13 +159,10 @@ class RealNodes:
     def _machine_folder(self, node: Node) -> Path:
         return self._folder / node.folder.name
 
-    def _ctr(self, node: Node) -> list[str]:
-        socket = self._machine_folder(node) / "containerd.sock"
-        return ["ctr", f"--address={socket}", "--namespace=k8s.io"]
-
     def connect(self, node: Node) -> None:
         """Connect the network of its machine, as soon as that has one."""
         self._plane.gateway.add_node(self._addresses[node.name], node.process.pid)
+        self.router.add_node(self._addresses[node.name], node.process.pid)
 
 
 def _write(file: Path, content: Json) -> None:

@@ -1,72 +1,53 @@
-"""The sidecars of a CSI driver, each in its service account with just the rights that it needs."""
+"""CSI sidecars as host processes, each with the token of its own ServiceAccount."""
 
 from __future__ import annotations
 
+import json
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from e2e.cluster import users
 from e2e.cluster.api import Api
-from e2e.cluster.places import Place
-from e2e.cluster.processes import Process, Program
+from e2e.cluster.processes import Process, Processes
+from e2e.objects.kinds import SERVICE_ACCOUNT, Json
 
-FLAGS: dict[str, tuple[str, ...]] = {
-    "csi-attacher": (),
-    "csi-provisioner": ("--feature-gates=Topology=true",),
-    "csi-resizer": (),
-    "csi-snapshotter": (),
-}
-"""The sidecars that there are, with the flags that they need beside those of all."""
+_TOKEN_SECONDS = 365 * 24 * 3600
 
 
 class Sidecar:
-    """One sidecar on the socket of one driver. It can be stopped, killed and started again."""
+    """A sidecar that tests can stop, kill and start again."""
 
-    def __init__(self, name: str, flags: Sequence[str], socket: Path, place: Place) -> None:
+    def __init__(self, name: str, command: Sequence[str], processes: Processes) -> None:
         self.name = name
-        self._flags = [f"--csi-address={socket}", "--v=4", *FLAGS[name], *flags]
-        self._place = place
-        self._program: Program | None = None
-
-    @property
-    def program(self) -> Program:
-        """The program that runs, or ran last."""
-        assert self._program is not None, "not started yet"
-        return self._program
-
-    @property
-    def process(self) -> Process:
-        """The same, where it is no pod."""
-        assert isinstance(self.program, Process), "it is in a pod"
-        return self.program
+        self._command = command
+        self._processes = processes
+        self.start()
 
     def start(self) -> None:
-        """Start it; nothing is waited for."""
-        self._program = self._place.start_sidecar(self.name, self._flags)
+        """Start the process without waiting for it."""
+        self.process: Process = self._processes.start(self.name, self._command)
 
     def start_again_after_its_end(self) -> None:
-        """Wait until it ends, as it does when it loses its driver, and start it again.
-
-        A kubelet does so with the container of a sidecar.
-        """
+        """Wait for the sidecar to exit after it has lost its driver, then restart it."""
         self.process.wait_for_its_end()
         self.start()
 
     def stop(self) -> int:
-        """Stop it by SIGTERM, and return its exit code."""
+        """Send SIGTERM and return the exit code."""
         return self.process.stop()
 
     def kill(self) -> None:
-        """Kill it."""
         self.process.kill()
 
 
-def allow_sidecars(api: Api, entrance: users.Entrance, folder: Path) -> dict[str, Path]:
-    """Give sidecars, and snapshot-controller, their rights; return the kubeconfig of each."""
-    kubeconfigs = {}
-    for name in users.SIDECAR_RULES:
-        for manifest in users.sidecar_role(name):
-            api.create(manifest, users.SIDECAR_NAMESPACE)
-        user = users.service_account(users.SIDECAR_NAMESPACE, name)
-        kubeconfigs[name] = entrance.write_kubeconfig(folder / f"{name}.kubeconfig", user)
-    return kubeconfigs
+def create_account(
+    api: Api, entrance: users.Entrance, directory: Path, name: str, rules: list[Json]
+) -> Path:
+    """Create a ServiceAccount with these RBAC rules, and return a kubeconfig with its token."""
+    for manifest in users.sidecar_role(name, rules):
+        api.create(manifest, users.SIDECAR_NAMESPACE)
+    path = f"{SERVICE_ACCOUNT.path(users.SIDECAR_NAMESPACE)}/{name}/token"
+    response = api.request("POST", path, {"spec": {"expirationSeconds": _TOKEN_SECONDS}})
+    token = json.loads(response)["status"]["token"]
+    return replace(entrance, token=token).write_kubeconfig(directory / f"{name}.kubeconfig")

@@ -1,7 +1,7 @@
 """Who a program is to the API server, and what sidecars may do there.
 
-Only the administrator has a token. All others are that administrator impersonating them: to the
-API server they are who they say, with those rights and no more, and new ones need no restart.
+Sidecars use ServiceAccount tokens. Kubelets and the control plane use the administrator's token
+with impersonation, which limits their permissions and needs no API server restart for a new node.
 """
 
 from __future__ import annotations
@@ -10,9 +10,15 @@ import json
 from dataclasses import dataclass
 from pathlib import Path
 
+import yaml
+
 from e2e.objects.kinds import CLUSTER_ROLE, CLUSTER_ROLE_BINDING, SERVICE_ACCOUNT, Json
+from tools.bare_machine import ROOT
 
 SIDECAR_NAMESPACE = "kube-system"
+NODE_INFO_SIDECAR = "node-info-sidecar"
+
+_NODE_INFO_ROLE = ROOT / "deploy" / "components" / "kep-6011" / "node-info-rbac.yaml"
 
 
 @dataclass(frozen=True)
@@ -82,6 +88,7 @@ _GROUPS = "groupsnapshot.storage.k8s.io"
 _ALL = "get list watch create update patch delete"
 
 SIDECAR_RULES: dict[str, list[Json]] = {
+    NODE_INFO_SIDECAR: yaml.safe_load(_NODE_INFO_ROLE.read_bytes())["rules"],
     "csi-attacher": [
         _rule("", "persistentvolumes", "get list watch patch"),
         _rule("storage.k8s.io", "csinodes", "get list watch patch"),
@@ -140,12 +147,12 @@ SIDECAR_RULES: dict[str, list[Json]] = {
 """What each sidecar may do: what it needs where it is alone and elects no leader, and no more."""
 
 
-def sidecar_role(name: str) -> list[Json]:
+def sidecar_role(name: str, rules: list[Json]) -> list[Json]:
     """Return the objects that give the rules of a sidecar to its service account."""
     account = {"kind": "ServiceAccount", "name": name, "namespace": SIDECAR_NAMESPACE}
     role = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": name}
     return [
         SERVICE_ACCOUNT.manifest(name),
-        CLUSTER_ROLE.manifest(name, rules=SIDECAR_RULES[name]),
+        CLUSTER_ROLE.manifest(name, rules=rules),
         CLUSTER_ROLE_BINDING.manifest(name, roleRef=role, subjects=[account]),
     ]

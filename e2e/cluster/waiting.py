@@ -9,7 +9,8 @@ from typing import TypeVar
 PATIENCE_SECONDS = 120.0
 """Long enough for a busy machine and a few retries of a sidecar. Most waits end within two."""
 
-_POLL_SECONDS = 0.05
+_FIRST_POLL_SECONDS = 0.05
+_MAX_POLL_SECONDS = 0.5
 
 _Found = TypeVar("_Found")
 
@@ -23,8 +24,10 @@ def wait_until(
 ) -> _Found:
     """Return the first true thing that `look` finds; raises NotSeen with `what` after `seconds`."""
     give_up_at = time.monotonic() + seconds
+    interval = _FIRST_POLL_SECONDS
     while not (found := look()):
         if time.monotonic() > give_up_at:
             raise NotSeen(f"not within {seconds:g} s: {what}")
-        time.sleep(_POLL_SECONDS)
+        time.sleep(interval)
+        interval = min(1.1 * interval, _MAX_POLL_SECONDS)
     return found

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import hashlib
 from typing import Any
 
 from e2e.objects.kinds import (
+    ATTACHMENT,
     CLAIM,
     CSI_DRIVER,
     STORAGE_CLASS,
@@ -34,6 +36,13 @@ def persistent_volume(
             **spec,
         },
     )
+
+
+def volume_attachment(volume: str, *, driver: str, disk: str, node: str) -> Json:
+    """Return a VolumeAttachment with the name that the attach/detach controller would use."""
+    digest = hashlib.sha256(f"{disk}{driver}{node}".encode()).hexdigest()
+    spec = {"attacher": driver, "nodeName": node, "source": {"persistentVolumeName": volume}}
+    return ATTACHMENT.manifest(f"csi-{digest}", spec=spec)
 
 
 def claim_of_volume(name: str, volume: str) -> Json:

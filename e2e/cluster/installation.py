@@ -1,0 +1,147 @@
+"""Install the shipped manifests on real nodes, overriding only the controller's addresses.
+
+The nodes already have images under the names that the manifests use; see tools/node_images.py.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+from collections.abc import Sequence
+
+from e2e.cluster.bench import Bench
+from e2e.cluster.cluster import Cluster
+from e2e.cluster.waiting import wait_until
+from e2e.objects.kinds import ENDPOINT_SLICE, POD, SERVICE, Json
+from tools.bare_machine import ROOT
+
+DRIVER_NAME = "mock.csi.example.com"
+CONTROLLER, AGENT = "mockdriver-controller", "mockdriver-node"
+AGENT_PORT = 9809
+
+_START_SECONDS = 300
+
+
+class Installation:
+    """deploy/base plus `components`, on the nodes of `Bench.start_standard_nodes`."""
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        bench: Bench,
+        components: Sequence[str] = (),
+        scenario: str | None = None,
+        *,
+        control_on_socket: bool = False,
+    ) -> None:
+        """With `control_on_socket`, the control API listens on `socket` instead of its port."""
+        self._control_on_socket = control_on_socket
+        second = "second-driver" in components
+        self.namespace = "mockdriver-2" if second else "mockdriver"
+        self.driver_name = "mock-2.csi.example.com" if second else DRIVER_NAME
+        self.address = "10.0.0.12" if second else "10.0.0.11"
+        self.directory = bench.folder / self.namespace
+        self.socket = self.directory / "csi.sock"
+        """A symlink to the CSI socket in the controller's pod; see `link_socket`."""
+        self._cluster = cluster
+        self._bench = bench
+        self._write_kustomization(components, scenario)
+        bench.real.serve_service(self.address, AGENT_PORT, self._endpoint)
+
+    def apply(self) -> None:
+        """Install the driver, and wait until it is registered on all nodes."""
+        self.kubectl("apply", "--validate=strict", "-k", str(self.directory))
+        wait_until(self._is_ready, f"the pods in {self.namespace} are Ready", _START_SECONDS)
+        self.link_socket()
+        for node in self._bench.nodes:
+            node.wait_until_registered(self.driver_name)
+
+    def kubectl(self, *arguments: str) -> str:
+        """Run kubectl in the driver's namespace, and return its output."""
+        return self._cluster.kubectl(f"--namespace={self.namespace}", *arguments)
+
+    def ctl(self, *arguments: str) -> subprocess.CompletedProcess[str]:
+        """Run `mockdriver ctl` through `kubectl exec`."""
+        command = self._cluster.kubectl_command(
+            *(f"--namespace={self.namespace}", "exec", f"deployment/{CONTROLLER}"),
+            *("--", "mockdriver", "ctl", *arguments),
+        )
+        return subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603
+
+    def pods(self, app: str) -> list[Json]:
+        return [
+            pod
+            for pod in self._cluster.api.all(POD, self.namespace)
+            if pod["metadata"].get("labels", {}).get("app.kubernetes.io/name") == app
+        ]
+
+    def link_socket(self) -> None:
+        """Point `socket` at the current controller pod. The real path is too long for a socket."""
+        for pod in self.pods(CONTROLLER):
+            relative = f"pods/{pod['metadata']['uid']}/volumes/kubernetes.io~empty-dir/sockets"
+            for node in self._bench.nodes:
+                if (node.folder / relative).exists():
+                    link = self.socket.with_suffix(".new")
+                    link.symlink_to(node.folder / relative / "csi.sock")
+                    link.replace(self.socket)
+
+    def _is_ready(self) -> bool:
+        pods = [*self.pods(CONTROLLER), *self.pods(AGENT)]
+        conditions = [item for pod in pods for item in pod["status"].get("conditions", [])]
+        ready = [item for item in conditions if (item["type"], item["status"]) == ("Ready", "True")]
+        return len(ready) == 1 + len(self._bench.nodes)
+
+    def _endpoint(self) -> str:
+        """Return the pod address behind the controller's Service, as kube-proxy would."""
+        for endpoint_slice in self._cluster.api.all(ENDPOINT_SLICE, self.namespace):
+            for endpoint in endpoint_slice.get("endpoints") or []:
+                if endpoint["conditions"].get("ready"):
+                    return str(endpoint["addresses"][0])
+        raise ConnectionRefusedError(f"the Service {CONTROLLER} has no endpoints")
+
+    def _write_kustomization(self, components: Sequence[str], scenario: str | None) -> None:
+        self.directory.mkdir()
+        deploy = os.path.relpath(
+            ROOT / "deploy", self.directory
+        )  # kustomize rejects absolute paths
+        address = {"name": "MOCKDRIVER_CONTROLLER", "value": f"{self.address}:{AGENT_PORT}"}
+        patches = [
+            _patch(SERVICE.manifest(CONTROLLER, spec={"clusterIP": self.address})),
+            _patch_containers("DaemonSet", {"name": "agent", "env": [address]}),
+        ]
+        if self._control_on_socket:
+            unset = {"name": "MOCKDRIVER_CONTROL_ENDPOINT", "$patch": "delete"}
+            patches.append(_patch_containers("Deployment", {"name": "mockdriver", "env": [unset]}))
+        if self._cluster.programs.attacher is not None and "kep-6011" in components:
+            direct = {"name": "CSI_ADDRESS", "value": "/csi/csi.sock"}
+            patches.append(
+                _patch_containers(
+                    "Deployment",
+                    {"name": "node-info-sidecar", "$patch": "delete"},
+                    {"name": "csi-attacher", "env": [direct]},
+                )
+            )
+        kustomization: Json = {
+            "resources": [f"{deploy}/base"],
+            "components": [f"{deploy}/components/{name}" for name in components],
+            "patches": patches,
+        }
+        if scenario is not None:
+            (self.directory / "scenario.yaml").write_text(scenario, encoding="utf-8")
+            generator = {"name": "mockdriver-scenario", "namespace": "mockdriver"}
+            kustomization["configMapGenerator"] = [
+                generator | {"behavior": "replace", "files": ["scenario.yaml"]}
+            ]
+        (self.directory / "kustomization.yaml").write_text(json.dumps(kustomization, indent=1))
+
+
+def _patch(manifest: Json) -> Json:
+    return {"target": {"kind": manifest["kind"]}, "patch": json.dumps(manifest)}
+
+
+def _patch_containers(kind: str, *containers: Json) -> Json:
+    spec = {"template": {"spec": {"containers": containers}}}
+    return _patch(
+        {"apiVersion": "apps/v1", "kind": kind, "metadata": {"name": "any"}, "spec": spec}
+    )
