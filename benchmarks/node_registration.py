@@ -1,0 +1,133 @@
+"""Compare both registration flows on real Kubernetes, and register 1,000 nodes with the sidecar.
+
+Run `make kubernetes` first. docs/performance.md describes the method.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import re
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from e2e.cluster.bench import Bench
+from e2e.cluster.cluster import Cluster, running_cluster
+from e2e.cluster.namespace import BENCH_LABEL
+from e2e.cluster.programs import Programs
+from e2e.cluster.run_folder import run_folder
+from e2e.cluster.waiting import wait_until
+from e2e.objects.kinds import CSI_NODE, NODE, POD, Json
+from e2e.objects.volumes import csi_driver
+
+_SLOTS = 8
+_PODS = 6
+_POD_INTERVAL_SECONDS = 3
+_NO_PERIODIC_REFRESH = 10_000_000
+
+
+def measure_flow(cluster: Cluster, *, controller_side: bool) -> None:
+    """Register a node, fill it out of band, and then create pods that each need a volume."""
+    disks = [f"vol-{number}" for number in range(_PODS)]
+    with cluster.bench() as bench:
+        bench.gate = controller_side
+        _start_driver(bench, instances=1, disks=disks)
+        namespace, driver = bench.namespace, bench.driver
+        period = {"nodeAllocatableUpdatePeriodSeconds": _NO_PERIODIC_REFRESH}
+        namespace.create(csi_driver(driver.name, **period))
+        if controller_side:
+            bench.start_node_info()
+        bench.start_sidecar("csi-attacher").process.wait_for_words("Starting CSI attacher")
+
+        started = time.monotonic()
+        (node,) = bench.start_nodes(["i-1"])
+        registration = time.monotonic() - started
+        registration_calls = _cloud_calls(bench)
+
+        for disk in disks:
+            namespace.claim_disk(disk)
+        for number in range(_SLOTS - 1):
+            driver.control.cloud.attach("i-1", f"manual-{number}")
+
+        def create_pods() -> None:
+            for disk in disks:
+                namespace.start_pod(disk, claims=[disk])
+                time.sleep(_POD_INTERVAL_SECONDS)
+
+        with ThreadPoolExecutor(1) as pool:
+            workload = pool.submit(create_pods)
+            driver.control.calls(code="RESOURCE_EXHAUSTED").wait(timeout_seconds=60)
+            started = time.monotonic()
+            wait_until(lambda: node.allocatable_count(driver.name) == 0, "a corrected count", 300)
+            correction = time.monotonic() - started
+            calls = _cloud_calls(bench) - registration_calls
+            workload.result()
+        scheduled = sum("nodeName" in pod["spec"] for pod in cluster.api.all(POD, namespace.name))
+
+    print(f"{'controller-side' if controller_side else 'traditional'} flow")
+    print(f"  kubelet start to Ready and registered: {registration:.1f} s (SLO: 30 s)")
+    print(f"  RESOURCE_EXHAUSTED to corrected count: {correction:.2f} s (SLO: 10 s)")
+    print(f"  overcommitted pods: {scheduled} of {_PODS}")
+    print(f"  cloud calls: {registration_calls} to register, {calls} until the correction")
+
+
+def measure_scale(cluster: Cluster, nodes: int) -> None:
+    """Create pending Node and CSINode objects, then start the sidecar."""
+    with cluster.bench() as bench:
+        _start_driver(bench, instances=nodes, disks=[])
+        for number in range(1, nodes + 1):
+            name = bench.node_name(f"i-{number}")
+            metadata = {"name": name, "labels": {BENCH_LABEL: bench.name}}
+            cluster.api.create(NODE.manifest(name, metadata=metadata))
+            registration = {"name": bench.driver_name, "nodeID": f"i-{number}"}
+            cluster.api.create(
+                CSI_NODE.manifest(name, spec={"driverRegistrations": [registration]})
+            )
+
+        def all_registered() -> bool:
+            specs = [csinode["spec"] for csinode in cluster.api.all(CSI_NODE)]
+            counts = [entry["allocatable"]["count"] for s in specs for entry in s["drivers"] or []]
+            return counts == [_SLOTS - 1] * nodes
+
+        started = time.monotonic()
+        sidecar = bench.start_node_info()
+        wait_until(all_registered, "all nodes are registered", 600)
+        seconds = time.monotonic() - started
+        status = Path(f"/proc/{sidecar.process.pid}/status").read_text(encoding="utf-8")
+        (peak_kib,) = re.findall(r"VmHWM:\s*(\d+)", status)
+        print(f"{nodes} pending nodes")
+        print(f"  sidecar start to last registration: {seconds:.1f} s (target: 30 s)")
+        print(f"  peak sidecar memory: {int(peak_kib) / 1024:.0f} MiB (target: 200 MiB)")
+
+
+def _start_driver(bench: Bench, instances: int, disks: list[str]) -> None:
+    cloud: Json = {
+        "instance_types": {"t": {"slots": _SLOTS}},
+        "instances": [{"id": "i-{n}", "count": instances, "type": "t", "boot_disk": "boot-{n}"}],
+        "disks": [{"id": disk} for disk in disks],
+    }
+    scenario = bench.folder / "scenario.yaml"
+    scenario.write_text(json.dumps({"scenario": "benchmark", "cloud": cloud}), encoding="utf-8")
+    bench.start_driver(scenario, node_info=False)
+
+
+def _cloud_calls(bench: Bench) -> int:
+    return sum(api.calls for api in bench.driver.control.cloud.ListApis().apis)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--only", choices=["flows", "scale"], help="run one of the two parts")
+    parser.add_argument("--nodes", type=int, default=1000, help="node count for the scale part")
+    options = parser.parse_args()
+    with run_folder() as folder, running_cluster(folder, Programs.from_environment()) as cluster:
+        if options.only != "scale":
+            measure_flow(cluster, controller_side=True)
+            measure_flow(cluster, controller_side=False)
+        if options.only != "flows":
+            measure_scale(cluster, options.nodes)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,119 @@
+"""The "e2e tests" of KEP-6011's test plan, and its first user story. They hold for any attacher."""
+
+import pytest
+
+from e2e.cluster.waiting import wait_until
+from e2e.objects.kinds import CLAIM, POD
+from e2e.objects.volumes import claim_of_class, csi_driver, storage_class
+from e2e.running import needs_containers
+
+TRADITIONAL = ("--capability=GET_NODE_INFO=off", "--capability=NODE_INFO_FROM_CONTROLLER=off")
+
+ONE_NODE = """
+scenario: one-node
+driver: {node_credentials: false}
+cloud:
+  instance_types: {t: {slots: 5}}
+  instances: [{id: i-1, type: t, boot_disk: boot, attached: 2}]
+"""
+
+
+def run_pod_with_new_volume(bench, **spec):
+    bench.start_sidecar("csi-provisioner")
+    bench.namespace.create(storage_class(bench.name, driver=bench.driver_name))
+    bench.namespace.create(claim_of_class("data", bench.name))
+    bench.namespace.start_pod("pod", claims=["data"], **spec)
+    bench.namespace.wait_until_ready("pod")
+    return bench.driver.calls.wait_for("CreateVolume")[0].volume_id
+
+
+@needs_containers
+@pytest.mark.real("i-1")
+@pytest.mark.scenario(ONE_NODE)
+def test_volume_lifecycle_with_the_controller_side_flow(set_up, bench, driver, attacher, namespace):
+    disk = run_pod_with_new_volume(bench)
+    namespace.delete(POD, "pod")
+    namespace.delete(CLAIM, "data")
+
+    assert bench.nodes[0].registration(driver.name)
+    assert bench.nodes[0].allocatable_count(driver.name) == 2
+    assert driver.calls.order(disk, until="DeleteVolume") == [
+        *("CreateVolume", "ControllerPublishVolume", "NodeStageVolume", "NodePublishVolume"),
+        *("NodeUnpublishVolume", "NodeUnstageVolume", "ControllerUnpublishVolume", "DeleteVolume"),
+    ]
+
+
+def test_driver_without_the_capabilities_keeps_the_traditional_flow(set_up, bench):
+    kep = set_up(bench, *TRADITIONAL)
+    kep.start_sidecars()
+    node = kep.node()
+
+    run_pod_with_new_volume(bench)
+
+    assert node.registration(kep.name) is None
+    assert node.allocatable_count(kep.name) == 3
+    assert kep.lookups().count == 0
+
+
+def test_attach_not_required_keeps_the_traditional_flow(kep, namespace):
+    namespace.create(csi_driver(kep.name, attachRequired=False))
+
+    node = kep.node()  # no attacher is running
+
+    assert node.registration(kep.name) is None
+    assert node.allocatable_count(kep.name) == 3
+    assert kep.driver.calls.wait_for("NodeGetInfo")[0].request == {}
+
+
+def test_scheduling_uses_controller_side_topology(kep, bench, namespace):
+    kep.start_sidecars()
+    _, in_zone_b = bench.start_nodes(["i-1", "i-2"])
+
+    disk = run_pod_with_new_volume(bench, nodeSelector={kep.zone_key: "b"})
+
+    assert namespace.node_of("pod") == in_zone_b.name
+    assert kep.cloud.GetDisk(id=disk).zone == "b"
+
+
+def test_scheduler_stops_after_the_volume_limit_is_reached(kep, namespace):
+    kep.enable_refresh()
+    kep.start_sidecars()
+    node = kep.node()
+    kep.fill()
+    namespace.claim_disk("vol-1")
+    namespace.start_pod("first", claims=["vol-1"])
+    node.wait_for_count(kep.name, 0)
+
+    namespace.claim_disk("vol-2")
+    namespace.start_pod("second", claims=["vol-2"])
+
+    def scheduler_message():
+        return namespace.pod_conditions("second").get("PodScheduled", {}).get("message", "")
+
+    wait_until(lambda: "exceed max volume count" in scheduler_message(), "the pod is unschedulable")
+    assert namespace.node_of("second") is None
+
+
+def test_two_drivers_on_one_node_use_different_flows(kep, set_up, bench, cluster):
+    node = kep.pending_node()
+    with cluster.bench() as other_bench:
+        other_bench.kubelets = bench.kubelets
+        other = set_up(other_bench, *TRADITIONAL)
+        other_bench.start_node_info()
+        traditional_entry = node.wait_until_registered(other.name)
+        kep.cloud.attach("i-1", "manual")
+
+        bench.start_node_info()
+
+        node.wait_for_count(kep.name, 2)
+        assert node.registered(other.name) == traditional_entry
+        assert node.registration(other.name) is None
+        assert other.lookups().count == 0
+
+
+def test_node_without_credentials_overcommits_in_the_traditional_flow(set_up, bench):
+    kep = set_up(bench, scenario=ONE_NODE)
+    bench.gate = False
+
+    assert kep.node().allocatable_count(kep.name) == 4  # only 2 slots are free
+    assert sum(api.calls for api in kep.cloud.ListApis().apis) == 0

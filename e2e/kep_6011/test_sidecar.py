@@ -1,0 +1,94 @@
+"""Behavior of `mockdriver node-info-sidecar` beyond the KEP. These tests ignore ATTACHER."""
+
+import re
+from dataclasses import replace
+from urllib.request import urlopen
+
+import pytest
+
+from e2e.cluster.users import NODE_INFO_SIDECAR, SIDECAR_RULES
+from e2e.objects.kinds import CLUSTER_ROLE
+
+RULES = SIDECAR_RULES[NODE_INFO_SIDECAR]
+
+
+@pytest.fixture
+def bench(cluster):
+    with cluster.bench(programs=replace(cluster.programs, attacher=None)) as bench:
+        yield bench
+
+
+@pytest.mark.parametrize(
+    ("resource", "verb"),
+    [("volumeattachments", "watch"), ("persistentvolumes", "list"), ("nodes", "patch")],
+)
+def test_missing_permission_is_reported_and_publishes_no_count(kep, bench, cluster, resource, verb):
+    rules = [
+        rule
+        | {"verbs": [v for v in rule["verbs"] if v != verb or resource not in rule["resources"]]}
+        for rule in RULES
+    ]
+    kubeconfig = cluster.create_account(bench.name, rules)
+    bench.start_node_info([f"--kubeconfig={kubeconfig}", "--timeout=1s", "--retry-interval-max=1s"])
+
+    node = kep.pending_node()
+
+    kep.wait_for_warning(node, f'cannot {verb} resource "{resource}"')
+    assert node.registered(kep.name) is None
+    cluster.api.change(CLUSTER_ROLE, bench.name, {"rules": RULES})
+    node.wait_for_count(kep.name, 3)
+
+
+def test_rotated_token_is_reloaded(kep, bench, cluster):
+    kubeconfig = cluster.create_account(bench.name, RULES)
+    sidecar = bench.start_node_info([f"--kubeconfig={kubeconfig}", "--retry-interval-max=1s"])
+    with kep.faults.add("ControllerGetNodeInfo", code="UNAVAILABLE"):
+        node = kep.pending_node()
+        kep.wait_for_warning(node)
+        cluster.kubectl("--namespace=kube-system", "delete", "serviceaccount", bench.name)
+        sidecar.process.wait_for_words("Unauthorized")
+
+    cluster.create_account(f"{bench.name}-new", RULES).replace(kubeconfig)
+
+    node.wait_for_count(kep.name, 3)
+
+
+def test_invalid_response_is_reported_and_publishes_no_count(kep, bench):
+    node = kep.pending_node()
+    for reply, message in (
+        ({"max_volumes_per_node": -1}, "max_volumes_per_node -1"),
+        ({"published_volumes": [{}]}, "empty volume_id"),
+    ):
+        with kep.faults.add("ControllerGetNodeInfo", reply=reply):
+            sidecar = bench.start_node_info()
+            kep.wait_for_warning(node, message)
+            assert sidecar.stop() == 0
+        assert node.registered(kep.name) is None
+
+
+def test_without_the_proxy_the_attach_error_triggers_the_refresh(kep, bench, namespace):
+    kep.enable_refresh()
+    bench.start_node_info(proxy=False)
+    bench.start_sidecar("csi-attacher")
+    node = kep.node()
+    kep.fill()
+
+    namespace.attach("vol-1", node.name)
+
+    node.wait_for_count(kep.name, 0)
+
+
+def test_metrics_count_lookups_by_status_code(kep, bench):
+    kep.faults.add("ControllerGetNodeInfo", code="NOT_FOUND", times=1)
+    sidecar = bench.start_node_info(["--http-endpoint=127.0.0.1:0"])
+    kep.node()
+    (port,) = re.findall(r"metrics on port (\d+)", sidecar.process.log.read_text())
+
+    with urlopen(f"http://127.0.0.1:{port}/metrics") as response:
+        lines = response.read().decode().splitlines()
+
+    for code in ("NotFound", "OK"):
+        assert (
+            f'csi_sidecar_operations_seconds_count{{driver_name="{kep.name}",grpc_status_code="{code}",'
+            'method_name="/csi.v1.Controller/ControllerGetNodeInfo"} 1.0'
+        ) in lines
