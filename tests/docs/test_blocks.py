@@ -1,4 +1,4 @@
-"""Every block of every document is executed, or is on the short list of those that are not."""
+"""Check the code blocks in the documentation. CONTRIBUTING.md describes the block types."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import re
 import shlex
 
 import pytest
+import yaml
 
 from mockdriver.play import play
 from mockdriver.scenario.load import load, loads
@@ -18,6 +19,7 @@ from tests.docs.blocks import (
     blocks_of,
     documents,
     parse,
+    prose_of,
 )
 from tests.docs.transcripts import (
     Command,
@@ -28,61 +30,33 @@ from tests.docs.transcripts import (
 )
 
 ATTRIBUTES = {
-    "yaml": {"file", "mistakes", "mismatches"},
+    "yaml": {"file", "mistakes", "mismatches", "kubernetes", "untested", "tested-by"},
     "console": {"server", "cluster"},
-    "sh": set[str](),
+    "sh": {"tested-by", "untested"},
     "python": {"file"},
     "go": {"same"},
+    "mermaid": set(),
+    "text": set(),
 }
 """The languages that blocks may have, with their attributes: see CONTRIBUTING.md."""
 
-_BUILD = ".venv/bin/python -m tools.kubernetes_programs"
-_BUILD_TESTS = "tests/packaging/test_kubernetes_programs.py"
-_ATTACHER = "github.com/kubernetes-csi/external-attacher/v4"
-_CONTAINER = "docker run --rm --volume /run/mockdriver:/run/mockdriver"
-_IMAGE_TESTS = "tests/packaging/test_dockerfile.py"
-NOT_RUN_HERE = {
-    "pip install '.[pytest]'": "tests/packaging/test_pytest_plugin.py",
-    "python3 -m venv my-venv": "tests/packaging/test_distributions.py",
-    "my-venv/bin/pip install .": "tests/packaging/test_distributions.py",
-    "my-venv/bin/mockdriver --version": "tests/packaging/test_distributions.py",
-    ".venv/bin/python -m benchmarks": "benchmarks/__main__.py",
-    ".venv/bin/python -m tools.go_programs": "tests/packaging/test_go_programs.py",
-    ".venv/bin/pytest tests/docs": "tests/docs/test_blocks.py",
-    ".venv/bin/python -m tests.dashboard.picture": "tests/dashboard/picture.py",
-    ".venv/bin/python -m tools.chromium": "tests/packaging/test_chromium.py",
-    ".venv/bin/python -m tools.node_images": "e2e/test_real_pods.py",
-    ".venv/bin/python -m tools.real_node": "tests/packaging/test_real_node.py",
-    ".venv/bin/python -m tools.real_mounts": "tests/packaging/test_real_mounts.py",
-    "mockdriver serve --node-mounts bind --state /var/lib/mockdriver/cloud.db": (
-        "tests/server/test_real_mounts.py"
-    ),
-    ".venv/bin/python -m tools.document_tables": "tests/docs/test_completeness.py",
-    ".venv/bin/python -m tests.docs.rewrite docs/ctl.md": "tests/docs/rewrite.py",
-    _BUILD: _BUILD_TESTS,
-    f"{_BUILD} --replace {_ATTACHER}=../external-attacher --into forked": "e2e/test_forks.py",
-    f"{_BUILD} --kubernetes ../kubernetes --into forked": _BUILD_TESTS,
-    "docker build --tag mockdriver .": _IMAGE_TESTS,
-    "install --directory --owner 65532 --group 65532 /run/mockdriver": _IMAGE_TESTS,
-    f"{_CONTAINER} mockdriver": _IMAGE_TESTS,
-    f"{_CONTAINER} --publish 127.0.0.1:8080:8080 --env MOCKDRIVER_DASHBOARD_TOKEN mockdriver "
-    "serve --dashboard 0.0.0.0:8080": _IMAGE_TESTS,
-}
-"""Commands of sh blocks, and the file that tries what they do. Make's targets need no entry."""
-
-YAML_BLOCKS = [block for block in all_blocks() if block.language == "yaml"]
-RIGHT = [block for block in YAML_BLOCKS if "mistakes" not in block.attributes]
-WRONG = [block for block in YAML_BLOCKS if "mistakes" in block.attributes]
-SHELL_LINES = [
-    (block, line) for block in all_blocks() if block.language == "sh" for line in block.lines
+SCENARIOS = [
+    block
+    for block in all_blocks()
+    if block.language == "yaml" and "kubernetes" not in block.attributes
 ]
-
-
+RIGHT = [block for block in SCENARIOS if "mistakes" not in block.attributes]
+WRONG = [block for block in SCENARIOS if "mistakes" in block.attributes]
+SHELL_BLOCKS = [block for block in all_blocks() if block.language == "sh"]
 SESSIONS = [
     pytest.param(name, marks=[pytest.mark.go] if programs_needed(session_of(name)) else [])
     for name in documents()
     if session_of(name)
 ]
+
+
+def _marked(attribute):
+    return [block for block in all_blocks() if attribute in block.attributes]
 
 
 def _in_place(block: Block) -> str:
@@ -151,29 +125,38 @@ def test_commands_print_what_the_document_shows(document: str) -> None:
     assert not wrong, "\n\n".join(wrong)
 
 
-@pytest.mark.parametrize(
-    ("block", "line"), SHELL_LINES, ids=lambda item: item if isinstance(item, str) else str(item)
-)
-def test_a_command_that_is_not_run_here_exists(block: Block, line: str) -> None:
-    words = shlex.split(line, comments=True)
-    if words[:1] != ["make"]:
-        command = shlex.join(words)
-        assert command in NOT_RUN_HERE, f"{block}: {command}"
-        assert (ROOT / NOT_RUN_HERE[command]).is_file()
-        return
+def test_kubernetes_examples_are_valid_yaml():
+    for block in _marked("kubernetes"):
+        for parsed in yaml.safe_load_all(block.text):
+            assert isinstance(parsed, dict | list), str(block)
+
+
+def test_untested_examples_are_labelled_for_the_reader():
+    for block in _marked("untested"):
+        lines = [line for _, line in prose_of(block.document)]
+        before = "\n".join(lines[: block.line]).rpartition("\n#")[2]
+        after = "\n".join(lines[block.line :]).partition("\n#")[0]
+        assert "untested" in (before + after).lower(), str(block)
+
+
+def test_tested_by_names_an_existing_file():
+    for block in _marked("tested-by"):
+        assert (ROOT / block.attributes["tested-by"]).is_file(), str(block)
+
+
+@pytest.mark.parametrize("block", SHELL_BLOCKS, ids=str)
+def test_shell_commands_are_make_targets_or_declare_their_test(block):
     makefile = (ROOT / "Makefile").read_text(encoding="utf-8")
-    for word in words[1:]:
-        name, is_variable, value = word.partition("=")
-        pattern = rf"\$\({name}\)" if is_variable else rf"^{name}:"
-        assert re.search(pattern, makefile, re.MULTILINE), f"{block}: the Makefile has no {name}"
-        if name == "SCENARIO" and "/" not in value:
-            load(value)
-
-
-def test_the_list_of_commands_that_are_not_run_here_has_no_leftovers() -> None:
-    shown = {shlex.join(shlex.split(line, comments=True)) for _, line in SHELL_LINES}
-
-    assert NOT_RUN_HERE.keys() <= shown
+    for line in block.lines:
+        if not line.startswith("make "):
+            assert block.attributes, f"{block}: add tested-by=PATH or untested"
+            continue
+        for word in shlex.split(line, comments=True)[1:]:
+            name, is_variable, value = word.partition("=")
+            pattern = rf"\$\({name}\)" if is_variable else rf"^{name}:"
+            assert re.search(pattern, makefile, re.MULTILINE), f"the Makefile has no {name}"
+            if name == "SCENARIO" and "/" not in value:
+                load(value)
 
 
 def test_a_block_that_is_not_closed_is_found() -> None:

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 import click
 import pytest
 
-from mockdriver.cli import COMMANDS, main
+from mockdriver.cli import main
 from mockdriver.cli.ctl import ctl, requests
 from mockdriver.cli.ctl.session import ENDPOINT_VARIABLES, Session
 from mockdriver.co.calling import DEADLINE_SECONDS
@@ -39,11 +39,12 @@ from mockdriver.testing import ServeOptions, start
 from mockdriver.validation.mistakes import InvalidInput
 from mockdriver.validation.status_codes import STATUS_CODES
 from tests.docs.blocks import ROOT, all_blocks, documents, prose_of, text_of
+from tools import cli_reference
 from tools.document_tables import rewritten
 
 ARCHITECTURE, SCENARIOS, SERVE = "docs/architecture.md", "docs/scenarios.md", "docs/serve.md"
 CONTROL_API, CTL, FAULTS = "docs/control-api.md", "docs/ctl.md", "docs/faults.md"
-FIXTURES, METRICS_PAGE = "docs/fixtures.md", "docs/metrics.md"
+FIXTURES, LIMITS, METRICS_PAGE = "docs/fixtures.md", "docs/limits.md", "docs/metrics.md"
 SERVICES, CONTROLLER, NODE, GROUP_CONTROLLER, SNAPSHOT_METADATA = (
     f"docs/services/{name}.md"
     for name in ("README", "controller", "node", "group-controller", "snapshot-metadata")
@@ -86,22 +87,25 @@ def test_tables_that_follow_from_the_program_are_fresh(document: str) -> None:
     assert text == rewritten(text), "run python -m tools.document_tables"
 
 
+def test_cli_reference_is_current():
+    assert text_of("docs/cli.md") == cli_reference.render(), "run python -m tools.cli_reference"
+
+
 LISTS: dict[str, tuple[Iterable[str], Iterable[str]]] = {
-    "commands": (
-        [name.split()[1] for name in names_under("README.md", "Commands") if " " in name],
-        COMMANDS,
-    ),
     "capabilities": (
         [name for cells in rows(SERVE, "Capabilities") for name in codes_in(cells[1])],
         [capability.name for capability in ALL],
     ),
-    "services of the control API": (names_under(CONTROL_API, "The control API"), DESCRIPTORS),
+    "services of the control API": (names_under(CONTROL_API, "Control API"), DESCRIPTORS),
     "parts of a reset": (names_under(CONTROL_API, "Reset and snapshots"), PARTS),
     "options of the fixtures": (
         names_under(FIXTURES, "The marker"),
         ["scenario", *ServeOptions.__annotations__],
     ),
-    "metrics": (names_under(METRICS_PAGE, "What there is"), [metric.name for metric in METRICS]),
+    "metrics": (
+        names_under(METRICS_PAGE, "Available metrics"),
+        [metric.name for metric in METRICS],
+    ),
     "commands of ctl": (
         [cells[0].strip("`") for cells in rows(CTL, "The commands of every day")[1:]],
         [
@@ -152,7 +156,7 @@ def test_errors_stand_beside_the_codes_that_they_become() -> None:
 
 @pytest.mark.parametrize("api", CLOUD_FIELDS)
 def test_fields_and_errors_of_a_cloud_api_are_those_of_the_program(api: str) -> None:
-    [cells] = [cells for cells in rows(FAULTS, "Faults of the cloud") if cells[0] == f"`{api}`"]
+    [cells] = [cells for cells in rows(FAULTS, "Cloud API faults") if cells[0] == f"`{api}`"]
 
     assert codes_in(cells[1]) == list(CLOUD_FIELDS[api])
     assert codes_in(cells[2]) == list(CLOUD_ERRORS[api])
@@ -214,12 +218,12 @@ def test_the_codes_that_a_page_names_are_codes_that_the_driver_answers(page: str
         (SCENARIOS, f"up to {MAX_RETRIES} times"),
         (SCENARIOS, f"call is {DEADLINE_SECONDS:g} s of real time"),
         (SCENARIOS, f"for {PATIENCE_SECONDS:g} s;"),
-        (ARCHITECTURE, f"up to {CSI_THREADS:,}"),
-        (CONTROL_API, f"there are {MAX_SNAPSHOTS}"),
-        (FAULTS, f"At most {MAX_WAITING} can wait"),
-        (METRICS_PAGE, f"the first {MAX_NODES} instances"),
+        (LIMITS, f"running at once | {CSI_THREADS:,};"),
+        (LIMITS, f"State snapshots | {MAX_SNAPSHOTS} |"),
+        (LIMITS, f"on the cloud | {MAX_WAITING};"),
+        (METRICS_PAGE, f"the first {MAX_NODES:,} instances"),
         (METRICS_PAGE, f"`user` is {', '.join(f'`{user}`' for user in USERS[:-1])} or"),
-        (SERVE, f"{listening.MAX_NODES} at most"),
+        (LIMITS, f"Node sockets per process | {listening.MAX_NODES} |"),
         (CONTROLLER, f"for {MANY_ATTACHMENTS} if"),
         (CONTROLLER, f"{DEFAULT_SIZE_GIB} GiB where nothing is required"),
         (CONTROLLER, f"never more than {MAX_PAGE_BYTES // 1024**2} MiB"),
@@ -230,16 +234,16 @@ def test_numbers_and_names_in_the_text_are_those_of_the_program(document: str, t
     assert text in " ".join(text_of(document).split())
 
 
-def test_every_room_has_a_line_in_the_order_of_the_layers() -> None:
-    rooms = names_under(ARCHITECTURE, "Rooms")
+def test_architecture_lists_every_package_in_layer_order() -> None:
+    packages = names_under(ARCHITECTURE, "Packages")
     there = {f"mockdriver/{path.parent.name}" for path in ROOT.glob("mockdriver/*/__init__.py")}
-    assert {*rooms} == {*there, "csi_spec", "kubelet_spec"}
+    assert {*packages} == {*there, "csi_spec", "kubelet_spec"}
 
     project = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
     layers = re.search(r"^layers = \[(.*?)\]", project, re.MULTILINE | re.DOTALL)
     assert layers is not None
     order = [name for name in re.findall(r"\w+", layers[1]) if name != "__main__"]
-    own = [room.removeprefix("mockdriver/") for room in rooms if "/" in room]
+    own = [package.removeprefix("mockdriver/") for package in packages if "/" in package]
     assert own == sorted(own, key=order.index)
 
 

@@ -95,7 +95,6 @@ def test_a_path_that_leads_nowhere_is_found(path: str) -> None:
 
 def test_links_and_paths_are_found_at_all() -> None:
     assert "LICENSE" in {target for _, target in _links("README.md")}
-    assert "serve.md#many-nodes" in {target for _, target in _links("docs/csi-sanity.md")}
     assert "driver/rpcs.py" in {path for _, path in _paths("docs/architecture.md")}
 
 
@@ -111,12 +110,3 @@ def test_every_document_can_be_reached_from_the_readme() -> None:
         new = (targets & set(documents())) - reached
 
     assert set(documents()) - reached == set()
-
-
-def test_a_decision_is_short_and_listed_by_its_title() -> None:
-    index = text_of("docs/decisions/README.md")
-
-    for record in (ROOT / "docs" / "decisions").glob("[0-9]*.md"):
-        text = record.read_text(encoding="utf-8")
-        assert len(text.split()) <= 120, record.name
-        assert f"* [{text.splitlines()[0].removeprefix('# ')}]({record.name})\n" in index

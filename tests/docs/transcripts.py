@@ -165,6 +165,7 @@ def _end_group(shell: subprocess.Popen[bytes]) -> None:
 def _environment(folder: Path, socket: str) -> dict[str, str]:
     path = [str(Path(sys.executable).parent), str(BINARIES), os.environ.get("PATH", os.defpath)]
     variables = {"HOME": str(folder), "LC_ALL": "C.UTF-8", "PATH": os.pathsep.join(path)}
+    variables["TMPDIR"] = str(folder)  # csi-sanity creates its default mount directories there
     variables["PYTEST_ADDOPTS"] = (
         "-p no:hypothesispytest"  # whose start takes longer than the tests
     )
