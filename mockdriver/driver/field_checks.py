@@ -16,7 +16,7 @@ from google.protobuf.message import DecodeError, Message
 from csi_spec import csi_pb2
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.errors import InvalidField
-from mockdriver.faults.field_paths import is_secret
+from mockdriver.faults.field_paths import SERVICE_ACCOUNT_TOKENS, is_secret
 
 STRING_BYTES = 128
 MAP_BYTES = 4096
@@ -86,9 +86,11 @@ def _check_field(field: FieldDescriptor, value: Any, path: str) -> None:
             for index, item in enumerate(value):
                 _limit_string(item, STRING_BYTES, f"{path}[{index}]")
     elif field.message_type.GetOptions().map_entry:
-        _limit_together([text for entry in value.items() for text in entry], path)
+        # The kubelet's tokens obey neither the size limit nor the key syntax of CSI.
+        keys = [key for key in value if key != SERVICE_ACCOUNT_TOKENS]
+        _limit_together([key + value[key] for key in keys], path)
         if is_secret(field):
-            _check_secret_keys(value, path)
+            _check_secret_keys(keys, path)
     elif field.is_repeated:
         for index, item in enumerate(value):
             _check_message(item, f"{path}[{index}]")

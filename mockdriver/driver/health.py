@@ -1,4 +1,4 @@
-"""What ails volumes, and the storage as a node sees it, as CSI says it."""
+"""Converts the health conditions of disks and instances to CSI messages."""
 
 from __future__ import annotations
 
@@ -14,12 +14,15 @@ _ON_NODE = {"STORAGE_DEGRADED": "DEGRADED", "STORAGE_UNREACHABLE": "INACCESSIBLE
 
 
 def of_volume(disk: Disk, storage: Mapping[str, str] | None = None) -> csi_pb2.VolumeHealth:
-    """Return the health of a volume; on a node with what ails the storage there."""
+    """Return a volume's health conditions, including those of the node's `storage`."""
+    messages = {(status, reason): message for reason, status, message in _conditions(disk.health)}
+    for reason, status, message in _conditions(storage or {}):
+        # CSI allows one entry per status and reason. The disk's message is the more specific.
+        key = _ON_NODE[status], reason
+        messages[key] = messages.get(key) or message
     health = csi_pb2.VolumeHealth(volume_id=disk.id)
-    for reason, status, message in _ailments(disk.health):
+    for (status, reason), message in messages.items():
         health.health_statuses.add(status=_volume(status), reason=reason, message=message)
-    for reason, status, message in _ailments(storage or {}):
-        health.health_statuses.add(status=_volume(_ON_NODE[status]), reason=reason, message=message)
     return health
 
 
@@ -29,12 +32,12 @@ def of_storage(storage: Mapping[str, str]) -> csi_pb2.NodeGetStorageHealthRespon
             _Backend(
                 status=csi_pb2.StorageHealthErrorType.Value(status), reason=reason, message=message
             )
-            for reason, status, message in _ailments(storage)
+            for reason, status, message in _conditions(storage)
         ]
     )
 
 
-def _ailments(health: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
+def _conditions(health: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
     """Yield reason, status and message of each."""
     for reason, text in health.items():
         status, _, message = text.partition(": ")

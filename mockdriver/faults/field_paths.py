@@ -33,6 +33,9 @@ ANY = -1
 SERVICE_ACCOUNT_TOKENS = "csi.storage.k8s.io/serviceAccount.tokens"
 """A key of volume_context whose value is secret although its field is not."""
 
+STRIPPED = "***stripped***"
+"""Replaces a secret value in logs and messages."""
+
 Words = str | UnknownName
 """What is wrong with something."""
 
@@ -222,6 +225,12 @@ def _known_values(path: FieldPath) -> list[str]:
 def is_secret(field: FieldDescriptor) -> bool:
     """Tell whether CSI marks a field as one that no log may show (CSI spec, "csi_secret")."""
     return bool(field.GetOptions().Extensions[csi_pb2.csi_secret])
+
+
+def redact_mount_flag(flag: str) -> str:
+    """Strip everything after the first `=`. CSI allows credentials in mount flags."""
+    name, equals, _ = flag.partition("=")
+    return f"{name}={STRIPPED}" if equals else flag
 
 
 # ----------------------------------------------------------------------------------- overrides

@@ -84,6 +84,12 @@ class Condition(NamedTuple):
     def is_met(self, call: Any) -> bool:
         return any(map(self.matches, self.found(call)))
 
+    def shown(self, call: Any) -> list[str | None]:
+        """Return the call's values for use in a message, with mount flags redacted."""
+        if ".mount_flags" in self.name:
+            return [flag and field_paths.redact_mount_flag(flag) for flag in self.found(call)]
+        return list(self.found(call))
+
 
 def _of_field(side: str, name: str, pattern: Pattern, paths: Mapping[str, FieldPath]) -> Condition:
     """Return the condition of a field of the request or the response; `paths` are by RPC or API."""

@@ -110,7 +110,7 @@ class CallFilter:
 
     def _lacking(self, call: Entry) -> str:
         lacking = [
-            f"its {condition.name} is {_texts(condition.found(call))}"
+            f"its {condition.name} is {_texts(condition.shown(call))}"
             for condition in self.conditions
             # The line has these three anyway.
             if condition.name not in ("rpc", "code", "note") and not condition.is_met(call)

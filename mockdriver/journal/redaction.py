@@ -11,10 +11,12 @@ from google.protobuf.descriptor import FieldDescriptor
 from google.protobuf.message import Message
 
 from mockdriver.descriptors import is_repeated
-from mockdriver.faults.field_paths import SERVICE_ACCOUNT_TOKENS, is_secret
-
-STRIPPED = "***stripped***"
-"""What stands in the place of a secret value. The keys stay."""
+from mockdriver.faults.field_paths import (
+    SERVICE_ACCOUNT_TOKENS,
+    STRIPPED,
+    is_secret,
+    redact_mount_flag,
+)
 
 
 def plain(message: Message) -> dict[str, Any]:
@@ -75,7 +77,9 @@ def _writer(field: FieldDescriptor, convert: _Convert) -> _Convert:
         }
     if secret:
         return lambda value: STRIPPED
-    if field.enum_type is not None and convert is plain:
+    if field.name == "mount_flags":
+        one = redact_mount_flag
+    elif field.enum_type is not None and convert is plain:
         names = {number: value.name for number, value in field.enum_type.values_by_number.items()}
         one = lambda value: names.get(value, value)  # noqa: E731 - one of several short ones
     elif field.type == FieldDescriptor.TYPE_BYTES:

@@ -13,8 +13,12 @@ from google.protobuf.message import Message
 
 from csi_spec import csi_pb2
 from mockdriver.co.calling import Answer
+from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.field_paths import SERVICE_ACCOUNT_TOKENS
+from mockdriver.faults.targets import rpc_call
 from mockdriver.journal import Entry
+from mockdriver.journal.expectations import counted
+from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.log_lines import LogFormat
 from mockdriver.journal.log_writer import LogWriter
 from mockdriver.journal.redaction import STRIPPED
@@ -112,6 +116,22 @@ def with_secrets(**fields: Any) -> csi_pb2.ControllerPublishVolumeRequest:
     return request
 
 
+def mount_flags(*flags):
+    return {"volume_capability": {"mount": {"mount_flags": flags}}}
+
+
+def test_mount_flags_can_be_matched_but_mismatches_hide_their_values():
+    driver, path = SmallDriver(), "volume_capability.mount.mount_flags[*]"
+    rpc, request = "ControllerPublishVolume", with_secrets(**mount_flags(f"key={SECRET}", "ro"))
+    driver.faults.create(FaultModel(rpc=rpc, request={path: "rw"}, code="INTERNAL"))
+    driver.call(rpc, request)
+    assert counted(driver.journal, CallFilter(request={path: f"key={SECRET}"}), 1).met
+    problem = counted(driver.journal, CallFilter(request={path: "rw"}), 1).problem
+    assert f'"key={STRIPPED}", "ro"' in problem
+    [verdict] = driver.faults.explain(rpc_call(rpc, request))
+    assert f"key={STRIPPED}" in verdict.reason
+
+
 def test_every_secret_field_of_a_request_is_planted() -> None:
     planted = {rpc for rpc in RPCS if plant(request_class(rpc)())}
     marked = {
@@ -140,7 +160,10 @@ def test_no_rpc_tells_a_secret_built_or_not(rpc: str) -> None:
         ("NOT_FOUND", {"volume_id": "vol-unknown"}),
         ("NOT_FOUND", {"node_id": "i-unknown"}),
         ("INVALID_ARGUMENT", {"secrets": {"long": SECRET * 1000}}),
-        ("INVALID_ARGUMENT", {"volume_context": {SERVICE_ACCOUNT_TOKENS: SECRET * 1000}}),
+        ("OK", {"volume_context": {SERVICE_ACCOUNT_TOKENS: SECRET * 1000}}),
+        ("OK", {"secrets": {SERVICE_ACCOUNT_TOKENS: SECRET * 20_000}}),
+        ("OK", mount_flags(f"password={SECRET}", f"ro,user=a,pass=b,{SECRET}")),
+        ("INVALID_ARGUMENT", mount_flags(f"password={SECRET * 1000}")),
         ("INVALID_ARGUMENT", {"node_id": "i" * 300}),
     ],
 )
