@@ -30,6 +30,7 @@ def name_of(mode: int) -> str:
 _MULTI_NODE_NAMES = frozenset(map(name_of, MULTI_NODE))
 
 ACCESS_MODE = "csi-access-mode"
+ACCESS_TYPE = "csi-access-type"
 READONLY = "csi-readonly"
 """Tags of the attachments that ControllerPublishVolume makes: the driver keeps no state itself."""
 

@@ -3,17 +3,22 @@
 from __future__ import annotations
 
 from mockdriver.cloud.errors import CallerGone
+from mockdriver.journal.violations import Rule
 
 
 class DriverError(Exception):
-    """Base of what the driver refuses."""
+    """A rejected request. `rule` is set if the CO caused it by breaking a rule of CSI."""
+
+    def __init__(self, message: str = "", rule: Rule | None = None) -> None:
+        super().__init__(message)
+        self.rule = rule
 
 
 class InvalidField(DriverError):
     """A field of the request breaks a rule of the CSI spec."""
 
-    def __init__(self, field: str, problem: str) -> None:
-        super().__init__(f"{field}: {problem}")
+    def __init__(self, field: str, problem: str, rule: Rule | None = None) -> None:
+        super().__init__(f"{field}: {problem}", rule)
 
 
 class NotImplementedRpc(DriverError):

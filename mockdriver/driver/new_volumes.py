@@ -12,6 +12,7 @@ from csi_spec import csi_pb2
 from mockdriver.cloud import Disk
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.errors import CapacityOutOfRange, InvalidField
+from mockdriver.journal.violations import Rule
 
 GIB = 1024**3
 DEFAULT_SIZE_GIB = 10
@@ -23,6 +24,9 @@ MANY_ATTACHMENTS = 16
 """What a volume for several nodes gets unless it says otherwise: as many as an EBS volume has."""
 
 _MOST_ATTACHMENTS = 1_000_000
+
+KUBERNETES_PREFIX = "csi.storage.k8s.io/"
+"""Keys with this prefix are metadata that the kubelet and the sidecars add to requests."""
 
 NAME_TAG = "csi-volume-name"
 PARAMETERS_TAG = "csi-parameters"
@@ -61,7 +65,15 @@ def parameters_of(disk: Disk) -> object:
 
 
 def mutable_tags(mutable_parameters: Mapping[str, str]) -> dict[str, str]:
-    return {f"{MUTABLE_TAG}{key}": value for key, value in mutable_parameters.items()}
+    return {
+        f"{MUTABLE_TAG}{key}": value
+        for key, value in mutable_parameters.items()
+        if not key.startswith(KUBERNETES_PREFIX)
+    }
+
+
+def has_mutable(disk: Disk, mutable_parameters: Mapping[str, str]) -> bool:
+    return mutable_tags(mutable_parameters).items() <= disk.tags.items()
 
 
 def source_of(disk: Disk) -> csi_pb2.VolumeContentSource:
@@ -118,7 +130,9 @@ def check_range(wanted: csi_pb2.CapacityRange) -> None:
     for field in ("required_bytes", "limit_bytes"):
         value = getattr(wanted, field)
         if value < 0:
-            raise InvalidField(f"capacity_range.{field}", f"must not be negative, got {value}")
+            raise InvalidField(
+                f"capacity_range.{field}", f"must not be negative, got {value}", Rule.FIELD_VALUE
+            )
     if 0 < wanted.limit_bytes < wanted.required_bytes:
         raise InvalidField(
             "capacity_range.limit_bytes",

@@ -8,7 +8,9 @@ from dataclasses import dataclass
 from csi_spec import csi_pb2
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.errors import InvalidField, NoAccessibleZone
+from mockdriver.journal.violations import Rule
 
+_MAX_PREFIX_LENGTH = 63
 _Segments = frozenset[tuple[str, str]]
 
 
@@ -25,7 +27,13 @@ class TopologyKeys:
 
     @classmethod
     def generic(cls, driver_name: str) -> TopologyKeys:
-        return cls(zone=f"topology.{driver_name}/zone", region=f"topology.{driver_name}/region")
+        """Derive the keys from a driver name. CSI wants a lowercase domain name as the prefix."""
+        labels = (label.strip("-") for label in driver_name.lower().replace("_", "-").split("."))
+        domain = ".".join(filter(None, labels))
+        prefix = f"topology.{domain}"
+        if len(prefix) > _MAX_PREFIX_LENGTH:
+            prefix = domain
+        return cls(zone=f"{prefix}/zone", region=f"{prefix}/region")
 
     def of_zone(self, zone: str, region: str) -> csi_pb2.Topology:
         """Return the topology of a zone. A key without a value is left out, never empty."""
@@ -36,17 +44,19 @@ class TopologyKeys:
         """Raise InvalidField for a requirement that breaks a rule of CSI, or has unknown keys."""
         field = "accessibility_requirements"
         requisite, preferred = _distinct(requirement.requisite), _distinct(requirement.preferred)
-        if not requisite and not preferred:
-            raise InvalidField(field, "is empty, allowed: requisite topologies, preferred, or both")
         known = [key for key in (self.zone, self.region) if key]
         for key in dict.fromkeys(key for item in (*requisite, *preferred) for key, _ in item):
-            if key not in known:
+            if key not in map(str.lower, known):
                 raise InvalidField(
-                    field, f"unknown topology key {quoted(key)}, allowed: {', '.join(known)}"
+                    field,
+                    f"unknown topology key {quoted(key)}, allowed: {', '.join(known)}",
+                    Rule.TOPOLOGY_REQUIREMENT,
                 )
         if requisite and not set(preferred) <= set(requisite):
             raise InvalidField(
-                f"{field}.preferred", "has a topology that is not among the requisite ones"
+                f"{field}.preferred",
+                "every preferred topology must also be requisite",
+                Rule.TOPOLOGY_REQUIREMENT,
             )
 
     def zones_to_try(
@@ -77,9 +87,19 @@ class TopologyKeys:
         return any(wanted <= offered for wanted in _distinct(topologies))
 
     def _offered(self, zone: str, region: str) -> _Segments:
-        return frozenset(self.of_zone(zone, region).segments.items())
+        return _segments(self.of_zone(zone, region))
 
 
 def _distinct(topologies: Iterable[csi_pb2.Topology]) -> list[_Segments]:
     """Return the segments of topologies, each once: a peer can send thousands that are alike."""
-    return list(dict.fromkeys(frozenset(item.segments.items()) for item in topologies))
+    return list(dict.fromkeys(map(_segments, topologies)))
+
+
+def _segments(topology: csi_pb2.Topology) -> _Segments:
+    """Return the segments in a comparable form. CSI's topology keys are case-insensitive."""
+    return frozenset((key.lower(), value) for key, value in topology.segments.items())
+
+
+def is_empty(requirement: csi_pb2.TopologyRequirement) -> bool:
+    """Tell whether a requirement is unset or empty. Nomad sends an empty one to mean none."""
+    return not (requirement.requisite or requirement.preferred)

@@ -19,7 +19,7 @@ from mockdriver.control import status as control_status
 from mockdriver.control.services import DESCRIPTORS
 from mockdriver.driver.capabilities import ALL
 from mockdriver.driver.cloud_client import PATIENCE_SECONDS
-from mockdriver.driver.controller import MAX_PAGE_BYTES
+from mockdriver.driver.controller.paging import MAX_PAGE_BYTES
 from mockdriver.driver.in_flight import MAX_WAITING
 from mockdriver.driver.mounts.directory_targets import MARK
 from mockdriver.driver.new_volumes import DEFAULT_SIZE_GIB, MANY_ATTACHMENTS

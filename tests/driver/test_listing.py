@@ -12,10 +12,10 @@ from hypothesis import strategies as st
 from csi_spec import csi_pb2
 from mockdriver.cloud import Disk, Instance, Transition
 from mockdriver.co.calling import Answer
-from mockdriver.driver import controller
 from mockdriver.driver.capabilities import (
     LIST_VOLUMES_PUBLISHED_NODES,
 )
+from mockdriver.driver.controller import paging
 from tests.cloud.small_region import ZONE, SmallRegion
 from tests.driver.small_driver import SmallDriver, of
 
@@ -231,7 +231,7 @@ def test_no_page_has_more_than_a_thousand_volumes(max_entries: int) -> None:
 def test_a_volume_on_too_many_nodes_for_a_page_is_listed_with_as_many_as_fit(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(controller, "MAX_PAGE_BYTES", 30_000)
+    monkeypatch.setattr(paging, "MAX_PAGE_BYTES", 30_000)
     driver = small_driver(1)
     nodes = [f"{number:0256d}" for number in range(130)]
     driver.operator.add_disk(Disk(id="vol-busy", zone=ZONE, max_attachments=len(nodes)))

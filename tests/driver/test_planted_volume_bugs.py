@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 
 from mockdriver.cloud import Caller, CloudApi, DiskDescription, Page
-from mockdriver.driver import access, controller
+from mockdriver.driver import access
 from mockdriver.driver import node as node_service
 from mockdriver.driver.capabilities import STAGE_UNSTAGE_VOLUME, VOLUME_MOUNT_GROUP
-from mockdriver.driver.controller import ControllerService
+from mockdriver.driver.controller import ControllerService, paging, queries
 from mockdriver.driver.mounts import directory_targets, safe_path
 from mockdriver.driver.node import NodeService
 from tests.driver import (
@@ -143,7 +143,7 @@ BUGS: dict[str, tuple[Plant, Test]] = {
         without_node(test_listing.test_boot_disks_are_not_listed),
     ),
     "a page has no limit of bytes": (
-        replaced(controller, "_FRAME_BYTES", -10_000),
+        replaced(paging, "FRAME_BYTES", -10_000),
         lambda node, monkeypatch: (
             test_listing.test_a_volume_on_too_many_nodes_for_a_page_is_listed_with_as_many_as_fit(
                 monkeypatch
@@ -152,7 +152,7 @@ BUGS: dict[str, tuple[Plant, Test]] = {
     ),
     "a volume that is being attached is published": (
         replaced(
-            controller,
+            queries,
             "_published_node_ids",
             lambda description: [item.instance for item in description.attachments],
         ),

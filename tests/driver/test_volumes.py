@@ -121,12 +121,11 @@ def test_a_repeat_that_requires_another_zone_is_refused() -> None:
 @pytest.mark.parametrize(
     ("wanted", "problem"),
     [
-        (csi_pb2.TopologyRequirement(), "accessibility_requirements: is empty"),
         (
             csi_pb2.TopologyRequirement(
                 requisite=[topology(ZONE)], preferred=[topology(OTHER_ZONE)]
             ),
-            "accessibility_requirements.preferred: has a topology that is not among the requisite",
+            "accessibility_requirements.preferred: every preferred topology must also be requisite",
         ),
         (
             csi_pb2.TopologyRequirement(requisite=[csi_pb2.Topology(segments={"foo": ZONE})]),

@@ -68,6 +68,7 @@ class MountTables:
         self._runtime = runtime
         self._lock = runtime.lock()
         self._tables: dict[str, MountTable] = {}
+        self._by_volume: dict[str, set[tuple[str, Any]]] = {}
         self.keep: Callable[[str, str, Any, Any], None] | None = None
         """Makes each change last, before it counts: node, part of its table, key and entry."""
 
@@ -81,6 +82,27 @@ class MountTables:
     def _keep(self, node_id: str, part: str, key: Any, entry: Any) -> None:
         if self.keep is not None:
             self.keep(node_id, part, key, entry)
+        published = self._tables[node_id].published
+        volume_id = key[0] if part == "staged" else (entry or published[key]).volume_id
+        with self._lock:
+            uses = self._by_volume.setdefault(volume_id, set())
+            (uses.discard if entry is None else uses.add)((node_id, key))
+            if not uses:
+                del self._by_volume[volume_id]
+
+    def nodes_using(self, volume_id: str) -> list[str]:
+        """Return the nodes on which a volume is staged or published."""
+        with self._lock:
+            return sorted({node_id for node_id, _ in self._by_volume.get(volume_id, ())})
+
+    def volumes_at(self, path: str, node_id: str) -> list[str]:
+        """Return the volumes that are staged or published at a path. Takes no lock."""
+        table = self._tables.get(node_id)
+        if table is None:
+            return []
+        staged = [volume for volume, at in list(table.staged) if at == path]
+        published = table.published.get(path)
+        return staged if published is None else [*staged, published.volume_id]
 
     def node_ids(self) -> list[str]:
         with self._lock:

@@ -1,0 +1,40 @@
+"""State and conversions that all Controller RPCs share."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from csi_spec import csi_pb2
+from mockdriver.cloud import (
+    Disk,
+)
+from mockdriver.driver import access, new_volumes
+from mockdriver.driver.capabilities import (
+    SINGLE_NODE_MULTI_WRITER,
+    VOLUME_ACCESSIBILITY_CONSTRAINTS,
+)
+from mockdriver.driver.context import DriverContext
+from mockdriver.driver.new_volumes import GIB
+
+
+class ControllerBase:
+    def __init__(self, context: DriverContext) -> None:
+        self._context = context
+        self._client = context.client
+        self._ask, self._api = context.client.call, context.cloud.api
+        self._capabilities = context.config.capabilities
+
+    def _volume_of(self, disk: Disk) -> csi_pb2.Volume:
+        """Return a disk as CSI's volume; its id is the disk's, byte for byte."""
+        volume = csi_pb2.Volume(volume_id=disk.id, capacity_bytes=disk.size_gib * GIB)
+        source = new_volumes.source_of(disk)
+        if source.WhichOneof("type") is not None:
+            volume.content_source.CopyFrom(source)
+        if VOLUME_ACCESSIBILITY_CONSTRAINTS in self._capabilities:
+            volume.accessible_topology.append(self._context.topology(disk.zone))
+        return volume
+
+    def _refuse_unknown_modes(
+        self, wanted: Sequence[csi_pb2.VolumeCapability], field: str = "volume_capabilities"
+    ) -> None:
+        access.refuse_unknown_modes(field, wanted, self._capabilities, SINGLE_NODE_MULTI_WRITER)

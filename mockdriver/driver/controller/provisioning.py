@@ -1,0 +1,233 @@
+"""Controller RPCs that create, delete, expand and modify volumes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+
+from csi_spec import csi_pb2
+from mockdriver.cloud import (
+    Disk,
+    DiskSnapshot,
+)
+from mockdriver.cloud.errors import (
+    DiskNotFound,
+    DiskSnapshotElsewhere,
+    ZoneFull,
+    quoted,
+)
+from mockdriver.driver import access, new_volumes, topology
+from mockdriver.driver.capabilities import (
+    CLONE_VOLUME,
+    CREATE_DELETE_SNAPSHOT,
+    MODIFY_VOLUME,
+    NODE_EXPAND_VOLUME,
+    ONLINE,
+    VOLUME_ACCESSIBILITY_CONSTRAINTS,
+)
+from mockdriver.driver.controller.base import ControllerBase
+from mockdriver.driver.errors import (
+    IncompatibleRepeat,
+    InvalidField,
+    NoAccessibleZone,
+    NotUsable,
+)
+from mockdriver.driver.in_flight import RpcCaller
+from mockdriver.driver.new_volumes import DEFAULT_SIZE_GIB, GIB, choose_size_gib
+from mockdriver.journal.violations import Rule
+
+
+class ProvisioningRpcs(ControllerBase):
+    def CreateVolume(
+        self, request: csi_pb2.CreateVolumeRequest, caller: RpcCaller
+    ) -> csi_pb2.CreateVolumeResponse:
+        """Create a disk, or answer with the one that this name has created before.
+
+        What the request says is in tags of the disk. A disk of the same name that does not fit the
+        request is answered with ALREADY_EXISTS (CSI spec, CreateVolume).
+        """
+        self._check_new(request)
+        new_volumes.check_range(request.capacity_range)
+        max_attachments = new_volumes.read_max_attachments(
+            request.parameters, access.wants_many_nodes(request.volume_capabilities)
+        )
+        name = new_volumes.NAME_TAG, request.name
+        found = self._ask(self._api.find_disks, *name, caller=caller)
+        if found:
+            disk = found[0].disk
+            self._refuse_other(disk, request)
+        else:
+            disk = self._create(request, max_attachments, caller)
+        return csi_pb2.CreateVolumeResponse(volume=self._volume_of(disk))
+
+    def DeleteVolume(
+        self, request: csi_pb2.DeleteVolumeRequest, caller: RpcCaller
+    ) -> csi_pb2.DeleteVolumeResponse:
+        """Delete a disk unless it is attached or mounted. A missing disk counts as deleted."""
+        nodes = self._context.mounts.nodes_using(request.volume_id)
+        if nodes and self._context.cloud.look(lambda store: request.volume_id in store.disks):
+            raise NotUsable(
+                f"volume {quoted(request.volume_id)} is still staged or published on node "
+                f"{quoted(nodes[0])}"
+            )
+        with suppress(DiskNotFound):
+            self._ask(self._api.delete_disk, request.volume_id, caller=caller)
+            self._context.contents.remove(request.volume_id)
+        return csi_pb2.DeleteVolumeResponse()
+
+    def _check_new(self, request: csi_pb2.CreateVolumeRequest) -> None:
+        source = request.volume_content_source.WhichOneof("type")
+        needed = {"snapshot": CREATE_DELETE_SNAPSHOT, "volume": CLONE_VOLUME}.get(source or "")
+        if needed is not None and needed not in self._capabilities:
+            # An empty disk in the place of a copy would look like lost data.
+            raise InvalidField(
+                f"volume_content_source.{source}", f"needs the capability {needed}, which is off"
+            )
+        if request.mutable_parameters:
+            if MODIFY_VOLUME not in self._capabilities:
+                raise InvalidField(
+                    "mutable_parameters", f"need the capability {MODIFY_VOLUME}, which is off"
+                )
+            self._check_mutable(request.mutable_parameters)
+        self._refuse_unknown_modes(request.volume_capabilities)
+        if self._has_requirements(request):
+            self._context.topology_keys.check(request.accessibility_requirements)
+
+    def _create(
+        self, request: csi_pb2.CreateVolumeRequest, max_attachments: int, caller: RpcCaller
+    ) -> Disk:
+        """Create the disk in the first of the zones that will do; raises the last one's refusal.
+
+        CSI spec, TopologyRequirement: one after the other, from the most preferred.
+        """
+        source = self._source(request, caller)
+        zones = self._zones_for(request, source)
+        default_gib = DEFAULT_SIZE_GIB if source is None else source.size_gib
+        size_gib = choose_size_gib(request.capacity_range, default_gib)
+        with self._context.copies("vol", [] if source is None else [source.id]) as ids:
+            for zone in zones:
+                try:
+                    return self._ask(
+                        self._api.create_disk,
+                        zone,
+                        size_gib,
+                        caller=caller,
+                        max_attachments=max_attachments,
+                        tags=new_volumes.tags_of(request),
+                        source=source,
+                        id=next(iter(ids), None),
+                    )
+                except (ZoneFull, DiskSnapshotElsewhere) as error:
+                    refusal = error
+            raise refusal
+
+    def _source(
+        self, request: csi_pb2.CreateVolumeRequest, caller: RpcCaller
+    ) -> Disk | DiskSnapshot | None:
+        source = request.volume_content_source
+        match source.WhichOneof("type"):
+            case "snapshot":
+                id = source.snapshot.snapshot_id
+                return self._ask(self._api.describe_snapshot, id, caller=caller)
+            case "volume":
+                return self._context.describe_volume(source.volume.volume_id, caller).disk
+        return None
+
+    def _has_requirements(self, request: csi_pb2.CreateVolumeRequest) -> bool:
+        return (
+            not topology.is_empty(request.accessibility_requirements)
+            and VOLUME_ACCESSIBILITY_CONSTRAINTS in self._capabilities
+        )
+
+    def _zones_for(
+        self, request: csi_pb2.CreateVolumeRequest, source: Disk | DiskSnapshot | None
+    ) -> Sequence[str]:
+        """Return the zones that a new volume may be in, best first."""
+        cloud = self._context.cloud
+        zones = cloud.zones()
+        if self._has_requirements(request):
+            return self._context.topology_keys.zones_to_try(
+                request.accessibility_requirements, zones, cloud.region
+            )
+        if isinstance(source, DiskSnapshot) and source.zones:
+            return source.zones
+        first = cloud.look(lambda store: next(store.instances.after(0), None))
+        if first is not None:
+            return [first[1].zone]
+        if not zones:
+            raise NoAccessibleZone("the cloud has no zone to create a volume in")
+        return zones[:1]
+
+    def _refuse_other(self, disk: Disk, request: csi_pb2.CreateVolumeRequest) -> None:
+        exists = f"volume {quoted(request.name)} exists"
+        if not new_volumes.holds(disk.size_gib, request.capacity_range):
+            raise IncompatibleRepeat(
+                f"capacity_range: {exists} and has {disk.size_gib} GiB, which is not in the range"
+            )
+        if request.volume_content_source != new_volumes.source_of(disk):
+            raise IncompatibleRepeat(
+                f"volume_content_source: {exists} and was made of something else"
+            )
+        if dict(request.parameters) != new_volumes.parameters_of(disk):
+            raise IncompatibleRepeat(f"parameters: {exists} and was created with others")
+        if not new_volumes.has_mutable(disk, request.mutable_parameters):
+            raise IncompatibleRepeat(f"mutable_parameters: {exists} and has others")
+        if access.wants_many_nodes(request.volume_capabilities) and disk.max_attachments == 1:
+            raise IncompatibleRepeat(
+                f"volume_capabilities: {exists} and can be attached to one node at a time only"
+            )
+        if self._has_requirements(request) and not self._satisfies(disk, request):
+            raise IncompatibleRepeat(
+                f"accessibility_requirements: {exists} in zone {quoted(disk.zone)}, which they "
+                "do not allow"
+            )
+
+    def _satisfies(self, disk: Disk, request: csi_pb2.CreateVolumeRequest) -> bool:
+        requirement = request.accessibility_requirements
+        # Preferred is a wish; where requisite is given, any of it will do.
+        allowed = requirement.requisite or requirement.preferred
+        return self._context.topology_keys.meets(allowed, disk.zone, self._context.cloud.region)
+
+    def ControllerExpandVolume(
+        self, request: csi_pb2.ControllerExpandVolumeRequest, caller: RpcCaller
+    ) -> csi_pb2.ControllerExpandVolumeResponse:
+        """Let a disk grow; one that is large enough is expanded already."""
+        new_volumes.check_range(request.capacity_range)
+        wanted = [request.volume_capability] if request.HasField("volume_capability") else []
+        self._refuse_unknown_modes(wanted, "volume_capability")
+        description = self._context.describe_volume(request.volume_id, caller)
+        disk = description.disk
+        if access.wants_many_nodes(wanted) and disk.max_attachments == 1:
+            raise InvalidField("volume_capability.access_mode.mode", "the volume is for one node")
+        size_gib = new_volumes.expanded_gib(disk.size_gib, request.capacity_range)
+        if size_gib > disk.size_gib:
+            in_use = description.attachments or self._context.mounts.nodes_using(disk.id)
+            if in_use and ONLINE not in self._capabilities:
+                raise NotUsable(
+                    f"volume {quoted(disk.id)} is in use, and the capability {ONLINE} is off",
+                    Rule.OFFLINE_EXPANSION,
+                )
+            disk = self._ask(self._api.modify_disk, disk.id, caller=caller, size_gib=size_gib)
+        return csi_pb2.ControllerExpandVolumeResponse(
+            capacity_bytes=disk.size_gib * GIB,
+            node_expansion_required=NODE_EXPAND_VOLUME in self._capabilities,
+        )
+
+    def ControllerModifyVolume(
+        self, request: csi_pb2.ControllerModifyVolumeRequest, caller: RpcCaller
+    ) -> csi_pb2.ControllerModifyVolumeResponse:
+        """Give a volume other mutable parameters; those that are not named stay as they are."""
+        self._check_mutable(request.mutable_parameters)
+        self._context.describe_volume(request.volume_id, caller)
+        tags = new_volumes.mutable_tags(request.mutable_parameters)
+        self._ask(self._api.modify_disk, request.volume_id, caller=caller, tags=tags)
+        return csi_pb2.ControllerModifyVolumeResponse()
+
+    def _check_mutable(self, mutable_parameters: Mapping[str, str]) -> None:
+        known = self._context.config.mutable_parameters
+        for key in mutable_parameters:
+            if key not in known and not key.startswith(new_volumes.KUBERNETES_PREFIX):
+                raise InvalidField(
+                    "mutable_parameters",
+                    f"unknown key {quoted(key)}, allowed: {', '.join(known) or 'none'}",
+                )

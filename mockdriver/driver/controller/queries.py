@@ -1,0 +1,178 @@
+"""Read-only Controller RPCs for capabilities, volumes, health and capacity."""
+
+from __future__ import annotations
+
+from csi_spec import csi_pb2
+from mockdriver.cloud import (
+    AttachmentState,
+    Disk,
+    DiskDescription,
+    Page,
+)
+from mockdriver.cloud.api import MAX_DISK_GIB, MAX_KEPT_PAGES, MIN_DISK_GIB
+from mockdriver.driver import access, health, new_volumes
+from mockdriver.driver.capabilities import (
+    LIST_VOLUMES_PUBLISHED_NODES,
+    VOLUME_ACCESSIBILITY_CONSTRAINTS,
+)
+from mockdriver.driver.context import DriverContext
+from mockdriver.driver.controller import paging
+from mockdriver.driver.controller.base import ControllerBase
+from mockdriver.driver.errors import (
+    InvalidField,
+)
+from mockdriver.driver.in_flight import RpcCaller
+from mockdriver.driver.new_volumes import GIB
+
+_INT64_MAX = 2**63 - 1
+
+
+class QueryRpcs(ControllerBase):
+    def __init__(self, context: DriverContext) -> None:
+        super().__init__(context)
+        # Serialized ListVolumes responses, valid while the cloud returns the same page.
+        self._pages: dict[tuple[int, int], tuple[Page[DiskDescription], bytes]] = {}
+
+    def ControllerGetCapabilities(
+        self, request: csi_pb2.ControllerGetCapabilitiesRequest, caller: RpcCaller
+    ) -> csi_pb2.ControllerGetCapabilitiesResponse:
+        return self._capabilities.advertised(
+            "controller", csi_pb2.ControllerGetCapabilitiesResponse()
+        )
+
+    def ValidateVolumeCapabilities(
+        self, request: csi_pb2.ValidateVolumeCapabilitiesRequest, caller: RpcCaller
+    ) -> csi_pb2.ValidateVolumeCapabilitiesResponse:
+        """Tell whether the volume is all that the request says it is.
+
+        What is not confirmed is OK too, with a message that says why (CSI spec,
+        ValidateVolumeCapabilities).
+        """
+        disk = self._context.describe_volume(request.volume_id, caller).disk
+        response = csi_pb2.ValidateVolumeCapabilitiesResponse()
+        problem = self._unconfirmed(disk, request)
+        if problem is not None:
+            response.message = problem
+            return response
+        response.confirmed.volume_context.update(request.volume_context)
+        # A CO looks for what is missing here, to find drivers that are older than a field.
+        response.confirmed.volume_capabilities.extend(
+            access.known(item, self._capabilities) for item in request.volume_capabilities
+        )
+        response.confirmed.parameters.update(request.parameters)
+        response.confirmed.mutable_parameters.update(request.mutable_parameters)
+        return response
+
+    def _unconfirmed(
+        self, disk: Disk, request: csi_pb2.ValidateVolumeCapabilitiesRequest
+    ) -> str | None:
+        if access.wants_many_nodes(request.volume_capabilities) and disk.max_attachments == 1:
+            return "volume_capabilities: the volume can be attached to one node at a time only"
+        try:
+            self._refuse_unknown_modes(request.volume_capabilities)
+        except InvalidField as error:
+            return str(error)
+        if request.volume_context:
+            return "volume_context: the volumes of this driver have none"
+        if request.parameters and dict(request.parameters) != new_volumes.parameters_of(disk):
+            return "parameters: the volume was created with others"
+        if not new_volumes.has_mutable(disk, request.mutable_parameters):
+            return "mutable_parameters: the volume has others"
+        return None
+
+    def ControllerGetVolume(
+        self, request: csi_pb2.ControllerGetVolumeRequest, caller: RpcCaller
+    ) -> csi_pb2.ControllerGetVolumeResponse:
+        description = self._context.describe_volume(request.volume_id, caller)
+        return csi_pb2.ControllerGetVolumeResponse(
+            volume=self._volume_of(description.disk),
+            status=csi_pb2.ControllerGetVolumeResponse.VolumeStatus(
+                published_node_ids=_published_node_ids(description)
+            ),
+        )
+
+    def ListVolumes(self, request: csi_pb2.ListVolumesRequest, caller: RpcCaller) -> bytes:
+        """Answer with a page of all volumes, also of those that others have made.
+
+        A token is the place in the order of creation after which the next page begins, so it
+        stays good when volumes come and go between two pages.
+        """
+        after, limit = paging.requested(self._context.cloud, request, "disks")
+        page = self._ask(self._api.list_disks, after, limit, caller=caller)
+        kept = self._pages.get((after, limit))
+        if kept is None or kept[0] is not page:
+            if len(self._pages) >= MAX_KEPT_PAGES:
+                self._pages.clear()
+            response = paging.fill(csi_pb2.ListVolumesResponse(), page, after, self._entry)
+            kept = self._pages[after, limit] = page, response.SerializeToString()
+        return kept[1]
+
+    def _entry(self, description: DiskDescription) -> csi_pb2.ListVolumesResponse.Entry:
+        entry = csi_pb2.ListVolumesResponse.Entry(volume=self._volume_of(description.disk))
+        if LIST_VOLUMES_PUBLISHED_NODES in self._capabilities:
+            entry.status.SetInParent()
+            # Of a volume on ten thousand nodes: an entry has to fit into a page.
+            room_bytes = paging.MAX_PAGE_BYTES - entry.ByteSize() - paging.FRAME_BYTES
+            for node_id in _published_node_ids(description):
+                room_bytes -= len(node_id.encode()) + paging.FRAME_BYTES
+                if room_bytes < 0:
+                    break
+                entry.status.published_node_ids.append(node_id)
+        return entry
+
+    def ControllerGetVolumeHealth(
+        self, request: csi_pb2.ControllerGetVolumeHealthRequest, caller: RpcCaller
+    ) -> csi_pb2.ControllerGetVolumeHealthResponse:
+        disk = self._context.describe_volume(request.volume_id, caller).disk
+        return csi_pb2.ControllerGetVolumeHealthResponse(volume_health=health.of_volume(disk))
+
+    def ControllerListVolumeHealth(
+        self, request: csi_pb2.ControllerListVolumeHealthRequest, caller: RpcCaller
+    ) -> csi_pb2.ControllerListVolumeHealthResponse:
+        """Answer with a page of the volumes that something ails."""
+        after, limit = paging.requested(self._context.cloud, request, "disks")
+        page = self._ask(self._api.list_disks, after, limit, caller=caller, ailing=True)
+        return paging.fill(
+            csi_pb2.ControllerListVolumeHealthResponse(),
+            page,
+            after,
+            lambda description: health.of_volume(description.disk),
+        )
+
+    def GetCapacity(
+        self, request: csi_pb2.GetCapacityRequest, caller: RpcCaller
+    ) -> csi_pb2.GetCapacityResponse:
+        """Answer with the room that is left in the zones, and with the sizes that disks have.
+
+        Each volume can have all of the room, whatever its capabilities and parameters; those that
+        CreateVolume refuses are refused here too.
+        """
+        self._refuse_unknown_modes(request.volume_capabilities)
+        new_volumes.read_max_attachments(
+            request.parameters, access.wants_many_nodes(request.volume_capabilities)
+        )
+        cloud, keys = self._context.cloud, self._context.topology_keys
+        zones = cloud.zones()
+        if (
+            request.HasField("accessible_topology")
+            and VOLUME_ACCESSIBILITY_CONSTRAINTS in self._capabilities
+        ):
+            wanted = [request.accessible_topology]
+            zones = [zone for zone in zones if keys.meets(wanted, zone, cloud.region)]
+        free_gib = cloud.look(lambda store: list(map(store.available_gib, zones)))
+        response = csi_pb2.GetCapacityResponse(
+            available_capacity=min(sum(free_gib), _INT64_MAX // GIB) * GIB
+        )
+        # The scheduler prefers this field to available_capacity, and a volume must fit in one zone.
+        response.maximum_volume_size.value = min(MAX_DISK_GIB, max(free_gib, default=0)) * GIB
+        response.minimum_volume_size.value = MIN_DISK_GIB * GIB
+        return response
+
+
+def _published_node_ids(description: DiskDescription) -> list[str]:
+    """Return the nodes that a disk is on. One that it is still being attached to is not yet one."""
+    return [
+        attachment.instance
+        for attachment in description.attachments
+        if attachment.state is not AttachmentState.ATTACHING
+    ]

@@ -1,0 +1,110 @@
+"""Controller RPCs for snapshots."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+
+from csi_spec import csi_pb2
+from mockdriver.cloud.errors import (
+    DiskSnapshotNotFound,
+    quoted,
+)
+from mockdriver.driver import snapshots, topology
+from mockdriver.driver.capabilities import (
+    SNAPSHOT_ACCESSIBILITY_CONSTRAINTS,
+)
+from mockdriver.driver.controller import paging
+from mockdriver.driver.controller.base import ControllerBase
+from mockdriver.driver.errors import (
+    IncompatibleRepeat,
+    InvalidField,
+)
+from mockdriver.driver.in_flight import RpcCaller
+from mockdriver.journal.violations import Rule
+
+
+class SnapshotRpcs(ControllerBase):
+    def CreateSnapshot(
+        self, request: csi_pb2.CreateSnapshotRequest, caller: RpcCaller
+    ) -> csi_pb2.CreateSnapshotResponse:
+        """Take a snapshot, or answer with the one that this name has taken before.
+
+        It is cut then, and ready once the cloud's transition has ended.
+        """
+        zones = self._snapshot_zones(request)
+        volume_id, name = request.source_volume_id, (snapshots.NAME_TAG, request.name)
+        found = self._ask(self._api.find_snapshots, *name, caller=caller)
+        if not found:
+            tags = dict([name])
+            found = snapshots.take(self._context, [volume_id], caller, zones=zones, tags=tags)
+        snapshot = found[0]
+        if snapshot.disk != volume_id:
+            raise IncompatibleRepeat(
+                f"source_volume_id: snapshot {quoted(request.name)} exists, of volume "
+                f"{quoted(snapshot.disk)}"
+            )
+        if zones and snapshot.zones and not set(zones) & set(snapshot.zones):
+            raise IncompatibleRepeat(
+                f"accessibility_requirements: snapshot {quoted(request.name)} exists in "
+                f"{', '.join(snapshot.zones)}, which they do not allow"
+            )
+        return csi_pb2.CreateSnapshotResponse(
+            snapshot=snapshots.message_of(self._context, snapshot)
+        )
+
+    def _snapshot_zones(self, request: csi_pb2.CreateSnapshotRequest) -> Sequence[str]:
+        """Return where volumes can be made of a new snapshot; nothing stands for everywhere."""
+        if (
+            topology.is_empty(request.accessibility_requirements)
+            or SNAPSHOT_ACCESSIBILITY_CONSTRAINTS not in self._capabilities
+        ):
+            return ()
+        cloud, keys = self._context.cloud, self._context.topology_keys
+        keys.check(request.accessibility_requirements)
+        all_zones = cloud.zones()
+        zones = keys.zones_to_try(request.accessibility_requirements, all_zones, cloud.region)
+        return zones if len(zones) < len(all_zones) else ()
+
+    def DeleteSnapshot(
+        self, request: csi_pb2.DeleteSnapshotRequest, caller: RpcCaller
+    ) -> csi_pb2.DeleteSnapshotResponse:
+        """Delete a snapshot; one that is gone is deleted, one of a group goes with that only."""
+        with suppress(DiskSnapshotNotFound):
+            snapshot = self._ask(self._api.describe_snapshot, request.snapshot_id, caller=caller)
+            if group := snapshot.tags.get(snapshots.GROUP_TAG):
+                raise InvalidField(
+                    "snapshot_id",
+                    f"the snapshot belongs to group {quoted(group)}; use DeleteVolumeGroupSnapshot",
+                    Rule.GROUP_SNAPSHOT,
+                )
+            self._ask(self._api.delete_snapshots, [request.snapshot_id], caller=caller)
+            self._context.contents.remove(request.snapshot_id)
+        return csi_pb2.DeleteSnapshotResponse()
+
+    def GetSnapshot(
+        self, request: csi_pb2.GetSnapshotRequest, caller: RpcCaller
+    ) -> csi_pb2.GetSnapshotResponse:
+        snapshot = self._ask(self._api.describe_snapshot, request.snapshot_id, caller=caller)
+        return csi_pb2.GetSnapshotResponse(snapshot=snapshots.message_of(self._context, snapshot))
+
+    def ListSnapshots(
+        self, request: csi_pb2.ListSnapshotsRequest, caller: RpcCaller
+    ) -> csi_pb2.ListSnapshotsResponse:
+        """Answer with a page of all snapshots, of those of one volume, or with one."""
+        after, limit = paging.requested(self._context.cloud, request, "snapshots")
+        page = self._ask(
+            self._api.list_snapshots,
+            after,
+            limit,
+            caller=caller,
+            id=request.snapshot_id,
+            disk=request.source_volume_id,
+        )
+        entry = csi_pb2.ListSnapshotsResponse.Entry
+        return paging.fill(
+            csi_pb2.ListSnapshotsResponse(),
+            page,
+            after,
+            lambda snapshot: entry(snapshot=snapshots.message_of(self._context, snapshot)),
+        )

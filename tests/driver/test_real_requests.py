@@ -1,0 +1,87 @@
+"""Requests as Kubernetes' sidecars and Nomad send them."""
+
+import pytest
+
+from mockdriver.cloud import Disk
+from mockdriver.driver import health
+from mockdriver.driver.capabilities import ONLINE, PUBLISH_UNPUBLISH_VOLUME
+from mockdriver.driver.topology import TopologyKeys
+from tests.cloud.small_region import ZONE
+from tests.driver.small_driver import GIB, capability, of, topology
+from tests.driver.small_node import BLOCK, SmallNode
+
+
+@pytest.fixture
+def driver(tmp_path):
+    return SmallNode(tmp_path).driver
+
+
+def test_empty_topology_requirement_counts_as_none(driver):
+    volume = of(driver.create("v", accessibility_requirements={})).volume
+    assert of(driver.create("v", accessibility_requirements={})).volume == volume
+    fields = {"name": "s", "source_volume_id": volume.volume_id, "accessibility_requirements": {}}
+    assert not of(driver.ask("CreateSnapshot", **fields)).snapshot.accessible_topology
+
+
+def test_topology_keys_are_case_insensitive(driver):
+    wanted = {"requisite": [{"segments": {"topology.Mock.csi.example.com/Zone": ZONE}}]}
+    volume = of(driver.create("v", accessibility_requirements=wanted)).volume
+    assert volume.accessible_topology == [topology(ZONE)]
+
+
+@pytest.mark.parametrize(
+    ("name", "prefix"),
+    [
+        ("Mock.Example.com", "topology.mock.example.com"),
+        ("a_b_..c", "topology.a-b.c"),
+        ("a" * 54, "topology." + "a" * 54),
+        ("a" * 63, "a" * 63),
+    ],
+)
+def test_any_driver_name_gives_valid_topology_keys(name, prefix):
+    assert TopologyKeys.generic(name).zone == f"{prefix}/zone"
+
+
+@pytest.mark.parametrize("free_gib", [0, 5])
+def test_maximum_volume_size_is_capped_by_free_capacity(driver, free_gib):
+    def capacity():
+        return of(driver.ask("GetCapacity", accessible_topology=topology(ZONE)))
+
+    size_gib = capacity().available_capacity // GIB - free_gib
+    driver.operator.add_disk(Disk(id="big", zone=ZONE, size_gib=size_gib))
+    assert capacity().HasField("maximum_volume_size")
+    assert capacity().maximum_volume_size.value == free_gib * GIB
+
+
+def test_resizer_metadata_is_ignored(driver):
+    parameters = {"iops": "9", "csi.storage.k8s.io/pvc/name": "data"}
+    of(driver.ask("ControllerModifyVolume", volume_id="vol-1", mutable_parameters=parameters))
+    tags = driver.region.cloud.look(lambda store: store.disks["vol-1"].tags)
+    assert tags == {"csi-mutable-parameter/iops": "9"}
+
+
+@pytest.mark.parametrize(("first", "second"), [(BLOCK, capability()), (capability(), BLOCK)])
+def test_publishing_again_with_another_access_type_fails(driver, first, second):
+    fields = {"volume_id": "vol-1", "node_id": "i-1"}
+    for wanted, code in (first, "OK"), (second, "ALREADY_EXISTS"), (first, "OK"):
+        answer = driver.ask("ControllerPublishVolume", volume_capability=wanted, **fields)
+        assert answer.code == code
+
+
+@pytest.mark.parametrize("attaches", [False, True])
+def test_mounted_volume_is_not_deleted_or_expanded_offline(tmp_path, attaches):
+    node = SmallNode(tmp_path, switches={PUBLISH_UNPUBLISH_VOLUME: attaches, ONLINE: False}).use()
+    node.driver.operator.detach("vol-1", "i-1")
+    grow = {"volume_id": "vol-1", "capacity_range": {"required_bytes": 9 * GIB}}
+    for tear_down in node.unpublish, node.unstage:
+        assert node.driver.delete("vol-1").code == "FAILED_PRECONDITION"
+        assert node.driver.ask("ControllerExpandVolume", **grow).code == "FAILED_PRECONDITION"
+        of(tear_down())
+    of(node.driver.ask("ControllerExpandVolume", **grow))
+    of(node.driver.delete("vol-1"))
+
+
+def test_equal_disk_and_storage_conditions_are_merged():
+    disk = Disk(id="v", zone=ZONE, health={"Slow": "DEGRADED"})
+    [entry] = health.of_volume(disk, {"Slow": "STORAGE_DEGRADED: link"}).health_statuses
+    assert (entry.reason, entry.message) == ("Slow", "link")
