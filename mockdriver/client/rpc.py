@@ -87,8 +87,8 @@ class Asked(Generic[_P, _Request, _Answer]):
             message = self.request_type(*request, **fields)
         except (TypeError, ValueError) as error:
             name = self.request_type.DESCRIPTOR.name.removesuffix("Request")
-            known = ", ".join(self.request_type.DESCRIPTOR.fields_by_name) or "nothing"
-            raise TypeError(f"{name}: {error}; it takes: {known}") from None
+            known = ", ".join(self.request_type.DESCRIPTOR.fields_by_name) or "none"
+            raise TypeError(f"{name}: {error}; valid fields: {known}") from None
         return self._ask(message)
 
 
@@ -183,6 +183,10 @@ class Pending(Generic[_Response]):
             # The call itself is its error, with the code CANCELLED.
             raise self._failed(self._future) from None
         return response
+
+    def done(self) -> bool:
+        """Return whether the call has finished."""
+        return bool(self._future.done())
 
     def cancel(self) -> None:
         """End the call; the server sees its caller leave."""

@@ -73,7 +73,7 @@ def test_each_rpc_is_there_with_its_request_and_its_answer(
 def test_a_field_that_there_is_not_is_refused_with_the_known_ones(
     client: ControlClient, fake: FakeControl
 ) -> None:
-    with pytest.raises(TypeError, match=r"Attach: .*disc.*; it takes: instance, disk, wait"):
+    with pytest.raises(TypeError, match=r"Attach: .*disc.*; valid fields: instance, disk, wait"):
         client.cloud.Attach(instance="i", disc="d")  # type: ignore[call-overload]
     with pytest.raises(TypeError, match="Attach: "):
         client.cloud.Attach(instance=3)  # type: ignore[call-overload]
