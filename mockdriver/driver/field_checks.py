@@ -15,6 +15,7 @@ from google.protobuf.message import DecodeError, Message
 
 from csi_spec import csi_pb2
 from mockdriver.cloud.errors import quoted
+from mockdriver.descriptors import is_repeated
 from mockdriver.driver.errors import InvalidField
 from mockdriver.faults.field_paths import SERVICE_ACCOUNT_TOKENS, is_secret
 
@@ -68,7 +69,7 @@ def check(request: Any, required: Sequence[str]) -> None:
 
 def _nothing(request: Any, name: str) -> str:
     field = request.DESCRIPTOR.fields_by_name[name]
-    if field.is_repeated:
+    if is_repeated(field):
         return "an empty list"
     return "nothing" if field.message_type is not None else "an empty string"
 
@@ -82,7 +83,7 @@ def _check_field(field: FieldDescriptor, value: Any, path: str) -> None:
     elif field.message_type is None:
         if field.name == _LIMITED_TOGETHER:
             _limit_together(value, path)
-        elif field.is_repeated and field.type == FieldDescriptor.TYPE_STRING:
+        elif is_repeated(field) and field.type == FieldDescriptor.TYPE_STRING:
             for index, item in enumerate(value):
                 _limit_string(item, STRING_BYTES, f"{path}[{index}]")
     elif field.message_type.GetOptions().map_entry:
@@ -91,7 +92,7 @@ def _check_field(field: FieldDescriptor, value: Any, path: str) -> None:
         _limit_together([key + value[key] for key in keys], path)
         if is_secret(field):
             _check_secret_keys(keys, path)
-    elif field.is_repeated:
+    elif is_repeated(field):
         for index, item in enumerate(value):
             _check_message(item, f"{path}[{index}]")
     else:

@@ -25,6 +25,7 @@ from prometheus_client.core import GaugeMetricFamily
 from prometheus_client.registry import Collector
 from starlette.applications import Starlette
 from starlette.routing import Route
+from starlette.types import Receive, Scope, Send
 
 import mockdriver
 from mockdriver.cloud import Cloud, Instance, InstanceDescription, InstanceType, slots
@@ -218,6 +219,19 @@ def _node(store: Store, instance: Instance) -> tuple[InstanceDescription, Instan
     return store.describe(instance.id), store.type_of(instance)
 
 
+class _Exporter:
+    """prometheus-client's ASGI app as an object.
+
+    Before version 0.27 the app is a function, which Starlette would call as a request handler.
+    """
+
+    def __init__(self, registry: CollectorRegistry) -> None:
+        self._app = make_asgi_app(registry)
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        await self._app(scope, receive, send)
+
+
 def make_metrics(
     world: World, runtime: Runtime, address: str, on_call: Callable[[Callable[[Entry], None]], None]
 ) -> HttpServer:
@@ -230,7 +244,7 @@ def make_metrics(
     on_call(CallMetrics(registry, lambda: world.driver.config.name).record)
     ProcessCollector(registry=registry)
     registry.register(WorldMetrics(world))
-    app = Starlette(routes=[Route(PATH, make_asgi_app(registry), methods=["GET"])])
+    app = Starlette(routes=[Route(PATH, _Exporter(registry), methods=["GET"])])
     server = HttpServer(bound, Guard(app, bound, Token(None, bound.port)), runtime, PATH)
     if not bound.is_loopback:
         _log.warning(
