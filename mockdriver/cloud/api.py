@@ -30,7 +30,15 @@ from mockdriver.cloud.errors import (
     TooManyIds,
 )
 from mockdriver.cloud.quotas import UNLIMITED, Meter, Quota
-from mockdriver.cloud.resources import NO_TAGS, Attachment, Disk, DiskSnapshot, InstanceType
+from mockdriver.cloud.resources import (
+    NO_TAGS,
+    Attachment,
+    Disk,
+    DiskSnapshot,
+    Gib,
+    InstanceType,
+    to_gib,
+)
 from mockdriver.cloud.store import Store
 
 _Item = TypeVar("_Item")
@@ -241,7 +249,7 @@ class CloudApi:
     def create_disk(
         self,
         zone: str,
-        size_gib: int,
+        size_gib: Gib,
         caller: Caller,
         *,
         max_attachments: int = 1,
@@ -258,7 +266,7 @@ class CloudApi:
         DiskSnapshotNotFound, DiskSnapshotNotReady and, unless `any_zone`, DiskSnapshotElsewhere.
         """
         with self._call("create_disk", caller) as store:
-            smallest_gib = MIN_DISK_GIB
+            smallest_gib = to_gib(1)
             if source is not None:
                 smallest_gib = _usable(store, source, None if any_zone else zone).size_gib
             if not smallest_gib <= size_gib <= MAX_DISK_GIB:
@@ -288,7 +296,7 @@ class CloudApi:
             store.disks.remove(disk.id)
 
     def modify_disk(
-        self, id: str, caller: Caller, *, size_gib: int = 0, tags: Mapping[str, str] = NO_TAGS
+        self, id: str, caller: Caller, *, size_gib: Gib = 0, tags: Mapping[str, str] = NO_TAGS
     ) -> Disk:
         """Let a disk grow to a size, if it is smaller, and add tags; while it is attached, too.
 

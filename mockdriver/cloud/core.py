@@ -9,7 +9,7 @@ from typing import Any
 from mockdriver.cloud import attaching
 from mockdriver.cloud.caller import Caller
 from mockdriver.cloud.errors import ZoneFull
-from mockdriver.cloud.resources import Attachment, DiskSnapshot, Region
+from mockdriver.cloud.resources import Attachment, DiskSnapshot, Gib, Region
 from mockdriver.cloud.store import Store
 from mockdriver.runtime import Runtime
 from mockdriver.runtime.utc import timestamp
@@ -68,7 +68,7 @@ class CloudCore:
         if self.store.region.zones_are_fixed:
             self.store.zones[zone]
 
-    def refuse_past_room(self, zone: str, size_gib: int) -> None:
+    def refuse_past_room(self, zone: str, size_gib: Gib) -> None:
         """Raise ZoneFull if a zone has no room for so much more."""
         available_gib = self.store.available_gib(zone)
         if size_gib > available_gib:

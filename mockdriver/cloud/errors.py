@@ -7,7 +7,7 @@ from inspect import get_annotations
 from string import Formatter
 from typing import Any, dataclass_transform
 
-from mockdriver.cloud.resources import Attachment
+from mockdriver.cloud.resources import Attachment, Gib, size_text
 
 SHOWN_BYTES = 100
 SHOWN_NAMES = 6
@@ -25,6 +25,8 @@ class _Words(Formatter):
     """Writes texts into a message in quotes, unless it has `:s`, and of many the first ones."""
 
     def format_field(self, value: Any, spec: str) -> str:
+        if spec == "size":
+            return size_text(value)
         if isinstance(value, tuple):
             shown = [self.format_field(item, spec) for item in value[:SHOWN_NAMES]]
             return ", ".join([*shown, "…"] if len(value) > SHOWN_NAMES else shown)
@@ -198,17 +200,17 @@ class InstanceTypeInUse(CloudError):
 
 
 class DiskSizeNotAllowed(CloudError):
-    size_gib: int
-    min_gib: int
-    max_gib: int
-    text = "a disk of {size_gib} GiB, allowed are {min_gib} to {max_gib} GiB"
+    size_gib: Gib
+    min_gib: Gib
+    max_gib: Gib
+    text = "disk size {size_gib:size} is not between {min_gib:size} and {max_gib:size}"
 
 
 class ZoneFull(CloudError):
     zone: str
-    size_gib: int
-    available_gib: int
-    text = "zone {zone} has {available_gib} GiB left, too little for {size_gib} GiB"
+    size_gib: Gib
+    available_gib: Gib
+    text = "zone {zone} has {available_gib:size} left, too little for {size_gib:size}"
 
 
 class DiskSnapshotNotReady(CloudError):

@@ -9,13 +9,25 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from mockdriver.cloud.ids import GENERIC_IDS, IdFormats
+from mockdriver.cloud.ids import GENERIC_IDS, IdFormats, format_id
 from mockdriver.cloud.quotas import Quota
 from mockdriver.cloud.transitions import NO_WAITING, Pending, Transitions
 
 NO_TAGS: Mapping[str, str] = {}
 
 GIB = 1024**3
+
+Gib = int | float
+"""A size in GiB. GIB is a power of two, so a float holds any byte count below 8 PiB exactly."""
+
+
+def to_gib(size_bytes: int) -> Gib:
+    return size_bytes / GIB if size_bytes % GIB else size_bytes // GIB
+
+
+def size_text(size_gib: Gib) -> str:
+    return f"{int(size_gib * GIB)} bytes" if size_gib % 1 else f"{int(size_gib)} GiB"
+
 
 GENERIC_PROVIDER = "generic"
 DEFAULT_REGION = "region-1"
@@ -48,6 +60,11 @@ class Region:
     default_disk_type: str | None = None
     regional_parameters: Mapping[str, str] = field(default_factory=dict)
     read_lag_seconds: float = 0.0
+
+    def default_boot_disk(self, instance: Instance) -> str | None:
+        """Return the id of the boot disk that the provider gives a new instance, if any."""
+        template = self.id_formats.boot_disk
+        return template and format_id(template, instance.id, region=self.region, zone=instance.zone)
 
 
 @dataclass(frozen=True, slots=True)
@@ -123,7 +140,7 @@ class Disk:
 
     id: str
     zone: str
-    size_gib: int = 10
+    size_gib: Gib = 10
     max_attachments: int = 1
     boot: bool = False
     tags: Mapping[str, str] = field(default_factory=lambda: NO_TAGS)
@@ -150,7 +167,7 @@ class DiskSnapshot:
 
     id: str
     disk: str
-    size_gib: int
+    size_gib: Gib
     created: str
     zones: tuple[str, ...] = ()
     tags: Mapping[str, str] = field(default_factory=lambda: NO_TAGS)

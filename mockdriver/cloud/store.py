@@ -31,17 +31,20 @@ from mockdriver.cloud.errors import (
 from mockdriver.cloud.ids import format_id
 from mockdriver.cloud.quotas import Quota
 from mockdriver.cloud.resources import (
+    GIB,
     NO_TAGS,
     Attachment,
     AttachmentState,
     Disk,
     DiskSnapshot,
     DiskType,
+    Gib,
     Instance,
     InstanceType,
     NetworkInterface,
     Region,
     Zone,
+    to_gib,
 )
 from mockdriver.cloud.tables import Groups, Sums, Table, Undo
 from mockdriver.cloud.transitions import Pending
@@ -223,9 +226,12 @@ class Store:
     def zone_users(self, zone: str) -> int:
         return self._of_instances["zone", zone] + self._of_disks["zone", zone]
 
-    def available_gib(self, zone: str) -> int:
+    def available_gib(self, zone: str) -> Gib:
+        return to_gib(self.available_bytes(zone))
+
+    def available_bytes(self, zone: str) -> int:
         """Return the room that is left in a zone. What a scenario puts there may exceed it."""
-        return max(0, self.region.capacity_gib - self._of_disks["gib", zone])
+        return max(0, self.region.capacity_gib * GIB - self._of_disks["bytes", zone])
 
     def type_users(self, name: str) -> int:
         return self._of_instances["type", name]
@@ -431,7 +437,7 @@ def _instance_sums(instance: Instance) -> Iterator[tuple[Hashable, int]]:
 def _disk_sums(disk: Disk) -> Iterator[tuple[Hashable, int]]:
     for zone in disk.zones:
         yield ("zone", zone), 1
-        yield ("gib", zone), disk.size_gib
+        yield ("bytes", zone), disk.size_bytes
 
 
 def _instance_of(record: Any) -> object:

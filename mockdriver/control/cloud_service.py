@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from math import ceil
 from operator import attrgetter
 from typing import Annotated, Any
 
@@ -14,13 +15,15 @@ from mockdriver.cloud import (
     Caller,
     Disk,
     DiskSnapshot,
+    DiskType,
     Instance,
+    InstanceState,
     InstanceType,
     Zone,
     slots,
 )
-from mockdriver.cloud.errors import quoted
-from mockdriver.cloud.resources import NO_TAGS
+from mockdriver.cloud.errors import InstanceNotRunning, quoted
+from mockdriver.cloud.resources import GIB, NO_TAGS
 from mockdriver.cloud.store import Store
 from mockdriver.control.errors import AttachmentGone
 from mockdriver.control.messages import (
@@ -36,7 +39,9 @@ from mockdriver.driver.access import is_out_of_band
 from mockdriver.scenario.build import PUBLISHED_TAGS, add_instance, add_snapshot, plan_instance
 from mockdriver.scenario.cloud_model import (
     ApiName,
+    CloudSettingsModel,
     DiskModel,
+    DiskTypeModel,
     InstanceTypeModel,
     NewInstance,
     QuotaModel,
@@ -44,6 +49,7 @@ from mockdriver.scenario.cloud_model import (
     TransitionsModel,
 )
 from mockdriver.scenario.codec import data, record, short_data
+from mockdriver.scenario.providers.profile import provider
 from mockdriver.state.world import World
 from mockdriver.validation.kinds import DiskId, Id, Tags, wait_text
 from mockdriver.validation.mistakes import InvalidInput
@@ -116,6 +122,7 @@ class CloudService:
         def summary(store: Store) -> pb.CloudSummary:
             tables = (
                 "instance_types",
+                "disk_types",
                 "instances",
                 "network_interfaces",
                 "disks",
@@ -127,6 +134,16 @@ class CloudService:
             return message(pb.CloudSummary, store.region, zones=zones, **counts)
 
         return self._world.cloud.look(summary)
+
+    def GetCloudSettings(self, request: pb.GetCloudSettingsRequest, caller: Caller) -> Any:
+        return pb.CloudSettings(**data(self._world.cloud.settings, CloudSettingsModel))
+
+    def ChangeCloudSettings(self, request: pb.CloudSettings, caller: Caller) -> Any:
+        changes = {key: value or None for key, value in plain(request).items()}
+        settings = self._operator.change_settings(
+            lambda present: changed(present, CloudSettingsModel, changes)
+        )
+        return pb.CloudSettings(**data(settings, CloudSettingsModel))
 
     # ------------------------------------------------------------------- records and their messages
 
@@ -140,17 +157,17 @@ class CloudService:
                 return message(
                     pb.Zone,
                     record,
-                    available_gib=store.available_gib(name),
+                    available_gib=store.available_bytes(name) // GIB,
                     accessible_topology=self._world.driver.topology_of_zone(name),
                 )
             case Instance():
                 return self._instance(store, record)
             case Disk(id):
                 instances = [attachment.instance for attachment in store.attachments_of(id)]
-                return message(pb.Disk, record, instances=instances)
+                return message(pb.Disk, record, instances=instances, **_sizes(record))
             case DiskSnapshot():
                 waits_for = _waits_for(store, record)
-                return message(pb.DiskSnapshot, record, waits_for=waits_for)
+                return message(pb.DiskSnapshot, record, waits_for=waits_for, **_sizes(record))
             case Attachment():
                 return self._attachment(store, record)
         return message(getattr(pb, type(record).__name__), record)
@@ -166,6 +183,8 @@ class CloudService:
             boot_disk=boot_disks[0] if boot_disks else None,
             attachments=[self._attachment(store, item) for item in attachments],
             slots=type_.slots,
+            gpus=type_.gpus,
+            local_disks=type_.local_disks,
             slot_users=store.slot_users(instance),
         )
 
@@ -199,17 +218,15 @@ class CloudService:
     def AddInstanceType(self, request: pb.AddInstanceTypeRequest, caller: Caller) -> Any:
         new = plain(request.instance_type, "name")
         name = checked(Id, request.instance_type.name, "instance_type", "name")
-        type_ = record(InstanceType, checked(InstanceTypeModel, new, "instance_type"), name=name)
+        own = checked(InstanceTypeModel, new, "instance_type")
+        model = provider(self._world.cloud.settings.provider).instance_type(name, own)
+        type_ = record(InstanceType, model, name=name)
         self._operator.add_instance_type(type_)
         return self._show(lambda _: type_)
 
     def ChangeInstanceType(self, request: pb.InstanceType, caller: Caller) -> Any:
         required(request, "name")
-        changes = plain(request, "name", "no_slots")
-        if request.no_slots:
-            if "slots" in changes:
-                raise InvalidInput(("no_slots",), "is given with slots, allowed: one of both")
-            changes["slots"] = None
+        changes = plain(request, "name")
         type_ = self._operator.change_type(
             request.name, lambda present: changed(present, InstanceTypeModel, changes)
         )
@@ -218,6 +235,27 @@ class CloudService:
     def RemoveInstanceType(self, request: pb.RemoveInstanceTypeRequest, caller: Caller) -> None:
         required(request, "name")
         self._operator.remove_instance_type(request.name, force=request.force)
+
+    ListDiskTypes = _list(pb.ListDiskTypesResponse)
+    GetDiskType = _get("disk_types", "name")
+
+    def AddDiskType(self, request: pb.DiskType, caller: Caller) -> Any:
+        required(request, "name")
+        model = checked(DiskTypeModel, plain(request, "name"))
+        type_ = record(DiskType, model, name=checked(Id, request.name, "name"))
+        self._operator.add_disk_type(type_)
+        return self._show(lambda _: type_)
+
+    def ChangeDiskType(self, request: pb.DiskType, caller: Caller) -> Any:
+        required(request, "name")
+        type_ = self._operator.change_disk_type(
+            request.name, lambda present: changed(present, DiskTypeModel, plain(request, "name"))
+        )
+        return self._show(lambda _: type_)
+
+    def RemoveDiskType(self, request: pb.RemoveDiskTypeRequest, caller: Caller) -> None:
+        required(request, "name")
+        self._operator.remove_disk_type(request.name)
 
     # ------------------------------------------------------------------------------------ instances
 
@@ -249,12 +287,30 @@ class CloudService:
         instance = self._operator.change_instance(
             request.id, lambda present: changed(present, NewInstance, changes), force=request.force
         )
+        if instance.state is InstanceState.STOPPED:
+            self._drop_mounts(request.id)
         return self._show(lambda _: instance)
+
+    def StopInstance(self, request: pb.StopInstanceRequest, caller: Caller) -> Any:
+        return self.ChangeInstance(pb.Instance(id=request.id, state=InstanceState.STOPPED), caller)
+
+    def StartInstance(self, request: pb.StartInstanceRequest, caller: Caller) -> Any:
+        return self.ChangeInstance(pb.Instance(id=request.id, state=InstanceState.RUNNING), caller)
+
+    def RebootInstance(self, request: pb.RebootInstanceRequest, caller: Caller) -> Any:
+        instance = self.GetInstance(request, caller)
+        if instance.state == InstanceState.STOPPED:
+            raise InstanceNotRunning(request.id)
+        self._drop_mounts(request.id)
+        return instance
 
     def RemoveInstance(self, request: pb.RemoveInstanceRequest, caller: Caller) -> None:
         required(request, "id")
         self._operator.terminate_instance(request.id)
-        self._world.mounts.forget_node(request.id, self._world.driver.targets)
+        self._drop_mounts(request.id)
+
+    def _drop_mounts(self, node_id: str) -> None:
+        self._world.mounts.forget_node(node_id, self._world.driver.targets)
 
     def GetNodeInfo(self, request: pb.GetNodeInfoRequest, caller: Caller) -> pb.NodeInfo:
         required(request, "node_id")
@@ -307,6 +363,8 @@ class CloudService:
     def ChangeDisk(self, request: pb.Disk, caller: Caller) -> Any:
         required(request, "id")
         changes = plain(request, "force", "set_tags", "remove_tags")
+        if "type" in changes:
+            changes["type"] = request.type or None
         set_tags = checked(Tags, dict(request.set_tags), "set_tags")
 
         def new(present: Disk) -> Disk:
@@ -418,6 +476,11 @@ class CloudService:
         for meter in api.meters():
             quota = pb.Quota(**short_data(api.quota(meter.name), QuotaModel))
             yield message(pb.Api, meter, quota=quota)
+
+
+def _sizes(item: Disk | DiskSnapshot) -> dict[str, int | None]:
+    exact = item.size_bytes if item.size_bytes % GIB else None
+    return {"size_gib": ceil(item.size_gib), "size_bytes": exact}
 
 
 def _waits_for(store: Store, item: Attachment | DiskSnapshot) -> str | None:

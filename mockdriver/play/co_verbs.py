@@ -56,7 +56,7 @@ def create_volume(session: StorySession, step: CreateVolume) -> Outcome:
     """Create one volume; later steps can name it by its CSI name."""
     topology = None if step.zone is None else _topology_of_zone(session, step.zone)
     name = session.fresh_volume_name() if step.name is None else step.name
-    request = _create_request(name, topology, step.access_mode)
+    request = _create_request(name, topology, step)
     required_bytes = step.required_bytes if step.size_gib is None else step.size_gib * _GIB
     if required_bytes is not None or step.limit_bytes is not None:
         request.capacity_range.required_bytes = required_bytes or 0
@@ -90,7 +90,7 @@ def publish(session: StorySession, step: Publish) -> Callable[[], Outcome]:
         volume_ids.append(session.volume_id(step.volume))
     topology = None if step.count is None else _topology_of_node(session, step.node)
     for _ in range(step.count or 0):
-        request = _create_request(session.fresh_volume_name(), topology, step.access_mode)
+        request = _create_request(session.fresh_volume_name(), topology, step)
         answer = session.call(session.controller.controller.CreateVolume, request)
         if answer.ok:
             volume_ids.append(answer.response.volume.volume_id)
@@ -212,9 +212,11 @@ def _capability(access_mode: str) -> csi_pb2.VolumeCapability:
 
 
 def _create_request(
-    name: str, topology: Mapping[str, str] | None, access_mode: str
+    name: str, topology: Mapping[str, str] | None, step: CreateVolume | Publish
 ) -> csi_pb2.CreateVolumeRequest:
-    request = csi_pb2.CreateVolumeRequest(name=name, volume_capabilities=[_capability(access_mode)])
+    request = csi_pb2.CreateVolumeRequest(
+        name=name, volume_capabilities=[_capability(step.access_mode)], parameters=step.parameters
+    )
     if topology is not None:
         request.accessibility_requirements.requisite.add(segments=topology)
     return request

@@ -32,7 +32,7 @@ def test_a_disk_past_the_smallest_or_the_largest_is_refused(
         region.api.create_disk(ZONE, size_gib, region.caller)
     assert (refusal.value.size_gib, refusal.value.min_gib, refusal.value.max_gib) == (
         size_gib,
-        1,
+        1 / 2**30,
         65_536,
     )
 

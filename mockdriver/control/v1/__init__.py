@@ -7,18 +7,31 @@ from typing import Any
 
 _ONLY_IN_REQUESTS = frozenset(
     {
+        "CloudSettings.no_regional_parameters",
         "Disk.force",
+        "Disk.no_replica_zones",
         "Disk.remove_tags",
         "Disk.set_tags",
+        "DiskType.no_topology",
         "Instance.attached",
         "Instance.force",
         "Instance.network_interface_count",
+        "Instance.no_topology",
         "Instance.published",
+        "InstanceType.no_disk_types",
         "InstanceType.no_slots",
+        "InstanceType.no_topology",
     }
 )
 _ONLY_IN_ANSWERS = frozenset(
-    {"Disk.instances", "Instance.attachments", "Instance.slot_users", "Instance.slots"}
+    {
+        "Disk.instances",
+        "Instance.attachments",
+        "Instance.gpus",
+        "Instance.local_disks",
+        "Instance.slot_users",
+        "Instance.slots",
+    }
 )
 
 

@@ -1,0 +1,93 @@
+"""The format of a provider file, and how a scenario inherits from it."""
+
+from __future__ import annotations
+
+from functools import cache
+from typing import Annotated, TypeVar
+
+from pydantic import Field
+
+from mockdriver.cloud.ids import GENERIC_IDS, IdFormats
+from mockdriver.faults.targets import ERROR_NAMES
+from mockdriver.scenario.cloud_model import (
+    ApiName,
+    CloudModel,
+    DiskTypeModel,
+    InstanceTypeModel,
+    QuotaModel,
+)
+from mockdriver.scenario.composing import compose
+from mockdriver.scenario.driver_model import TopologyKeysModel
+from mockdriver.scenario.providers import FILES
+from mockdriver.validation.kinds import OneOf, StatusCode
+from mockdriver.validation.models import Model, checked
+
+_Model = TypeVar("_Model", bound=Model)
+_ErrorName = Annotated[str, OneOf("cloud error", ERROR_NAMES)]
+
+
+class Provider(Model):
+    """What distinguishes one cloud and its CSI driver from another."""
+
+    source: str
+    """Where the figures come from."""
+    date: str
+    """When the source was read."""
+    topology_keys: TopologyKeysModel | None = None
+    """The default of `driver.topology_keys`."""
+    zones: tuple[str, ...] = ()
+    """The default zones. `{region}` expands to the region's name."""
+    id_formats: IdFormats = GENERIC_IDS
+    slot_rules: InstanceTypeModel = Field(default_factory=InstanceTypeModel.model_construct)
+    """Defaults for every instance type, including those that a scenario adds."""
+    cloud: CloudModel = Field(default_factory=CloudModel.model_construct)
+    """Defaults for a scenario's `cloud` section, including the catalog of types."""
+    rate_limits: dict[ApiName, QuotaModel] = Field(default_factory=dict)
+    """The defaults of `cloud.api` if `cloud.provider_rate_limits` is set."""
+    error_codes: dict[_ErrorName, StatusCode] = Field(default_factory=dict)
+    """Where the real driver deviates from the CSI spec; used by `driver.error_mapping`."""
+
+    def instance_type(self, name: str, own: InstanceTypeModel | None = None) -> InstanceTypeModel:
+        return _merged(self.slot_rules, self.cloud.instance_types.get(name), own)
+
+    def disk_type(self, name: str, own: DiskTypeModel | None = None) -> DiskTypeModel:
+        return _merged(DiskTypeModel(), self.cloud.disk_types.get(name), own)
+
+    def complete(self, own: CloudModel) -> CloudModel:
+        """Fill in everything that a scenario's `cloud` section leaves to the provider."""
+        cloud = _merged(self.cloud, own)
+        limits = self.rate_limits if cloud.provider_rate_limits else {}
+        update: dict[str, object] = {
+            "instance_types": {
+                name: self.instance_type(name, own.instance_types.get(name))
+                for name in self.cloud.instance_types | own.instance_types
+            },
+            "disk_types": {
+                name: self.disk_type(name, own.disk_types.get(name))
+                for name in self.cloud.disk_types | own.disk_types
+            },
+            "api": {
+                name: _merged(QuotaModel(), limits.get(name), own.api.get(name))
+                for name in limits | own.api
+            },
+        }
+        if not cloud.zones:
+            update["zones"] = tuple(zone.format(region=cloud.region) for zone in self.zones)
+            update["zones_are_fixed"] = bool(cloud.zones_are_fixed)
+        return cloud.model_copy(update=update)
+
+
+@cache
+def provider(name: str) -> Provider:
+    """Load a provider. A name without a file, such as `generic`, changes no defaults."""
+    if name not in FILES:
+        return Provider.model_construct(source="", date="")
+    path = FILES[name]
+    return checked(Provider, compose(path.read_text(encoding="utf-8"), path.name).data, path.name)
+
+
+def _merged(base: _Model, *layers: _Model | None) -> _Model:
+    """Apply the explicitly set fields of each layer, in order."""
+    for layer in filter(None, layers):
+        base = base.model_copy(update={key: getattr(layer, key) for key in layer.model_fields_set})
+    return base
