@@ -9,7 +9,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
-from pathlib import Path
 
 import mockdriver
 from mockdriver.cloud import Cloud
@@ -20,12 +19,7 @@ from mockdriver.driver.mounts.directory_targets import DirectoryTargets
 from mockdriver.driver.mounts.targets import Targets
 from mockdriver.driver.mounts.volume_mounts import CannotMount
 from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
-from mockdriver.endpoint import (
-    DEFAULT_ENDPOINT,
-    TcpAddress,
-    endpoint_url,
-    parse_address,
-)
+from mockdriver.endpoint import endpoint_url
 from mockdriver.journal.journal_file import JournalFile, JournalFileMistake
 from mockdriver.journal.log_lines import LogFormat
 from mockdriver.journal.log_writer import LineWriter, LogWriter, standard_error
@@ -45,10 +39,8 @@ from mockdriver.server.listening import (
 )
 from mockdriver.server.mock_server import DriverOverrides, MockServer, make_server
 from mockdriver.server.own_files import ReadyFile
+from mockdriver.server.storage import Storage, remove_new_directories, volumes_dir
 from mockdriver.server.threads import require_threads
-from mockdriver.state.kept_state import KeptState
-from mockdriver.state.state_file import StateFileMistake
-from mockdriver.state.world import World
 
 _log = logging.getLogger("mockdriver")
 
@@ -67,44 +59,51 @@ class RunningServer:
 def running_server(config: ServerConfig) -> Iterator[RunningServer]:
     """Serve for the duration of the block.
 
-    Raises ScenarioMistakes, OptionError, EndpointMistake, HttpMistake or ChangeNotKept.
+    Everything is checked and bound before stored data is touched, so that a refused start changes
+    nothing. Raises ScenarioMistakes, OptionError, EndpointMistake, HttpMistake or ChangeNotKept.
     """
     _raise_descriptor_limit()
     runtime = WallRuntime(config.seed or 0)
     require_threads(runtime)
     log = LogWriter(runtime, standard_error(), LogFormat(config.log_format))
     logging.basicConfig(level=logging.INFO, handlers=[log])
-    writers: list[LineWriter] = [log]
-    server = _make_server(config, runtime, writers)
-    if config.journal_path is not None:
-        with option_errors("--journal", JournalFileMistake):
-            writers.append(JournalFile(runtime, config.journal_path))
-    server.on_call += [writer.call for writer in writers]
-    state = _open_state(config, server.world)
-    plan = _plan(config, server.cloud)
-    http = http_servers(
-        server,
-        runtime,
-        metrics=config.metrics_address,
-        dashboard=config.dashboard_address,
-        token=config.dashboard_token,
-    )
-    urls = {name: item.url for name, item in http.items()}
-    # Sockets are watched on a separate clock, because users can stop or advance the mock's.
-    listening = Listening(server, plan, WallRuntime(), _announcements(config, server, plan, urls))
-    with ExitStack() as stack:
-        for writer in writers:
-            writer.start()
-            stack.callback(writer.close)
-        for item in http.values():
-            stack.enter_context(item)
-        if state is not None:
-            stack.callback(state.close)
-            state.follow()
+    # Closed in reverse: calls end before the files that they write to.
+    with ExitStack() as if_refused, ExitStack() as files, ExitStack() as listeners:
+        remove_new_directories(config, if_refused)
+        writers: list[LineWriter] = [log]
+        server = _make_server(config, runtime, writers)
+        storage = Storage(config, server.world, if_refused)
+        plan = _plan(config, server.cloud)
+        http = http_servers(
+            server,
+            runtime,
+            metrics=config.metrics_address,
+            dashboard=config.dashboard_address,
+            token=config.dashboard_token,
+        )
+        urls = {name: item.url for name, item in http.items()}
+        ready_file = _ready_file(config, server, plan, urls)
+        # Sockets are watched on a separate clock, because users can stop or advance the mock's.
+        listening = Listening(server, plan, WallRuntime(), _registrations(config, server, plan))
+        log.start()
+        files.callback(log.close)
         _log_warnings(server)
-        server.world.drop_contents()
-        stack.callback(listening.close, 0)
+        server.threads.pause()
+        listeners.callback(listening.close, 0)
         listening.open()
+
+        if config.journal_path is not None:
+            with option_errors("--journal", JournalFileMistake):
+                writers.append(files.enter_context(JournalFile(runtime, config.journal_path)))
+        server.on_call += [writer.call for writer in writers]
+        storage.open(files)
+        if_refused.pop_all()
+
+        for item in http.values():
+            listeners.enter_context(item)
+        if ready_file is not None:
+            listening.announce(ready_file)
+        server.threads.resume()
         yield RunningServer(server, plan, listening, urls)
 
 
@@ -148,30 +147,8 @@ def _node_mounts(config: ServerConfig) -> tuple[Targets, Contents]:
     if config.node_mounts != BIND:
         return Targets(), Contents()
     with option_errors("--node-mounts", CannotMount):
-        contents = VolumesDirectory(_volumes_dir(config))
+        contents = VolumesDirectory(volumes_dir(config))
     return BindTargets(contents.mounts), contents
-
-
-def _volumes_dir(config: ServerConfig) -> Path:
-    if config.volumes_dir is not None:
-        return config.volumes_dir
-    owner = config.state_path or parse_address(config.endpoint or DEFAULT_ENDPOINT)
-    if isinstance(owner, TcpAddress):
-        raise OptionError("--node-mounts", "with a TCP endpoint, bind requires --volumes-dir")
-    return Path(f"{owner}.volumes")
-
-
-def _open_state(config: ServerConfig, world: World) -> KeptState | None:
-    if config.state_path is None:
-        return None
-    with option_errors("--state", StateFileMistake):
-        state = KeptState(config.state_path, world, start_over=config.resets_state)
-    if state.is_new:
-        world.driver.contents.keep_only(())
-    else:
-        message = "%s has a cloud; that of scenario %s is not used"
-        _log.info(message, config.state_path, world.loaded.name)
-    return state
 
 
 def _plan(config: ServerConfig, cloud: Cloud) -> ListeningPlan:
@@ -192,34 +169,36 @@ def _plan(config: ServerConfig, cloud: Cloud) -> ListeningPlan:
     )
 
 
-def _announcements(
-    config: ServerConfig, server: MockServer, plan: ListeningPlan, urls: Mapping[str, str]
+def _registrations(
+    config: ServerConfig, server: MockServer, plan: ListeningPlan
 ) -> list[Announcement]:
-    announcements: list[Announcement] = []
-    if config.registration_dir is not None:
-        registrations = plan_registrations(
-            plan,
-            folder=config.registration_dir,
-            csi_socket=config.csi_socket,
-            driver_name=server.name,
-        )
-        announcements += [RegistrationSocket(server, item) for item in registrations]
-    if config.ready_file is not None:
-        contents = {
-            "pid": os.getpid(),
-            "version": mockdriver.__version__,
-            "driver_name": server.name,
-            "scenario": server.world.loaded.name,
-            "endpoint": plan.endpoint and endpoint_url(plan.endpoint),
-            "control_endpoint": plan.control and endpoint_url(plan.control),
-            "role": plan.role.value,
-            "node_id": plan.node_id,
-            "node_endpoints": {id: f"unix://{path}" for id, path in plan.node_sockets.items()},
-            "metrics": urls.get("metrics"),
-            "dashboard": urls.get("dashboard"),
-        }
-        announcements.append(ReadyFile(config.ready_file, contents))
-    return announcements
+    if config.registration_dir is None:
+        return []
+    registrations = plan_registrations(
+        plan, folder=config.registration_dir, csi_socket=config.csi_socket, driver_name=server.name
+    )
+    return [RegistrationSocket(server, item) for item in registrations]
+
+
+def _ready_file(
+    config: ServerConfig, server: MockServer, plan: ListeningPlan, urls: Mapping[str, str]
+) -> ReadyFile | None:
+    if config.ready_file is None:
+        return None
+    contents = {
+        "pid": os.getpid(),
+        "version": mockdriver.__version__,
+        "driver_name": server.name,
+        "scenario": server.world.loaded.name,
+        "endpoint": plan.endpoint and endpoint_url(plan.endpoint),
+        "control_endpoint": plan.control and endpoint_url(plan.control),
+        "role": plan.role.value,
+        "node_id": plan.node_id,
+        "node_endpoints": {id: f"unix://{path}" for id, path in plan.node_sockets.items()},
+        "metrics": urls.get("metrics"),
+        "dashboard": urls.get("dashboard"),
+    }
+    return ReadyFile(config.ready_file, contents)
 
 
 def _log_warnings(server: MockServer) -> None:

@@ -192,6 +192,11 @@ class Listening:
         for announcement in self._announcements:
             announcement.open()
 
+    def announce(self, announcement: Announcement) -> None:
+        """Add an announcement after `open`. Raises EndpointMistake."""
+        self._announcements.append(announcement)
+        announcement.open()
+
     def watch(self, on_loss: Callable[[list[Path]], None]) -> None:
         """Call `on_loss` once, on another thread, when somebody takes a socket away.
 

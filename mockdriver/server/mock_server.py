@@ -74,6 +74,10 @@ class MockServer(PluginServer):
                 router.add(service, methods, self.threads.control)
         self.open(path, router)
 
+    def _finish_calls(self) -> None:
+        self.world.stop_driver()  # Slow cloud calls outlive their callers.
+        super()._finish_calls()
+
     def _switch(self, driver: Driver, loaded: LoadedScenario) -> None:
         instances = loaded.instances
         for csi in self._following:

@@ -58,8 +58,10 @@ class PluginServer:
                     continue
                 self._stopping[-1].end()
             self._stopping.pop()
-        # A call that was ended has still to notice, and its record to be completed: the log of a
-        # server that has stopped tells of all calls.
+        self._finish_calls()
+
+    def _finish_calls(self) -> None:
+        """Wait for the handlers of cancelled calls, so that the log lists every call."""
         self.threads.close()
 
     def lost_sockets(self) -> list[Path]:

@@ -40,6 +40,9 @@ class ThreadPool(ThreadPoolExecutor):
         super().__init__(max_threads)
         self.calls = 0
         """The number of running and queued calls."""
+        self.running = runtime.event()
+        """New threads take no calls while this is cleared."""
+        self.running.set()
         self._runtime = runtime
         self._name = name
         self._max_threads = max_threads
@@ -82,6 +85,7 @@ class ThreadPool(ThreadPoolExecutor):
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """End the threads after all queued calls have run."""
+        self.running.set()
         with self._lock:
             workers, self._workers = self._workers, {}
         for _ in workers:
@@ -96,6 +100,8 @@ class ThreadPool(ThreadPoolExecutor):
         return count > self.calls or count >= self._max_threads or self.start_thread()
 
     def _work(self, key: object) -> None:
+        if not self.running.is_set():
+            self._runtime.wait(self.running)
         while (call := self._queue.get()) is not None:
             call()
             del call  # An idle thread must not keep the request alive.
@@ -142,6 +148,15 @@ class ServerThreads:
         """Start one thread per pool, in case none can be started later."""
         for pool in self._pools:
             pool.start_thread()
+
+    def pause(self) -> None:
+        """Queue all RPCs until `resume`. Call this before the first listener opens."""
+        for pool in self._pools:
+            pool.running.clear()
+
+    def resume(self) -> None:
+        for pool in self._pools:
+            pool.running.set()
 
     def are_idle(self) -> bool:
         """Return whether no CSI call is in flight. Shutdown does not wait for watchers."""

@@ -4,20 +4,27 @@ from __future__ import annotations
 
 import json
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 from typing import Any
+
+from pydantic import ConfigDict, TypeAdapter
 
 from mockdriver.cloud import API_NAMES, CloudSnapshot
 from mockdriver.cloud.quotas import Meter
 from mockdriver.cloud.store import Store
 from mockdriver.driver.mounts.mount_table import MountsState, Published, TableState
 from mockdriver.driver.mounts.targets import Use
-from mockdriver.state.record_json import from_json, to_json
 from mockdriver.state.state_file import Key, StateFile, StateFileMistake
 from mockdriver.state.world import World
 
 _MOUNTED: dict[str, Any] = {"staged": Use, "published": Published}
 """The parts of a node's mount table, by their names there."""
+
+# Unknown fields come from a newer version, and would be lost if they were ignored.
+_JSON = ConfigDict(
+    extra="forbid", ser_json_bytes="hex", val_json_bytes="hex", ser_json_inf_nan="constants"
+)
 
 
 @dataclass(frozen=True)
@@ -34,28 +41,29 @@ class KeptState:
     """Begins where a former process stopped; once it follows, no change counts that is not kept."""
 
     def __init__(self, path: Path, world: World, *, start_over: bool = False) -> None:
-        """Open the file, and put what it says in the place of the scenario's cloud.
+        """Replace the scenario's cloud with the one in the file, if there is one.
 
-        An empty one leaves that as it is. Raises StateFileMistake.
+        Nothing on disk changes before `open`. Raises StateFileMistake.
         """
         self._world = world
         self._file = StateFile(path, world.runtime.lock(), start_over=start_over)
         self._written = Store()
         self.is_new = not self._file.head
+        self._mounted: MountsState = {}
         if not self.is_new:
             try:
+                self._mounted = self._mounts()
                 self._go_on()
             except (ValueError, TypeError, KeyError) as error:
-                self._file.close()
-                text = f"{path} says what this mockdriver does not understand: {error}"
+                text = f"{path} has a record that this version of mockdriver cannot read: {error}"
                 raise StateFileMistake(text) from None
 
     def _go_on(self) -> None:
-        head, runtime = from_json(_Head, self._file.head), self._world.runtime
+        head, runtime = _record(_Head, self._file.head), self._world.runtime
         store, tables = self._written, {table.kind: table for table in self._written.tables}
         for (kind, place), text in self._file.records.items():
             if kind not in _MOUNTED:
-                tables[kind].replace(int(place), from_json(tables[kind].type, text))
+                tables[kind].replace(int(place), _record(tables[kind].type, text))
         for kind, last_place in head.last_places.items():
             tables[kind].last_place = last_place
         store.last_id = head.last_id
@@ -63,7 +71,7 @@ class KeptState:
         away_seconds = runtime.epoch_seconds + runtime.now() - head.epoch_seconds - head.now_seconds
         now_seconds = head.now_seconds + max(0.0, away_seconds)
         meters = [Meter(name) for name in API_NAMES]
-        self._world.go_on_from(CloudSnapshot(now_seconds, store, meters), self._mounts())
+        self._world.cloud.restore(CloudSnapshot(now_seconds, store, meters))
 
     def _mounts(self) -> MountsState:
         found: dict[str, TableState] = {}
@@ -71,19 +79,25 @@ class KeptState:
             if kind in _MOUNTED:
                 node_id, *rest = json.loads(str(key))
                 staged, published = found.setdefault(node_id, ({}, {}))
-                entry = from_json(_MOUNTED[kind], text)
+                entry = _record(_MOUNTED[kind], text)
                 if kind == "staged":
                     staged[rest[0], rest[1]] = entry
                 else:
                     published[rest[0]] = entry
         return found
 
+    def open(self) -> None:
+        """Create, reset or reopen the file. Raises StateFileMistake."""
+        self._file.open()
+
     def follow(self) -> None:
-        """Write what is there now, and from now on each change."""
+        """Restore the mounts, write the current state, and then write every change."""
         core, mounts = self._world.cloud.core, self._world.mounts
         core.keep = self._keep
         with core:  # which writes what differs from what was read
             pass
+        driver = self._world.driver
+        mounts.put_back(self._mounted, driver.targets, driver.size_of)
         there: dict[Key, str | None] = {}
         for node_id, (staged, published) in mounts.state().items():
             for place, use in staged.items():
@@ -116,7 +130,7 @@ class KeptState:
                 last_id=store.last_id,
                 last_places={kind: table.last_place for kind, table in tables.items()},
             )
-            self._file.write(texts, to_json(head))
+            self._file.write(texts, _text(head))
             self._written = store
 
     def _keep_mount(self, node_id: str, part: str, key: Any, entry: Any) -> None:
@@ -128,5 +142,14 @@ def _mount_key(node_id: str, part: str, *place: str) -> Key:
     return part, json.dumps([node_id, *place])
 
 
-def _text(record: object) -> str | None:
-    return None if record is None else to_json(record)
+def _text(record: Any) -> str | None:
+    return None if record is None else _adapter(record.__class__).dump_json(record).decode()
+
+
+def _record(kind: type, text: str) -> Any:
+    return _adapter(kind).validate_json(text)
+
+
+@cache
+def _adapter(kind: Any) -> TypeAdapter[Any]:
+    return TypeAdapter(kind | None, config=_JSON)  # pydantic takes no config for a bare dataclass.

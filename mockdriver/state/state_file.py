@@ -1,67 +1,96 @@
-"""A state that outlives its process: records in an SQLite file, changed together or not at all.
+"""The SQLite file behind `--state`.
 
-Each change is a transaction, so a process can be killed at any moment. The file is not flushed to
-the disk: it survives the process, not a power cut. Beside SQLite's own checks there is a sum over
-all records, changed with them. So a damaged file is either what once was true, or refused.
+Each change is one transaction and is checkpointed at once, so the file is complete without its
+write-ahead log. A checksum over all records detects damage, including an interrupted checkpoint.
+Writes are not fsynced: the file survives a killed process, but not a power failure.
 """
 
 from __future__ import annotations
 
 import json
+import os
 import sqlite3
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager, suppress
 from hashlib import blake2b
 from pathlib import Path
 from typing import Any
-from urllib.parse import quote
 
 from mockdriver.cloud.errors import ChangeNotKept
 from mockdriver.runtime import Lock
 
 FORMAT = 2
-"""Goes up when an older mockdriver could not read the file, or would lose what it says."""
+"""Changes when existing files would be misread. A new field with a default does not change it."""
 
-_APPLICATION = 0x6D6F636B
-"""What tells this file from those of other programs, in SQLite's header."""
+_APPLICATION_ID = 0x6D6F636B
+_SQLITE_MAGIC = b"SQLite format 3\0"
+_APPLICATION_ID_BYTES = slice(68, 72)
+_PAGE_BYTES = 4096
 
 _HEAD = ("head", "")
 _SUM_BYTES = 16
 
+_DAMAGED = "is damaged; restore it together with its -wal file, or discard it with --reset-state"
+_FOREIGN = "is not a mockdriver state file; choose another path"
+_IN_USE = "is in use by another process"
+
 Key = tuple[str, int | str]
-"""The kind of a record, and what tells it from others of the kind."""
+"""The kind of a record and its key within that kind."""
 
 
 class StateFileMistake(ValueError):
-    """The file cannot be used; nothing in it was changed."""
+    """The file cannot be used. It was not modified."""
 
 
 class StateFile:
-    """Holds texts by key, for one process at a time. `head` is a text about all of them."""
+    """Stores strings by key, for one process at a time. `head` describes the whole state."""
 
     def __init__(self, path: Path, lock: Lock, *, start_over: bool = False) -> None:
-        """Open the file, or make it. With `start_over` what is in it is dropped, however damaged.
+        """Read the file, if it exists, without modifying it. Raises StateFileMistake.
 
-        Raises StateFileMistake.
+        With `start_over` its contents are ignored, even if they are damaged.
         """
         self.path = path
         self.records: dict[Key, str] = {}
-        """What was there when the file was opened; whoever has read it can clear it."""
+        """The records that were read. The caller may clear them."""
         self.head = ""
         self._lock = lock
         self._sum = 0
-        if path.is_dir():
-            raise StateFileMistake(f"{path} is a folder")
+        self._start_over = start_over
         with self._refusing():
-            if start_over:
-                self._drop()
-            is_new = not path.exists() or not path.stat().st_size
-            if not is_new:
+            self._require_writable()
+            if self._exists() and not start_over:
                 self._read()
-            self._database = self._open(is_new=is_new)
+
+    def open(self) -> None:
+        """Create, reset or reopen the file, and lock it. Raises StateFileMistake."""
+        with self._refusing(), ExitStack() as on_error:
+            if self._start_over and self._exists():
+                for suffix in ("", "-wal", "-shm", "-journal"):
+                    self._beside(suffix).unlink(missing_ok=True)
+            self._database = on_error.enter_context(closing(self._connect("rwc")))
+            run = self._database.execute
+            run("pragma locking_mode = exclusive")
+            run("pragma synchronous = off")
+            if run("pragma page_count").fetchone() == (0,):
+                run("pragma journal_mode = memory")  # A kill must not leave a rollback journal.
+            run("pragma journal_mode = wal")
+            run("pragma wal_autocheckpoint = 1")
+            run("begin immediate")
+            if _is_empty(self._database):
+                run(f"pragma application_id = {_APPLICATION_ID}")
+                run(f"pragma user_version = {FORMAT}")
+                run("create table records (kind, key, text, primary key (kind, key)) without rowid")
+                run("insert into records values (?, ?, ?)", (*_HEAD, _signed("", 0)))
+            head = run("select text from records where kind = ? and key = ?", _HEAD).fetchone()
+            if head != (_signed(self.head, self._sum),):  # It changed after it was read.
+                raise self._error(_IN_USE)
+            run("commit")
+            run("pragma wal_checkpoint")
+            on_error.pop_all()
 
     def write(self, changes: Mapping[Key, str | None], head: str | None = None) -> None:
-        """Put texts in the place of former ones, or remove them; raises ChangeNotKept."""
+        """Store records atomically; None deletes one. Raises ChangeNotKept."""
         with self._lock:
             total, run = self._sum, self._database.execute
             head = self.head if head is None else head
@@ -88,104 +117,95 @@ class StateFile:
         with self._lock:
             self._database.close()
 
+    def _error(self, problem: str) -> StateFileMistake:
+        return StateFileMistake(f"{self.path} {problem}")
+
     @contextmanager
     def _refusing(self) -> Iterator[None]:
         try:
             yield
-        except sqlite3.Error as error:
-            kind = getattr(error, "sqlite_errorname", "").removeprefix("SQLITE_").split("_")[0]
-            problem = _DAMAGED
-            if kind == "BUSY":
-                problem = "is in use by another process"
-            elif kind in ("CANTOPEN", "FULL", "IOERR", "PERM", "READONLY"):
-                problem = f"cannot be used: {error}"
-            raise StateFileMistake(f"{self.path} {problem}") from None
+        except (sqlite3.Error, UnicodeDecodeError) as error:
+            raise self._error(_problem(error)) from None
         except OSError as error:
-            raise StateFileMistake(f"{self.path} cannot be used: {error.strerror}") from None
+            raise self._error(f"cannot be used: {error.strerror}") from None
+
+    def _require_writable(self) -> None:
+        path = self._beside("")
+        if not path.parent.is_dir():
+            raise self._error("cannot be created because its directory does not exist")
+        if path.exists() and not path.is_file():
+            raise self._error("is not a regular file")
+        if not all(os.access(item, os.W_OK) for item in (path, path.parent) if item.exists()):
+            raise self._error("or its directory is not writable")
+
+    def _exists(self) -> bool:
+        """Return whether a state file exists. Refuse one that is in use, and any other file."""
+        if not self.path.exists() or not (size := self.path.stat().st_size):
+            return False
+        with self.path.open("rb") as file:
+            header = file.read(_APPLICATION_ID_BYTES.stop)
+        is_ours = int.from_bytes(header[_APPLICATION_ID_BYTES]) == _APPLICATION_ID
+        # Until the first checkpoint, the file has one page and the ID is only in the log.
+        if not is_ours and (size > _PAGE_BYTES or not header.startswith(_SQLITE_MAGIC)):
+            raise self._error(_FOREIGN)
+        try:
+            with self._reading() as database:
+                (application_id,) = database.execute("pragma application_id").fetchone()
+                if application_id == 0 and _is_empty(database):  # A first start was killed.
+                    return False
+                if application_id != _APPLICATION_ID:
+                    raise self._error(_FOREIGN)
+        except sqlite3.Error as error:
+            if not is_ours or _problem(error) != _DAMAGED:
+                raise
+        return True
+
+    def _read(self) -> None:
+        with self._reading() as database:
+            (version,) = database.execute("pragma user_version").fetchone()
+            if version != FORMAT:
+                raise self._error(
+                    f"has format {version}, but this version of mockdriver reads format {FORMAT}; "
+                    "choose another path, or discard it with --reset-state"
+                )
+            if database.execute("pragma integrity_check(1)").fetchone() != ("ok",):
+                raise self._error(_DAMAGED)
+            for kind, key, text in database.execute("select kind, key, text from records"):
+                self.records[kind, key] = text
+        signed = str(self.records.pop(_HEAD, ""))
+        self._sum = sum(_sum_of(*item) for item in self.records.items())
+        self.head = signed[2 * _SUM_BYTES :]
+        if signed != _signed(self.head, self._sum):
+            raise self._error(_DAMAGED)
+
+    @contextmanager
+    def _reading(self) -> Iterator[sqlite3.Connection]:
+        """Connect read-only, and remove the side files that SQLite creates even for that."""
+        with ExitStack() as stack:
+            for path in map(self._beside, ("-wal", "-shm")):
+                if not path.exists():
+                    stack.callback(path.unlink, missing_ok=True)
+            yield stack.enter_context(closing(self._connect("ro")))
 
     def _connect(self, mode: str) -> sqlite3.Connection:
-        address = f"file:{quote(str(self.path.absolute()))}?mode={mode}"
+        address = f"{self.path.absolute().as_uri()}?mode={mode}"
         return sqlite3.connect(
             address, uri=True, timeout=0, isolation_level=None, check_same_thread=False
         )
 
-    def _read(self) -> None:
-        """Read all, by a connection that cannot write: a file that is refused stays as it is."""
-        with ExitStack() as stack:
-            for path in map(self._beside, ("-wal", "-shm")):
-                if not path.exists():  # SQLite makes them to read, and leaves them
-                    stack.callback(path.unlink, missing_ok=True)
-            database = stack.enter_context(closing(self._connect("ro")))
-            self._require_own(database)
-            if database.execute("pragma integrity_check(1)").fetchone() != ("ok",):
-                raise StateFileMistake(f"{self.path} {_DAMAGED}")
-            for kind, key, text in database.execute("select kind, key, text from records"):
-                self.records[kind, key] = text
-        told = self.records.pop(_HEAD, "")
-        self._sum = sum(_sum_of(*item) for item in self.records.items())
-        self.head = told[2 * _SUM_BYTES :]
-        if told != _signed(self.head, self._sum):
-            raise StateFileMistake(f"{self.path} {_DAMAGED}")
-
-    def _require_own(self, database: sqlite3.Connection) -> None:
-        (application,) = database.execute("pragma application_id").fetchone()
-        (version,) = database.execute("pragma user_version").fetchone()
-        if application != _APPLICATION:
-            raise StateFileMistake(f"{self.path} is an SQLite file, but not one of mockdriver")
-        if version != FORMAT:
-            raise StateFileMistake(
-                f"{self.path} has the format {version} of another mockdriver, this one knows "
-                f"{FORMAT}; --state with another file, or --reset-state, begins anew"
-            )
-
-    def _open(self, *, is_new: bool) -> sqlite3.Connection:
-        """Open the file for writing, and keep others out for as long as it is open."""
-        database = self._connect("rwc")
-        try:
-            database.execute("pragma locking_mode = exclusive")
-            database.execute("pragma journal_mode = wal")
-            database.execute("pragma synchronous = off")
-            database.execute("begin immediate")
-            if is_new:
-                database.execute(f"pragma application_id = {_APPLICATION}")
-                database.execute(f"pragma user_version = {FORMAT}")
-                database.execute(
-                    "create table records (kind, key, text, primary key (kind, key)) without rowid"
-                )
-                database.execute("insert into records values (?, ?, ?)", (*_HEAD, _signed("", 0)))
-            head = database.execute("select text from records where kind = ? and key = ?", _HEAD)
-            is_same = head.fetchone() == (_signed(self.head, self._sum),)
-            database.execute("commit")
-        except BaseException:
-            database.close()
-            raise
-        if not is_same:  # somebody was here between the two looks
-            database.close()
-            raise StateFileMistake(f"{self.path} is in use by another process")
-        return database
-
-    def _drop(self) -> None:
-        """Remove the file if it is one of SQLite's that nobody uses."""
-        if not self.path.exists():
-            return
-        with self.path.open("rb") as file:
-            start = file.read(16)
-        if start not in (b"", b"SQLite format 3\0"):
-            raise StateFileMistake(f"{self.path} is no state file, so it is not dropped")
-        with suppress(sqlite3.DatabaseError), closing(self._connect("rw")) as database:
-            try:
-                database.execute("begin exclusive")
-            except sqlite3.OperationalError as error:
-                if error.sqlite_errorname == "SQLITE_BUSY":
-                    raise StateFileMistake(f"{self.path} is in use by another process") from None
-        for ending in ("", "-wal", "-shm", "-journal"):
-            self._beside(ending).unlink(missing_ok=True)
-
-    def _beside(self, ending: str) -> Path:
-        return self.path.with_name(self.path.name + ending)
+    def _beside(self, suffix: str) -> Path:
+        return Path(os.path.realpath(self.path) + suffix)  # SQLite follows symlinks too.
 
 
-_DAMAGED = "is damaged, or no state file; --reset-state begins anew"
+def _is_empty(database: sqlite3.Connection) -> bool:
+    return database.execute("select 1 from sqlite_master").fetchone() is None
+
+
+def _problem(error: Exception) -> str:
+    kind = getattr(error, "sqlite_errorname", "").removeprefix("SQLITE_").split("_")[0]
+    if kind in ("CANTOPEN", "FULL", "IOERR", "PERM", "READONLY"):
+        return f"cannot be used: {error}"
+    return _IN_USE if kind == "BUSY" else _DAMAGED
 
 
 def _sum_of(key: Key, text: Any) -> int:
@@ -194,6 +214,6 @@ def _sum_of(key: Key, text: Any) -> int:
 
 
 def _signed(head: str, total: int) -> str:
-    """Return the head behind a sum of itself and all else."""
+    """Prefix the head with a checksum of itself and all records."""
     content = f"{total % 2 ** (8 * _SUM_BYTES)}:{head}".encode()
     return blake2b(content, digest_size=_SUM_BYTES).hexdigest() + head

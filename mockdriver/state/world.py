@@ -121,11 +121,11 @@ class World:
         with self._changing, ExitStack() as stack:
             if "driver" in wanted:
                 stack.enter_context(self._driver_stopped(self.loaded, caller))
-            if "faults" in wanted:
-                self.faults.restore(self._start.faults)
-            if "cloud" in wanted:
+            if "cloud" in wanted:  # First, because writing the state file can fail.
                 self.go_on_from(self._start.cloud, self._start.mounts)
                 self.driver.contents.keep_only(())
+            if "faults" in wanted:
+                self.faults.restore(self._start.faults)
             if "journal" in wanted:
                 self.journal.clear()
             if "clock" in wanted:
@@ -135,8 +135,8 @@ class World:
         """Keep the present state under a name; raises TooManySnapshots."""
         with self._changing:
             if name not in self._snapshots and len(self._snapshots) >= MAX_SNAPSHOTS:
-                text = f"there are {MAX_SNAPSHOTS} snapshots, which is all that is kept"
-                raise TooManySnapshots(f"{text}; delete some")
+                text = f"the limit of {MAX_SNAPSHOTS} state snapshots is reached"
+                raise TooManySnapshots(f"{text}; delete one first")
             self._snapshots.pop(name, None)  # the new one is the newest
             self._snapshots[name] = self._snapshot()
             return self._snapshots[name]
@@ -170,23 +170,28 @@ class World:
             del self._snapshots[name]
 
     def go_on_from(self, cloud: CloudSnapshot, mounts: MountsState) -> None:
-        """Put what a former process left in the place of the scenario's cloud.
-
-        A reset still goes back to the scenario.
-        """
+        """Replace the cloud and the mount tables with an earlier state."""
         self.cloud.restore(cloud)
         self.mounts.put_back(mounts, self.driver.targets, self.driver.size_of)
         self.drop_contents()
 
     def drop_contents(self) -> None:
         """Remove what disks and snapshots held that the cloud no longer has."""
+        self.driver.contents.keep_only(self.content_ids())
+
+    def content_ids(self) -> list[str]:
+        """Return the IDs of everything that can hold data."""
         there = self.cloud.look(lambda store: [*store.disks, *store.snapshots])
-        self.driver.contents.keep_only([item.id for item in there])
+        return [item.id for item in there]
 
     def restart_driver(self, caller: Caller) -> None:
         """Stop the driver and start another one over the same cloud."""
         with self._changing, self._driver_stopped(self.loaded, caller):
             pass
+
+    def stop_driver(self) -> None:
+        with self._changing:
+            self.driver.stop(Caller(self.runtime))
 
     def _kept(self, name: str) -> WorldSnapshot:
         snapshot = self._snapshots.get(name)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import shutil
 import sqlite3
 from collections.abc import Callable
+from contextlib import closing
 from itertools import count
 from pathlib import Path
 from random import Random
@@ -31,6 +32,7 @@ class KeptWorld(SmallWorld):
         super().__init__(scenario, VirtualRuntime())
         self.path = path
         self.state = KeptState(path, self.server.world, start_over=start_over)
+        self.state.open()
         self.state.follow()
         self._crashes = count(1)
 
@@ -136,7 +138,6 @@ def test_starting_over_drops_what_was_there(world: KeptWorld) -> None:
 
 def test_a_damaged_file_is_what_once_was_true_or_refused(world: KeptWorld) -> None:
     once_true = [world.seen()]
-    # So many that SQLite has begun to move them from the log of changes to the file itself.
     many = [("Cloud.AddDisk", {"id": f"disk-{number}"}) for number in range(400)]
     for rpc, fields in (*STEPS, *many):
         world.call(rpc, **fields)
@@ -180,10 +181,10 @@ def _newer(path: Path) -> None:
 @pytest.mark.parametrize(
     ("make", "problem"),
     [
-        (_another_programs, "is an SQLite file, but not one of mockdriver"),
-        (_newer, f"has the format {FORMAT + 1} of another mockdriver, this one knows {FORMAT}"),
-        (lambda path: path.write_text("scenario: x"), "is damaged, or no state file"),
-        (lambda path: path.mkdir(), "is a folder"),
+        (_another_programs, "is not a mockdriver state file"),
+        (_newer, f"has format {FORMAT + 1}, but .* reads format {FORMAT}"),
+        (lambda path: path.write_text("scenario: x"), "is not a mockdriver state file"),
+        (lambda path: path.mkdir(), "is not a regular file"),
     ],
 )
 def test_a_file_that_is_no_state_is_refused(
@@ -194,10 +195,43 @@ def test_a_file_that_is_no_state_is_refused(
         KeptWorld(tmp_path / "file")
 
 
-def test_a_file_that_is_none_of_ours_is_not_dropped(tmp_path: Path) -> None:
-    (tmp_path / "letter").write_text("dear all")
-    with pytest.raises(StateFileMistake, match="is no state file, so it is not dropped"):
-        KeptWorld(tmp_path / "letter", start_over=True)
+def _foreign_database_in_its_log(path):
+    with closing(sqlite3.connect(f"{path}.open")) as database:
+        database.executescript("pragma journal_mode = wal; create table t (x)")
+        for suffix in ("", "-wal"):
+            shutil.copyfile(f"{path}.open{suffix}", f"{path}{suffix}")
+
+
+@pytest.mark.parametrize(
+    "make", [_another_programs, _foreign_database_in_its_log, lambda path: path.write_text("hi")]
+)
+def test_reset_leaves_foreign_files_unchanged(tmp_path, make):
+    make(tmp_path / "file")
+    before = {path: path.read_bytes() for path in tmp_path.iterdir()}
+    with pytest.raises(StateFileMistake, match="is not a mockdriver state file"):
+        KeptWorld(tmp_path / "file", start_over=True)
+    assert {path: path.read_bytes() for path in tmp_path.iterdir()} == before
+
+
+@pytest.mark.parametrize("start_over", [False, True])
+def test_database_without_tables_counts_as_new(world, tmp_path, start_over):
+    with closing(sqlite3.connect(tmp_path / "file")) as database:
+        database.execute("pragma journal_mode = wal")
+    assert KeptWorld(tmp_path / "file", start_over=start_over).seen() == world.seen()
+
+
+def test_file_is_complete_without_its_log(world):
+    for rpc, fields in STEPS:
+        world.call(rpc, **fields)
+        copy = world.crash()
+        Path(f"{copy}-wal").unlink()
+        assert KeptWorld(copy).seen() == world.seen(), rpc
+
+
+def test_record_with_an_unknown_field_is_refused(world):
+    world.state._file.write({("zone", 1): '{"name":"zone-a","future":1}'})
+    with pytest.raises(StateFileMistake, match=r"(?s)cannot read.*future"):
+        KeptWorld(world.crash())
 
 
 @pytest.mark.parametrize("start_over", [False, True])
@@ -215,11 +249,13 @@ def test_a_change_that_cannot_be_written_has_not_happened(
         raise ChangeNotKept("database or disk is full")
 
     world.call("Cloud.SetQuota", api="attach", quota={"delay": "1s"})
+    world.call("Faults.CreateFault", fault={"rpc": "Probe", "code": "INTERNAL"})
     before = world.seen()
     monkeypatch.setattr(world.state._file, "write", refuse)
     for rpc, fields in (STEPS[0], ("Cloud.SetQuota", {"api": "attach"}), STEPS[-1], STEPS[-3]):
         with pytest.raises(ChangeNotKept):
             world.call(rpc, **fields)
     monkeypatch.undo()
+    assert len(world.call("Faults.ListFaults").faults) == 1
     assert world.seen() == before
     assert KeptWorld(world.crash()).seen() == before

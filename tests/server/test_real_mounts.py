@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from csi_spec import csi_pb2
+from tests.control.test_kept_state import KeptWorld
 from tests.driver.mounts.bound_node import own_mounts, read, wanted, write
 from tests.requests import answer, create, publish
 from tests.serving import Serving, serving
@@ -17,7 +18,7 @@ from tests.serving import Serving, serving
 pytestmark = pytest.mark.mounts
 
 
-@pytest.fixture(autouse=True)
+@pytest.fixture
 def _own_mounts() -> Iterator[None]:
     with own_mounts():
         yield
@@ -32,6 +33,7 @@ def start(state: Path, *flags: str) -> AbstractContextManager[Serving]:
     )
 
 
+@pytest.mark.usefixtures("_own_mounts")
 @pytest.mark.parametrize("kind", ["folder", "ext4", "block"])
 def test_a_killed_server_is_followed_by_one_that_has_its_volumes(kind: str, tmp_path: Path) -> None:
     state, target = tmp_path / "state.db", tmp_path / "target"
@@ -65,3 +67,46 @@ def test_a_killed_server_is_followed_by_one_that_has_its_volumes(kind: str, tmp_
     with start(state, "--reset-state"):
         assert [path.name for path in (tmp_path / "state.db.volumes").iterdir()] == [".mockdriver"]
         assert str(target) not in Path("/proc/self/mountinfo").read_text()
+
+
+@pytest.mark.parametrize(
+    ("owner", "flags", "starts", "keeps"),
+    [
+        ("a.db", "", False, True),
+        ("a.db", "--state b.db", False, True),
+        ("a.db", "--state new.db", False, True),
+        ("a.db", "--state b.db --reset-state", False, True),
+        ("a.db", "--state a.db --reset-state --node unknown", False, True),
+        ("deleted.db", "--state deleted.db", False, True),
+        ("", "", False, True),
+        ("", "--state a.db", True, True),
+        ("a.db", "--state a.db", True, True),
+        ("a.db", "--state a.db --reset-state", True, False),
+        ("temporary", "", True, False),
+    ],
+)
+def test_start_deletes_volumes_only_on_request(tmp_path, owner, flags, starts, keeps):
+    def resolved(word):
+        return str(tmp_path / word) if word.endswith(".db") else word
+
+    for name in ("a.db", "b.db"):
+        KeptWorld(tmp_path / name).state.close()
+    volumes = tmp_path / "volumes"
+    volumes.mkdir(mode=0o700)
+    for name in ("vol-1/files", "notes/mine"):
+        (volumes / name).mkdir(parents=True)
+    (volumes / ".mockdriver").write_text(resolved(owner))
+    options = ["--node-mounts", "bind", "--volumes-dir", volumes, *map(resolved, flags.split())]
+    with serving(*options, ready=starts) as server:
+        assert starts or server.exit_code() == 2
+    assert (volumes / "vol-1/files").exists() == keeps
+    assert (volumes / "notes/mine").exists()
+    expected_owner = "a.db" if starts and flags else owner
+    assert (volumes / ".mockdriver").read_text() == resolved(expected_owner)
+
+
+def test_refused_start_leaves_no_volumes_directory(tmp_path):
+    flags = ("--node-mounts", "bind", "--volumes-dir", tmp_path / "a/b", "--node", "unknown")
+    with serving(*flags, ready=False) as server:
+        assert server.exit_code() == 2
+    assert list(tmp_path.iterdir()) == []

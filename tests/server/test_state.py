@@ -10,8 +10,10 @@ import grpc
 import pytest
 
 from csi_spec import csi_pb2
+from mockdriver.client import ControlClient
 from soak.__main__ import Run
 from soak.attacks import many_kills
+from tests.control.test_kept_state import KeptWorld
 from tests.requests import answer, create
 from tests.serving import Serving, serving
 
@@ -40,7 +42,7 @@ def test_a_killed_server_is_followed_by_one_that_knows_all(tmp_path: Path) -> No
         assert create_volume(server, "pvc-1") == volume_id
         assert f'"volume_id": "{volume_id}", "node_id": "i-worker-1"' in server.printed()
         assert server.stop() == 0
-        assert "state.db has a cloud; that of scenario three-zones is not used" in server.log()
+        assert "state.db instead of the cloud of scenario three-zones" in server.log()
     with serving("--state", state, "--reset-state") as server:
         assert volume_id not in volumes(server)
 
@@ -48,7 +50,7 @@ def test_a_killed_server_is_followed_by_one_that_knows_all(tmp_path: Path) -> No
 def test_a_change_that_finds_no_room_is_refused_and_has_not_happened(tmp_path: Path) -> None:
     state = tmp_path / "state.db"
     with serving("--state", state) as server:
-        resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, (500_000, 500_000))
+        resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, (60_000, 60_000))
         before = volumes(server)
         told, refusal = set[str](), None
         while refusal is None:
@@ -68,3 +70,43 @@ def test_a_change_that_finds_no_room_is_refused_and_has_not_happened(tmp_path: P
 @pytest.mark.slow
 def test_what_clients_were_told_is_there_after_each_of_20_kills() -> None:
     Run(seed=1, size=0.34).go(seconds=1, attacks=[many_kills])
+
+
+@pytest.mark.parametrize("state", ["old.db", "new.db"])
+@pytest.mark.parametrize(
+    "flags",
+    [
+        ("--node", "unknown"),
+        ("--endpoint", "missing/csi.sock"),
+        ("--control-endpoint", "stdout"),
+        ("--metrics", "127.0.0.1"),
+        ("--ready-file", "missing/ready.json"),
+        ("--journal", "missing/calls.jsonl"),
+        ("--journal", "STATE"),
+        ("--kubelet-registration-dir", "stdout/{node}"),
+    ],
+    ids=" ".join,
+)
+def test_refused_start_changes_nothing(tmp_path, state, flags):
+    KeptWorld(tmp_path / "old.db").state.close()
+    before = (tmp_path / "old.db").read_bytes()
+    with serving(
+        *("--state", tmp_path / state, "--reset-state", "--journal", tmp_path / "calls.jsonl"),
+        *("--node-socket-dir", "nodes"),
+        *(tmp_path / state if flag == "STATE" else flag for flag in flags),
+        ready=False,
+    ) as server:
+        assert server.exit_code() in (1, 2)
+        assert server.log().splitlines()[-1].startswith("Error: ")
+        assert {path.name for path in server.folder.iterdir()} == {"stdout", "stderr"}
+    assert {path.name: path.read_bytes() for path in tmp_path.iterdir()} == {"old.db": before}
+
+
+def test_shutdown_interrupts_a_slow_cloud_call():
+    scenario = "{scenario: s, cloud: {instances: [{id: n}], api: {create_disk: {delay: 1h}}}}"
+    with serving("--grace-seconds", "0", scenario=scenario) as server:
+        with server.connect() as csi, ControlClient(server.path) as control:
+            call = csi.controller.CreateVolume.future(create("slow"))
+            control.calls("CreateVolume").wait(arrived=True)
+            call.cancel()
+        assert server.stop() == 0

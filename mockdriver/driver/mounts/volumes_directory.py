@@ -13,7 +13,7 @@ from pathlib import Path
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.mounts import file_systems, loop_devices
 from mockdriver.driver.mounts.contents import Contents
-from mockdriver.driver.mounts.volume_data import BLOCK, VolumeData, name_of, remove
+from mockdriver.driver.mounts.volume_data import BLOCK, FILES, VolumeData, name_of, remove
 from mockdriver.driver.mounts.volume_mounts import (
     CannotMount,
     VolumeMounts,
@@ -36,7 +36,7 @@ class VolumesDirectory(Contents):
         require_mounts()
         folder = folder.absolute()
         self._lock = _claim(folder)
-        self._folder = folder
+        self.path = folder
         self.mounts = VolumeMounts(folder)
         for found in volume_directories(folder):
             image = VolumeData(found).image
@@ -60,21 +60,53 @@ class VolumesDirectory(Contents):
         return self.mounts.data(id).image
 
     def keep_only(self, ids: Collection[str]) -> None:
+        for folder in self.others(ids):
+            self._discard(folder)
+
+    def others(self, ids: Collection[str]) -> list[Path]:
+        """Return the volumes that have none of these IDs. A user's own directories do not count."""
         names = set(map(name_of, ids))
-        for folder in volume_directories(self._folder):
-            if folder.name not in names:
-                try:
-                    self._remove(folder)
-                except OSError as error:
-                    _log.warning("what a disk held cannot be removed: %s", reason_of(error))
+        found = volume_directories(self.path)
+        return [folder for folder in found if folder.name not in names and _is_volume(folder)]
+
+    def remove_partial_copies(self) -> None:
+        for folder in self.others(()):
+            if folder.name.startswith("."):
+                self._discard(folder)
+
+    def owner(self) -> str:
+        return os.fsdecode((self.path / _CLAIM).read_bytes())
+
+    def set_owner(self, owner: str) -> None:
+        if owner != self.owner():
+            (self.path / _CLAIM).write_bytes(os.fsencode(owner))
+
+    def abandon(self) -> None:
+        """Undo the claim to a directory that was never used."""
+        if not self.owner() and len(_entries(self.path)) == 1:
+            (self.path / _CLAIM).unlink()
+
+    def _discard(self, folder: Path) -> None:
+        try:
+            self._remove(folder)
+        except OSError as error:
+            _log.warning("cannot remove the volume data in %s: %s", folder, reason_of(error))
 
     def _of(self, id: str) -> Path:
-        return self._folder / name_of(id)
+        return self.path / name_of(id)
 
     def _remove(self, folder: Path) -> None:
         """Remove what a volume held. Nobody could tell later on whose its mounts are."""
         self.mounts.unmount_all(folder)
         remove(folder)
+
+
+def _is_volume(folder: Path) -> bool:
+    """Return whether a directory holds only what VolumeData creates, such as .ext4 or loop3."""
+    kinds = (FILES, BLOCK, *file_systems.KINDS)
+    return all(
+        item.name.lstrip(".") in kinds or item.is_block_device() for item in folder.iterdir()
+    )
 
 
 def _claim(folder: Path) -> int:

@@ -1,0 +1,96 @@
+"""Opens the state file and the volumes directory in two steps: check, then modify."""
+
+from __future__ import annotations
+
+import logging
+import os
+from contextlib import ExitStack, suppress
+from pathlib import Path
+
+from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
+from mockdriver.endpoint import DEFAULT_ENDPOINT, TcpAddress, parse_address
+from mockdriver.server.config import BIND, OptionError, ServerConfig, option_errors
+from mockdriver.state.kept_state import KeptState
+from mockdriver.state.state_file import StateFileMistake
+from mockdriver.state.volume_ownership import TEMPORARY, ForeignVolumes, VolumeClaim
+from mockdriver.state.world import World
+
+_log = logging.getLogger("mockdriver")
+
+
+class Storage:
+    """The data that outlives a server. Both steps raise OptionError."""
+
+    def __init__(self, config: ServerConfig, world: World, if_refused: ExitStack) -> None:
+        """Load the stored cloud into `world`, and check that the volumes belong to it."""
+        self._state: KeptState | None = None
+        self._claim: VolumeClaim | None = None
+        path, contents = config.state_path, world.driver.contents
+        if isinstance(contents, VolumesDirectory):
+            if_refused.callback(contents.abandon)
+        _require_distinct_files(config)
+        if path is not None:
+            with option_errors("--state", StateFileMistake):
+                self._state = KeptState(path, world, start_over=config.resets_state)
+        resumes = self._state is not None and not self._state.is_new
+        if resumes:
+            _log.info("using %s instead of the cloud of scenario %s", path, world.loaded.name)
+        if isinstance(contents, VolumesDirectory):
+            self._claim = VolumeClaim(
+                contents,
+                owner=TEMPORARY if path is None else os.path.realpath(path),
+                ids=world.content_ids(),
+                resumes=resumes,
+                resets=config.resets_state,
+                is_default=config.volumes_dir is None,
+            )
+            with option_errors("--volumes-dir", ForeignVolumes):
+                self._claim.check()
+
+    def open(self, stack: ExitStack) -> None:
+        """Apply --reset-state, and store every change until `stack` closes."""
+        if self._state is not None:
+            with option_errors("--state", StateFileMistake):
+                self._state.open()
+            stack.callback(self._state.close)
+        if self._claim is not None:
+            with option_errors("--volumes-dir", OSError):
+                self._claim.take()
+        if self._state is not None:
+            self._state.follow()
+
+
+def volumes_dir(config: ServerConfig) -> Path:
+    if config.volumes_dir is not None:
+        return config.volumes_dir
+    owner = config.state_path or parse_address(config.endpoint or DEFAULT_ENDPOINT)
+    if isinstance(owner, TcpAddress):
+        raise OptionError("--node-mounts", "with a TCP endpoint, bind requires --volumes-dir")
+    return Path(f"{owner}.volumes")
+
+
+def remove_new_directories(config: ServerConfig, if_refused: ExitStack) -> None:
+    """Arrange for a refused start to remove the empty directories that it created."""
+    volumes = volumes_dir(config) if config.node_mounts == BIND else None
+    for given in filter(None, (config.node_socket_dir, config.registration_dir, volumes)):
+        for path in (*reversed(Path(given).parents), Path(given)):
+            if not os.path.lexists(path):
+                if_refused.callback(_remove_if_empty, path)
+
+
+def _remove_if_empty(path: Path) -> None:
+    with suppress(OSError):
+        path.rmdir()
+
+
+def _require_distinct_files(config: ServerConfig) -> None:
+    users = {}
+    if os.path.lexists(config.scenario):
+        users[os.path.realpath(config.scenario)] = "--scenario"
+    for option, path in (
+        ("--state", config.state_path),
+        ("--journal", config.journal_path),
+        ("--ready-file", config.ready_file),
+    ):
+        if path and (user := users.setdefault(os.path.realpath(path), option)) != option:
+            raise OptionError(option, f"{path} is already used for {user}; choose another path")
