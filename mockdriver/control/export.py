@@ -28,6 +28,8 @@ def export(name: str, present: WorldSnapshot, loaded: LoadedScenario, config: Dr
     """
     notes: list[str] = []
     cloud = cloud_data(present.cloud, notes)
+    if (template := loaded.instance_template) is not None:
+        cloud["instance_template"] = template.model_dump(mode="json", exclude_defaults=True)
     data = {
         "scenario": name,
         "about": loaded.about,
