@@ -103,7 +103,10 @@ class PublishingRpcs(ControllerBase):
         What is not attached, or not there at all, is unpublished already (CSI spec,
         ControllerUnpublishVolume). So is a boot disk, which is no volume, and stays.
         """
-        for node_id in self._nodes_to_leave(request, caller):
+        node_ids = self._nodes_to_leave(request, caller)
+        if len(node_ids) > 1:
+            caller.reserve()  # Overload must not reject the call between two detaches.
+        for node_id in node_ids:
             try:
                 leaving = self._ask(self._api.detach, request.volume_id, node_id, caller=caller)
             except (DiskNotFound, InstanceNotFound, NotAttached, BootDiskInUse):

@@ -1,0 +1,99 @@
+"""A rejected call changes nothing, and work that the cloud has accepted completes."""
+
+import pytest
+
+from mockdriver.cloud import AttachmentState, Quota
+from mockdriver.cloud.errors import ChangeNotKept
+from mockdriver.driver import in_flight
+from tests.driver.small_driver import Peer, add_shared_disk, capability, of, request_class
+from tests.driver.test_waiting import HELD, TWO_SECONDS, busy, quiet
+from tests.faults.calls import a_fault
+
+MUTATIONS = {
+    "create_disk": ("CreateVolume", {"name": "new", "volume_capabilities": [capability()]}),
+    "delete_disk": ("DeleteVolume", {"volume_id": "vol"}),
+    "modify_disk": (
+        "ControllerExpandVolume",
+        {"volume_id": "vol", "capacity_range": {"required_bytes": 2**36}},
+    ),
+    "create_snapshot": ("CreateSnapshot", {"name": "new", "source_volume_id": "vol"}),
+    "attach": (
+        "ControllerPublishVolume",
+        {"volume_id": "vol", "node_id": "i-1", "volume_capability": capability()},
+    ),
+}
+
+
+def records(driver):
+    return driver.region.cloud.look(lambda store: [list(table) for table in store.tables])
+
+
+@pytest.fixture
+def overloaded(monkeypatch):
+    monkeypatch.setattr(in_flight, "MAX_WAITING", 0)
+
+
+def assert_rejected(driver, call):
+    before = records(driver)
+    assert call().code == "UNAVAILABLE"
+    assert records(driver) == before
+
+
+@pytest.mark.parametrize("transition", [HELD, TWO_SECONDS])
+def test_overload_starts_no_transition(overloaded, transition):
+    driver = quiet(attach=transition)
+    assert_rejected(driver, lambda: driver.publish("vol"))
+    driver = quiet(detach=transition)
+    of(driver.publish("vol"))
+    assert_rejected(driver, lambda: driver.unpublish("vol"))
+
+
+def test_overload_does_not_unpublish_from_only_some_nodes(overloaded):
+    driver = quiet()
+    driver.region.add_instance("i-2")
+    disk = add_shared_disk(driver.region, "shared")
+    for node in ("i-1", "i-2"):
+        driver.operator.attach(disk, node)
+    driver.region.api.set_quota("detach", Quota(burst=1, per_second=1))
+    assert_rejected(driver, lambda: driver.unpublish(disk, ""))
+
+
+@pytest.mark.parametrize("api", MUTATIONS)
+@pytest.mark.parametrize("fault", [{"hold": "gate"}, {"no_answer": True}, {"error": "Throttled"}])
+def test_overload_rejects_before_the_work_if_a_fault_waits_after_it(overloaded, api, fault):
+    driver, (rpc, fields) = quiet(), MUTATIONS[api]
+    driver.faults.load([a_fault(cloud_api=api, when="after", **fault)])
+    assert_rejected(driver, lambda: driver.ask(rpc, **fields))
+
+
+@pytest.mark.parametrize("api", MUTATIONS)
+def test_accepted_work_completes_after_the_caller_times_out(api):
+    driver, peer, (rpc, fields) = busy(), Peer(), MUTATIONS[api]
+    driver.region.api.set_quota(api, Quota(delay_seconds=4))
+    before, during = records(driver), []
+    codes = driver.run_for_codes(
+        lambda: driver.call(rpc, request_class(rpc)(**fields), peer),
+        driver.silently(1, peer.hang_up),
+        driver.later(2, lambda: driver.ask(rpc, **fields)),
+        driver.silently(3, lambda: during.extend(records(driver))),
+    )
+    assert codes == ["CANCELLED", "ABORTED"]
+    after = records(driver)
+    assert before == during != after
+    assert driver.run_for_codes(lambda: driver.ask(rpc, **fields)) == ["OK"]
+    assert records(driver) == after
+    driver.assert_at_rest()
+
+
+def test_full_state_file_delays_an_accepted_attach():
+    driver = busy(attach=TWO_SECONDS)
+
+    def write(store):
+        if store.changes() and 1 < store.now_seconds < 10:
+            raise ChangeNotKept("database or disk is full")
+
+    driver.region.cloud.core.keep = write
+    assert driver.run_for_codes(lambda: driver.publish("vol")) == ["OK"]
+    assert driver.runtime.now() >= 10
+    attachment = driver.region.cloud.look(lambda store: store.attachments["vol", "i-1"])
+    assert attachment.state is AttachmentState.ATTACHED
