@@ -52,7 +52,7 @@ def test_the_page_shows_each_instance_with_who_uses_its_slots(tab: Tab) -> None:
         "aria-label", "4 slots: 1 boot disk, 1 network interface, 1 CSI volume, 1 free"
     )
     expect(tab.slots("i-2")).to_have_attribute(
-        "aria-label", "4 slots: 1 network interface, 1 out of band, 2 free"
+        "aria-label", "4 slots: 1 network interface, 1 out-of-band disk, 2 free"
     )
     expect(tab.card("i-1").locator(".slot")).to_have_text(["B", "N", "C", ""])
     expect(tab.card("i-1").locator(".used")).to_have_text("3 / 4")
@@ -63,7 +63,7 @@ def test_the_page_shows_each_instance_with_who_uses_its_slots(tab: Tab) -> None:
 def test_the_page_shows_what_the_driver_would_answer(tab: Tab) -> None:
     # The boot disk is listed, and no CO has published it.
     expect(tab.card("i-1").locator(".info")).to_have_text(
-        "Effective limit 23 reported, 1 not the driver's"
+        "Effective limit 23 reported \N{MINUS SIGN} 1 non-CSI attachment"
     )
 
     info = tab.open("i-1").locator("#node-info")
@@ -83,17 +83,17 @@ def test_odd_instances_are_drawn_too(open_tab: OpenTab) -> None:
         tab = open_tab(odd)
 
         expect(tab.slots("i-apart")).to_have_attribute("aria-label", "8 slots: 8 free")
-        expect(tab.card("i-apart")).to_contain_text("beside the slots: b, 2 interfaces")
+        expect(tab.card("i-apart")).to_contain_text("Not using a slot: b, 2 interfaces")
         expect(tab.slots("i-over")).to_have_attribute(
-            "aria-label", "3 slots: 5 network interfaces, 2 more than fit"
+            "aria-label", "3 slots: 5 network interfaces, 2 over the limit"
         )
         expect(tab.card("i-over").locator(".slot.over")).to_have_count(2)
         expect(tab.slots("i-unlimited")).to_have_attribute(
-            "aria-label", "No limit of slots: 1 out of band"
+            "aria-label", "No slot limit: 1 out-of-band disk"
         )
         expect(tab.card("i-unlimited")).to_contain_text("Effective limit none")
         expect(tab.slots("i-many")).to_have_attribute(
-            "aria-label", "1,000 slots: 100 CSI volumes, 3 out of band, 897 free"
+            "aria-label", "1,000 slots: 100 CSI volumes, 3 out-of-band disks, 897 free"
         )
         expect(tab.card("i-many").locator(".part")).to_have_count(2)
         # An id is text, whatever is in it.
@@ -110,7 +110,7 @@ def test_a_publish_is_shown_as_it_happens(tab: Tab) -> None:
         expect(row.locator(".about")).to_have_text("vol-free · i-1")
         expect(tab.slots("i-1")).to_have_attribute("aria-label", re.compile("0 free, 1 in trans"))
         expect(tab.card("i-1").locator(".slot.attaching")).to_have_attribute(
-            "title", "vol-free: CSI volume, attaching, waits for held"
+            "title", "vol-free: CSI volume, attaching, held until released"
         )
         expect(tab.card("i-1").locator(".used")).to_have_attribute("data-level", "full")
 
@@ -154,7 +154,7 @@ def test_calls_can_be_filtered_paused_and_cleared(tab: Tab) -> None:
         expect(rows).to_contain_text("NOT_FOUND")
         tab.page.locator("#calls-code").select_option("")
         tab.page.locator("#calls-rpc").fill("createvol")
-        expect(tab.page.locator("#no-calls")).to_have_text("No call is like that.")
+        expect(tab.page.locator("#no-calls")).to_have_text("No calls match the filter.")
         tab.page.locator("#calls-rpc").fill("")
 
         tab.page.get_by_role("button", name="Pause").click()
@@ -204,7 +204,7 @@ def test_what_the_cloud_refuses_is_told_and_can_be_forced(tab: Tab) -> None:
         "SlotsExhausted: instance 'i-1' has 4 slots and 4 slot users"
     )
 
-    dialog.get_by_label("even if refused").check()
+    dialog.get_by_label("force").check()
     dialog.get_by_role("button", name="Attach", exact=True).click()
 
     expect(dialog.get_by_role("status")).to_have_text("vol-5: attached.")
@@ -229,12 +229,12 @@ def test_faults_are_shown_with_counters_and_switched(tab: Tab) -> None:
     switch = tab.page.get_by_role("switch", name="Fault flaky")
     expect(switch).to_be_checked()
     expect(fault).to_contain_text("ControllerGetNodeInfo, on i-2")
-    expect(fault).to_contain_text("answers UNAVAILABLE")
-    expect(fault).to_contain_text("acted 0 of 2, matched 0")
+    expect(fault).to_contain_text("returns UNAVAILABLE")
+    expect(fault).to_contain_text("fired 0 of 2, matched 0")
     with tab.site.server.connect() as client:
         request = csi_pb2.ControllerGetNodeInfoRequest(node_id="i-2")
         assert call(client.controller.ControllerGetNodeInfo, request).code == "UNAVAILABLE"
-        expect(fault).to_contain_text("acted 1 of 2, matched 1")
+        expect(fault).to_contain_text("fired 1 of 2, matched 1")
         expect(tab.page.locator("#call-list > li").first).to_contain_text("fault flaky")
 
         switch.click()
@@ -275,7 +275,7 @@ def test_a_fault_is_added_and_removed_by_the_page(tab: Tab) -> None:
     form.get_by_role("button", name="Add").click()
 
     fault = tab.page.locator("#fault-list > li").filter(has_text="DeleteVolume")
-    expect(fault).to_contain_text("acted 0 of 3")
+    expect(fault).to_contain_text("fired 0 of 3")
     fault.get_by_role("button", name=re.compile("Remove fault")).click()
     expect(fault).to_have_count(0)
 
@@ -286,11 +286,11 @@ def test_one_can_start_over(tab: Tab) -> None:
     expect(tab.card("i-2").locator(".slot.out-of-band")).to_have_count(2)
     expect(tab.page.locator("#fault-list > li")).to_have_count(0)
     tab.page.once("dialog", lambda dialog: dialog.dismiss())
-    tab.page.get_by_role("button", name="Start over").click()
+    tab.page.get_by_role("button", name="Reset").click()
     expect(tab.page.locator("#fault-list > li")).to_have_count(0)
 
     tab.page.once("dialog", lambda dialog: dialog.accept())
-    tab.page.get_by_role("button", name="Start over").click()
+    tab.page.get_by_role("button", name="Reset").click()
 
     expect(tab.card("i-2").locator(".slot.out-of-band")).to_have_count(1)
     expect(tab.page.locator("#fault-list > li")).to_have_count(2)
@@ -331,10 +331,10 @@ def test_a_cloud_of_5000_is_searched_and_paged(open_tab: OpenTab) -> None:
         expect(where).to_have_text("1 to 10 of 10 instances")
         page.get_by_role("searchbox", name="Find").fill("nothing-like-that")
         expect(where).to_have_text("0 instances")
-        expect(page.locator("#no-instances")).to_have_text("No instance is like that.")
+        expect(page.locator("#no-instances")).to_have_text("No matching instances.")
 
         page.get_by_role("searchbox", name="Find").fill("")
-        page.get_by_label("On a page").select_option("96")
+        page.get_by_label("Per page").select_option("96")
         expect(cards).to_have_count(96)
         page.get_by_label("Type").select_option("c")
         expect(where).to_have_text("1 to 96 of 2,000 instances")
@@ -467,7 +467,7 @@ def test_a_server_that_goes_away_and_comes_back_is_noticed(open_tab: OpenTab) ->
         tab = open_tab(first)
         expect(tab.page.locator("#live")).to_have_text("live")
         assert first.server.stop() == 0
-        expect(tab.page.locator("#live")).to_contain_text("does not answer")
+        expect(tab.page.locator("#live")).to_contain_text("disconnected")
 
     with site(*flags, scenario="{scenario: s, cloud: {instances: [{id: i-new}]}}"):
         expect(tab.page.locator("#live")).to_have_text("live")
@@ -482,8 +482,8 @@ def test_a_token_is_asked_for_once(open_tab: OpenTab) -> None:
         tab = open_tab(guarded)
         field = tab.page.get_by_label("Token")
         field.fill("a wrong one that is long")
-        tab.page.get_by_role("button", name="Open").click()
-        expect(tab.page.get_by_role("alert")).to_have_text("This is not the token.")
+        tab.page.get_by_role("button", name="Sign in").click()
+        expect(tab.page.get_by_role("alert")).to_have_text("Incorrect token.")
 
         field.fill(token)
         field.press("Enter")
@@ -556,6 +556,6 @@ def test_the_stream_keeps_up_when_calls_are_quick(tab: Tab) -> None:
         for _ in range(500):
             published_ids(client, "i-1")
 
-    expect(tab.page.locator("#calls-count")).to_contain_text("the newest 200 of 500 calls")
+    expect(tab.page.locator("#calls-count")).to_contain_text("latest 200 of 500 calls")
     expect(tab.page.locator("#call-list > li")).to_have_count(200)
     expect(tab.page.locator("#call-list .code[data-kind=running]")).to_have_count(0)

@@ -23,7 +23,7 @@ async function post(path, body) {
       body: JSON.stringify(body),
     });
   } catch {
-    throw new Refused({ code: "UNAVAILABLE", error: "Gone", message: "the server does not answer" });
+    throw new Refused({ code: "UNAVAILABLE", error: "Gone", message: "cannot reach the server" });
   }
   if (response.status === 401) location.assign("/login");
   const answer = await response.json();

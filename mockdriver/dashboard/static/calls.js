@@ -98,7 +98,7 @@ export class Calls {
       return;
     }
     this.forget();
-    say(byId("said"), "The record of calls is cleared.");
+    say(byId("said"), "Journal cleared.");
   }
 
   /** Forget the calls that have ended, as the server has. */
@@ -159,15 +159,15 @@ export class Calls {
     });
     const none = byId("no-calls");
     none.hidden = shown.length > 0;
-    setText(none, this.calls.size ? "No call is like that." : "No call has come yet.");
+    setText(none, this.calls.size ? "No calls match the filter." : "No calls yet.");
   }
 
   #count(matching) {
     const running = [...this.calls.values()].filter((item) => item.code === "RUNNING").length;
     const all = counted(matching, "call", "calls");
-    const parts = [matching > MOST_SHOWN ? `the newest ${MOST_SHOWN} of ${all}` : all];
+    const parts = [matching > MOST_SHOWN ? `latest ${MOST_SHOWN} of ${all}` : all];
     if (running) parts.push(`${count(running)} in flight`);
-    if (this.skipped) parts.push(`${count(this.skipped)} too quick to show`);
+    if (this.skipped) parts.push(`${count(this.skipped)} skipped`);
     if (this.paused) parts.push("paused");
     setText(byId("calls-count"), parts.join(", "));
   }
@@ -181,7 +181,7 @@ export class Calls {
     const { ended, failed } = this.toSay;
     if (!ended || this.paused) return;
     const errors = failed ? `, ${counted(failed, "error", "errors")}` : "";
-    say(byId("said"), `${counted(ended, "call has ended", "calls have ended")}${errors}.`);
+    say(byId("said"), `${counted(ended, "call completed", "calls completed")}${errors}.`);
     this.toSay = { ended: 0, failed: 0 };
   }
 }
@@ -230,12 +230,13 @@ class Row {
     const parts = [["Request", json(item.request)]];
     if (item.code === "OK") parts.push(["Response", json(item.response)]);
     if (item.message) parts.push(["Message", item.message]);
-    if (item.notes.length) parts.push(["Notes", item.notes.join("\n")]);
+    if (item.notes.length) parts.push(["Spec violations", item.notes.join("\n")]);
     if (item.cloud_calls.length) {
-      parts.push(["Calls of the cloud", item.cloud_calls.map(cloudCall).join("\n")]);
+      parts.push(["Cloud API calls", item.cloud_calls.map(cloudCall).join("\n")]);
     }
     const facts = [`call ${item.sequence}`, `from ${item.peer}`];
-    if (Number(item.calls_in_flight)) facts.push(`beside ${item.calls_in_flight} others`);
+    const others = Number(item.calls_in_flight);
+    if (others) facts.push(`${counted(others, "other call", "other calls")} in flight`);
     if (item.faults.length) facts.push(`faults: ${item.faults.join(", ")}`);
     this.body.replaceChildren(
       h("p", { class: "muted" }, facts.join(" · ")),

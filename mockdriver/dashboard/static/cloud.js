@@ -2,7 +2,7 @@
 
 import { batch, isMissing, Refused } from "./api.js";
 import { byId, count, counted, debounced, h, setText, throttled } from "./dom.js";
-import { draw, keyOf, limitOf, slotsOf, usersOf } from "./slots.js";
+import { draw, formulaOf, keyOf, limitOf, slotsOf, usersOf } from "./slots.js";
 
 const POLL_MILLISECONDS = 2500;
 const SOON_MILLISECONDS = 250;
@@ -152,7 +152,7 @@ export class Cloud {
     const none = byId("no-instances");
     none.hidden = page.instances.length > 0;
     const { id, type, zone } = this.#wanted();
-    setText(none, id || type || zone ? "No instance is like that." : "The cloud has no instances.");
+    setText(none, id || type || zone ? "No matching instances." : "The cloud has no instances.");
   }
 
   starts = new Map(); // how many instances come before a page, by its token
@@ -213,7 +213,7 @@ class Card {
     setText(this.place, [instance.type || "no type", instance.zone].filter(Boolean).join(" · "));
     setText(this.used, slots == null ? `${count(users)} used` : `${count(users)} / ${count(slots)}`);
     this.used.dataset.level = full ? (users > slots ? "over" : "full") : "room";
-    this.used.title = full ? (users > slots ? "more users than slots" : "full") : "slots in use";
+    this.used.title = full ? (users > slots ? "over the slot limit" : "full") : "slots in use";
     const drawn = draw(instance, this.keys);
     this.slots.replaceChildren(drawn);
     this.keys = new Set(usersOf(instance).map(keyOf));
@@ -229,10 +229,10 @@ class Card {
     const found = limitOf(instance, info);
     this.info.replaceChildren(
       h("span", {}, "Effective limit ", h("b", {}, found ? count(found.limit) : "none")),
-      h("span", {}, found ? `${count(found.max)} reported, ${count(found.others)} not the driver's` : ""),
+      h("span", {}, found ? formulaOf(found) : ""),
     );
-    this.info.title = "What a CO may publish here: max_volumes_per_node of ControllerGetNodeInfo, "
-      + "less the listed volumes that the driver has not published";
+    this.info.title = "The number of volumes that a CO can publish on this node: "
+      + "max_volumes_per_node minus the attachments made outside CSI";
   }
 }
 
@@ -242,7 +242,7 @@ function beside(instance) {
   const interfaces = users.filter((user) => user.kind === "interface").length;
   const parts = users.filter((user) => user.kind !== "interface").map((user) => user.id);
   if (interfaces) parts.push(counted(interfaces, "interface", "interfaces"));
-  return parts.length ? `beside the slots: ${parts.join(", ")}` : "";
+  return parts.length ? `Not using a slot: ${parts.join(", ")}` : "";
 }
 
 function enable(button, enabled) {

@@ -19,7 +19,7 @@ export class Faults {
     this.seenBarriers = "";
     this.refreshSoon = throttled(() => this.refresh(), SOON_MILLISECONDS);
     byId("fault-code").append(...CODES.map((code) => h("option", {}, code)));
-    byId("clear-faults").addEventListener("click", () => this.#do("Faults/ClearFaults", {}, "All faults are removed."));
+    byId("clear-faults").addEventListener("click", () => this.#do("Faults/ClearFaults", {}, "Removed all faults."));
     byId("fault-form").addEventListener("submit", (event) => {
       event.preventDefault();
       this.#add(event.currentTarget);
@@ -79,8 +79,8 @@ export class Faults {
   #row(name) {
     return new Row(name, {
       onSwitch: (enabled) => this.#do(
-        "Faults/EnableFault", { name, enabled }, `${name} is ${enabled ? "on" : "off"}.`),
-      onDelete: () => this.#do("Faults/DeleteFault", { name }, `${name} is removed.`),
+        "Faults/EnableFault", { name, enabled }, `${enabled ? "Enabled" : "Disabled"} ${name}.`),
+      onDelete: () => this.#do("Faults/DeleteFault", { name }, `Removed ${name}.`),
     });
   }
 
@@ -100,7 +100,7 @@ export class Faults {
             class: "small",
             "aria-label": `Release barrier ${name}`,
             onclick: () => this.#do(
-              "Faults/ReleaseBarrier", { barrier: name }, `${name} is released.`),
+              "Faults/ReleaseBarrier", { barrier: name }, `Released ${name}.`),
           },
           "Release",
         ),
@@ -117,7 +117,7 @@ export class Faults {
       const made = await call("Faults/CreateFault", { fault: fields });
       form.reset();
       form.elements.rpc.focus();
-      say(byId("said"), `${made.name} is added.`);
+      say(byId("said"), `Added ${made.name}.`);
     } catch (error) {
       say(problem, error.message);
     }
@@ -168,7 +168,7 @@ class Row {
     const acted = Number(fault.acted);
     const times = Number(fault.times);
     const left = times ? ` of ${count(times)}` : "";
-    setText(this.counters, `acted ${count(acted)}${left}, matched ${count(Number(fault.matched))}`);
+    setText(this.counters, `fired ${count(acted)}${left}, matched ${count(Number(fault.matched))}`);
     this.element.dataset.spent = String(times > 0 && acted >= times);
   }
 }
@@ -184,15 +184,14 @@ function matchesWhat(fault) {
 
 function doesWhat(fault) {
   const parts = [];
+  if (fault.when === "after") parts.push("performs the operation");
   if (fault.delay) parts.push(`waits ${fault.delay}`);
   if (fault.hold) parts.push(`holds at barrier ${fault.hold}`);
-  if (fault.when === "after") parts.push("does the work");
-  if (fault.no_answer) parts.push("never answers");
-  if (fault.code) parts.push(`answers ${fault.code}`);
-  if (fault.error) parts.push(`is refused with ${fault.error}`);
+  if (fault.no_answer) parts.push("never responds");
+  if (fault.code) parts.push(`returns ${fault.code}`);
+  if (fault.error) parts.push(`fails with ${fault.error}`);
   const replies = Object.entries(fault.reply).map(([path, value]) => `${path} = ${value}`);
-  if (replies.length) parts.push(`replies ${replies.join(", ")}`);
-  if (fault.exit != null) parts.push(`ends the process with ${fault.exit}`);
-  if (fault.lifetime) parts.push(`for ${fault.lifetime}`);
-  return parts.join(", then ");
+  if (replies.length) parts.push(`sets ${replies.join(", ")}`);
+  if (fault.exit != null) parts.push(`exits with code ${fault.exit}`);
+  return parts.join(", then ") + (fault.lifetime ? ` (expires after ${fault.lifetime})` : "");
 }

@@ -2,7 +2,7 @@
 
 import { batch, call, Refused } from "./api.js";
 import { byId, count, h, say, setText } from "./dom.js";
-import { draw, keyOf, limitOf, nameOf, usersOf } from "./slots.js";
+import { draw, formulaOf, keyOf, limitOf, nameOf, pendingOf, usersOf } from "./slots.js";
 
 /** The dialog of an instance. `onChange` is called after something was done. */
 export class InstanceDialog {
@@ -98,28 +98,26 @@ export class InstanceDialog {
     const topology = Object.entries(info.accessible_topology);
     byId("node-info").replaceChildren(
       h("dt", {}, "max_volumes_per_node"),
-      h("dd", {}, max === 0 ? "0, unspecified" : count(max)),
+      h("dd", {}, max === 0 ? "0 (unspecified)" : count(max)),
       h("dt", {}, `published_volumes (${count(ids.length)})`),
       h("dd", {}, ids.length ? h("ul", { class: "ids" }, ...ids.map((id) => h("li", {}, id))) : "none"),
       h("dt", {}, "accessible_topology"),
       h("dd", {}, topology.length
         ? h("ul", { class: "ids" }, ...topology.map(([key, value]) => h("li", {}, `${key}: ${value}`)))
         : "none"),
-      h("dt", {}, "The CO computes from it"),
-      h("dd", {}, found
-        ? `${count(found.limit)}, which is ${count(found.max)} less ${count(found.others)} not the driver's`
-        : "no limit"),
+      h("dt", {}, "Effective limit"),
+      h("dd", {}, found ? `${count(found.limit)} (${formulaOf(found)})` : "no limit"),
     );
   }
 
   #row(user) {
-    const state = user.waitsFor ? `${user.state}, waits for ${user.waitsFor}` : user.state || "–";
+    const state = user.waitsFor ? `${user.state}, ${pendingOf(user)}` : user.state || "–";
     return h(
       "tr", {},
       h("td", {}, h("span", { class: `dot ${user.kind}`, "aria-hidden": "true" }), nameOf(user)),
       h("td", { class: "id" }, user.id),
       h("td", {}, state),
-      h("td", {}, user.usesSlot ? "uses one" : "uses none"),
+      h("td", {}, user.usesSlot ? "yes" : "no"),
       h("td", { class: "buttons" }, ...this.#buttons(user)),
     );
   }
@@ -190,5 +188,5 @@ export class InstanceDialog {
 }
 
 function nothing() {
-  return h("tr", {}, h("td", { colspan: 5, class: "muted" }, "Nothing is on this instance."));
+  return h("tr", {}, h("td", { colspan: 5, class: "muted" }, "No devices are attached."));
 }

@@ -45,7 +45,7 @@ function showFacts(server, summary) {
 function showLive(state) {
   const element = byId("live");
   element.dataset.state = state;
-  setText(element, state === "live" ? "live" : "the server does not answer, trying again");
+  setText(element, state === "live" ? "live" : "disconnected, retrying");
 }
 
 function applyTheme(theme) {
@@ -90,14 +90,14 @@ async function startOver(question, rpc, request, done) {
 
 function startScenarios() {
   byId("reset").addEventListener("click", () => startOver(
-    "Back to the loaded scenario? Everything that has happened since is lost.",
-    "State/Reset", {}, "Everything is as the scenario says."));
+    "Reset to the loaded scenario? This discards all changes.",
+    "State/Reset", {}, "Reset complete."));
   byId("scenario").addEventListener("change", async (event) => {
     const select = event.currentTarget;
     const name = select.value;
     select.value = "";
-    await startOver(`Load ${name}? It takes the place of everything that is here.`,
-      "State/LoadScenario", { name }, `${name} is loaded.`);
+    await startOver(`Load ${name}? This replaces all current state.`,
+      "State/LoadScenario", { name }, `Loaded ${name}.`);
   });
 }
 

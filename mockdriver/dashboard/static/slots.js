@@ -8,7 +8,7 @@ const KINDS = {
   boot: { letter: "B", one: "boot disk", many: "boot disks" },
   interface: { letter: "N", one: "network interface", many: "network interfaces" },
   csi: { letter: "C", one: "CSI volume", many: "CSI volumes" },
-  "out-of-band": { letter: "O", one: "out of band", many: "out of band" },
+  "out-of-band": { letter: "O", one: "out-of-band disk", many: "out-of-band disks" },
 };
 
 /** Return what is on an instance, in the order in which it takes slots. */
@@ -45,12 +45,12 @@ export function summary(instance) {
   });
   if (slots != null) {
     const free = slots - users.length;
-    parts.push(free < 0 ? `${count(-free)} more than fit` : `${count(free)} free`);
+    parts.push(free < 0 ? `${count(-free)} over the limit` : `${count(free)} free`);
   }
   const moving = users.filter((user) => ["attaching", "detaching", "busy"].includes(user.state));
   if (moving.length) parts.push(`${count(moving.length)} in transition`);
-  const all = slots == null ? "No limit of slots" : counted(slots, "slot", "slots");
-  return `${all}: ${parts.join(", ") || "nothing uses one"}`;
+  const all = slots == null ? "No slot limit" : counted(slots, "slot", "slots");
+  return `${all}: ${parts.join(", ") || "none in use"}`;
 }
 
 /** Return the number that counts, and what it is made of; null where no limit is set.
@@ -66,8 +66,16 @@ export function limitOf(instance, info) {
   return { limit: Math.max(0, max - others), max, others };
 }
 
+/** Show how the effective limit is calculated: "23 reported − 2 non-CSI attachments". */
+export const formulaOf = ({ max, others }) =>
+  `${count(max)} reported − ${counted(others, "non-CSI attachment", "non-CSI attachments")}`;
+
+/** Describe what a pending transition is waiting for. */
+export const pendingOf = ({ waitsFor }) =>
+  (waitsFor === "held" ? "held until released" : `${waitsFor} remaining`);
+
 function titleOf(user) {
-  const parts = [nameOf(user), user.state, user.waitsFor && `waits for ${user.waitsFor}`];
+  const parts = [nameOf(user), user.state, user.waitsFor && pendingOf(user)];
   return `${user.id}: ${parts.filter(Boolean).join(", ")}`;
 }
 
@@ -107,7 +115,7 @@ function bar(users, slots, label) {
   });
   const track = h("div", { class: "bar", role: "img", "aria-label": label }, ...parts);
   if (slots != null && users.length > slots) {
-    const limit = h("span", { class: "limit", title: "the last slot" });
+    const limit = h("span", { class: "limit", title: "slot limit" });
     limit.style.insetInlineStart = `${(100 * slots) / whole}%`;
     track.append(limit);
   }
