@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.docs.blocks import ROOT, documents, prose_of, text_of
+from tests.docs.blocks import documents, prose_of, text_of
 from tests.packaging.tree import files
 
 LINK = re.compile(
