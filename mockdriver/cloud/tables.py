@@ -1,6 +1,6 @@
 """Tables of frozen records in memory: in order, with indexes, each change all or nothing.
 
-What SQLite would do, at a quarter of the price of a look: docs/decisions/0029.
+docs/design.md explains why these are not SQLite tables.
 """
 
 from __future__ import annotations
