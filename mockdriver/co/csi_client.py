@@ -10,20 +10,24 @@ from csi_spec import csi_pb2, csi_pb2_grpc
 from mockdriver.endpoint import Address, grpc_target
 
 
-class CsiClient:
-    """Stubs of the CSI services behind a Unix socket; close it, or use it in a `with` block."""
+def _connect(socket: Address) -> grpc.Channel:
+    # A channel of its own: gRPC shares connections between channels to one address, and a
+    # restarted driver would be met with the back-off of the one that went away.
+    return grpc.insecure_channel(
+        grpc_target(socket),
+        options=[
+            ("grpc.use_local_subchannel_pool", 1),
+            ("grpc.max_receive_message_length", -1),
+            ("grpc.enable_http_proxy", 0),
+        ],
+    )
 
-    def __init__(self, socket: Address) -> None:
-        # A channel of its own: gRPC shares connections between channels to one address, and a
-        # restarted driver would be met with the back-off of the one that went away.
-        self._channel = grpc.insecure_channel(
-            grpc_target(socket),
-            options=[
-                ("grpc.use_local_subchannel_pool", 1),
-                ("grpc.max_receive_message_length", -1),
-                ("grpc.enable_http_proxy", 0),
-            ],
-        )
+
+class CsiClient:
+    """CSI stubs for an address or an existing channel. Closing the client closes the channel."""
+
+    def __init__(self, socket: Address | grpc.Channel) -> None:
+        self._channel = socket if isinstance(socket, grpc.Channel) else _connect(socket)
         self.identity = csi_pb2_grpc.IdentityStub(self._channel)
         self.controller = csi_pb2_grpc.ControllerStub(self._channel)
         self.node = csi_pb2_grpc.NodeStub(self._channel)

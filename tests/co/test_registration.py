@@ -1,256 +1,188 @@
-"""What kubelet and external-attacher ask a driver, in which order, and what they believe."""
+"""The reference CO's registration flow. Each test plays the driver on a grpc_testing channel."""
 
-from __future__ import annotations
+from concurrent.futures import Future
+from itertools import product
+from threading import Thread
 
-from collections.abc import Callable, Iterator
-from pathlib import Path
-from typing import Any
-
+import grpc
+import grpc_testing
 import pytest
 
 from csi_spec import csi_pb2
-from mockdriver.co.calling import Answer
+from mockdriver.co.calling import call
 from mockdriver.co.csi_client import CsiClient
-from mockdriver.co.registration import MAX_RETRIES, Lookup, refresh, register
+from mockdriver.co.registration import MAX_RETRIES, NodeView, refresh, register
 from mockdriver.co.volume_records import VolumeRecords
 from tests.requests import volumes
+from tests.waiting import PATIENCE_SECONDS
 
+SERVICES = csi_pb2.DESCRIPTOR.services_by_name.values()
+METHODS = {method.name: method for service in SERVICES for method in service.methods}
 ZONE = {"topology.example.com/zone": "zone-a"}
-NODE_INFO_FROM_CONTROLLER = csi_pb2.NodeServiceCapability.RPC.NODE_INFO_FROM_CONTROLLER
-GET_NODE_INFO = csi_pb2.ControllerServiceCapability.RPC.GET_NODE_INFO
-PUBLISH_UNPUBLISH_VOLUME = csi_pb2.ControllerServiceCapability.RPC.PUBLISH_UNPUBLISH_VOLUME
 
 
-def node_capabilities(*types: int) -> csi_pb2.NodeGetCapabilitiesResponse:
-    """Return the answer of a node that has these capabilities."""
-    response = csi_pb2.NodeGetCapabilitiesResponse()
-    for type_ in types:
-        response.capabilities.add().rpc.type = csi_pb2.NodeServiceCapability.RPC.Type.ValueType(
-            type_
-        )
-    return response
+def capabilities(*types):
+    return {"capabilities": [{"rpc": {"type": type_}} for type_ in types]}
 
 
-def controller_capabilities(
-    *types: csi_pb2.ControllerServiceCapability.RPC.Type.ValueType,
-) -> csi_pb2.ControllerGetCapabilitiesResponse:
-    """Return the answer of a controller that has these capabilities."""
-    response = csi_pb2.ControllerGetCapabilitiesResponse()
-    for type_ in types:
-        response.capabilities.add().rpc.type = type_
-    return response
+RESPONSES = {
+    "NodeGetCapabilities": capabilities("NODE_INFO_FROM_CONTROLLER"),
+    "NodeGetInfo": {"node_id": "i-1"},
+    "ControllerGetCapabilities": capabilities("PUBLISH_UNPUBLISH_VOLUME", "GET_NODE_INFO"),
+    "ControllerGetNodeInfo": {
+        "max_volumes_per_node": 23,
+        "accessible_topology": {"segments": ZONE},
+        "published_volumes": volumes("vol-boot", "vol-csi"),
+    },
+}
+FLOW = list(RESPONSES)
+NODE_RPCS, CONTROLLER_RPCS = FLOW[:2], FLOW[2:]
 
 
-class ScriptedDriver:
-    """Answers by the kind of request; notes what it was asked and how long the CO paused."""
+def in_background(function, *arguments):
+    """Return a future. The thread is a daemon, because grpc_testing waits without a timeout."""
+    future = Future()
+    Thread(target=lambda: future.set_result(function(*arguments)), daemon=True).start()
+    return future
 
-    def __init__(self, client: CsiClient) -> None:
-        self._client = client
-        self.answers: dict[type, Callable[[], Answer]] = {}
-        self.asked: list[Any] = []
-        self.pauses: list[float] = []
+
+class Co:
+    """The CO under test. It blocks in each RPC until the test responds."""
+
+    def __init__(self):
+        self.channel = grpc_testing.channel(SERVICES, grpc_testing.strict_real_time())
+        self.client = CsiClient(self.channel)
         self.records = VolumeRecords()
-        self.answer(node_capabilities(NODE_INFO_FROM_CONTROLLER))
-        self.answer(csi_pb2.NodeGetInfoResponse(node_id="i-1"))
-        self.answer(controller_capabilities(PUBLISH_UNPUBLISH_VOLUME, GET_NODE_INFO))
-        self.answer(
-            csi_pb2.ControllerGetNodeInfoResponse(
-                max_volumes_per_node=23,
-                accessible_topology=csi_pb2.Topology(segments=ZONE),
-                published_volumes=volumes("vol-boot", "vol-csi"),
-            )
-        )
+        self.backoff = []
 
-    def answer(self, response: Any) -> None:
-        """Answer requests of the response's RPC with it from now on."""
-        name = type(response).__name__.removesuffix("Response")
-        self.answers[getattr(csi_pb2, f"{name}Request")] = lambda: Answer("OK", response)
+    def register(self, until=FLOW[0]):
+        """Start a registration, and give the usual responses to the RPCs before `until`."""
+        client, pause = self.client, self.backoff.append
+        self._lookup = in_background(register, client, client, self.records, call, pause)
+        for name in FLOW[: FLOW.index(until)]:
+            self.respond(name)
 
-    def fail(self, request_type: type, codes: list[str]) -> None:
-        """Answer these requests with the codes first, and then as before."""
-        usual, left = self.answers[request_type], list(codes)
-        self.answers[request_type] = lambda: Answer(left.pop(0)) if left else usual()
+    def refresh(self):
+        self._lookup = in_background(refresh, "i-1", self.client, self.records, call)
 
-    def call(self, method: Callable[..., object], request: Any) -> Answer:
-        """Stand in for a call over the socket."""
-        self.asked.append(request)
-        return self.answers[type(request)]()
+    def respond(self, name, code="OK", **fields):
+        """Finish the pending call of an RPC and return its request."""
+        taking = in_background(self.channel.take_unary_unary, METHODS[name])
+        _, request, rpc = taking.result(PATIENCE_SECONDS)
+        response = getattr(csi_pb2, f"{name}Response")(**RESPONSES[name] | fields)
+        rpc.terminate(response, (), grpc.StatusCode[code], "")
+        return request
 
-    def register(self) -> Lookup:
-        """Register the node as kubelet and external-attacher do."""
-        return register(
-            self._client, self._client, self.records, self.call, pause=self.pauses.append
-        )
-
-    def names(self) -> list[str]:
-        """Return which RPCs were called, in order."""
-        return [type(request).__name__.removesuffix("Request") for request in self.asked]
+    def result(self, *remaining):
+        """Give the usual responses to the `remaining` RPCs and return the outcome."""
+        for name in remaining:
+            self.respond(name)
+        return self._lookup.result(PATIENCE_SECONDS)
 
 
 @pytest.fixture
-def client(tmp_path: Path) -> Iterator[CsiClient]:
-    """A connection that is never used: the calls are answered before they go out."""
-    with CsiClient(tmp_path / "nobody.sock") as client:
-        yield client
+def co():
+    return Co()
 
 
-@pytest.fixture
-def driver(client: CsiClient) -> ScriptedDriver:
-    return ScriptedDriver(client)
+def test_node_supplies_its_id_and_controller_supplies_the_rest(co):
+    co.register()
+
+    co.respond("NodeGetCapabilities")
+    assert co.respond("NodeGetInfo").controller_get_node_info
+    co.respond("ControllerGetCapabilities")
+    assert co.respond("ControllerGetNodeInfo").node_id == "i-1"
+
+    assert co.result().view == NodeView("i-1", 23, ZONE, ("vol-boot", "vol-csi"), 21)
 
 
-# --------------------------------------------------------------------------- the controller flow
+def test_csi_managed_volumes_do_not_lower_the_effective_limit(co):
+    co.records.remember("i-1", "vol-csi", published=True)
+    co.register()
+
+    assert co.result(*FLOW).view.effective_limit == 22
 
 
-def test_a_node_with_the_capability_is_asked_for_its_id_and_the_controller_for_the_rest(
-    driver: ScriptedDriver,
-) -> None:
-    view = driver.register().view
-    assert driver.names() == [
-        "NodeGetCapabilities",
-        "NodeGetInfo",
-        "ControllerGetCapabilities",
-        "ControllerGetNodeInfo",
-    ]
-    assert driver.asked[1].controller_get_node_info
-    assert driver.asked[3].node_id == "i-1"
-    assert view is not None
-    assert view.node_id == "i-1"
-    assert view.max_volumes_per_node == 23
-    assert view.accessible_topology == ZONE
-    assert view.published_volumes == ("vol-boot", "vol-csi")
+def test_limit_and_topology_from_the_node_are_ignored(co):
+    co.register(until="NodeGetInfo")
+    co.respond("NodeGetInfo", max_volumes_per_node=1, accessible_topology={"segments": {"a": "b"}})
 
-
-def test_the_effective_limit_spares_what_the_co_has_a_record_of(driver: ScriptedDriver) -> None:
-    driver.records.remember("i-1", "vol-csi", published=True)
-    view = driver.register().view
-    assert view is not None
-    assert view.effective_limit == 22
-
-
-def test_limit_and_topology_of_a_flagged_answer_are_not_believed(driver: ScriptedDriver) -> None:
-    driver.answer(
-        csi_pb2.NodeGetInfoResponse(
-            node_id="i-1",
-            max_volumes_per_node=1,
-            accessible_topology=csi_pb2.Topology(segments={"wrong": "zone"}),
-        )
-    )
-    view = driver.register().view
-    assert view is not None
+    view = co.result(*CONTROLLER_RPCS).view
     assert (view.max_volumes_per_node, view.accessible_topology) == (23, ZONE)
 
 
-def test_a_controller_without_get_node_info_is_not_asked_about_the_node(
-    driver: ScriptedDriver,
-) -> None:
-    driver.answer(controller_capabilities(PUBLISH_UNPUBLISH_VOLUME))
-    lookup = driver.register()
-    assert driver.names()[-1] == "ControllerGetCapabilities"
+def test_registration_fails_if_the_controller_lacks_the_capability(co):
+    co.register(until="ControllerGetCapabilities")
+    co.respond("ControllerGetCapabilities", **capabilities("PUBLISH_UNPUBLISH_VOLUME"))
+
+    lookup = co.result()
     assert (lookup.answer.code, lookup.view) == ("UNIMPLEMENTED", None)
-    assert "the controller lacks GET_NODE_INFO" in lookup.answer.message
+    assert "GET_NODE_INFO" in lookup.answer.message
 
 
-@pytest.mark.parametrize("types", [(), (NODE_INFO_FROM_CONTROLLER,)])
-def test_a_node_without_an_id_is_not_registered(
-    driver: ScriptedDriver, types: tuple[int, ...]
-) -> None:
-    driver.answer(node_capabilities(*types))
-    driver.answer(csi_pb2.NodeGetInfoResponse(max_volumes_per_node=8))
-    lookup = driver.register()
-    assert driver.names() == ["NodeGetCapabilities", "NodeGetInfo"]
+@pytest.mark.parametrize("types", [(), ("NODE_INFO_FROM_CONTROLLER",)])
+def test_registration_fails_without_a_node_id(co, types):
+    co.register()
+    co.respond("NodeGetCapabilities", **capabilities(*types))
+    co.respond("NodeGetInfo", node_id="", max_volumes_per_node=8)
+
+    lookup = co.result()
     assert (lookup.answer.code, lookup.view) == ("INVALID_ARGUMENT", None)
-    assert lookup.answer.message == "NodeGetInfo gave an empty node_id"
+    assert "empty node_id" in lookup.answer.message
 
 
-# -------------------------------------------------------------------------------- the plain flow
+@pytest.mark.parametrize("types", [(), ("STAGE_UNSTAGE_VOLUME", 77)])
+def test_node_without_the_capability_supplies_everything(co, types):
+    co.register()
+    co.respond("NodeGetCapabilities", **capabilities(*types))
+    topology = {"segments": ZONE}
+    request = co.respond("NodeGetInfo", max_volumes_per_node=20, accessible_topology=topology)
 
-
-@pytest.mark.parametrize(
-    "types", [(), (csi_pb2.NodeServiceCapability.RPC.STAGE_UNSTAGE_VOLUME, 77)]
-)
-def test_a_node_without_the_capability_is_asked_without_the_flag(
-    driver: ScriptedDriver, types: tuple[int, ...]
-) -> None:
-    driver.answer(node_capabilities(*types))
-    driver.answer(
-        csi_pb2.NodeGetInfoResponse(
-            node_id="i-1",
-            max_volumes_per_node=20,
-            accessible_topology=csi_pb2.Topology(segments=ZONE),
-        )
-    )
-    view = driver.register().view
-    assert driver.names() == ["NodeGetCapabilities", "NodeGetInfo"]
-    assert not driver.asked[1].controller_get_node_info
-    assert view is not None
-    assert (view.max_volumes_per_node, view.effective_limit) == (20, 20)
-    assert view.accessible_topology == ZONE
-    assert view.published_volumes is None
-
-
-# --------------------------------------------------------------------------------------- retries
-
-OF_THE_NODE = [csi_pb2.NodeGetCapabilitiesRequest, csi_pb2.NodeGetInfoRequest]
-OF_THE_CONTROLLER = [
-    csi_pb2.ControllerGetCapabilitiesRequest,
-    csi_pb2.ControllerGetNodeInfoRequest,
-]
-REQUESTS = [*OF_THE_NODE, *OF_THE_CONTROLLER]
-
-
-@pytest.mark.parametrize("request_type", REQUESTS)
-@pytest.mark.parametrize("code", ["UNAVAILABLE", "ABORTED", "DEADLINE_EXCEEDED"])
-def test_registering_retries_what_may_pass(
-    driver: ScriptedDriver, request_type: type, code: str
-) -> None:
-    driver.fail(request_type, [code] * MAX_RETRIES)
-    assert driver.register().answer.ok
-    assert len(driver.asked) == len(REQUESTS) + MAX_RETRIES
-
-
-@pytest.mark.parametrize("request_type", REQUESTS)
-def test_registering_gives_up_after_ten_retries(driver: ScriptedDriver, request_type: type) -> None:
-    driver.fail(request_type, ["UNAVAILABLE"] * 11)
-    lookup = driver.register()
-    assert (lookup.answer.code, lookup.view) == ("UNAVAILABLE", None)
-    assert sum(isinstance(request, request_type) for request in driver.asked) == 11
-
-
-@pytest.mark.parametrize("request_type", OF_THE_CONTROLLER)
-@pytest.mark.parametrize("code", ["NOT_FOUND", "INTERNAL", "RESOURCE_EXHAUSTED"])
-def test_the_controller_is_asked_again_whatever_the_code(
-    driver: ScriptedDriver, request_type: type, code: str
-) -> None:
-    driver.fail(request_type, [code] * MAX_RETRIES)
-    assert driver.register().answer.ok
+    assert not request.controller_get_node_info
+    assert co.result().view == NodeView("i-1", 20, ZONE, None, 20)
 
 
 @pytest.mark.parametrize(
-    ("request_type", "code"),
+    ("rpc", "code"),
     [
-        *((type_, code) for type_ in OF_THE_NODE for code in ("NOT_FOUND", "INTERNAL")),
-        *((type_, "UNIMPLEMENTED") for type_ in REQUESTS),
+        *product(FLOW, ["UNAVAILABLE", "ABORTED", "DEADLINE_EXCEEDED"]),
+        *product(CONTROLLER_RPCS, ["NOT_FOUND", "INTERNAL", "RESOURCE_EXHAUSTED"]),
     ],
 )
-def test_registering_ends_at_an_answer_that_will_not_pass(
-    driver: ScriptedDriver, request_type: type, code: str
-) -> None:
-    driver.fail(request_type, [code])
-    lookup = driver.register()
-    assert (lookup.answer.code, lookup.view) == (code, None)
-    assert isinstance(driver.asked[-1], request_type)
-    assert driver.pauses == []
+def test_retryable_errors_are_retried_with_capped_backoff(co, rpc, code):
+    co.register(until=rpc)
+    for _ in range(MAX_RETRIES):
+        co.respond(rpc, code)
+
+    assert co.result(*FLOW[FLOW.index(rpc) :]).answer.ok
+    assert co.backoff == [1, 2, 4, 8, 16, 30, 30, 30, 30, 30]
 
 
-def test_the_pauses_between_retries_grow_up_to_a_limit(driver: ScriptedDriver) -> None:
-    driver.fail(csi_pb2.NodeGetInfoRequest, ["UNAVAILABLE"] * MAX_RETRIES)
-    driver.register()
-    assert driver.pauses == [1, 2, 4, 8, 16, 30, 30, 30, 30, 30]
+@pytest.mark.parametrize("rpc", FLOW)
+def test_registration_gives_up_after_ten_retries(co, rpc):
+    co.register(until=rpc)
+    for _ in range(11):
+        co.respond(rpc, "UNAVAILABLE")
 
-
-def test_a_refresh_asks_once_and_does_not_retry(driver: ScriptedDriver, client: CsiClient) -> None:
-    driver.fail(csi_pb2.ControllerGetNodeInfoRequest, ["UNAVAILABLE"])
-    lookup = refresh("i-1", client, driver.records, driver.call)
+    lookup = co.result()
     assert (lookup.answer.code, lookup.view) == ("UNAVAILABLE", None)
-    assert driver.names() == ["ControllerGetNodeInfo"]
+
+
+@pytest.mark.parametrize(
+    ("rpc", "code"),
+    [*product(NODE_RPCS, ["NOT_FOUND", "INTERNAL"]), *product(FLOW, ["UNIMPLEMENTED"])],
+)
+def test_permanent_errors_are_not_retried(co, rpc, code):
+    co.register(until=rpc)
+    co.respond(rpc, code)
+
+    lookup = co.result()
+    assert (lookup.answer.code, lookup.view, co.backoff) == (code, None, [])
+
+
+def test_refresh_does_not_retry(co):
+    co.refresh()
+    co.respond("ControllerGetNodeInfo", "UNAVAILABLE")
+
+    lookup = co.result()
+    assert (lookup.answer.code, lookup.view) == ("UNAVAILABLE", None)

@@ -1,12 +1,16 @@
-"""A driver over a small region, called as a gRPC server would call it, without gRPC."""
+"""A driver over a small region, called through grpc_testing instead of a socket."""
 
 from __future__ import annotations
 
+import logging
+import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
+from types import SimpleNamespace
 from typing import Any, NoReturn, TypeAlias
 
 import grpc
+import grpc_testing
 import pytest
 from google.protobuf.message import Message
 
@@ -24,9 +28,14 @@ from mockdriver.driver.mounts.targets import Targets
 from mockdriver.journal import Entry, Journal
 from mockdriver.runtime import Runtime
 from tests.cloud.small_region import ZONE, SmallRegion
+from tests.seeded_runtime import SeededRuntime
 
 GIB = 1024**3
-SERVICES = ("Identity", "Controller", "GroupController", "SnapshotMetadata", "Node")
+SERVICES = csi_pb2.DESCRIPTOR.services_by_name
+METHODS = {method.name: method for service in SERVICES.values() for method in service.methods}
+
+# grpc_testing logs every context.abort() as an exception.
+logging.getLogger("grpc_testing").setLevel(logging.CRITICAL)
 
 Mode = csi_pb2.VolumeCapability.AccessMode
 AccessMode: TypeAlias = csi_pb2.VolumeCapability.AccessMode.Mode.ValueType
@@ -41,7 +50,11 @@ class Aborted(Exception):
 
 
 class Peer:
-    """Stands in for grpc.ServicerContext: somebody who waits for an answer, or hangs up."""
+    """A grpc.ServicerContext for the calls that grpc_testing cannot make.
+
+    grpc_testing runs handlers in its own threads, which a seeded runtime cannot schedule and crash
+    injection cannot reach. It also lacks callback streams, and drops trailing metadata on abort.
+    """
 
     def __init__(self) -> None:
         self._callbacks: list[Callable[[], None]] = []
@@ -143,16 +156,36 @@ class SmallDriver:
         self, rpc: str, body: bytes, peer: Peer | None = None, *, at_node: str | None = None
     ) -> Answer:
         """Make a call with whatever bytes, at the Node service of `at_node` if that is given."""
+        needs_this_thread = isinstance(self.runtime, SeededRuntime) or sys.getprofile()
+        if peer or needs_this_thread or METHODS[rpc].server_streaming:
+            return self._call_inline(rpc, body, peer or Peer(), at_node)
+        call = self.invoke(rpc, body, grpc_testing.strict_fake_time(0), at_node=at_node)
+        response, _, code, details = call.termination()
+        if code is not grpc.StatusCode.OK:
+            return Answer(code.name, message=details)
+        return Answer("OK", getattr(csi_pb2, f"{rpc}Response").FromString(response))
+
+    def invoke(self, rpc, body, time, timeout=None, *, at_node=None):
+        """Start a unary call on a grpc_testing server and return its UnaryUnaryServerRpc."""
+        method = METHODS[rpc]
+        servicer = SimpleNamespace(**{rpc: self._handler(rpc, at_node)})
+        server = grpc_testing.server_from_dictionary({method.containing_service: servicer}, time)
+        return server.invoke_unary_unary(method, (), body, timeout)
+
+    def _handler(self, rpc, at_node):
         with self._remembering_guards():
             services = self.driver.handlers(self._node if at_node is None else at_node)
-        handler = next(services[name][rpc] for name in SERVICES if rpc in services[name])
+        return services[METHODS[rpc].containing_service.name][rpc]
+
+    def _call_inline(self, rpc, body, peer, at_node):
+        handler = self._handler(rpc, at_node)
         try:
             if hasattr(handler, "experimental_non_blocking"):  # the parts are one message
                 parts: list[bytes | None] = []
-                handler(body, peer or Peer(), parts.append)
+                handler(body, peer, parts.append)
                 response_bytes = b"".join(filter(None, parts))
             else:
-                response_bytes = handler(body, peer or Peer())
+                response_bytes = handler(body, peer)
         except Aborted as aborted:
             return Answer(aborted.code.name, message=aborted.details)
         response = getattr(csi_pb2, f"{rpc}Response").FromString(response_bytes)

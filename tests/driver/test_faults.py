@@ -205,7 +205,7 @@ def test_a_fault_ends_the_process_when_its_call_is_in_the_record() -> None:
     driver.driver = Driver(config, cloud, driver.runtime, driver.journal, faults, crash)
     faults.load([a_fault(name="die", rpc=PUBLISH, when="after", exit=137)])
     with pytest.raises(Crash):
-        driver.publish("vol")
+        driver.publish("vol", peer=Peer())
     assert ended == [("die", 137)]
     assert attached(driver) == ["vol"]
     entry = last(driver)
