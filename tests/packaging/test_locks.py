@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import tomllib
+from itertools import chain
 from typing import Any
 
 import pytest
@@ -14,7 +15,7 @@ from tests.packaging.locks import read_lock
 from tests.packaging.tree import ROOT
 from tools.lock import EXTRAS_OF_THE_SERVER
 
-LOCKS = ["core", "run", "dev", "go"]
+LOCKS = ["core", "run", "dev", "lowest", "go"]
 
 
 @pytest.fixture(scope="module")
@@ -46,6 +47,15 @@ def test_the_locks_satisfy_what_is_asked_for(pyproject: dict[str, Any]) -> None:
     assert _not_satisfied(core, "core") == []
     assert _not_satisfied(pyproject["build-system"]["requires"], "run") == []
     assert _not_satisfied(pyproject["dependency-groups"]["dev"], "dev") == []
+
+
+def test_lowest_lock_pins_the_minor_version_of_each_lower_bound(pyproject):
+    project, locked = pyproject["project"], read_lock("lowest")
+    for text in chain(project["dependencies"], *project["optional-dependencies"].values()):
+        requirement = Requirement(text)
+        [bound] = [item.version for item in requirement.specifier if item.operator == ">="]
+        version = locked[canonicalize_name(requirement.name)].version
+        assert version.split(".")[:2] == bound.split(".")[:2], text
 
 
 def test_the_core_lock_holds_nothing_that_only_builds(pyproject: dict[str, Any]) -> None:
