@@ -47,6 +47,8 @@ class DriverConfig:
     contents: Contents = field(default_factory=Contents)
     mutable_parameters: tuple[str, ...] = DEFAULT_MUTABLE_PARAMETERS
     topology_keys: TopologyKeys | None = None
+    create_missing_directories: bool = False
+    follow_symlinks: bool = False
 
 
 class DriverContext:

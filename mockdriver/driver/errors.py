@@ -44,6 +44,10 @@ class NotUsable(DriverError):
     """The node cannot use the volume: not yet, not so, or not while it is used otherwise."""
 
 
+class OutOfSpace(DriverError):
+    """The file system that stores volume data is full."""
+
+
 class NotAtPath(DriverError):
     """The volume is not at the path that was named."""
 

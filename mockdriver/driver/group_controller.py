@@ -33,7 +33,7 @@ class GroupControllerService:
         """Take the snapshots in one step, or answer with those that this name has taken before."""
         volume_ids, parameters = list(request.source_volume_ids), text_of(request.parameters)
         if len(set(volume_ids)) < len(volume_ids):
-            raise InvalidField("source_volume_ids", "names a volume twice")
+            raise InvalidField("source_volume_ids", "must not contain duplicates")
         found = self._ask(self._api.find_snapshots, GROUP_NAME_TAG, request.name, caller=caller)
         if not found:
             tags = {
@@ -42,11 +42,11 @@ class GroupControllerService:
                 PARAMETERS_TAG: parameters,
             }
             found = snapshots.take(self._context, volume_ids, caller, tags=tags)
-        exists = f"group snapshot {quoted(request.name)} exists"
+        exists = f"group snapshot {quoted(request.name)} already exists"
         if {snapshot.disk for snapshot in found} != set(volume_ids):
-            raise IncompatibleRepeat(f"source_volume_ids: {exists}, of other volumes")
+            raise IncompatibleRepeat(f"source_volume_ids: {exists} for different volumes")
         if found[0].tags.get(PARAMETERS_TAG) != parameters:
-            raise IncompatibleRepeat(f"parameters: {exists} and was created with others")
+            raise IncompatibleRepeat(f"parameters: {exists} with different parameters")
         return csi_pb2.CreateVolumeGroupSnapshotResponse(group_snapshot=self._message(found))
 
     def DeleteVolumeGroupSnapshot(
@@ -79,7 +79,8 @@ class GroupControllerService:
         ids = {snapshot.id for snapshot in found}
         if found and ids != set(request.snapshot_ids):
             raise InvalidField(
-                "snapshot_ids", f"are not those of {quoted(group)}, which are: {', '.join(ids)}"
+                "snapshot_ids",
+                f"must list the members of {quoted(group)}: {', '.join(sorted(ids))}",
             )
         return found
 

@@ -8,7 +8,7 @@ from typing import Any
 from csi_spec import csi_pb2
 from mockdriver.cloud import Attachment, AttachmentState, Disk
 from mockdriver.cloud.errors import DiskNotFound, quoted
-from mockdriver.driver import access, health, new_volumes, node_info
+from mockdriver.driver import access, health, inline_volumes, new_volumes, node_info
 from mockdriver.driver.capabilities import (
     EXPAND_VOLUME,
     NODE_INFO_FROM_CONTROLLER,
@@ -17,7 +17,13 @@ from mockdriver.driver.capabilities import (
     STAGE_UNSTAGE_VOLUME,
 )
 from mockdriver.driver.context import DriverContext, NodeInfoReply
-from mockdriver.driver.errors import CapacityOutOfRange, IncompatibleRepeat, NotAtPath, NotUsable
+from mockdriver.driver.errors import (
+    CapacityOutOfRange,
+    IncompatibleRepeat,
+    InvalidField,
+    NotAtPath,
+    NotUsable,
+)
 from mockdriver.driver.in_flight import RpcCaller
 from mockdriver.driver.mounts import safe_path
 from mockdriver.driver.mounts.mount_table import MountTable, Published
@@ -28,6 +34,8 @@ MISLEADING_LIMIT = 1
 """What a flagged NodeGetInfo answers in place of the truth, to catch a CO that believes it."""
 
 _Unit = csi_pb2.VolumeUsage
+_Mode = csi_pb2.VolumeCapability.AccessMode
+_READER_MODES = {_Mode.SINGLE_NODE_READER_ONLY, _Mode.MULTI_NODE_READER_ONLY}
 
 
 class NodeService:
@@ -80,23 +88,25 @@ class NodeService:
     def NodeStageVolume(
         self, request: csi_pb2.NodeStageVolumeRequest, caller: RpcCaller
     ) -> csi_pb2.NodeStageVolumeResponse:
-        """Note that a volume is staged. The folder is the CO's and stays as it is."""
+        """Record that a volume is staged. Nothing is mounted at the staging path."""
         path = safe_path.checked("staging_target_path", request.staging_target_path)
         self._refuse_modes(request.volume_capability)
         disk = self._disk(request.volume_id)
-        use, key = self._use(request.volume_capability), (request.volume_id, path)
+        use, key = self._use(disk, request.volume_capability), (request.volume_id, path)
         table = self._mounts()
         with table.lock:
             present = table.staged.get(key)
-            if present is not None and present != use:
-                raise IncompatibleRepeat(
-                    f"volume {quoted(request.volume_id)} is staged at "
-                    f"{quoted(path)} with another volume_capability"
-                )
             if present is None:
                 self._require_usable(disk, request.volume_capability)
-                self._targets(caller).stage(Target(path, disk.id, use, disk.size_bytes))
-                table.staged[key] = use
+                with table.staged.changing(key, use):
+                    self._targets(caller).stage(self._target(path, disk, use))
+            elif _staged_capability(present) == _staged_capability(use):
+                self._targets(caller).stage(self._target(path, disk, use))
+            else:
+                raise IncompatibleRepeat(
+                    f"volume {quoted(disk.id)} is already staged at {quoted(path)} with a "
+                    "different volume_capability"
+                )
         return csi_pb2.NodeStageVolumeResponse()
 
     def NodeUnstageVolume(
@@ -115,47 +125,44 @@ class NodeService:
     def NodePublishVolume(
         self, request: csi_pb2.NodePublishVolumeRequest, caller: RpcCaller
     ) -> csi_pb2.NodePublishVolumeResponse:
-        """Let the volume appear at the target path (CSI spec, NodePublishVolume)."""
+        """Make the volume appear at the target path. A repeat restores a target that is gone."""
         path = safe_path.checked("target_path", request.target_path)
         staging = request.staging_target_path
         if staging:
             staging = safe_path.checked("staging_target_path", staging)
         self._refuse_modes(request.volume_capability)
-        disk = self._disk(request.volume_id)
-        if not staging and STAGE_UNSTAGE_VOLUME in self._capabilities:
-            raise NotUsable(
-                "staging_target_path: is required, since the node has STAGE_UNSTAGE_VOLUME"
-            )
-        use = self._use(request.volume_capability, request.readonly)
-        table = self._mounts()
+        disk, use = self._requested(request)
+        table, targets = self._mounts(), self._targets(caller)
         with table.lock:
-            if not _is_repeat(table, path, request.volume_id, use):
+            present = table.published.get(path)
+            if present is not None and targets.is_published(present.at(path)) is not False:
+                _require_same(present, path, disk.id, use)
+                return csi_pb2.NodePublishVolumeResponse()
+            if not use.ephemeral:
                 self._require_usable(disk, request.volume_capability)
-                self._require_staged(table, request.volume_id, staging)
-                _require_alone(table, request.volume_id, use)
-                made = self._targets(caller).publish(Target(path, disk.id, use, disk.size_bytes))
-                table.published[path] = Published(request.volume_id, use, made)
+                self._require_staged(table, disk.id, staging)
+            target = self._target(path, disk, use)
+            _require_alone(table, target)
+            entry = Published(disk.id, use, None, target.follow_symlinks)
+            with table.published.changing(path, entry):
+                made = targets.publish(target)
+            if made is not None:
+                table.published.amend(path, entry._replace(made=made))
         return csi_pb2.NodePublishVolumeResponse()
 
     def NodeUnpublishVolume(
         self, request: csi_pb2.NodeUnpublishVolumeRequest, caller: RpcCaller
     ) -> csi_pb2.NodeUnpublishVolumeResponse:
-        """Let the target disappear; what is not this volume's is left alone.
-
-        What a former process of this driver has made is found by its mark. A volume that has gone
-        from the cloud can be unpublished where it is; elsewhere it is NOT_FOUND.
-        """
+        """Remove this volume's target, even if an earlier process created it."""
         path = safe_path.checked("target_path", request.target_path)
-        table = self._mounts()
+        table, targets = self._mounts(), self._targets(caller)
         with table.lock:
             present = table.published.get(path)
             if present is not None and present.volume_id == request.volume_id:
-                self._targets(caller).unpublish(present.at(path))
-                del table.published[path]
-            elif present is not None or not self._targets(caller).unpublish(
-                Target(path, request.volume_id)
-            ):
-                self._disk(request.volume_id)
+                with table.published.changing(path, None):
+                    targets.unpublish(present.at(path))
+            elif present or not targets.unpublish(self._unlisted(path, request.volume_id)):
+                self._disk_or_inline(request.volume_id)
         return csi_pb2.NodeUnpublishVolumeResponse()
 
     def NodeGetVolumeStats(
@@ -164,7 +171,7 @@ class NodeService:
         """Count what the files at the path use, of the disk's size."""
         disk, path, use = self._at_path(request, caller)
         response = csi_pb2.NodeGetVolumeStatsResponse()
-        amounts = self._targets(caller).usage(Target(path, disk.id, use, disk.size_bytes))
+        amounts = self._targets(caller).usage(self._target(path, disk, use))
         for unit, amount in zip((_Unit.BYTES, _Unit.INODES), amounts, strict=False):
             response.usage.add(unit=unit, **amount._asdict())
         return response
@@ -180,28 +187,32 @@ class NodeService:
         if request.HasField("volume_capability"):
             self._refuse_modes(request.volume_capability)
         disk, path, use = self._at_path(request, caller)
+        _require_expandable(request, disk, use)
         size_gib = new_volumes.expanded_gib(disk.size_gib, request.capacity_range)
         if size_gib > disk.size_gib:
             if EXPAND_VOLUME in self._capabilities:
                 raise CapacityOutOfRange(
-                    f"capacity_range: the volume has {disk.size_gib} GiB, "
-                    "ControllerExpandVolume comes first"
+                    f"capacity_range: the volume has {disk.size_gib} GiB; "
+                    "call ControllerExpandVolume first"
                 )
             modify = self._context.cloud.api.modify_disk
             disk = self._context.client.call(modify, disk.id, caller=caller, size_gib=size_gib)
-        self._targets(caller).grow(Target(path, disk.id, use, disk.size_bytes))
+        self._targets(caller).grow(self._target(path, disk, use))
         return csi_pb2.NodeExpandVolumeResponse(capacity_bytes=disk.size_bytes)
 
     def NodeGetVolumeHealth(
         self, request: csi_pb2.NodeGetVolumeHealthRequest, caller: RpcCaller
     ) -> csi_pb2.NodeGetVolumeHealthResponse:
-        """Tell what ails a volume that is attached to the node, staged or not."""
+        """Report the health of a volume that is attached to the node, staged or not."""
         for field in ("volume_publish_path", "staging_target_path"):
             if path := getattr(request, field):
                 safe_path.checked(field, path)
-        disk = self._disk(request.volume_id)
-        if self._attachment(disk) is None and PUBLISH_UNPUBLISH_VOLUME in self._capabilities:
-            raise NotAtPath(f"volume {quoted(disk.id)} is not attached to this node")
+        if self._is_inline(request.volume_id):
+            disk = inline_volumes.as_disk(request.volume_id)
+        else:
+            disk = self._disk(request.volume_id)
+            if self._attachment(disk) is None and PUBLISH_UNPUBLISH_VOLUME in self._capabilities:
+                raise NotAtPath(f"volume {quoted(disk.id)} is not attached to this node")
         volume_health = health.of_volume(disk, self._storage_health())
         return csi_pb2.NodeGetVolumeHealthResponse(volume_health=volume_health)
 
@@ -213,6 +224,39 @@ class NodeService:
 
     def _targets(self, caller: RpcCaller) -> Targets:
         return caller.targets or self._context.targets
+
+    def _target(self, path: str, disk: Disk, use: Use) -> Target:
+        return self._unlisted(path, disk.id)._replace(use=use, size_bytes=disk.size_bytes)
+
+    def _unlisted(self, path: str, volume_id: str) -> Target:
+        """Describe a target that is not in the mount table, so that its use is unknown."""
+        config = self._context.config
+        return Target(
+            path,
+            volume_id,
+            follow_symlinks=config.follow_symlinks,
+            create_missing_directories=config.create_missing_directories,
+        )
+
+    def _requested(self, request: csi_pb2.NodePublishVolumeRequest) -> tuple[Disk, Use]:
+        """Return the volume to publish and its use. A cloud disk is never treated as inline."""
+        try:
+            disk, inline = self._disk(request.volume_id), False
+        except DiskNotFound:
+            if not inline_volumes.is_requested(request):
+                raise
+            disk, inline = inline_volumes.as_disk(request.volume_id), True
+        use = self._use(disk, request.volume_capability)
+        if inline and use.block:
+            raise InvalidField("volume_capability.block", "inline volumes require mount access")
+        if (
+            not (inline or request.staging_target_path)
+            and STAGE_UNSTAGE_VOLUME in self._capabilities
+        ):
+            raise NotUsable(
+                "staging_target_path: is required because the node advertises STAGE_UNSTAGE_VOLUME"
+            )
+        return disk, use._replace(readonly=request.readonly, ephemeral=inline)
 
     def _storage_health(self) -> Mapping[str, str]:
         assert self._node_id is not None
@@ -231,18 +275,19 @@ class NodeService:
         if request.staging_target_path:
             safe_path.checked("staging_target_path", request.staging_target_path)
         table = self._mounts()
-        disk = self._disk(request.volume_id)
+        disk = self._disk_or_inline(request.volume_id)
         with table.lock:
             use = table.staged.get((request.volume_id, path))
             published = table.published.get(path)
             if published is not None and published.volume_id == request.volume_id:
                 use = published.use
-        unlisted = Target(path, disk.id)
+        unlisted = self._unlisted(path, disk.id)
         if use is None and path.startswith("/") and self._targets(caller).is_published(unlisted):
             use = unlisted.use
         if use is None:
             raise NotAtPath(
-                f"volume_path: volume {quoted(request.volume_id)} is not at {quoted(path)}"
+                f"volume_path: volume {quoted(request.volume_id)} is not staged or published "
+                f"at {quoted(path)}"
             )
         return disk, path, use
 
@@ -257,8 +302,8 @@ class NodeService:
         attachment = self._attachment(disk)
         if attachment is None or attachment.state is not AttachmentState.ATTACHED:
             raise NotUsable(
-                f"volume {quoted(disk.id)} is not attached to node {quoted(self._node_id or '')}, "
-                "ControllerPublishVolume comes first"
+                f"volume {quoted(disk.id)} is not attached to node {quoted(self._node_id or '')}; "
+                "call ControllerPublishVolume first"
             )
 
     def _require_staged(self, table: MountTable, volume_id: str, staging: str) -> None:
@@ -275,17 +320,34 @@ class NodeService:
             raise DiskNotFound([volume_id])
         return disk
 
+    def _disk_or_inline(self, volume_id: str) -> Disk:
+        """Also accept the ID of an inline volume that is gone: the kubelet retries on NOT_FOUND."""
+        try:
+            return self._disk(volume_id)
+        except DiskNotFound:
+            if volume_id.startswith(inline_volumes.ID_PREFIX) or self._is_inline(volume_id):
+                return inline_volumes.as_disk(volume_id)
+            raise
+
+    def _is_inline(self, volume_id: str) -> bool:
+        entries = list(self._mounts().published.values())
+        return any(entry.volume_id == volume_id and entry.use.ephemeral for entry in entries)
+
     def _refuse_modes(self, capability: csi_pb2.VolumeCapability) -> None:
         access.refuse_unknown_modes(
             "volume_capability", [capability], self._capabilities, NODE_SINGLE_NODE_MULTI_WRITER
         )
 
-    def _use(self, capability: csi_pb2.VolumeCapability, readonly: bool = False) -> Use:
+    def _use(self, disk: Disk, capability: csi_pb2.VolumeCapability) -> Use:
+        attachment = self._attachment(disk)
+        attached_readonly = (
+            attachment is not None and attachment.tags.get(access.READONLY) == "true"
+        )
         capability = access.known(capability, self._capabilities)
         return Use(
             capability=capability.SerializeToString(deterministic=True),
             access_mode=capability.access_mode.mode,
-            readonly=readonly,
+            write_protected=attached_readonly or capability.access_mode.mode in _READER_MODES,
             mount_group=capability.mount.volume_mount_group,
             block=capability.HasField("block"),
         )
@@ -299,27 +361,55 @@ class NodeService:
 _NO_INSTANCE = "the scenario has no instance for this Node service to run on"
 
 
-def _is_repeat(table: MountTable, path: str, volume_id: str, use: Use) -> bool:
-    """Tell whether the same is at the path already; raises IncompatibleRepeat for another one.
-
-    What decides is volume_capability and readonly. A CO passes new tokens in volume_context when
-    it repeats a call, so the contexts of two calls may differ.
-    """
-    present = table.published.get(path)
-    if present is not None and (present.volume_id != volume_id or present.use != use):
-        raise IncompatibleRepeat(
-            f"target_path: volume {quoted(present.volume_id)} is published at "
-            f"{quoted(path)} with another volume_id, volume_capability or readonly"
-        )
-    return present is not None
+def _staged_capability(use: Use) -> csi_pb2.VolumeCapability:
+    """Drop the group, because a restarted kubelet stages again with any current pod's fsGroup."""
+    capability = csi_pb2.VolumeCapability.FromString(use.capability)
+    if use.mount_group:
+        capability.mount.ClearField("volume_mount_group")
+    return capability
 
 
-def _require_alone(table: MountTable, volume_id: str, use: Use) -> None:
-    """Raise NotUsable if the volume is elsewhere on this node and one of the uses is sole."""
-    for path in table.targets_of(volume_id):
-        for mode in (table.published[path].use.access_mode, use.access_mode):
-            if mode not in access.SEVERAL_TARGETS:
+def _require_same(present: Published, path: str, volume_id: str, use: Use) -> None:
+    """Reject an incompatible repeat. Contexts and secrets may differ, since tokens are renewed."""
+    for field, same in (
+        ("volume_id", present.volume_id == volume_id),
+        ("volume_capability", present.use.capability == use.capability),
+        ("readonly flag", present.use.readonly == use.readonly),
+    ):
+        if not same:
+            raise IncompatibleRepeat(
+                f"target_path: volume {quoted(present.volume_id)} is already published at "
+                f"{quoted(path)} with a different {field}"
+            )
+
+
+def _require_alone(table: MountTable, target: Target) -> None:
+    """Reject a second target on this node unless both access modes allow it."""
+    for path in table.targets_of(target.volume_id):
+        for mode in (table.published[path].use.access_mode, target.use.access_mode):
+            if path != target.path and mode not in access.SEVERAL_TARGETS:
                 raise NotUsable(
-                    f"target_path: volume {quoted(volume_id)} is published at {quoted(path)}, "
-                    f"and {access.name_of(mode)} allows for one path only"
+                    f"target_path: volume {quoted(target.volume_id)} is already published at "
+                    f"{quoted(path)}, and {access.name_of(mode)} allows only one target"
                 )
+
+
+def _require_expandable(request: csi_pb2.NodeExpandVolumeRequest, disk: Disk, use: Use) -> None:
+    """Reject a capability that the volume does not have (CSI spec, NodeExpandVolume Errors)."""
+    volume, wanted = f"volume {quoted(disk.id)}", request.volume_capability
+    if use.ephemeral:
+        raise InvalidField("volume_id", f"inline {volume} cannot be expanded")
+    if access.wants_many_nodes([wanted]) and disk.max_attachments == 1:
+        raise InvalidField(
+            "volume_capability.access_mode.mode", f"{volume} supports only single-node modes"
+        )
+    current = csi_pb2.VolumeCapability.FromString(use.capability)
+    for what, actual, requested in (
+        ("access type", current.WhichOneof("access_type"), wanted.WhichOneof("access_type")),
+        ("fs_type", current.mount.fs_type, wanted.mount.fs_type),
+    ):
+        if actual and requested and actual != requested:
+            raise InvalidField(
+                "volume_capability",
+                f"{volume} is in use with {what} {quoted(actual)}, got {quoted(requested)}",
+            )

@@ -6,9 +6,10 @@ from collections.abc import Iterable
 from typing import Any, TypeVar
 
 from csi_spec import csi_pb2
+from mockdriver.cloud.errors import quoted
 from mockdriver.driver import snapshots
 from mockdriver.driver.context import DriverContext
-from mockdriver.driver.errors import InvalidField, OffsetOutOfRange
+from mockdriver.driver.errors import InvalidField, NotUsable, OffsetOutOfRange
 from mockdriver.driver.in_flight import RpcCaller
 from mockdriver.driver.mounts import blocks
 from mockdriver.driver.mounts.blocks import Extent
@@ -17,7 +18,7 @@ _Response = TypeVar("_Response", bound=Any)
 
 
 class SnapshotMetadataService:
-    """Both answers are all of a stream. Without a file behind the volume nothing is allocated."""
+    """Each method returns its whole stream as one message, which `streams` splits."""
 
     def __init__(self, context: DriverContext) -> None:
         self._context = context
@@ -28,8 +29,12 @@ class SnapshotMetadataService:
         snapshot = self._snapshot(request.snapshot_id, caller)
         _check(request, snapshot)
         image = self._context.contents.image(snapshot.snapshot_id)
-        found = blocks.allocated(image, request.starting_offset)
-        return _filled(csi_pb2.GetMetadataAllocatedResponse(), snapshot, found)
+        found: Iterable[Extent] = [(0, snapshot.size_bytes)]
+        if self._context.contents.tracks_blocks(snapshot.snapshot_id):
+            found = blocks.allocated(image, request.starting_offset)
+        return _filled(
+            csi_pb2.GetMetadataAllocatedResponse(), snapshot, found, request.starting_offset
+        )
 
     def GetMetadataDelta(
         self, request: csi_pb2.GetMetadataDeltaRequest, caller: RpcCaller
@@ -37,15 +42,23 @@ class SnapshotMetadataService:
         base = self._snapshot(request.base_snapshot_id, caller)
         target = self._snapshot(request.target_snapshot_id, caller)
         if base.source_volume_id != target.source_volume_id:
-            raise InvalidField("target_snapshot_id", "is of another volume than base_snapshot_id")
+            raise InvalidField(
+                "target_snapshot_id", "must have the same source volume as base_snapshot_id"
+            )
         if base.creation_time.ToNanoseconds() > target.creation_time.ToNanoseconds():
-            raise InvalidField("target_snapshot_id", "is older than base_snapshot_id")
+            raise InvalidField("target_snapshot_id", "must not be older than base_snapshot_id")
         _check(request, target)
+        for id in (base.snapshot_id, target.snapshot_id):
+            if not self._context.contents.tracks_blocks(id):
+                raise NotUsable(
+                    f"changed block tracking is not available for snapshot {quoted(id)}; it "
+                    "requires a block volume, or fs_type ext4 or xfs"
+                )
         image = self._context.contents.image
         found = blocks.changed(
             image(base.snapshot_id), image(target.snapshot_id), request.starting_offset
         )
-        return _filled(csi_pb2.GetMetadataDeltaResponse(), target, found)
+        return _filled(csi_pb2.GetMetadataDeltaResponse(), target, found, request.starting_offset)
 
     def _snapshot(self, snapshot_id: str, caller: RpcCaller) -> csi_pb2.Snapshot:
         describe = self._context.cloud.api.describe_snapshot
@@ -58,14 +71,18 @@ def _check(request: Any, snapshot: csi_pb2.Snapshot) -> None:
         raise InvalidField("max_results", f"must not be negative, got {request.max_results}")
     if not 0 <= request.starting_offset <= snapshot.size_bytes:
         raise OffsetOutOfRange(
-            f"starting_offset: {request.starting_offset} is not allowed, allowed: 0 to "
-            f"{snapshot.size_bytes}"
+            f"starting_offset: must be between 0 and {snapshot.size_bytes}, "
+            f"got {request.starting_offset}"
         )
 
 
-def _filled(response: _Response, snapshot: csi_pb2.Snapshot, found: Iterable[Extent]) -> _Response:
+def _filled(
+    response: _Response, snapshot: csi_pb2.Snapshot, found: Iterable[Extent], start: int
+) -> _Response:
     response.block_metadata_type = csi_pb2.VARIABLE_LENGTH
     response.volume_capacity_bytes = snapshot.size_bytes
     for offset, size in found:
-        response.block_metadata.add(byte_offset=offset, size_bytes=size)
+        end = min(offset + size, snapshot.size_bytes)  # Images are rounded up to whole blocks.
+        if end > max(offset, start):
+            response.block_metadata.add(byte_offset=offset, size_bytes=end - offset)
     return response

@@ -22,6 +22,7 @@ CODES: dict[type[Exception], grpc.StatusCode] = {
     driver.OperationPending: Code.ABORTED,
     driver.PathInTheWay: Code.FAILED_PRECONDITION,
     driver.NotUsable: Code.FAILED_PRECONDITION,
+    driver.OutOfSpace: Code.RESOURCE_EXHAUSTED,
     driver.NotAtPath: Code.NOT_FOUND,
     driver.InvalidToken: Code.ABORTED,
     driver.IncompatibleRepeat: Code.ALREADY_EXISTS,

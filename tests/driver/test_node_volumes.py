@@ -76,7 +76,7 @@ def test_a_volume_that_is_not_attached_here_cannot_be_used(
         answer = call(node, volume)
         assert answer.code == "FAILED_PRECONDITION"
         assert answer.message == (
-            f"volume '{volume}' is not attached to node 'i-1', ControllerPublishVolume comes first"
+            f"volume '{volume}' is not attached to node 'i-1'; call ControllerPublishVolume first"
         )
 
 

@@ -131,7 +131,7 @@ BUGS: dict[str, tuple[Plant, Test]] = {
         ),
     ),
     "a second publishing is always taken for the first": (
-        replaced(node_service, "_is_repeat", lambda table, path, *_: path in table.published),
+        replaced(node_service, "_require_same", nothing),
         plain(test_node_volumes.test_what_is_there_already_comes_before_more_than_the_volume_has),
     ),
     "boot disks are listed": (

@@ -61,7 +61,7 @@ def test_a_block_volume_has_its_size_alone(tmp_path: Path) -> None:
 def test_any_other_path_is_not_where_the_volume_is(path: str, node: SmallNode) -> None:
     answer = node.stats(path=path.format(node.target))
     assert answer.code == "NOT_FOUND"
-    assert answer.message.startswith("volume_path: volume 'vol-1' is not at ")
+    assert answer.message.startswith("volume_path: volume 'vol-1' is not staged or published at ")
 
 
 @pytest.mark.parametrize("path", ["/", "//", "/..", "/\0", "/" + "x" * 300, "{}/.."])

@@ -90,6 +90,7 @@ class ProvisioningRpcs(ControllerBase):
                 )
             self._check_mutable(request.mutable_parameters)
         self._refuse_unknown_modes(request.volume_capabilities)
+        self._context.contents.check(request.volume_capabilities)
         if self._has_requirements(request):
             self._context.topology_keys.check(request.accessibility_requirements)
 
@@ -101,6 +102,8 @@ class ProvisioningRpcs(ControllerBase):
         CSI spec, TopologyRequirement: one after the other, from the most preferred.
         """
         source = self._source(request, caller)
+        if source is not None:
+            self._context.contents.check(request.volume_capabilities, source.id)
         zones = self._zones_for(request, source)
         default_gib = DEFAULT_SIZE_GIB if source is None else source.size_gib
         size_gib = choose_size_gib(request.capacity_range, default_gib)

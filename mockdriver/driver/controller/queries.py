@@ -70,6 +70,7 @@ class QueryRpcs(ControllerBase):
             return "volume_capabilities: the volume can be attached to one node at a time only"
         try:
             self._refuse_unknown_modes(request.volume_capabilities)
+            self._context.contents.check(request.volume_capabilities, disk.id)
         except InvalidField as error:
             return str(error)
         if request.volume_context:

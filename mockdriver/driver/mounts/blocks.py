@@ -7,6 +7,7 @@ import os
 from collections.abc import Iterator
 from heapq import merge
 from pathlib import Path
+from zlib import crc32
 
 BLOCK_BYTES = 4096
 _READ_BYTES = 256 * BLOCK_BYTES
@@ -18,7 +19,7 @@ def allocated(image: Path | None, start: int) -> Iterator[Extent]:
     """Yield what holds data from `start` on; nothing without a file."""
     if image is not None:
         with image.open("rb") as file:
-            yield from data_of(file.fileno(), start)
+            yield from data_of(file.fileno(), start - start % BLOCK_BYTES)
 
 
 def data_of(file: int, start: int = 0) -> Iterator[Extent]:
@@ -35,11 +36,23 @@ def data_of(file: int, start: int = 0) -> Iterator[Extent]:
         yield begin, end - begin
 
 
+def checksum(file: int) -> int:
+    """Return a checksum of an open file, skipping holes and data appended during the call."""
+    size, total = os.fstat(file).st_size, 0
+    for begin, length in data_of(file):
+        if begin >= size:
+            break
+        for offset in range(begin, begin + length, _READ_BYTES):
+            total = crc32(os.pread(file, min(_READ_BYTES, begin + length - offset), offset), total)
+    return total
+
+
 def changed(base: Path | None, target: Path | None, start: int) -> Iterator[Extent]:
     """Yield what differs between two files from `start` on. One that is not there has no data."""
     if base is None or target is None:
         yield from allocated(base or target, start)
         return
+    start -= start % BLOCK_BYTES
     begin, end = start, start
     for offset in _blocks_that_differ(base, target, start):
         if offset != end:

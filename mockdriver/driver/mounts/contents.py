@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
+
+from csi_spec import csi_pb2
 
 
 class Contents:
@@ -11,6 +13,15 @@ class Contents:
 
     An ID without stored data stands for an empty volume.
     """
+
+    def check(
+        self, capabilities: Iterable[csi_pb2.VolumeCapability], id: str | None = None
+    ) -> None:
+        """Raise InvalidField unless the data of `id`, or a new volume, supports them all."""
+
+    def tracks_blocks(self, id: str) -> bool:
+        """Return False if the ID has data that is not stored in an image."""
+        return True
 
     def copy(self, copies: Mapping[str, str]) -> None:
         """Copy each source ID (key) to a new ID (value), all at the same point in time."""

@@ -1,8 +1,7 @@
-"""What publishing does to files: a folder or a file that appears at the target, and goes again.
+"""Targets that are plain directories or files (`--node-mounts directory`). Needs no privileges.
 
-No privileges are needed: nothing is mounted. What is made carries the volume's id as an extended
-attribute, so that a driver that was killed knows its own again. Where a file system has no such
-attributes, only the driver that has made a target removes it, and knows it by its inode.
+Each target is marked with its volume ID in an extended attribute, so a restarted driver recognizes
+it. On file systems without extended attributes, the driver remembers the inode instead.
 """
 
 from __future__ import annotations
@@ -12,11 +11,18 @@ import os
 import re
 import stat
 from contextlib import suppress
+from pathlib import Path
 
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.errors import InvalidField, PathInTheWay
 from mockdriver.driver.mounts.removal import remove_folder
-from mockdriver.driver.mounts.safe_path import Place, is_link, opened
+from mockdriver.driver.mounts.safe_path import (
+    Place,
+    create_directory,
+    is_link,
+    missing_directory,
+    opened,
+)
 from mockdriver.driver.mounts.targets import Amount, Identity, Target, Targets, amounts
 
 MARK = "user.mockdriver.volume"
@@ -39,22 +45,25 @@ class DirectoryTargets(Targets):
         self._for_kubelet = for_kubelet
 
     def stage(self, target: Target) -> None:
-        field, path = "staging_target_path", target.path
-        with opened(field, path) as place:
+        field, create = "staging_target_path", target.create_missing_directories
+        with opened(field, real_path(target), create_parents=create) as place:
+            if create:
+                create_directory(place.name, place.parent_fd)
             found = _look_at_no_link(field, place)
-            if found is None or not stat.S_ISDIR(found.st_mode):
-                what = "nothing is there" if found is None else "it is no folder"
-                raise PathInTheWay(field, f"{quoted(path)} must be a folder, {what}")
+            if found is None:
+                raise missing_directory(field, target.path)
+            if not stat.S_ISDIR(found.st_mode):
+                raise PathInTheWay(field, f"{quoted(target.path)} is not a directory")
 
     def publish(self, target: Target) -> Identity | None:
-        path, volume_id, use = target.path, target.volume_id, target.use
+        path, volume_id, use = real_path(target), target.volume_id, target.use
         if use.block and self._for_kubelet:
             raise InvalidField(
                 "volume_capability.block",
-                "a kubelet needs a device, which only `serve --node-mounts bind` makes",
+                "the kubelet requires a real block device; use --node-mounts bind",
             )
         field = "target_path"
-        with opened(field, path) as place:
+        with opened(field, path, create_parents=target.create_missing_directories) as place:
             found = _look_at_no_link(field, place)
             if found is not None:
                 if _is_kind(found, use.block) and _mark_of(place) == volume_id:
@@ -63,24 +72,27 @@ class DirectoryTargets(Targets):
             fd = _make(place, use.block)
             try:
                 marked = _mark(fd, volume_id)
-                if use.readonly:  # only now: a mark needs the permission to write
+                if not use.writable:  # only now: a mark needs the permission to write
                     os.fchmod(fd, 0o440 if use.block else 0o550)
                 if use.mount_group and not use.block:
-                    _give_to_group(fd, use.mount_group, readonly=use.readonly)
+                    _give_to_group(fd, use.mount_group, readonly=not use.writable)
                 made = os.fstat(fd)
             finally:
                 os.close(fd)
         return None if marked else (made.st_dev, made.st_ino)
 
     def is_published(self, target: Target) -> bool:
-        with suppress(InvalidField, PathInTheWay), opened("target_path", target.path) as place:
+        with (
+            suppress(InvalidField, PathInTheWay),
+            opened("target_path", real_path(target)) as place,
+        ):
             found = place.look()
             return found is not None and _is_own(place, found, target)
         return False
 
     def unpublish(self, target: Target) -> bool:
         try:
-            with opened("target_path", target.path) as place:
+            with opened("target_path", real_path(target)) as place:
                 found = place.look()
                 if found is None or not _is_own(place, found, target):
                     return False
@@ -98,7 +110,17 @@ class DirectoryTargets(Targets):
         remove_folder(place.name, parent_fd=place.parent_fd)
 
     def usage(self, target: Target) -> list[Amount]:
-        return amounts(target, *_used(target.path))
+        if not target.use.capability and Path(target.path).is_file():  # From an earlier process.
+            return [Amount(target.size_bytes)]
+        return amounts(target, *_used(real_path(target)))
+
+
+def real_path(target: Target) -> str:
+    """Return the target's path, with links in its parent directories resolved if allowed."""
+    if not target.follow_symlinks:
+        return target.path
+    path = Path(target.path)
+    return str(Path(os.path.realpath(path.parent), path.name))
 
 
 def _used(path: str) -> tuple[int, int]:
@@ -127,7 +149,8 @@ def _look_at_no_link(field: str, place: Place) -> os.stat_result | None:
     found = place.look()
     if found is not None and is_link(found):
         raise InvalidField(
-            field, f"{quoted(place.path)} is a symbolic link; these are not followed"
+            field,
+            f"{quoted(place.path)} is a symbolic link; the last path component must not be one",
         )
     return found
 
@@ -153,10 +176,8 @@ def _clear(field: str, place: Place, found: os.stat_result, block: bool) -> None
     except OSError as error:
         if error.errno not in (errno.ENOTEMPTY, errno.EEXIST):
             raise
-    wanted = "file" if block else "folder"
-    raise PathInTheWay(
-        field, f"something that is no empty {wanted} is in the way at {quoted(place.path)}"
-    )
+    wanted = "file" if block else "directory"
+    raise PathInTheWay(field, f"{quoted(place.path)} already exists and is not an empty {wanted}")
 
 
 def _make(place: Place, block: bool) -> int:

@@ -9,10 +9,10 @@ import shutil
 import struct
 import subprocess
 from collections.abc import Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from pathlib import Path
 
-from mockdriver.driver.mounts import loop_devices, mount_api
+from mockdriver.driver.mounts import loop_devices, mount_api, mount_options
 from mockdriver.driver.mounts.safe_path import closing
 
 KINDS = {
@@ -22,16 +22,29 @@ KINDS = {
 }
 """The kinds there are, with options of their mkfs."""
 
+MIN_BYTES = {"ext4": 256 * 1024, "xfs": 300 * 1024**2}
+"""Images of smaller volumes get this size, so that mkfs accepts them."""
+
+_MAGIC = {"ext4": (1_080, b"\x53\xef"), "xfs": (0, b"XFSB")}
+
 _OWN_OPTIONS = {"xfs": ["nouuid"]}
 """xfs takes a clone for its original, and mounts one of them only."""
 
 _PROGRAMS = f"{os.environ.get('PATH', '')}:/usr/sbin:/sbin"
 _FREEZE, _THAW = 0xC0045877, 0xC0045878
+_FROZEN_MARKER = "frozen"
 _XFS_GROW = 0x4010586E
 
 
 def can_make(kind: str) -> bool:
     return shutil.which(f"mkfs.{kind}", path=_PROGRAMS) is not None
+
+
+def detect(image: Path) -> str | None:
+    """Return the type of the file system in an image, if it is a supported one."""
+    with image.open("rb") as file:
+        head = file.read(2_048)
+    return next((kind for kind, (at, magic) in _MAGIC.items() if head.startswith(magic, at)), None)
 
 
 def make(kind: str, image: Path) -> None:
@@ -40,14 +53,27 @@ def make(kind: str, image: Path) -> None:
 
 
 @contextmanager
-def mounted(image: Path, options: Sequence[str] = ()) -> Iterator[int]:
-    """Mount an image, detached; raises UnknownOption."""
+def mounted(image: Path, options: Sequence[str] | None = None) -> Iterator[int]:
+    """Mount an image, detached; raises UnknownOption.
+
+    The driver's own temporary mounts pass no `options`. They reuse the workload's SELinux context,
+    which must be the same for all mounts of a file system.
+    """
+    if options is None:
+        options = _selinux_options(image)
     options = [*_OWN_OPTIONS.get(image.name, ()), *options]
     with (
         closing(loop_devices.opened(image)) as device,
         mount_api.mounted(image.name, loop_devices.name_of(device), options) as mount,
     ):
         yield mount
+
+
+def _selinux_options(image: Path) -> list[str]:
+    devices = {f"7:{number}" for number in loop_devices.numbers(image)}
+    current = [mount.options for mount in mount_api.mounts() if mount.device in devices]
+    _, options = mount_options.parse(current[:1], directory=False)
+    return [option for option in options if option.startswith(mount_options.SELINUX)]
 
 
 def opened(mount: int) -> AbstractContextManager[int]:
@@ -57,19 +83,29 @@ def opened(mount: int) -> AbstractContextManager[int]:
 
 @contextmanager
 def frozen(image: Path) -> Iterator[None]:
-    """Let an image that is mounted be that of one moment, whatever workloads do meanwhile."""
-    with mounted(image) as mount, opened(mount) as root:
-        fcntl.ioctl(root, _FREEZE, 0)
+    """Block writes to a mounted image. One that the CO has already frozen stays frozen."""
+    marker = image.with_name(_FROZEN_MARKER)
+    with mounted(image) as mount, opened(mount) as root, ExitStack() as undo:
+        marker.touch()
+        undo.callback(marker.unlink, missing_ok=True)
         try:
-            yield
-        finally:
-            fcntl.ioctl(root, _THAW, 0)
+            fcntl.ioctl(root, _FREEZE, 0)
+        except OSError as error:
+            if error.errno != errno.EBUSY:
+                raise
+            marker.unlink()
+        else:
+            undo.callback(fcntl.ioctl, root, _THAW, 0)
+        yield
 
 
 def thaw(image: Path) -> None:
-    """Let workloads go on where a process has ended while it had an image frozen."""
-    with suppress(OSError), mounted(image) as mount, opened(mount) as root:
-        fcntl.ioctl(root, _THAW, 0)
+    """Thaw an image that a killed driver left frozen."""
+    marker = image.with_name(_FROZEN_MARKER)
+    if marker.exists():
+        with suppress(OSError), mounted(image) as mount, opened(mount) as root:
+            fcntl.ioctl(root, _THAW, 0)
+        marker.unlink()
 
 
 def grow(image: Path) -> None:
@@ -103,4 +139,5 @@ def _run(program: str, *arguments: str) -> None:
     done = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603
     if done.returncode:
         said = done.stderr.strip().splitlines() or [f"exit code {done.returncode}"]
-        raise OSError(errno.EIO, f"{program}: {said[-1]}")
+        code = errno.ENOSPC if os.strerror(errno.ENOSPC) in done.stderr else errno.EIO
+        raise OSError(code, f"{program} failed: {said[-1]}")

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 
-from mockdriver.driver.mounts.blocks import data_of
+from mockdriver.driver.mounts.blocks import checksum, data_of
 from mockdriver.driver.mounts.mount_api import PLACE, call
 from mockdriver.driver.mounts.safe_path import closing
 
@@ -54,24 +54,40 @@ def walk(root: int) -> Iterator[tuple[int, bytes, bytes]]:
                     yield folder, inner, name
 
 
-def give_to_group(root: int, group: int, *, readonly: bool) -> None:
+def give_to_group(root: int, group: int) -> None:
     """Let a group use an opened folder and all that is in it, as a kubelet does for fsGroup."""
-    _give(root, b".", group, readonly)
+    _give(root, b".", group)
     for folder, _, name in walk(root):
         with _unless_gone():
-            _give(folder, name, group, readonly)
+            _give(folder, name, group)
 
 
-def _give(folder: int, name: bytes, group: int, readonly: bool) -> None:
+def _give(folder: int, name: bytes, group: int) -> None:
     # Neither a link is followed so, nor is a pipe or a device opened.
     with _opened(name, PLACE, folder) as fd:
+        mode = os.fstat(fd).st_mode  # Read first, because chown clears setuid and setgid.
         os.chown(name, -1, group, dir_fd=folder, follow_symlinks=False)
-        mode = os.fstat(fd).st_mode
-        more = stat.S_IRGRP if readonly else stat.S_IRGRP | stat.S_IWGRP
+        more = 0o660
         if stat.S_ISDIR(mode):
-            more |= stat.S_ISGID | stat.S_IXGRP
+            more |= stat.S_ISGID | 0o110
         if not stat.S_ISLNK(mode):
             Path(_path(fd)).chmod(stat.S_IMODE(mode) | more)
+
+
+def fingerprint(root: int) -> dict[bytes, tuple[int, int]]:
+    """Return the change time and checksum of everything below an open directory.
+
+    Change times alone are too coarse, and miss writes through memory maps.
+    """
+    entries = {}
+    for folder, path, name in walk(root):
+        with _unless_gone():
+            found, total = os.stat(name, dir_fd=folder, follow_symlinks=False), 0
+            if stat.S_ISREG(found.st_mode):
+                with _opened(name, _READ, folder) as file:
+                    total = checksum(file)
+            entries[path] = found.st_ctime_ns, total
+    return entries
 
 
 def copy_tree(source: int, to: int) -> None:

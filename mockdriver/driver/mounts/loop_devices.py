@@ -71,9 +71,11 @@ def grow(image: Path) -> None:
 
 
 def flush(image: Path) -> None:
-    """Let a file have what was written to its devices."""
+    """Write cached data to the file, and drop the caches so that all its devices see that data."""
     for device in _devices(image):
         os.fsync(device)
+    for device in _devices(image):
+        os.posix_fadvise(device, 0, 0, os.POSIX_FADV_DONTNEED)
 
 
 def require() -> None:

@@ -12,7 +12,7 @@ import os
 import re
 import struct
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
@@ -29,26 +29,7 @@ _MOVE_FROM_AND_TO_DESCRIPTORS = 0x4 | 0x40
 _SET_FLAG, _SET_STRING, _CREATE = 0, 1, 6
 _UMOUNT_DETACH, _UMOUNT_NOFOLLOW = 2, 8
 
-READ_ONLY, _NODEV = 1, 4
-_ATIME, _ALL = 0x70, 0x2000FF
-_OPTIONS = {
-    "defaults": (0, 0),
-    "ro": (READ_ONLY, READ_ONLY),
-    "rw": (READ_ONLY, 0),
-    "nosuid": (2, 2),
-    "suid": (2, 0),
-    "nodev": (_NODEV, _NODEV),
-    "dev": (_NODEV, 0),
-    "noexec": (8, 8),
-    "exec": (8, 0),
-    "relatime": (_ATIME, 0),
-    "noatime": (_ATIME, 0x10),
-    "strictatime": (_ATIME, 0x20),
-    "nodiratime": (0x80, 0x80),
-    "diratime": (0x80, 0),
-    "nosymfollow": (0x200000, 0x200000),
-}
-"""What mount(8) calls the attributes that any mount can have: the bits that count, and theirs."""
+_ALL_ATTRIBUTES = 0x2000FF
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -60,6 +41,7 @@ class Mount(NamedTuple):
     device: str
     root: Path
     point: str
+    options: str
 
 
 class UnknownOption(Exception):
@@ -103,29 +85,19 @@ def mounted(kind: str, device: str, options: Iterable[str]) -> Iterator[int]:
                     call(_FSCONFIG, context, _SET_STRING, name.encode(), value.encode(), 0)
                 else:
                     call(_FSCONFIG, context, _SET_FLAG, name.encode(), None, 0)
-            except OSError as error:
-                raise UnknownOption(f"{name}: {_reason(context, error)}") from None
-        try:
-            call(_FSCONFIG, context, _CREATE, None, None, 0)
-        except OSError as error:
-            raise OSError(error.errno, _reason(context, error)) from None
+            except OSError:
+                # The kernel's own message can contain the value, which may be a secret.
+                what = f"{name!r} or its value" if equals else repr(name)
+                raise UnknownOption(f"{kind} does not support the option {what}") from None
+        call(_FSCONFIG, context, _CREATE, None, None, 0)
         fd = call(_FSMOUNT, context, _CLOEXEC, 0)
     with closing(fd) as mount:
         yield mount
 
 
-def _reason(context: int, error: OSError) -> str:
-    """Return what the file system says of its refusal: "e ext4: Unknown parameter 'x'"."""
-    said = ""
-    with suppress(OSError):
-        while line := os.read(context, 1_000):
-            said = line.decode(errors="replace").strip()
-    return said.partition(" ")[2] or os.strerror(error.errno or 0)
-
-
 def set_attributes(mount: int, attributes: int) -> None:
     """Let a mount have these attributes, and no others."""
-    wanted = struct.pack("QQQQ", attributes, _ALL, 0, 0)
+    wanted = struct.pack("QQQQ", attributes, _ALL_ATTRIBUTES, 0, 0)
     call(_MOUNT_SETATTR, mount, b"", _AT_EMPTY_PATH, wanted, len(wanted))
 
 
@@ -141,23 +113,14 @@ def unmount(folder: int, name: bytes, *, in_use: bool = False) -> None:
     _checked(_libc.umount2(path, flags))
 
 
-def split_options(mount_flags: Iterable[str]) -> tuple[int, list[str]]:
-    """Return the attributes that options ask for, and those options that only a file system has."""
-    attributes, others = 0, []
-    for option in ",".join(mount_flags).split(","):
-        if option in _OPTIONS:
-            counts, wanted = _OPTIONS[option]
-            attributes = attributes & ~counts | wanted
-        elif option:
-            others.append(option)
-    return attributes, others
-
-
 def mounts() -> list[Mount]:
     """Return the kernel's table."""
     table = Path("/proc/self/mountinfo").read_bytes().splitlines()
-    fields = [list(map(_unescaped, line.split(b" ")[:5])) for line in table]
-    return [Mount(id, device, Path(root), point) for id, _, device, root, point in fields]
+    fields = [list(map(_unescaped, line.split(b" "))) for line in table]
+    return [
+        Mount(id, device, Path(root), point, options)
+        for id, _, device, root, point, *_, options in fields
+    ]
 
 
 def mount_at(folder: int, name: bytes) -> str | None:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Any, NamedTuple, TypeVar
 
-from mockdriver.cloud.errors import CloudError
+from mockdriver.cloud.errors import ChangeNotKept, CloudError
+from mockdriver.driver import inline_volumes
 from mockdriver.driver.errors import DriverError
 from mockdriver.driver.mounts.targets import Identity, Target, Targets, Use
 from mockdriver.runtime import Lock, Runtime
@@ -19,38 +20,70 @@ class Published(NamedTuple):
     volume_id: str
     use: Use
     made: Identity | None
+    follow_symlinks: bool = False
 
     def at(self, path: str, size_bytes: int = 0) -> Target:
-        return Target(path, self.volume_id, self.use, size_bytes, self.made)
+        return Target(path, self.volume_id, self.use, size_bytes, self.made, self.follow_symlinks)
 
 
 _Key = TypeVar("_Key")
 _Entry = TypeVar("_Entry")
+_Index = Callable[[Any, Any, Any], None]
+"""Takes a key, its old entry and its new entry."""
 
 
 class _Entries(dict[_Key, _Entry]):
-    """Tells `keep` of each change before it is made, with None for what goes."""
+    """Saves each change with `keep` (None removes), then reports it to `index` and applies it."""
 
-    def __init__(self, keep: Callable[[_Key, _Entry | None], None]) -> None:
+    def __init__(self, keep: Callable[[_Key, _Entry | None], None], index: _Index) -> None:
         super().__init__()
         self._keep = keep
+        self._index = index
 
     def __setitem__(self, key: _Key, entry: _Entry) -> None:
         self._keep(key, entry)
-        super().__setitem__(key, entry)
+        self._apply(key, entry)
 
     def __delitem__(self, key: _Key) -> None:
         self._keep(key, None)
-        super().__delitem__(key)
+        self._apply(key, None)
+
+    @contextmanager
+    def changing(self, key: _Key, entry: _Entry | None) -> Iterator[None]:
+        """Set or remove (None) an entry if the block succeeds.
+
+        The change is saved first, so a full disk rejects the call before it touches any file.
+        """
+        self._keep(key, entry)
+        try:
+            yield
+        except BaseException:
+            with suppress(ChangeNotKept):
+                self._keep(key, self.get(key))
+            raise
+        self._apply(key, entry)
+
+    def amend(self, key: _Key, entry: _Entry) -> None:
+        """Update an entry after its files have changed, even if it cannot be saved."""
+        self._apply(key, entry)
+        with suppress(ChangeNotKept):
+            self._keep(key, entry)
+
+    def _apply(self, key: _Key, entry: _Entry | None) -> None:
+        self._index(key, self.get(key), entry)
+        if entry is None:
+            super().__delitem__(key)
+        else:
+            super().__setitem__(key, entry)
 
 
 class MountTable:
     """Staged volumes by (volume_id, path), published ones by path. Whoever looks holds `lock`."""
 
-    def __init__(self, lock: Lock, keep: Callable[[str, Any, Any], None]) -> None:
+    def __init__(self, lock: Lock, keep: Callable[[str, Any, Any], None], index: _Index) -> None:
         self.lock = lock
-        self.staged = _Entries[tuple[str, str], Use](partial(keep, "staged"))
-        self.published = _Entries[str, Published](partial(keep, "published"))
+        self.staged = _Entries[tuple[str, str], Use](partial(keep, "staged"), index)
+        self.published = _Entries[str, Published](partial(keep, "published"), index)
 
     def targets_of(self, volume_id: str) -> list[str]:
         # Listing a dict is one step: who only wants to know needs no lock.
@@ -76,19 +109,23 @@ class MountTables:
         with self._lock:
             if node_id not in self._tables:
                 keep = partial(self._keep, node_id)
-                self._tables[node_id] = MountTable(self._runtime.lock(), keep)
+                self._tables[node_id] = MountTable(
+                    self._runtime.lock(), keep, partial(self._index, node_id)
+                )
             return self._tables[node_id]
 
     def _keep(self, node_id: str, part: str, key: Any, entry: Any) -> None:
         if self.keep is not None:
             self.keep(node_id, part, key, entry)
-        published = self._tables[node_id].published
-        volume_id = key[0] if part == "staged" else (entry or published[key]).volume_id
+
+    def _index(self, node_id: str, key: Any, old: Any, new: Any) -> None:
         with self._lock:
-            uses = self._by_volume.setdefault(volume_id, set())
-            (uses.discard if entry is None else uses.add)((node_id, key))
-            if not uses:
-                del self._by_volume[volume_id]
+            for entry, update in ((old, set.discard), (new, set.add)):
+                if entry is not None:
+                    volume_id = entry.volume_id if isinstance(entry, Published) else key[0]
+                    update(self._by_volume.setdefault(volume_id, set()), (node_id, key))
+                    if not self._by_volume[volume_id]:
+                        del self._by_volume[volume_id]
 
     def nodes_using(self, volume_id: str) -> list[str]:
         """Return the nodes on which a volume is staged or published."""
@@ -162,7 +199,12 @@ def _put_back(
         for path, wanted in published.items():
             if path not in table.published:
                 with suppress(DriverError, CloudError):
-                    made = targets.publish(wanted.at(path, size_of(wanted.volume_id)))
+                    size = (
+                        inline_volumes.SIZE_BYTES
+                        if wanted.use.ephemeral
+                        else size_of(wanted.volume_id)
+                    )
+                    made = targets.publish(wanted.at(path, size))
                     table.published[path] = wanted._replace(made=made)
         for key in table.staged.keys() - staged.keys():
             del table.staged[key]

@@ -11,14 +11,14 @@ import errno
 import os
 import stat
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import NamedTuple
 
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.errors import InvalidField, PathInTheWay
 
 NAME_BYTES = 255
-"""What a name in a folder has at most, on Linux and on macOS."""
+"""The maximum length of a path component on Linux."""
 
 # Where there is O_PATH, the permission to pass through a folder is enough; elsewhere it has to be
 # readable too.
@@ -49,16 +49,16 @@ def checked(field: str, path: str) -> str:
     if not path.startswith("/"):
         raise InvalidField(field, f"must be an absolute path, got {quoted(path)}")
     if "\0" in path:
-        raise InvalidField(field, f"must not contain a zero byte: {quoted(path)}")
+        raise InvalidField(field, f"must not contain a NUL byte, got {quoted(path)}")
     names = _names(path)
     if ".." in names:
-        raise InvalidField(field, f"must not contain '..': {quoted(path)}")
+        raise InvalidField(field, f"must not contain '..', got {quoted(path)}")
     if not names:
-        raise InvalidField(field, f"must not be the root folder: {quoted(path)}")
+        raise InvalidField(field, f"must not be the root directory, got {quoted(path)}")
     for name in names:
         if len(name.encode()) > NAME_BYTES:
             raise InvalidField(
-                field, f"a name in a path has at most {NAME_BYTES} bytes, got {quoted(name)}"
+                field, f"a path component must be at most {NAME_BYTES} bytes, got {quoted(name)}"
             )
     return normal(path)
 
@@ -69,7 +69,7 @@ def normal(path: str) -> str:
 
 
 @contextmanager
-def opened(field: str, path: str) -> Iterator[Place]:
+def opened(field: str, path: str, *, create_parents: bool = False) -> Iterator[Place]:
     """Open the parent folder of a checked path for the length of the block.
 
     Raises InvalidField if a folder on the way is a symbolic link, PathInTheWay if one is missing,
@@ -82,6 +82,8 @@ def opened(field: str, path: str) -> Iterator[Place]:
             walked = ""
             for folder in folders:
                 walked += f"/{folder}"
+                if create_parents:
+                    create_directory(folder.encode(), fd)
                 fd = _enter(field, walked, folder.encode(), fd)
             yield Place(fd, name.encode(), path)
         finally:
@@ -99,6 +101,20 @@ def closing(fd: int) -> Iterator[int]:
         os.close(fd)
 
 
+def create_directory(name: bytes, parent_fd: int) -> None:
+    with suppress(FileExistsError):
+        os.mkdir(name, 0o750, dir_fd=parent_fd)
+
+
+def missing_directory(field: str, path: str) -> PathInTheWay:
+    return PathInTheWay(
+        field,
+        f"the directory {quoted(path)} does not exist; create it, or set "
+        "driver.create_missing_directories: true in the scenario",
+        missing=True,
+    )
+
+
 def is_link(found: os.stat_result) -> bool:
     return stat.S_ISLNK(found.st_mode)
 
@@ -112,17 +128,19 @@ def _enter(field: str, walked: str, folder: bytes, fd: int) -> int:
     try:
         entered = os.open(folder, _WALK, dir_fd=fd)
     except FileNotFoundError:
-        raise PathInTheWay(field, f"there is no folder {quoted(walked)}", missing=True) from None
+        raise missing_directory(field, walked) from None
     except OSError as error:
         if error.errno not in (errno.ELOOP, errno.ENOTDIR):
             raise PathInTheWay(
-                field, f"the folder {quoted(walked)} cannot be used: {_reason(error)}"
+                field, f"the directory {quoted(walked)} cannot be used: {_reason(error)}"
             ) from None
         if is_link(os.stat(folder, dir_fd=fd, follow_symlinks=False)):
             raise InvalidField(
-                field, f"{quoted(walked)} is a symbolic link; these are not followed"
+                field,
+                f"{quoted(walked)} is a symbolic link; to allow it, set "
+                "driver.follow_symlinks: true in the scenario",
             ) from None
-        raise PathInTheWay(field, f"{quoted(walked)} is no folder", missing=True) from None
+        raise PathInTheWay(field, f"{quoted(walked)} is not a directory", missing=True) from None
     os.close(fd)
     return entered
 

@@ -10,6 +10,8 @@ from typing import NamedTuple
 BYTES_PER_INODE = 16 * 1024
 """The default ratio of ext4."""
 
+_MIN_INODES = 256
+
 Identity = tuple[int, int]
 """Device and inode number. Identifies a target on file systems without extended attributes."""
 
@@ -22,6 +24,14 @@ class Use(NamedTuple):
     readonly: bool = False
     mount_group: str = ""
     block: bool = False
+    write_protected: bool = False
+    """The access mode or the attachment forbids writes, regardless of `readonly`."""
+    ephemeral: bool = False
+    """An inline volume, whose data is deleted when it is unpublished."""
+
+    @property
+    def writable(self) -> bool:
+        return not (self.readonly or self.write_protected)
 
 
 class Target(NamedTuple):
@@ -33,6 +43,8 @@ class Target(NamedTuple):
     size_bytes: int = 0
     made: Identity | None = None
     """The result of an earlier `publish` at this path."""
+    follow_symlinks: bool = False
+    create_missing_directories: bool = False
 
 
 class Amount(NamedTuple):
@@ -76,7 +88,7 @@ def amounts(target: Target, used_bytes: int = 0, used_inodes: int = 0) -> list[A
     """Return the usage of a volume that has no file system of its own."""
     if target.use.block:
         return [Amount(target.size_bytes)]
-    inodes = max(1, target.size_bytes // BYTES_PER_INODE)
+    inodes = max(_MIN_INODES, target.size_bytes // BYTES_PER_INODE)
     return [
         Amount(total, min(used, total), max(0, total - used))
         for total, used in ((target.size_bytes, used_bytes), (inodes, used_inodes))

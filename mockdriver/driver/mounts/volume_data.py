@@ -1,10 +1,8 @@
-"""What volumes hold: each disk and each snapshot has a folder, with one of these in it.
+"""The stored data of one volume or snapshot: a directory that contains one of these entries.
 
-* `files`, a plain folder
-* `block`, the image of a block volume
+* `files`, a plain directory
+* `block`, the image of a block volume, next to its loop device nodes (`loop3`, `readonly3`)
 * `ext4` or `xfs`, the image of a file system
-
-Beside `block` are nodes of the loop devices that it had: `loop3`, or `readonly3`.
 """
 
 from __future__ import annotations
@@ -18,12 +16,18 @@ from hashlib import sha256
 from pathlib import Path
 from urllib.parse import quote
 
-from mockdriver.driver.mounts import file_systems, loop_devices, mount_api
-from mockdriver.driver.mounts.file_tree import copy_file, copy_tree
+from csi_spec import csi_pb2
+from mockdriver.cloud.errors import quoted
+from mockdriver.driver.errors import InvalidField, NotUsable
+from mockdriver.driver.mounts import blocks, file_systems, loop_devices, mount_api
+from mockdriver.driver.mounts.file_tree import copy_file, copy_tree, fingerprint
 from mockdriver.driver.mounts.removal import remove_folder
 from mockdriver.driver.mounts.safe_path import closing
 
 FILES, BLOCK = "files", "block"
+INLINE_SUFFIX = ".inline"
+"""Keeps inline volumes apart from disks and snapshots, whose directory names have no dot."""
+
 _LONGEST_NAME = 200
 
 
@@ -31,6 +35,16 @@ def name_of(id: str) -> str:
     """Return the name of the folder of a disk or a snapshot. None begins with a dot."""
     name = quote(id, safe="").replace(".", "%2E")
     return name if len(name) <= _LONGEST_NAME else sha256(id.encode()).hexdigest()
+
+
+def check_fs_type(field: str, capability: csi_pb2.VolumeCapability) -> None:
+    """Raise InvalidField for a file system type that bind mode does not support."""
+    fs_type = capability.mount.fs_type
+    if fs_type and fs_type not in file_systems.KINDS:
+        known = ", ".join(file_systems.KINDS)
+        raise InvalidField(
+            f"{field}.mount.fs_type", f"must be empty or one of {known}, got {quoted(fs_type)}"
+        )
 
 
 class VolumeData:
@@ -50,6 +64,24 @@ class VolumeData:
         """The file that it is, named for its kind; None for a plain folder."""
         return None if self.kind in {None, FILES} else self.folder / str(self.kind)
 
+    def kind_for(self, capability: csi_pb2.VolumeCapability) -> str:
+        """Return the kind that serves a capability. Raises NotUsable if that would lose data."""
+        stored = self.kind
+        if capability.HasField("block"):
+            wanted = BLOCK
+            stored = FILES if stored == FILES else None  # Any image can be used as a device.
+        else:
+            if stored == BLOCK:
+                image = self.folder / BLOCK
+                stored = None if _is_blank(image) else file_systems.detect(image) or BLOCK
+            wanted = capability.mount.fs_type or (stored if stored in file_systems.KINDS else FILES)
+        if stored not in {None, wanted}:
+            raise NotUsable(
+                f"the data is stored as {_described(stored)} and cannot be used as "
+                f"{_described(wanted)}"
+            )
+        return wanted
+
     @contextmanager
     def mounted(
         self, kind: str, size_bytes: int, options: Sequence[str] = (), readonly: bool = False
@@ -60,12 +92,7 @@ class VolumeData:
         for block volumes; other mounts have an attribute for it.
         """
         self.folder.mkdir(mode=0o700, exist_ok=True)
-        with _locked(self.folder), ExitStack() as stack:
-            path = self.folder / kind
-            if not path.exists():
-                if kind != FILES:
-                    loop_devices.require()  # or it would be for ever what it cannot be here
-                self._make(kind, size_bytes)
+        with _locked(self.folder), self._prepared(kind, size_bytes) as path, ExitStack() as stack:
             if kind == FILES:
                 mount = mount_api.bound(path)
             else:
@@ -84,18 +111,40 @@ class VolumeData:
             with _locked(self.folder):
                 _grow(self.image, size_bytes)
 
-    def _make(self, kind: str, size_bytes: int) -> None:
-        new = self.folder / f".{kind}"  # until it is complete
+    @contextmanager
+    def _prepared(self, kind: str, size_bytes: int) -> Iterator[Path]:
+        """Yield the data as `kind`. Data that is created here is removed if the block fails."""
+        path, image = self.folder / kind, self.image
+        if self.kind not in {None, kind}:
+            if image is None or loop_devices.numbers(image):
+                raise NotUsable(f"the volume is in use as {_described(self.kind)}")
+            if _is_blank(image):
+                image.unlink()
+            elif kind in {BLOCK, file_systems.detect(image)}:
+                image.rename(path)
+            else:
+                raise NotUsable(f"the volume does not contain {_described(kind)}")
+        with ExitStack() as undo:
+            if not path.exists():
+                partial = self.folder / f".{kind}"
+                undo.callback(_discard, partial)
+                self._make(partial, kind, size_bytes)
+                partial.rename(path)
+                undo.callback(_discard, path)
+            yield path
+            undo.pop_all()
+
+    def _make(self, new: Path, kind: str, size_bytes: int) -> None:
         if kind == FILES:
             new.mkdir(exist_ok=True)
             new.chmod(0o755)  # as the root of any new file system
         else:
+            loop_devices.require()
             new.unlink(missing_ok=True)  # mkfs may outlive a driver that is killed
             with new.open("xb") as image:
-                image.truncate(size_bytes)
+                image.truncate(_image_bytes(kind, size_bytes))
             if kind != BLOCK:
                 file_systems.make(kind, new)
-        new.rename(self.folder / kind)
 
     def _node_of(self, device: int, readonly: bool) -> Path:
         """Return a node of a loop device that is this volume's own, as the mount table shows."""
@@ -125,11 +174,19 @@ class VolumeData:
                     stack.enter_context(file_systems.frozen(image))
             yield
 
-    def copy_to(self, folder: Path) -> None:
-        """Let a new folder have what is here; one that is there stays as it is."""
-        if folder.exists():
-            return
-        new = folder.with_name(f".{folder.name}")  # until it is complete
+    def fingerprint(self) -> object:
+        """Return a value that changes with the data. Call it inside `at_rest`."""
+        if self.kind == FILES:
+            with _opened(self.folder / FILES) as root:
+                return fingerprint(root)
+        if self.kind == BLOCK:
+            loop_devices.flush(self.folder / BLOCK)
+            with (self.folder / BLOCK).open("rb") as file:
+                return os.fstat(file.fileno()).st_ctime_ns, blocks.checksum(file.fileno())
+        return self.image and self.image.stat().st_ctime_ns
+
+    def copy_to(self, new: Path) -> None:
+        """Copy the data to the directory `new`, replacing it."""
         remove(new)
         new.mkdir(mode=0o700)
         image = self.image
@@ -140,10 +197,31 @@ class VolumeData:
         elif image is not None:
             with image.open("rb") as file, (new / image.name).open("wb") as copy:
                 copy_file(file.fileno(), copy.fileno())
-        new.rename(folder)
+
+
+def _described(kind: str | None) -> str:
+    return {FILES: "a directory", BLOCK: "a block device"}.get(str(kind), f"an {kind} file system")
+
+
+def _is_blank(image: Path) -> bool:
+    loop_devices.flush(image)
+    return not any(blocks.allocated(image, 0))
+
+
+def _discard(path: Path) -> None:
+    if path.is_dir():
+        remove(path)
+    else:
+        path.unlink(missing_ok=True)
+
+
+def _image_bytes(kind: str, size_bytes: int) -> int:
+    """Round a volume's size up to whole blocks and to the minimum of its file system."""
+    return max(size_bytes + -size_bytes % blocks.BLOCK_BYTES, file_systems.MIN_BYTES.get(kind, 0))
 
 
 def _grow(image: Path, size_bytes: int) -> None:
+    size_bytes = _image_bytes(image.name, size_bytes)
     if image.stat().st_size < size_bytes:
         os.truncate(image, size_bytes)
     loop_devices.grow(image)

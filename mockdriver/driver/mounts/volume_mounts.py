@@ -6,6 +6,7 @@ mount belongs to the driver if its source, or the file behind its loop device, i
 
 from __future__ import annotations
 
+import errno
 import logging
 import os
 import sys
@@ -14,10 +15,10 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from mockdriver.cloud.errors import quoted
-from mockdriver.driver.errors import InvalidField, NotUsable, PathInTheWay
-from mockdriver.driver.mounts import file_systems, loop_devices, mount_api
+from mockdriver.driver.errors import InvalidField, NotUsable, OutOfSpace, PathInTheWay
+from mockdriver.driver.mounts import file_systems, loop_devices, mount_api, mount_options
 from mockdriver.driver.mounts.safe_path import Place, opened
-from mockdriver.driver.mounts.volume_data import BLOCK, VolumeData, name_of
+from mockdriver.driver.mounts.volume_data import BLOCK, INLINE_SUFFIX, VolumeData, name_of
 
 _log = logging.getLogger("mockdriver.driver")
 
@@ -39,14 +40,17 @@ class VolumeMounts:
         try:
             loop_devices.require()
         except OSError as error:
-            _log.warning("no block volumes, and no file systems by name: %s", reason_of(error))
+            _log.warning(
+                "loop devices are unavailable, so block, ext4 and xfs volumes will fail: %s",
+                reason_of(error),
+            )
 
     def data(self, id: str) -> VolumeData:
-        return VolumeData(self._of(id))
+        return VolumeData(self._folder / name_of(id))
 
-    def is_mounted(self, path: str, id: str) -> bool:
+    def is_mounted(self, path: str, folder: Path) -> bool:
         with suppress(InvalidField, PathInTheWay), opened("target_path", path) as place:
-            return _mount_at(place) in self.of_volume(self._of(id))
+            return _mount_at(place) in self.of_volume(folder)
         return False
 
     def unmount(self, path: str, folder: Path, *, in_use: bool = False) -> bool:
@@ -62,11 +66,16 @@ class VolumeMounts:
                 raise
         if path in {mount.point for mount in self.of_volume(folder).values()}:
             raise PathInTheWay(
-                "target_path", f"what somebody else has mounted covers {quoted(path)}"
+                "target_path", f"another mount covers {quoted(path)}; unmount it first"
             )
+        # The path may belong to another volume, whose device must stay open.
+        if unmounted or path not in {mount.point for mount in mount_api.mounts()}:
+            self.release_device(path)
+        return unmounted
+
+    def release_device(self, path: str) -> None:
         if path in self.held:
             os.close(self.held.pop(path))
-        return unmounted
 
     def of_volume(self, folder: Path) -> dict[str | None, mount_api.Mount]:
         """Return the mounts that show what is in a volume's folder, by id."""
@@ -79,9 +88,6 @@ class VolumeMounts:
             if mount.device in loops
             or (mount.device == self._device and self._root / folder.name in mount.root.parents)
         }
-
-    def _of(self, id: str) -> Path:
-        return self._folder / name_of(id)
 
     def unmount_all(self, folder: Path) -> None:
         """Unmount every target of a volume, even those in use."""
@@ -102,20 +108,25 @@ class VolumeMounts:
 def require_mounts() -> None:
     """Raise CannotMount unless this process can mount."""
     if sys.platform != "linux":
-        raise CannotMount("real mounts need Linux")
+        raise CannotMount("bind mode requires Linux")
     try:
         with mount_api.bound(Path("/")):  # it is nowhere, and goes at once
             pass
     except PermissionError:
         raise CannotMount(
-            "real mounts need root with CAP_SYS_ADMIN, in a container `privileged: true`"
+            "bind mode requires root with CAP_SYS_ADMIN (`privileged: true` in a container)"
         ) from None
     except OSError as error:
-        raise CannotMount(f"real mounts need Linux 5.12 or newer: {error.strerror}") from None
+        raise CannotMount(f"bind mode requires Linux 5.12 or newer: {error.strerror}") from None
 
 
 def volume_directories(folder: Path) -> list[Path]:
-    return [path for path in folder.iterdir() if path.is_dir() and path.name != "lost+found"]
+    """Return the directories of disks and snapshots. Inline volumes belong to their node."""
+    return [
+        path
+        for path in folder.iterdir()
+        if path.is_dir() and path.name != "lost+found" and path.suffix != INLINE_SUFFIX
+    ]
 
 
 def _mount_at(place: Place) -> str | None:
@@ -124,12 +135,16 @@ def _mount_at(place: Place) -> str | None:
 
 @contextmanager
 def reporting_errors(id: str) -> Iterator[None]:
-    """Let what goes wrong with contents have words and a code."""
+    """Convert operating system errors to driver errors."""
     try:
         yield
     except mount_api.UnknownOption as problem:
-        raise InvalidField("volume_capability.mount.mount_flags", str(problem)) from None
+        raise InvalidField(mount_options.FIELD, str(problem)) from None
     except OSError as error:
+        if error.errno in {errno.ENOSPC, errno.EDQUOT}:
+            raise OutOfSpace(
+                f"the volumes directory has no space left for the data of {quoted(id)}"
+            ) from None
         raise NotUsable(f"volume {quoted(id)} cannot be used: {reason_of(error)}") from None
 
 

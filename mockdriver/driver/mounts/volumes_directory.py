@@ -6,14 +6,23 @@ import fcntl
 import logging
 import os
 import stat
-from collections.abc import Collection, Mapping
-from contextlib import ExitStack
+from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 
+from csi_spec import csi_pb2
 from mockdriver.cloud.errors import quoted
-from mockdriver.driver.mounts import file_systems, loop_devices
+from mockdriver.driver.errors import InvalidField, NotUsable
+from mockdriver.driver.mounts import file_systems
 from mockdriver.driver.mounts.contents import Contents
-from mockdriver.driver.mounts.volume_data import BLOCK, FILES, VolumeData, name_of, remove
+from mockdriver.driver.mounts.copying import copy_all
+from mockdriver.driver.mounts.volume_data import (
+    BLOCK,
+    FILES,
+    VolumeData,
+    check_fs_type,
+    name_of,
+    remove,
+)
 from mockdriver.driver.mounts.volume_mounts import (
     CannotMount,
     VolumeMounts,
@@ -39,18 +48,30 @@ class VolumesDirectory(Contents):
         self.path = folder
         self.mounts = VolumeMounts(folder)
         for found in volume_directories(folder):
-            image = VolumeData(found).image
-            if image and image.name != BLOCK and loop_devices.numbers(image):
+            if image := VolumeData(found).image:
                 file_systems.thaw(image)
 
+    def check(
+        self, capabilities: Iterable[csi_pb2.VolumeCapability], id: str | None = None
+    ) -> None:
+        for index, capability in enumerate(capabilities):
+            field = f"volume_capabilities[{index}]"
+            check_fs_type(field, capability)
+            if id is not None:
+                with reporting_errors(id):
+                    try:
+                        self.mounts.data(id).kind_for(capability)
+                    except NotUsable as error:
+                        raise InvalidField(
+                            field, f"is incompatible with {quoted(id)}: {error}"
+                        ) from None
+
+    def tracks_blocks(self, id: str) -> bool:
+        return self.mounts.data(id).kind != FILES
+
     def copy(self, copies: Mapping[str, str]) -> None:
-        with ExitStack() as stack:
-            for from_id in sorted(copies):  # or two of these could wait for each other
-                with reporting_errors(from_id):
-                    stack.enter_context(self.mounts.data(from_id).at_rest())
-            for from_id, to_id in copies.items():
-                with reporting_errors(from_id):
-                    self.mounts.data(from_id).copy_to(self._of(to_id))
+        with reporting_errors(", ".join(copies)):
+            copy_all({self._of(source): self._of(to) for source, to in copies.items()})
 
     def remove(self, id: str) -> None:
         with reporting_errors(id):
@@ -114,15 +135,15 @@ def _claim(folder: Path) -> int:
 
     What else is there will be removed, so it must be new or have that file. Raises CannotMount.
     """
-    what = f"the volumes' folder {quoted(str(folder))}"
+    what = f"the volumes directory {quoted(str(folder))}"
     try:
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         found = folder.lstat()
         if not stat.S_ISDIR(found.st_mode) or found.st_uid != os.geteuid() or found.st_mode & 0o022:
-            raise CannotMount(f"{what} must be this user's, who alone may write there")
+            raise CannotMount(f"{what} must be owned by this user and not writable by others")
         file = folder / _CLAIM
         if not file.exists() and _entries(folder):
-            raise CannotMount(f"{what} is not empty, and holds no volumes")
+            raise CannotMount(f"{what} is not empty and was not created by mockdriver")
         fd = os.open(file, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:

@@ -53,7 +53,7 @@ def test_what_one_pod_writes_is_there_for_the_next(kind: str, node: BoundNode) -
 @every_kind
 def test_it_is_gone_after_delete_volume(kind: str, node: BoundNode) -> None:
     write(use(node, kind), "hello")
-    of(node.unpublish())
+    put_away(node)
     of(node.driver.unpublish("vol-1"))
     assert list(node.folder.glob("volumes/*")) != []
     of(node.driver.delete("vol-1"))
@@ -117,15 +117,15 @@ def test_a_node_without_the_device_s_file_makes_it(node: BoundNode) -> None:
 # ----------------------------------------------------------------------------------- what it can be
 
 
-def test_a_volume_stays_what_it_was_first(node: BoundNode) -> None:
+def test_a_volume_is_never_reformatted(node: BoundNode) -> None:
     use(node, "ext4")
     put_away(node)
-    for kind, words in (("block", "a block device"), ("xfs", "an xfs file system")):
-        answer = node.stage(wanted=wanted(kind))
-        assert answer.code == "FAILED_PRECONDITION"
-        assert answer.message == (
-            f"volume 'vol-1' has been an ext4 file system since its first use, it cannot be {words}"
-        )
+    answer = node.stage(wanted=wanted("xfs"))
+    assert answer.code == "FAILED_PRECONDITION"
+    assert (
+        answer.message
+        == "the data is stored as an ext4 file system and cannot be used as an xfs file system"
+    )
     use(node, "folder")  # which leaves it to the driver
     assert (node.target / "lost+found").is_dir()
 
@@ -148,7 +148,7 @@ def test_a_file_system_that_nobody_can_make_here_is_refused(
 ) -> None:
     monkeypatch.setattr("mockdriver.driver.mounts.file_systems._PROGRAMS", "/no-such")
     problem = refused(node, "xfs")
-    assert problem == "fs_type: xfs needs mkfs.xfs, which this node does not have"
+    assert problem == "fs_type: xfs requires mkfs.xfs, which is not installed on this node"
 
 
 # ------------------------------------------------------------------------------------------ options
@@ -170,10 +170,14 @@ def test_a_file_system_has_options_of_its_own(node: BoundNode) -> None:
 @pytest.mark.parametrize(
     ("kind", "option", "problem"),
     [
-        ("folder", "discard", "no option of a plain folder: 'discard'"),
-        ("folder", "secret=hunter2", "no option of a plain folder: 'secret'"),
-        ("ext4", "nosuchthing", "nosuchthing: ext4: Unknown parameter 'nosuchthing'"),
-        ("xfs", "source=/dev/vda", "source: Multiple sources"),
+        ("folder", "discard", "a volume without fs_type does not support the option 'discard'"),
+        (
+            "folder",
+            "secret=hunter2",
+            "a volume without fs_type does not support the option 'secret'",
+        ),
+        ("ext4", "nosuchthing", "ext4 does not support the option 'nosuchthing'"),
+        ("xfs", "source=/dev/vda", "xfs does not support the option 'source' or its value"),
     ],
 )
 def test_an_unknown_option_is_named(kind: str, option: str, problem: str, node: BoundNode) -> None:
@@ -197,7 +201,7 @@ def test_the_group_reaches_all_that_is_there(kind: str, node: BoundNode, tmp_pat
     for path, mode in (
         (node.target, 0o2775),
         (inner.parent, 0o2770),
-        (inner, 0o460),
+        (inner, 0o660),
         (file.parent / "pipe", 0o660),
     ):
         found = path.lstat()
@@ -247,7 +251,9 @@ def test_what_others_have_mounted_over_a_target_stays(node: BoundNode) -> None:
     subprocess.run(["mount", "--bind", node.staging, node.target], check=True)
     answer = node.unpublish()
     assert answer.code == "FAILED_PRECONDITION"
-    assert answer.message == (f"target_path: what somebody else has mounted covers '{node.target}'")
+    assert answer.message == (
+        f"target_path: another mount covers '{node.target}'; unmount it first"
+    )
     assert node.mounts() == ["pods/target", "pods/target"]
     subprocess.run(["umount", node.target], check=True)
     of(node.unpublish())

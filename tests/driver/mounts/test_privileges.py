@@ -44,9 +44,9 @@ except Exception as error:
 
 REAL_MOUNTS = """
 import os, sys
-import encodings.utf_8_sig, mockdriver.cli.serve  # Python may lie where nobody else may read
+# Python may be installed where only root can read it.
+import encodings.utf_8_sig, importlib.metadata, mockdriver.cli.serve
 from mockdriver.cli import main
-from mockdriver.driver.mounts import bind_targets, volumes_directory
 
 if os.getuid() == 0:
     os.setgroups([])
@@ -100,9 +100,9 @@ def test_without_privileges_for_real_mounts_a_server_says_so_and_does_not_start(
     done = run(REAL_MOUNTS, folder / "pods")
     assert done.returncode == 2
     assert done.stderr.splitlines()[-1] == (
-        "Error: Invalid value for --node-mounts: real mounts need "
+        "Error: Invalid value for --node-mounts: bind mode requires "
         + (
-            "root with CAP_SYS_ADMIN, in a container `privileged: true`"
+            "root with CAP_SYS_ADMIN (`privileged: true` in a container)"
             if sys.platform == "linux"
             else "Linux"
         )

@@ -96,14 +96,17 @@ def refusal(folder: Path) -> str:
 def test_two_servers_do_not_share_a_folder(tmp_path: Path) -> None:
     node = BoundNode(tmp_path)
     folder = tmp_path / "volumes"
-    assert refusal(folder) == f"the volumes' folder '{folder}' is used by another server"
+    assert refusal(folder) == f"the volumes directory '{folder}' is used by another server"
     node.end()
 
 
 def test_a_folder_with_something_else_in_it_is_left_alone(tmp_path: Path) -> None:
     (tmp_path / "bird").touch()
     problem = refusal(tmp_path)
-    assert problem == f"the volumes' folder '{tmp_path}' is not empty, and holds no volumes"
+    assert (
+        problem
+        == f"the volumes directory '{tmp_path}' is not empty and was not created by mockdriver"
+    )
     assert [path.name for path in tmp_path.iterdir()] == ["bird"]
 
 
@@ -123,7 +126,7 @@ def test_a_folder_that_others_can_change_is_refused(tmp_path: Path) -> None:
     (tmp_path / "other").mkdir()
     for path in (folder, link):
         assert refusal(path) == (
-            f"the volumes' folder '{path}' must be this user's, who alone may write there"
+            f"the volumes directory '{path}' must be owned by this user and not writable by others"
         )
 
 
@@ -137,7 +140,9 @@ def test_a_machine_without_loop_devices_says_so_at_the_start(
     with caplog.at_level(logging.WARNING):
         node = BoundNode(tmp_path)
     problem = "No such file or directory: /dev/loop-control"
-    assert caplog.messages == [f"no block volumes, and no file systems by name: {problem}"]
+    assert caplog.messages == [
+        f"loop devices are unavailable, so block, ext4 and xfs volumes will fail: {problem}"
+    ]
     answer = node.stage(wanted=wanted("block"))
     assert answer.message == f"volume 'vol-1' cannot be used: {problem}"
     assert node.stage().ok

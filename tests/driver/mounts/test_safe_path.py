@@ -11,6 +11,10 @@ import pytest
 from mockdriver.driver.errors import InvalidField, PathInTheWay
 from mockdriver.driver.mounts.safe_path import checked, normal, opened
 
+MISSING = (
+    "the directory '{}/no-such' does not exist; create it, or set "
+    "driver.create_missing_directories: true in the scenario"
+)
 FIELD = "target_path"
 
 
@@ -30,16 +34,19 @@ def looked_at(path: Path | str) -> os.stat_result | None:
         ("./a", "must be an absolute path, got './a'"),
         ("~/a", "must be an absolute path, got '~/a'"),
         ("\0/a", "must be an absolute path, got '\\x00/a'"),
-        ("/a\0b", "must not contain a zero byte: '/a\\x00b'"),
-        ("/..", "must not contain '..': '/..'"),
-        ("/a/../b", "must not contain '..': '/a/../b'"),
-        ("/a/..", "must not contain '..': '/a/..'"),
-        ("/../../etc/passwd", "must not contain '..': '/../../etc/passwd'"),
-        ("/", "must not be the root folder: '/'"),
-        ("///", "must not be the root folder: '///'"),
-        ("/./.", "must not be the root folder: '/./.'"),
-        ("/a/" + "x" * 256, f"a name in a path has at most 255 bytes, got '{'x' * 100}…(256 char"),
-        ("/" + "€" * 86 + "/b", "a name in a path has at most 255 bytes, got '€€"),
+        ("/a\0b", "must not contain a NUL byte, got '/a\\x00b'"),
+        ("/..", "must not contain '..', got '/..'"),
+        ("/a/../b", "must not contain '..', got '/a/../b'"),
+        ("/a/..", "must not contain '..', got '/a/..'"),
+        ("/../../etc/passwd", "must not contain '..', got '/../../etc/passwd'"),
+        ("/", "must not be the root directory, got '/'"),
+        ("///", "must not be the root directory, got '///'"),
+        ("/./.", "must not be the root directory, got '/./.'"),
+        (
+            "/a/" + "x" * 256,
+            f"a path component must be at most 255 bytes, got '{'x' * 100}…(256 char",
+        ),
+        ("/" + "€" * 86 + "/b", "a path component must be at most 255 bytes, got '€€"),
     ],
     ids=lambda value: value[:20] if value.startswith(("/", "\0")) else None,
 )
@@ -63,17 +70,18 @@ def test_a_link_on_the_way_is_refused_wherever_it_points(target: str, tmp_path: 
     with pytest.raises(InvalidField) as refused:
         looked_at(tmp_path / "link" / "a" / "b")
     assert str(refused.value) == (
-        f"{FIELD}: '{tmp_path}/link' is a symbolic link; these are not followed"
+        f"{FIELD}: '{tmp_path}/link' is a symbolic link; to allow it, "
+        "set driver.follow_symlinks: true in the scenario"
     )
 
 
 @pytest.mark.parametrize(
     ("path", "problem"),
     [
-        ("no-such/a", "there is no folder '{}/no-such'"),
-        ("no-such/b/c/a", "there is no folder '{}/no-such'"),
-        ("file/a", "'{}/file' is no folder"),
-        ("pipe/a/b", "'{}/pipe' is no folder"),
+        ("no-such/a", MISSING),
+        ("no-such/b/c/a", MISSING),
+        ("file/a", "'{}/file' is not a directory"),
+        ("pipe/a/b", "'{}/pipe' is not a directory"),
     ],
 )
 def test_a_folder_that_is_missing_or_none_is_named(path: str, problem: str, tmp_path: Path) -> None:

@@ -100,8 +100,7 @@ def test_a_kubelet_gets_no_file_for_a_device_but_a_reason(tmp_path: Path) -> Non
     answer = node.publish(wanted=BLOCK)
     assert answer.code == "INVALID_ARGUMENT"
     assert answer.message == (
-        "volume_capability.block: a kubelet needs a device, which only `serve --node-mounts bind` "
-        "makes"
+        "volume_capability.block: the kubelet requires a real block device; use --node-mounts bind"
     )
     assert not node.target.exists()
 
@@ -131,7 +130,7 @@ def test_nothing_else_gives_way_to_a_folder(
     answer = node.publish()
     assert answer.code == "FAILED_PRECONDITION"
     assert answer.message == (
-        f"target_path: something that is no empty folder is in the way at '{node.target}'"
+        f"target_path: '{node.target}' already exists and is not an empty directory"
     )
     assert node.unpublish().ok
     assert state_of(node.folder) == before
@@ -152,7 +151,7 @@ def test_a_link_at_the_target_is_refused_and_left(
     answer = node.publish(wanted=wanted)
     assert answer.code == "INVALID_ARGUMENT"
     assert answer.message == (
-        f"target_path: '{node.target}' is a symbolic link; these are not followed"
+        f"target_path: '{node.target}' is a symbolic link; the last path component must not be one"
     )
     assert node.unpublish().ok
     assert state_of(node.folder) == before
@@ -166,7 +165,8 @@ def test_a_link_on_the_way_to_the_target_is_refused_both_ways(node: SmallNode) -
         for answer in (node.publish(path=target), node.unpublish(path=target)):
             assert answer.code == "INVALID_ARGUMENT"
             assert answer.message == (
-                f"target_path: '{birds / link}' is a symbolic link; these are not followed"
+                f"target_path: '{birds / link}' is a symbolic link; to allow it, "
+                "set driver.follow_symlinks: true in the scenario"
             )
     assert state_of(node.folder) == before
 
@@ -177,13 +177,20 @@ def test_a_link_on_the_way_to_the_target_is_refused_both_ways(node: SmallNode) -
 @pytest.mark.parametrize(
     ("make", "code", "problem"),
     [
-        (None, "FAILED_PRECONDITION", "'{}' must be a folder, nothing is there"),
-        (Path.touch, "FAILED_PRECONDITION", "'{}' must be a folder, it is no folder"),
-        (pipe, "FAILED_PRECONDITION", "'{}' must be a folder, it is no folder"),
+        (
+            None,
+            "FAILED_PRECONDITION",
+            (
+                "the directory '{}' does not exist; create it, or set "
+                "driver.create_missing_directories: true in the scenario"
+            ),
+        ),
+        (Path.touch, "FAILED_PRECONDITION", "'{}' is not a directory"),
+        (pipe, "FAILED_PRECONDITION", "'{}' is not a directory"),
         (
             lambda path: path.symlink_to("pods"),
             "INVALID_ARGUMENT",
-            "'{}' is a symbolic link; these are not followed",
+            "'{}' is a symbolic link; the last path component must not be one",
         ),
     ],
     ids=["nothing", "file", "pipe", "link"],

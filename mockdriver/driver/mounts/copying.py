@@ -1,0 +1,44 @@
+"""Copies the data of one or more volumes for snapshots and clones, completely or not at all."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import ExitStack
+from pathlib import Path
+
+from mockdriver.driver.errors import NotUsable
+from mockdriver.driver.mounts.volume_data import VolumeData, remove
+
+_ATTEMPTS = 3
+
+
+def copy_all(copies: Mapping[Path, Path]) -> None:
+    """Copy each source directory (key) to its destination, unless that exists. Raises OSError."""
+    # Sorting gives concurrent calls the same lock order.
+    pending = {VolumeData(source): to for source, to in sorted(copies.items()) if not to.exists()}
+    partial = {source: to.with_name(f".{to.name}") for source, to in pending.items()}
+    with ExitStack() as stack:
+        for source, path in partial.items():
+            stack.enter_context(source.at_rest())
+            stack.callback(remove, path)
+        _copy_consistently(partial)
+        for source, to in pending.items():
+            partial[source].rename(to)
+
+
+def _copy_consistently(copies: Mapping[VolumeData, Path]) -> None:
+    """Keep write order across a group, or fail, as CreateVolumeGroupSnapshot requires.
+
+    Directories and block devices cannot be frozen, so a copy counts only if no source changed.
+    """
+    group = list(copies) if len(copies) > 1 else []
+    for _ in range(_ATTEMPTS):
+        before = [source.fingerprint() for source in group]
+        for source, path in copies.items():
+            source.copy_to(path)
+        if before == [source.fingerprint() for source in group]:
+            return
+    raise NotUsable(
+        "the volumes kept changing during the group snapshot, so write order cannot be guaranteed; "
+        "pause the workload, or use volumes with fs_type ext4 or xfs"
+    )

@@ -1,0 +1,123 @@
+"""Publishing with real mounts: write protection, retries, inline volumes and sizes."""
+
+import mmap
+import os
+import stat
+import subprocess
+
+import pytest
+
+from mockdriver.driver.mounts.safe_path import closing
+from mockdriver.driver.mounts.targets import Target, Use
+from tests.driver.mounts.bound_node import BoundNode, own_mounts, read, wanted, write
+from tests.driver.mounts.test_bound_files import put_away, use
+from tests.driver.small_driver import Mode, of
+from tests.driver.test_inline_volumes import publish_inline
+
+pytestmark = pytest.mark.mounts
+
+kinds = pytest.mark.parametrize("kind", ["folder", "ext4", "block"])
+READ_ONLY = "Read-only file system|Operation not permitted"
+
+
+@kinds
+@pytest.mark.parametrize("mode", [Mode.SINGLE_NODE_READER_ONLY, Mode.MULTI_NODE_READER_ONLY])
+def test_reader_modes_reject_writes(node, kind, mode):
+    volume, capability = node.attach_shared(), wanted(kind, "rw", mode=mode)
+    of(node.stage(volume, wanted=capability))
+    of(node.publish(volume, wanted=capability))
+    with pytest.raises(OSError, match=READ_ONLY):
+        write(node.target if kind == "block" else node.target / "file", "hello")
+
+
+def test_readonly_attachment_rejects_writes(node):
+    of(node.driver.publish("vol-1", readonly=True))
+    with pytest.raises(OSError, match=READ_ONLY):
+        write(use(node, "folder"), "hello")
+
+
+def test_readonly_device_sees_new_data_with_direct_io_or_at_a_new_target(node):
+    capability, reader = wanted("block", mode=Mode.SINGLE_NODE_MULTI_WRITER), node.pods / "reader"
+    of(node.stage(wanted=capability))
+    of(node.publish(wanted=capability))
+    write(node.target, "older")
+    of(node.publish(path=reader, wanted=capability, readonly=True))
+    assert read(reader) == "older"
+    with closing(os.open(node.target, os.O_WRONLY | os.O_SYNC)) as device:
+        os.write(device, b"newer")
+    with closing(os.open(reader, os.O_DIRECT)) as device, mmap.mmap(-1, 4096) as aligned:
+        os.readv(device, [aligned])
+        assert aligned[:5] == b"newer"
+    of(node.publish(path=node.pods / "late", wanted=capability, readonly=True))
+    assert read(node.pods / "late") == "newer"
+
+
+@pytest.mark.parametrize(("readonly", "expected"), [(True, (0, 0o4755)), (False, (77, 0o4775))])
+def test_group_skips_readonly_volumes_and_keeps_setuid(node, readonly, expected):
+    file = use(node, "folder")
+    file.touch()
+    file.chmod(0o4755)
+    put_away(node)
+    found = use(node, "folder", group="77", readonly=readonly).stat()
+    assert (found.st_gid, stat.S_IMODE(found.st_mode)) == expected
+
+
+@pytest.mark.parametrize("kind", ["folder", "ext4", "xfs"])
+def test_selinux_mount_and_userspace_options_are_accepted(node, kind):
+    context = 'context="system_u:object_r:container_file_t:s0:c15,c25"'
+    write(use(node, kind, "atime,_netdev", "nofail", "x-a.b=1", "dirsync", context), "hello")
+    assert node.stats().ok
+
+
+@kinds
+def test_repeated_publish_mounts_again(node, kind):
+    write(use(node, kind), "hello")
+    subprocess.run(["umount", node.target], check=True)
+    assert read(use(node, kind)) == "hello"
+    assert node.mounts() == ["pods/target"]
+
+
+def test_rejected_stage_does_not_format_the_volume(node):
+    response = node.stage(wanted=wanted("ext4", "commit=hunter2"))
+    assert response.code == "INVALID_ARGUMENT"
+    assert "hunter2" not in response.message
+    assert node.contents.image("vol-1") is None
+
+
+def test_rejected_publish_changes_no_data(node):
+    use(node, "folder")
+    of(node.unpublish())
+    node.target.write_text("occupied")
+    assert node.publish(wanted=wanted("folder", group="77")).code == "FAILED_PRECONDITION"
+    assert publish_inline(node).code == "FAILED_PRECONDITION"
+    assert (node.folder / "volumes/vol-1/files").stat().st_gid == 0
+    assert list(node.folder.glob("volumes/csi-*")) == []
+
+
+@pytest.mark.parametrize("kind", ["folder", "ext4"])
+def test_inline_data_survives_a_restart_and_is_deleted_by_unpublish(tmp_path, kind):
+    with own_mounts():
+        node = BoundNode(tmp_path)
+        of(publish_inline(node, wanted=wanted(kind)))
+        write(node.target / "file", "hello")
+        node = node.restarted()
+        node.contents.keep_only(())
+        assert read(node.target / "file") == "hello"
+        assert node.stats("csi-abc").ok
+        of(node.unpublish("csi-abc"))
+        assert node.mounts() == list(tmp_path.glob("volumes/csi-*")) == []
+        node.end()
+
+
+@pytest.mark.parametrize("kind", ["ext4", "xfs", "block"])
+@pytest.mark.parametrize("size", [1, 2**30 + 1, 10**10])
+def test_any_size_can_be_mounted_below_a_symlink(node, kind, size):
+    (node.folder / "link").symlink_to(node.pods)
+    how = Use(wanted(kind).SerializeToString(), 1, block=kind == "block")
+    target = Target(f"{node.folder}/link/target", "v", how, size, follow_symlinks=True)
+    node.targets.publish(target)
+    node.targets.grow(target)
+    write(node.target if how.block else node.target / "file", "hello")
+    assert node.contents.image("v").stat().st_size >= size
+    assert node.targets.unpublish(target)
+    assert node.mounts() == []

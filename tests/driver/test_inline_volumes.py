@@ -1,0 +1,61 @@
+"""Inline ephemeral volumes, requested as the kubelet requests them."""
+
+import pytest
+
+from tests.driver.small_driver import GIB, of
+from tests.driver.small_node import BLOCK, SmallNode
+
+KEY = "csi.storage.k8s.io/ephemeral"
+KUBELET_ID = "csi-" + "0123abcd" * 8
+
+
+@pytest.fixture
+def node(tmp_path):
+    return SmallNode(tmp_path)
+
+
+def publish_inline(node, volume="csi-abc", **fields):
+    return node.publish(volume, staging="", volume_context={KEY: "true"}, **fields)
+
+
+@pytest.mark.parametrize("volume", ["csi-abc", "scratch"])
+def test_inline_volume_exists_from_publish_to_unpublish(node, volume):
+    before = node.driver.cloud_calls()
+    of(publish_inline(node, volume))
+    (node.target / "file").write_text("hello")
+    of(publish_inline(node, volume))
+
+    usage = of(node.stats(volume)).usage[0]
+    assert (usage.total, usage.used) == (GIB, 5)
+    assert node.driver.ask("NodeGetVolumeHealth", volume_id=volume).ok
+    of(node.unpublish(volume))
+    assert not node.target.exists()
+    assert node.stats(volume).code == "NOT_FOUND"
+    assert node.driver.cloud_calls() == before
+    assert not any(entry.notes for entry in node.driver.journal.entries())
+
+
+def test_unpublish_is_idempotent(node):
+    of(publish_inline(node))
+    assert [node.unpublish("csi-abc").code for _ in range(2)] == ["OK", "OK"]
+
+
+@pytest.mark.parametrize(
+    ("volume", "context", "code"),
+    [(KUBELET_ID, {}, "OK"), (KUBELET_ID, {KEY: "false"}, "NOT_FOUND"), ("csi-a", {}, "NOT_FOUND")],
+)
+def test_without_pod_info_the_id_identifies_an_inline_volume(node, volume, context, code):
+    assert node.publish(volume, staging="", volume_context=context).code == code
+
+
+def test_cloud_disk_is_never_inline(node):
+    assert publish_inline(node, "vol-1").code == "FAILED_PRECONDITION"
+
+
+def test_block_access_and_expansion_are_rejected(node):
+    assert publish_inline(node, wanted=BLOCK).code == "INVALID_ARGUMENT"
+    of(publish_inline(node))
+    response = node.driver.ask(
+        "NodeExpandVolume", volume_id="csi-abc", volume_path=str(node.target)
+    )
+    assert response.code == "INVALID_ARGUMENT"

@@ -1,0 +1,92 @@
+"""Repeated and rejected Node calls keep the mount table and the files in agreement."""
+
+import pytest
+
+from mockdriver.cloud.errors import ChangeNotKept
+from tests.driver.mounts.bound_node import wanted
+from tests.driver.small_driver import Mode, of
+from tests.driver.small_node import SmallNode
+
+
+@pytest.fixture
+def node(tmp_path):
+    return SmallNode(tmp_path)
+
+
+def test_repeated_publish_restores_a_missing_target(node):
+    node.use().target.rmdir()
+    of(node.publish())
+    assert node.target.is_dir()
+
+
+def test_missing_target_is_not_restored_after_a_detach(node):
+    node.use().target.rmdir()
+    of(node.driver.unpublish("vol-1"))
+    assert node.publish().code == "FAILED_PRECONDITION"
+
+
+def test_repeated_stage_checks_the_directory(node):
+    node.use().staging.rmdir()
+    assert node.stage().code == "FAILED_PRECONDITION"
+
+
+@pytest.mark.parametrize("group", ["2000", ""])
+def test_repeated_stage_accepts_another_group(node, group):
+    of(node.stage(wanted=wanted("folder", group="1000")))
+    assert node.stage(wanted=wanted("folder", group=group)).ok
+
+
+@pytest.mark.parametrize("field", ["volume_context", "secrets"])
+def test_republish_with_new_tokens_keeps_the_files(node, field):
+    (node.use().target / "file").write_text("hello")
+    for token in ("first", "second"):
+        of(node.publish(**{field: {"csi.storage.k8s.io/serviceAccount.tokens": token}}))
+    assert (node.target / "file").read_text() == "hello"
+
+
+def fail_to_save(*_):
+    raise ChangeNotKept("database or disk is full")
+
+
+def test_unpublish_that_cannot_be_saved_keeps_the_target(node):
+    (node.use().target / "file").touch()
+    node.driver.driver.mounts.keep = fail_to_save
+    assert node.unpublish().code == "UNAVAILABLE"
+    assert (node.target / "file").exists()
+
+
+def test_publish_that_cannot_be_saved_creates_no_target(node):
+    of(node.stage())
+    node.driver.driver.mounts.keep = fail_to_save
+    assert node.publish().code == "UNAVAILABLE"
+    assert not node.target.exists()
+
+
+def test_failed_publish_is_removed_from_the_saved_state(node):
+    of(node.stage())
+    saved = {}
+    node.driver.driver.mounts.keep = lambda _node, _part, key, entry: saved.update({key: entry})
+    node.target.write_text("occupied")
+    assert node.publish().code == "FAILED_PRECONDITION"
+    assert saved == {str(node.target): None}
+
+
+@pytest.mark.parametrize(
+    ("capability", "code"),
+    [
+        (wanted("ext4"), "OK"),
+        (wanted("folder"), "OK"),
+        (wanted("xfs"), "INVALID_ARGUMENT"),
+        (wanted("block"), "INVALID_ARGUMENT"),
+        (wanted("ext4", mode=Mode.MULTI_NODE_MULTI_WRITER), "INVALID_ARGUMENT"),
+    ],
+)
+def test_expand_requires_a_compatible_capability(node, capability, code):
+    of(node.stage(wanted=wanted("ext4")))
+    response = node.driver.ask(
+        "NodeExpandVolume",
+        volume_id="vol-1",
+        volume_path=str(node.staging),
+        volume_capability=capability,
+    )
+    assert response.code == code
