@@ -77,4 +77,4 @@ def test_a_driver_that_is_killed_comes_back_by_itself_and_a_new_pod_gets_its_vol
 
 
 def test_there_are_documents_that_need_a_cluster() -> None:
-    assert DOCUMENTS == ["docs/real-kubernetes.md"]
+    assert DOCUMENTS == ["docs/kep-6011-coverage.md", "docs/real-kubernetes.md"]
