@@ -103,9 +103,10 @@ export class Cloud {
 
   async #refresh() {
     const wanted = this.#wanted();
-    const [server, summary, types, page] = await batch([
+    const [server, summary, settings, types, page] = await batch([
       ["State/GetServer"],
       ["Cloud/GetCloud"],
+      ["Cloud/GetCloudSettings"],
       ["Cloud/ListInstanceTypes"],
       ["Cloud/ListInstances", wanted],
     ]);
@@ -119,7 +120,7 @@ export class Cloud {
       throw page;
     }
     if (!(summary instanceof Refused)) {
-      this.onSummary(server instanceof Refused ? {} : server, summary);
+      this.onSummary(server instanceof Refused ? {} : server, summary, settings);
       options(byId("zone"), summary.zones);
     }
     if (!(types instanceof Refused)) {
@@ -190,6 +191,7 @@ class Card {
   constructor(id, onOpen) {
     this.button = h("button", { type: "button", class: "open", onclick: onOpen }, id);
     this.place = h("p", { class: "muted place" });
+    this.stopped = h("p", { class: "stopped" }, "Stopped");
     this.used = h("p", { class: "used" });
     this.slots = h("div");
     this.beside = h("p", { class: "muted beside" });
@@ -197,7 +199,7 @@ class Card {
     this.element = h(
       "li", { class: "card" },
       h("div", { class: "card-head" }, h("h3", {}, this.button), this.used),
-      this.place, this.slots, this.beside, this.info,
+      this.place, this.stopped, this.slots, this.beside, this.info,
     );
     this.seen = "";
     this.keys = null;
@@ -211,6 +213,7 @@ class Card {
     const users = Number(instance.slot_users);
     const full = slots != null && users >= slots;
     setText(this.place, [instance.type || "no type", instance.zone].filter(Boolean).join(" · "));
+    this.stopped.hidden = instance.state !== "stopped";
     setText(this.used, slots == null ? `${count(users)} used` : `${count(users)} / ${count(slots)}`);
     this.used.dataset.level = full ? (users > slots ? "over" : "full") : "room";
     this.used.title = full ? (users > slots ? "over the slot limit" : "full") : "slots in use";

@@ -12,6 +12,7 @@ export class InstanceDialog {
     this.id = null;
     this.seen = "";
     this.keys = null;
+    this.disks = new Map(); // the attached disks, by id
     byId("instance-close").addEventListener("click", () => this.dialog.close());
     this.dialog.addEventListener("close", () => { this.id = null; });
     this.dialog.addEventListener("click", (event) => {
@@ -21,6 +22,10 @@ export class InstanceDialog {
       event.preventDefault();
       this.#attach(event.currentTarget);
     });
+    for (const [verb, done] of [["Stop", "stopped"], ["Start", "started"], ["Reboot", "rebooted"]]) {
+      byId(`instance-${verb.toLowerCase()}`).addEventListener("click", () => this.#do(
+        `Cloud/${verb}Instance`, { id: this.id }, `Instance ${done}.`));
+    }
     byId("add-interface").addEventListener("click", () => this.#do(
       "Cloud/AddNetworkInterface", { instance: this.id }, "Interface added."));
     byId("remove-interface").addEventListener("click", () => this.#do(
@@ -52,12 +57,13 @@ export class InstanceDialog {
     try {
       answers = await batch([
         ["Cloud/GetInstance", { id }], ["Cloud/GetNodeInfo", { node_id: id }],
+        ["Cloud/ListDisks", { instance: id }], ["Cloud/ListInstanceTypes"],
       ]);
     } catch (error) {
       answers = [error];
     }
     if (this.id !== id) return; // closed, or another one, meanwhile
-    const [instance, info] = answers;
+    const [instance, info, disks, types] = answers;
     if (instance instanceof Error) {
       setText(byId("instance-problem"), instance.message); // told once, however often it is asked
       return;
@@ -65,12 +71,21 @@ export class InstanceDialog {
     const seen = JSON.stringify(answers);
     if (seen === this.seen) return;
     this.seen = seen;
-    this.#show(instance, info);
+    this.disks = new Map(disks.disks?.map((disk) => [disk.id, disk]));
+    this.#show(instance, info, types.instance_types?.find(({ name }) => name === instance.type));
   }
 
-  #show(instance, info) {
-    const facts = [instance.type || "no type", instance.zone].filter(Boolean).join(" · ");
-    setText(byId("instance-facts"), facts);
+  #show(instance, info, type) {
+    const accepted = Object.entries(type?.disk_types ?? {}).filter(([, most]) => Number(most))
+      .map(([name, most]) => `${name} (up to ${most})`).sort().join(", ");
+    const facts = [
+      instance.type || "no type", instance.zone, instance.state, accepted && `accepts ${accepted}`,
+    ];
+    setText(byId("instance-facts"), facts.filter(Boolean).join(" · "));
+    const stopped = instance.state === "stopped";
+    for (const verb of ["stop", "start", "reboot"]) {
+      byId(`instance-${verb}`).setAttribute("aria-disabled", String(stopped !== (verb === "start")));
+    }
     byId("instance-slots").replaceChildren(draw(instance, this.keys));
     const users = usersOf(instance);
     this.keys = new Set(users.map(keyOf));
@@ -116,6 +131,7 @@ export class InstanceDialog {
       "tr", {},
       h("td", {}, h("span", { class: `dot ${user.kind}`, "aria-hidden": "true" }), nameOf(user)),
       h("td", { class: "id" }, user.id),
+      h("td", {}, diskFacts(this.disks.get(user.id))),
       h("td", {}, state),
       h("td", {}, user.usesSlot ? "yes" : "no"),
       h("td", { class: "buttons" }, ...this.#buttons(user)),
@@ -123,6 +139,7 @@ export class InstanceDialog {
   }
 
   #buttons(user) {
+    if (user.builtIn) return [];
     if (user.kind === "interface") {
       return [this.#button("Remove", user, "Cloud/RemoveNetworkInterface",
         { instance: this.id, id: user.id }, "removed")];
@@ -187,6 +204,13 @@ export class InstanceDialog {
   }
 }
 
+function diskFacts(disk) {
+  if (!disk) return "–";
+  const size = disk.size_bytes ? `${count(Number(disk.size_bytes))} bytes` : `${disk.size_gib} GiB`;
+  const zones = disk.replica_zones.length && [disk.zone, ...disk.replica_zones].join(", ");
+  return [size, disk.type, zones].filter(Boolean).join(" · ");
+}
+
 function nothing() {
-  return h("tr", {}, h("td", { colspan: 5, class: "muted" }, "No devices are attached."));
+  return h("tr", {}, h("td", { colspan: 6, class: "muted" }, "No devices are attached."));
 }

@@ -22,14 +22,16 @@ function showProblem(error) {
   problemTimer = setTimeout(() => setText(element, ""), PROBLEM_MILLISECONDS);
 }
 
-function showFacts(server, summary) {
+function showFacts(server, summary, settings) {
   offerScenarios(server.shipped_scenarios ?? []);
   const title = server.driver_name ? `${server.driver_name} · mockdriver` : "mockdriver";
   if (document.title !== title) document.title = title;
   const facts = [
     ["driver", server.driver_name],
     ["scenario", server.scenario],
+    ["provider", summary.provider !== "generic" && summary.provider],
     ["region", summary.region],
+    ["read lag", parseFloat(settings.read_lag) && settings.read_lag],
     ["instances", count(Number(summary.instances))],
     ["disks", count(Number(summary.disks))],
     ["attachments", count(Number(summary.attachments))],

@@ -7,6 +7,8 @@ const MOST_CELLS = 64;
 const KINDS = {
   boot: { letter: "B", one: "boot disk", many: "boot disks" },
   interface: { letter: "N", one: "network interface", many: "network interfaces" },
+  gpu: { letter: "G", one: "GPU", many: "GPUs" },
+  local: { letter: "L", one: "local disk", many: "local disks" },
   csi: { letter: "C", one: "CSI volume", many: "CSI volumes" },
   "out-of-band": { letter: "O", one: "out-of-band disk", many: "out-of-band disks" },
 };
@@ -23,13 +25,20 @@ export function usersOf(instance) {
   }));
   const boot = disks.filter((user) => user.kind === "boot");
   const others = disks.filter((user) => user.kind !== "boot");
+  const builtIn = [...devices("gpu", instance.gpus), ...devices("local", instance.local_disks)];
   // The server counts; interfaces share the slots if its count is higher than that of the disks.
   const diskUsers = disks.filter((user) => user.usesSlot).length;
-  const shared = Number(instance.slot_users) > diskUsers;
+  const shared = Number(instance.slot_users) > diskUsers + builtIn.length;
   const interfaces = instance.network_interfaces.map((id) => ({
     kind: "interface", id, state: "", waitsFor: "", usesSlot: shared,
   }));
-  return [...boot, ...interfaces, ...others];
+  return [...boot, ...interfaces, ...builtIn, ...others];
+}
+
+function devices(kind, number) {
+  return Array.from({ length: Number(number) }, (_, index) => ({
+    kind, id: `${kind}-${index + 1}`, state: "", waitsFor: "", usesSlot: true, builtIn: true,
+  }));
 }
 
 export const slotsOf = (instance) => (instance.slots == null ? null : Number(instance.slots));
