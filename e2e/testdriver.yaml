@@ -5,6 +5,7 @@ StorageClass: {FromExistingClassName: mock}
 VolumeAttributesClass: {FromExistingClassName: mock}
 SnapshotClass: {FromName: true}
 GroupSnapshotClass: {FromName: true}
+InlineVolumes: [{Shared: false}]
 DriverInfo:
   Name: mock.csi.example.com
   SupportedSizeRange: {Min: 1Gi}
