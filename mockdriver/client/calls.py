@@ -58,6 +58,8 @@ class Call:
         """How many other calls were in flight when this one arrived."""
         self.cloud_calls = tuple(call.cloud_calls)
         """The calls of the cloud's API that it made."""
+        self.warnings = tuple(call.warnings)
+        """Problems that are not the CO's fault."""
         self.notes = tuple(call.notes)
         """Rules of CSI that the CO broke with it, in words."""
 

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Self, TypedDict, Unpack
 
 import grpc
 
 from mockdriver.client import control_rpcs, deprecated
-from mockdriver.client.calls import CallFilter, Calls
+from mockdriver.client.calls import CallFilter, Calls, CallsNotAsExpected
 from mockdriver.client.control_rpcs import CallConditions
 from mockdriver.client.encoding import Duration, duration
 from mockdriver.client.errors import ControlError
@@ -134,6 +135,15 @@ class ControlClient:
         `request={"volume_id": "pvc-1"}`.
         """
         return Calls(self.journal, CallFilter(rpc=rpc, **filter))
+
+    def verify_rules(self, *, ignore: Sequence[str] = ()) -> None:
+        """Raise CallsNotAsExpected, an AssertionError, if the CO has broken a rule of CSI.
+
+        `ignore` lists rules to tolerate, such as "unchanged-retry".
+        """
+        result = self.journal.VerifyRules(ignore=[ignore] if isinstance(ignore, str) else ignore)
+        if not result.met:
+            raise CallsNotAsExpected(f"the CO violated the CSI specification:\n{result.problem}")
 
     def close(self) -> None:
         """Close the connection; calls in flight end with CANCELLED."""

@@ -15,10 +15,11 @@ from mockdriver.journal.entry import Entry
 from mockdriver.journal.expectations import Verdict, counted, in_this_order
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.records import record
+from mockdriver.journal.violations import Rule
 from mockdriver.journal.waiting import wait_for_calls, watch_calls
 from mockdriver.runtime import Runtime
 from mockdriver.validation.kinds import Count, Seconds
-from mockdriver.validation.mistakes import InvalidInput
+from mockdriver.validation.mistakes import InvalidInput, not_among
 from mockdriver.validation.models import checked
 
 DEFAULT_LIMIT = 1_000
@@ -59,6 +60,20 @@ class JournalService:
         verdict = _judged(request, self._journal)
         # Best first, so that a cut takes the least near ones.
         return message(pb.ExpectCallsResponse, verdict, nearest=self._fitting(verdict.nearest))
+
+    def VerifyRules(self, request: pb.VerifyRulesRequest, caller: Caller) -> pb.VerifyRulesResponse:
+        rules = [rule.value for rule in Rule]
+        for index, name in enumerate(request.ignore):
+            if name not in rules:
+                raise InvalidInput(("ignore", index), not_among("rule", name, rules))
+        violations, calls = self._journal.violations()
+        lines = [str(item) for item in violations if item.rule not in request.ignore]
+        return pb.VerifyRulesResponse(
+            met=not lines,
+            count=calls,
+            problem="\n".join(lines),
+            violations={item.rule.value: item.times for item in violations},
+        )
 
     def WaitForCalls(
         self, request: pb.WaitForCallsRequest, caller: Caller

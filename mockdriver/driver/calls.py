@@ -18,11 +18,11 @@ from csi_spec import csi_pb2
 from mockdriver.cloud import Caller
 from mockdriver.cloud.caller import Peer
 from mockdriver.driver import fault_layer
-from mockdriver.driver.capabilities import Capabilities
+from mockdriver.driver.co_rules.checker import RuleChecker
+from mockdriver.driver.context import DriverConfig
 from mockdriver.driver.errors import DriverStopped, NotImplementedRpc
-from mockdriver.driver.field_checks import new_request
+from mockdriver.driver.field_checks import RequestParser
 from mockdriver.driver.in_flight import InFlight, RpcCaller, WaitingCalls
-from mockdriver.driver.mounts.mount_table import MountTables
 from mockdriver.driver.rpcs import BY_NAME, SERVICE_NEEDS, Rpc
 from mockdriver.driver.status import status_of
 from mockdriver.driver.streams import Stream, StreamHandler, streaming
@@ -62,17 +62,18 @@ class Calls:
         self,
         runtime: Runtime,
         journal: Journal,
-        capabilities: Capabilities,
+        config: DriverConfig,
         faults: FaultEngine,
         end_process: EndProcess | None,
-        mounts: MountTables,
+        rules: RuleChecker,
     ) -> None:
         self._runtime = runtime
         self._journal = journal
-        self._capabilities = capabilities
+        self._capabilities = config.capabilities
         self._faults = faults
         self._end_process = end_process
-        self._mounts = mounts
+        self._rules = rules
+        self._max_volume_id_bytes = config.max_volume_id_bytes
         # No lock: each change is one step of a dict, as is each look.
         self._callers: dict[Caller, None] = {}
         self._waiting = WaitingCalls(runtime)
@@ -98,6 +99,7 @@ class Calls:
         request_type: type[Message] = getattr(csi_pb2, f"{rpc.name}Request")
         response_type: type[Message] = getattr(csi_pb2, f"{rpc.name}Response")
         refusal = self._refusal(rpc)
+        parser = RequestParser(request_type, rpc.required, self._max_volume_id_bytes)
         faults, journal, runtime = self._faults, self._journal, self._runtime
         callers, waiting = self._callers, self._waiting
 
@@ -110,9 +112,8 @@ class Calls:
                 if self._is_stopped or refusal is not None:
                     why = DriverStopped() if self._is_stopped else NotImplementedRpc(refusal)
                     raise why  # noqa: TRY301 - answered as any other
-                request = new_request(request_type, rpc.required, body)
-                if rpc.notes is not None:
-                    entry.notes = tuple(rpc.notes(request, node_id, self._mounts))
+                request = parser.parse(body)
+                call = self._rules.before(entry, request)
                 work = faulty if faults.concerns(rpc.name) else method
                 with _HOLDING_NOTHING if rpc.key is None else guard.holding(rpc.key(request)):
                     response = work(request, caller)
@@ -120,6 +121,7 @@ class Calls:
                     caller.raise_if_gone()
                 if not isinstance(response, bytes):
                     response = response.SerializeToString()
+                self._rules.succeeded(entry, call, response)
             except Exception as error:
                 self._refuse(entry, context, error)
             else:
@@ -178,6 +180,7 @@ class Calls:
 
     def _refuse(self, entry: Entry, context: PeerContext, error: Exception) -> NoReturn:
         code, message = status_of(error, entry.rpc)
+        self._rules.failed(entry, error, code.name)
         self._journal.end(entry, code=code.name, code_number=code.value[0], message=message)
         if isinstance(error, ProcessEnds) and self._end_process is not None:
             self._end_process(error.fault, error.exit_code)

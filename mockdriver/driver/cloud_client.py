@@ -6,11 +6,21 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any, ParamSpec, TypeVar
 
-from mockdriver.cloud import Attachment, AttachmentState, Cloud, Instance, InstanceType, slots
+from mockdriver.cloud import (
+    Attachment,
+    AttachmentState,
+    Cloud,
+    Instance,
+    InstanceDescription,
+    InstanceType,
+    slots,
+)
 from mockdriver.cloud.api import MUTATING_APIS, ClientToken
 from mockdriver.cloud.errors import ChangeNotKept, DiskNotFound, Throttled, quoted
 from mockdriver.driver import fault_layer
-from mockdriver.driver.errors import AttachmentChanged, PatienceExhausted
+from mockdriver.driver.backoff import LONGEST_PAUSE_SECONDS, PATIENCE_SECONDS, Backoff, gave_up
+from mockdriver.driver.batcher import Batcher
+from mockdriver.driver.errors import AttachmentChanged
 from mockdriver.driver.in_flight import RpcCaller
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.faults.errors import InjectedFailure
@@ -18,11 +28,8 @@ from mockdriver.faults.targets import cloud_call
 from mockdriver.journal import CloudCall
 from mockdriver.runtime import Runtime
 
-PATIENCE_SECONDS = 20.0
-"""How long one API call is retried while the cloud throttles it."""
-
-_FIRST_PAUSE_SECONDS = 0.1
-_LONGEST_PAUSE_SECONDS = 1.0
+DEFAULT_BATCH_SIZE = 1_000
+"""The most ids in one batch if the cloud API sets no `max_ids`."""
 
 _BETWEEN_READS_SECONDS = 0.1
 """The pause between two looks at a transition that ends after a number of looks."""
@@ -64,6 +71,16 @@ class CloudClient:
         self._runtime = runtime
         self._jitter = runtime.random("cloud client")
         self._types: dict[str, InstanceType] = {}
+        self._batchers: dict[str, Batcher[Any]] = {
+            api: Batcher(
+                runtime,
+                api,
+                getattr(self._api, api),
+                partial(self._max_ids, api),
+                Backoff(self._jitter.uniform),
+            )
+            for api in ("describe_instances", "describe_types")
+        }
 
     def call(
         self,
@@ -95,12 +112,22 @@ class CloudClient:
         attempt = partial(method, *arguments, **options)
         if api in MUTATING_APIS:
             attempt = partial(self._api.once, token, api, attempt, caller)
-        give_up_at, pause_seconds = None, _FIRST_PAUSE_SECONDS
+        return self._retry(api, ids, dict(zip(kinds, named, strict=True)), attempt, caller)
+
+    def _retry(
+        self,
+        api: str,
+        ids: tuple[str, ...],
+        fields: Mapping[str, str],
+        attempt: Callable[[], _Answer],
+        caller: RpcCaller,
+    ) -> _Answer:
+        """Repeat `attempt` while it is throttled. Faults match on `api` and `fields`."""
+        give_up_at, backoff, records = None, None, caller.entry.cloud_calls
         while True:
-            began_at, error_name = self._runtime.now(), ""
+            began_at, error_name, recorded = self._runtime.now(), "", len(records)
             try:
                 if self._faults.concerns(api):
-                    fields = dict(zip(kinds, named, strict=True))
                     return self._with_faults(api, fields, attempt, caller)
                 return attempt()
             except Throttled:
@@ -112,18 +139,40 @@ class CloudClient:
                 raise
             finally:
                 now = self._runtime.now()
-                caller.entry.cloud_calls.append(CloudCall(api, ids, now - began_at, error_name))
+                if len(records) == recorded:  # A batcher records its own attempts.
+                    records.append(CloudCall(api, ids, now - began_at, error_name))
             if give_up_at is None:
                 give_up_at = now + PATIENCE_SECONDS
-            # Jitter, so that callers who were throttled together do not come back together.
-            resume_at = now + pause_seconds * self._jitter.uniform(0.5, 1.0)
+            backoff = backoff or Backoff(self._jitter.uniform)
+            resume_at = now + backoff.next_seconds()
             if resume_at > give_up_at:
-                raise PatienceExhausted(
-                    f"the cloud throttled {api} for {PATIENCE_SECONDS:g} s, longer than this "
-                    "driver waits"
-                )
+                raise gave_up(api)
             caller.sleep_until(resume_at)
-            pause_seconds = min(pause_seconds * 2, _LONGEST_PAUSE_SECONDS)
+
+    def describe_instance(
+        self, id: str, caller: RpcCaller, *, batch: bool = False
+    ) -> InstanceDescription:
+        """Describe an instance. With `batch`, concurrent lookups may share a cloud call."""
+        return self._describe(self._api.describe_instance, id, caller, batch=batch)
+
+    def _describe(
+        self,
+        method: Callable[[str, RpcCaller], _Answer],
+        id: str,
+        caller: RpcCaller,
+        *,
+        batch: bool,
+    ) -> _Answer:
+        api, (kind,) = _CALLS[method.__name__]
+        quota = self._api.quota(api)
+        # A cloud without latency or a rate limit makes nobody wait, so there is nothing to batch.
+        if batch and (quota.delay_seconds or quota.burst is not None):
+            method = self._batchers[api].get
+        return self._retry(api, (id,), {kind: id}, partial(method, id, caller), caller)
+
+    def _max_ids(self, api: str) -> int:
+        max_ids = self._api.quota(api).max_ids
+        return DEFAULT_BATCH_SIZE if max_ids is None else max(1, max_ids)
 
     def _with_faults(
         self, api: str, fields: Mapping[str, str], call: Callable[[], _Answer], caller: RpcCaller
@@ -147,7 +196,9 @@ class CloudClient:
             if not is_made:
                 self._api.count_call(api)
 
-    def type_of(self, instance: Instance, caller: RpcCaller) -> InstanceType:
+    def type_of(
+        self, instance: Instance, caller: RpcCaller, *, batch: bool = False
+    ) -> InstanceType:
         """Return an instance's type; one without limit where it has none.
 
         A type is asked for once, as drivers of real clouds do. There it never changes; here an
@@ -158,7 +209,9 @@ class CloudClient:
             return slots.UNTYPED
         kept = self._types.get(name)
         if kept is None or kept != self._cloud.look(lambda store: store.instance_types.get(name)):
-            kept = self._types[name] = self.call(self._api.describe_type, name, caller=caller)
+            kept = self._types[name] = self._describe(
+                self._api.describe_type, name, caller, batch=batch
+            )
         return kept
 
     def wait_until_attached(self, attachment: Attachment, caller: RpcCaller) -> None:
@@ -200,7 +253,7 @@ class CloudClient:
                     present = self._look(attachment, caller)
                 except ChangeNotKept:
                     # The transition is committed, so a full state file can only delay its end.
-                    caller.wait(self._runtime.now() + _LONGEST_PAUSE_SECONDS)
+                    caller.wait(self._runtime.now() + LONGEST_PAUSE_SECONDS)
                     continue
                 if present is None or present.pending is None or present.state is end_at:
                     return present

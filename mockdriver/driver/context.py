@@ -21,6 +21,7 @@ from mockdriver.driver.topology import TopologyKeys
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.runtime import Runtime
 from mockdriver.scenario.driver_model import DEFAULT_MUTABLE_PARAMETERS, DEFAULT_NAME
+from mockdriver.validation.kinds import MAX_CSI_BYTES
 
 
 class NodeInfoReply(StrEnum):
@@ -47,6 +48,9 @@ class DriverConfig:
     contents: Contents = field(default_factory=Contents)
     mutable_parameters: tuple[str, ...] = DEFAULT_MUTABLE_PARAMETERS
     topology_keys: TopologyKeys | None = None
+    node_credentials: bool = True
+    batch_lookups: bool = True
+    max_volume_id_bytes: int = MAX_CSI_BYTES
     create_missing_directories: bool = False
     follow_symlinks: bool = False
 

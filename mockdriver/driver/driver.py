@@ -9,6 +9,7 @@ from enum import StrEnum
 from mockdriver.cloud import Caller, Cloud
 from mockdriver.cloud.errors import CallerGone
 from mockdriver.driver.calls import Calls, EndProcess, Handlers
+from mockdriver.driver.co_rules.checker import RuleChecker
 from mockdriver.driver.context import DriverConfig, DriverContext
 from mockdriver.driver.controller import ControllerService
 from mockdriver.driver.group_controller import GroupControllerService
@@ -54,9 +55,8 @@ class Driver(DriverContext):
         """
         self.faults = FaultEngine(runtime) if faults is None else faults
         super().__init__(config, cloud, runtime, self.faults, mounts or MountTables(runtime))
-        self._calls = Calls(
-            runtime, journal, config.capabilities, self.faults, end_process, self.mounts
-        )
+        self.rules = RuleChecker(self, runtime, journal)
+        self._calls = Calls(runtime, journal, config, self.faults, end_process, self.rules)
         self._identity = self._calls.handlers("Identity", IdentityService(self), None)
         self._controller = self._calls.handlers("Controller", ControllerService(self), None)
         self._groups = self._calls.handlers("GroupController", GroupControllerService(self), None)

@@ -7,7 +7,8 @@ the exceptions that it names.
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import cache, partial
 from typing import Any
 
 from google.protobuf.descriptor import FieldDescriptor
@@ -18,6 +19,7 @@ from mockdriver.cloud.errors import quoted
 from mockdriver.descriptors import is_repeated
 from mockdriver.driver.errors import InvalidField
 from mockdriver.faults.field_paths import SERVICE_ACCOUNT_TOKENS, is_secret
+from mockdriver.journal.violations import Rule
 
 STRING_BYTES = 128
 MAP_BYTES = 4096
@@ -32,6 +34,9 @@ _STRING_EXCEPTIONS = {
     "volume_path": PATH_BYTES,
     "volume_publish_path": PATH_BYTES,
 }
+_VOLUME_IDS = ("volume_id", "volume_ids", "snapshot_id", "snapshot_ids")
+"""Endings of the names of fields whose limit is `driver.max_volume_id_bytes`."""
+
 _LIMITED_TOGETHER = "mount_flags"
 """The one list of strings that is limited as a map is."""
 
@@ -41,102 +46,125 @@ _SECRET_KEY = re.compile(r"[A-Za-z0-9._-]+")
 _BANNED_IN_NAMES = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]")
 """CSI spec, CreateVolumeRequest.name, and those of snapshots."""
 
-_Mode = csi_pb2.VolumeCapability.AccessMode.Mode
+_MODES = frozenset(csi_pb2.VolumeCapability.AccessMode.Mode.values())
 
 
-def new_request(request_type: type[Message], required: Sequence[str], body: bytes) -> Any:
-    """Return the request that these bytes are; raises InvalidField if they are no sound one."""
-    try:
-        request = request_type.FromString(body)
-    except DecodeError:
-        raise InvalidField(
-            "request", f"{len(body)} bytes that are no {request_type.DESCRIPTOR.full_name}"
-        ) from None
-    check(request, required)
-    return request
+_Check = Callable[[Any, str], None]
+"""Validates a field's value. The second argument is the field's path, for error messages."""
 
 
-def check(request: Any, required: Sequence[str]) -> None:
-    """Raise InvalidField for a request that lacks a required field, or breaks another rule."""
-    given = request.ListFields()
-    names = [field.name for field, _ in given]
-    for name in required:
-        if name not in names:
-            raise InvalidField(name, f"is required, got {_nothing(request, name)}")
-    for name, (field, value) in zip(names, given, strict=True):
-        _check_field(field, value, name)
+class RequestParser:
+    """Parses and validates the requests of one RPC."""
+
+    def __init__(
+        self, request_type: type[Message], required: Sequence[str], id_bytes: int = STRING_BYTES
+    ) -> None:
+        self._type = request_type
+        self._required = required
+        self._id_bytes = id_bytes
+
+    def parse(self, body: bytes) -> Any:
+        """Return the request, or raise InvalidField."""
+        try:
+            request = self._type.FromString(body)
+        except DecodeError:
+            problem = f"cannot parse {len(body)} bytes as {self._type.DESCRIPTOR.full_name}"
+            raise InvalidField("request", problem, Rule.FIELD_VALUE) from None
+        given = {field.name: value for field, value in request.ListFields()}
+        for name in self._required:
+            if name not in given:
+                raise InvalidField(name, "is required", Rule.REQUIRED_FIELD)
+        checks = _checks(request.DESCRIPTOR, self._id_bytes)
+        for name, value in given.items():
+            if check := checks[name]:
+                check(value, name)
+        return request
 
 
-def _nothing(request: Any, name: str) -> str:
-    field = request.DESCRIPTOR.fields_by_name[name]
-    if is_repeated(field):
-        return "an empty list"
-    return "nothing" if field.message_type is not None else "an empty string"
+@cache
+def _checks(descriptor: Any, id_bytes: int) -> dict[str, _Check | None]:
+    """Choose each field's check once per message type, because descriptors are slow to query."""
+    return {field.name: _check_for(field, id_bytes) for field in descriptor.fields}
 
 
-def _check_field(field: FieldDescriptor, value: Any, path: str) -> None:
-    """Check what a field holds; `path` leads to it from the request."""
-    if isinstance(value, str):
-        if path == "name" and _BANNED_IN_NAMES.search(value):
-            raise InvalidField(path, f"must not contain control characters: {quoted(value)}")
-        _limit_string(value, _STRING_EXCEPTIONS.get(field.name, STRING_BYTES), path)
-    elif field.message_type is None:
-        if field.name == _LIMITED_TOGETHER:
-            _limit_together(value, path)
-        elif is_repeated(field) and field.type == FieldDescriptor.TYPE_STRING:
-            for index, item in enumerate(value):
-                _limit_string(item, STRING_BYTES, f"{path}[{index}]")
-    elif field.message_type.GetOptions().map_entry:
-        # The kubelet's tokens obey neither the size limit nor the key syntax of CSI.
-        keys = [key for key in value if key != SERVICE_ACCOUNT_TOKENS]
-        _limit_together([key + value[key] for key in keys], path)
-        if is_secret(field):
-            _check_secret_keys(keys, path)
-    elif is_repeated(field):
-        for index, item in enumerate(value):
-            _check_message(item, f"{path}[{index}]")
+def _check_for(field: FieldDescriptor, id_bytes: int) -> _Check | None:
+    check: _Check
+    if field.name == _LIMITED_TOGETHER:
+        return _limit_together
+    if field.message_type is not None:
+        if field.message_type.GetOptions().map_entry:
+            return _check_secrets if is_secret(field) else _check_map
+        check = partial(_check_message, _checks(field.message_type, id_bytes))
+    elif field.type != FieldDescriptor.TYPE_STRING:
+        return None
+    elif field.name == "name":
+        check = _check_name
+    elif field.name.endswith(_VOLUME_IDS):
+        check = partial(_limit_string, id_bytes, "; driver.max_volume_id_bytes raises the limit")
     else:
-        _check_message(value, path)
+        check = partial(_limit_string, _STRING_EXCEPTIONS.get(field.name, STRING_BYTES), "")
+    return partial(_check_items, check) if is_repeated(field) else check
 
 
-def _check_message(message: Any, path: str) -> None:
+def _check_items(check: _Check, items: Sequence[Any], path: str) -> None:
+    for index, item in enumerate(items):
+        check(item, f"{path}[{index}]")
+
+
+def _check_message(checks: dict[str, _Check | None], message: Any, path: str) -> None:
     for field, value in message.ListFields():
-        _check_field(field, value, f"{path}.{field.name}")
+        if check := checks[field.name]:
+            check(value, f"{path}.{field.name}")
     if isinstance(message, csi_pb2.VolumeCapability):
         _check_volume_capability(message, path)
     elif isinstance(message, csi_pb2.VolumeContentSource):
         if not (message.snapshot.snapshot_id or message.volume.volume_id):
-            raise InvalidField(path, "is empty, allowed: the id of a snapshot, or of a volume")
+            raise InvalidField(path, "must name a snapshot or a volume", Rule.REQUIRED_FIELD)
     elif isinstance(message, csi_pb2.CapacityRange) and not message.ListFields():
-        raise InvalidField(path, "is empty, allowed: required_bytes, limit_bytes or both")
+        raise InvalidField(path, "must set required_bytes or limit_bytes", Rule.REQUIRED_FIELD)
 
 
 def _check_volume_capability(message: csi_pb2.VolumeCapability, path: str) -> None:
     if message.WhichOneof("access_type") is None:
-        raise InvalidField(f"{path}.access_type", "is required, set either mount or block")
+        problem = "is required; set either mount or block"
+        raise InvalidField(f"{path}.access_type", problem, Rule.REQUIRED_FIELD)
     mode = message.access_mode.mode
-    if mode == _Mode.Value("UNKNOWN"):
-        raise InvalidField(f"{path}.access_mode.mode", "is required, got UNKNOWN")
-    if mode not in _Mode.values():
-        raise InvalidField(f"{path}.access_mode.mode", f"is {mode}, which CSI does not define")
+    if not mode:
+        raise InvalidField(f"{path}.access_mode.mode", "is required", Rule.REQUIRED_FIELD)
+    if mode not in _MODES:
+        problem = f"is {mode}, which CSI does not define"
+        raise InvalidField(f"{path}.access_mode.mode", problem, Rule.FIELD_VALUE)
 
 
-def _check_secret_keys(secrets: Any, path: str) -> None:
+def _check_name(name: str, path: str) -> None:
+    if _BANNED_IN_NAMES.search(name):
+        problem = f"must not contain control characters: {quoted(name)}"
+        raise InvalidField(path, problem, Rule.FIELD_VALUE)
+    _limit_string(STRING_BYTES, "", name, path)
+
+
+def _check_map(entries: Any, path: str) -> None:
+    # The kubelet's tokens obey neither the size limit nor the key syntax of CSI.
+    _limit_together([key + entries[key] for key in entries if key != SERVICE_ACCOUNT_TOKENS], path)
+
+
+def _check_secrets(secrets: Any, path: str) -> None:
+    _check_map(secrets, path)
     for key in secrets:
-        if not _SECRET_KEY.fullmatch(key):
-            raise InvalidField(
-                path,
-                f"the key {quoted(key)} is not allowed, allowed: letters, digits, '-', '_' and '.'",
-            )
+        if key != SERVICE_ACCOUNT_TOKENS and not _SECRET_KEY.fullmatch(key):
+            problem = f"the key {quoted(key)} may contain only letters, digits, '-', '_' and '.'"
+            raise InvalidField(path, problem, Rule.FIELD_VALUE)
 
 
 def _limit_together(texts: Sequence[str], path: str) -> None:
-    size = sum(len(text.encode()) for text in texts)
+    size = len("".join(texts).encode())
     if size > MAP_BYTES:
-        raise InvalidField(path, f"has {size} bytes in all, allowed are {MAP_BYTES}")
+        problem = f"has {size} bytes in total, but the limit is {MAP_BYTES}"
+        raise InvalidField(path, problem, Rule.SIZE_LIMIT)
 
 
-def _limit_string(value: str, limit: int, path: str) -> None:
-    # A character has at most 4 bytes: short strings need no encoding to be known short.
-    if len(value) * 4 > limit and (size := len(value.encode())) > limit:
-        raise InvalidField(path, f"has {size} bytes, allowed are {limit}: {quoted(value)}")
+def _limit_string(limit: int, hint: str, value: str, path: str) -> None:
+    size = len(value.encode())
+    if size > limit:
+        problem = f"has {size} bytes, but the limit is {limit}: {quoted(value)}{hint}"
+        raise InvalidField(path, problem, Rule.SIZE_LIMIT)

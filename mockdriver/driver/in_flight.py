@@ -61,10 +61,21 @@ class RpcCaller(Caller):
     waiting: WaitingCalls
     targets: Targets | None = None
     """The file system of the calling node, if that is not the local one."""
+    is_batched = False
+    """Batched lookups are exempt from MAX_WAITING. Their own thread pool bounds them."""
+    serves_others = False
+    """Whether the current cloud call must finish even if the peer leaves."""
 
     def begin_to_wait(self) -> None:
-        self.waiting.add(self)
+        if not self.is_batched:
+            self.waiting.add(self)
         super().begin_to_wait()
+
+    def sleep_until(self, moment_seconds: float) -> None:
+        if self.serves_others:
+            self.work_until(moment_seconds)
+        else:
+            super().sleep_until(moment_seconds)
 
 
 class InFlightKey(NamedTuple):

@@ -75,14 +75,21 @@ class NodeService:
                 max_volumes_per_node=MISLEADING_LIMIT,
                 accessible_topology=self._context.topology(MISLEADING_ZONE),
             )
-        client = self._context.client
-        ask = self._context.cloud.api.describe_instance
-        description = client.call(ask, self._node_id, caller=caller)
-        type_ = client.type_of(description.instance, caller)
+        node_id, client, cloud = self._node_id, self._context.client, self._context.cloud
+        if self._context.config.node_credentials:
+            description = client.describe_instance(node_id, caller)
+            instance = description.instance
+            type_ = client.type_of(instance, caller)
+            limit = node_info.plain_flow(description, type_)
+        else:
+            # Instance metadata gives the zone and type, and the driver ships a table of types.
+            instance = cloud.look(lambda store: store.instances[node_id])
+            type_ = cloud.look(lambda store: store.type_of(instance))
+            limit = node_info.guessed_limit(type_)
         return csi_pb2.NodeGetInfoResponse(
             node_id=self._node_id,
-            max_volumes_per_node=node_info.plain_flow(description, type_),
-            accessible_topology=self._context.topology(description.instance.zone),
+            max_volumes_per_node=limit,
+            accessible_topology=self._context.topology(instance.zone),
         )
 
     def NodeStageVolume(
@@ -194,6 +201,11 @@ class NodeService:
                 raise CapacityOutOfRange(
                     f"capacity_range: the volume has {disk.size_gib} GiB; "
                     "call ControllerExpandVolume first"
+                )
+            if not self._context.config.node_credentials:
+                raise NotUsable(
+                    "the node cannot resize the disk because driver.node_credentials is false; "
+                    f"enable {EXPAND_VOLUME}"
                 )
             modify = self._context.cloud.api.modify_disk
             disk = self._context.client.call(modify, disk.id, caller=caller, size_gib=size_gib)

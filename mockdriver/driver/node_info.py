@@ -40,3 +40,14 @@ def plain_flow(description: InstanceDescription, type_: InstanceType) -> int:
         is_out_of_band(item.tags) for item in description.attachments_using_slots(type_)
     )
     return slots.at_least_one(limit - out_of_band)
+
+
+def guessed_limit(type_: InstanceType) -> int:
+    """Return the limit that a node without cloud credentials derives from its instance type.
+
+    The node cannot see what is attached, so it assumes one network interface and a boot disk.
+    """
+    limit = slots.max_volumes_per_node(type_, network_interfaces=1)
+    if limit == 0:
+        return 0
+    return slots.at_least_one(limit - slots.disks_using_slots(type_, disks=1, boot_disks=1))

@@ -5,23 +5,20 @@ A new RPC is one row here and one method of its service.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from mockdriver.driver import capabilities as can
-from mockdriver.driver import notes
 from mockdriver.driver.capabilities import Capability
 from mockdriver.driver.in_flight import InFlightKey
 from mockdriver.driver.mounts import safe_path
-from mockdriver.driver.mounts.mount_table import MountTables
 
 
 class Rpc(NamedTuple):
     """One RPC of CSI.
 
     `needs` is the capability without which it answers UNIMPLEMENTED. `required` are the fields
-    that must not be empty. `key` is what a call holds while it runs. `notes` finds the rules that a
-    CO breaks although the answer is OK.
+    that must not be empty. `key` is what a call holds while it runs.
     """
 
     service: str
@@ -29,7 +26,6 @@ class Rpc(NamedTuple):
     needs: Capability | None = None
     required: tuple[str, ...] = ()
     key: Callable[[Any], InFlightKey] | None = None
-    notes: Callable[[Any, str | None, MountTables], Iterator[str]] | None = None
 
 
 def _name(request: Any) -> InFlightKey:
@@ -99,7 +95,6 @@ RPCS = (
         needs=can.PUBLISH_UNPUBLISH_VOLUME,
         required=("volume_id",),
         key=_on_node,
-        notes=notes.of_controller_unpublish,
     ),
     Rpc("Controller", "ControllerGetNodeInfo", can.GET_NODE_INFO, ("node_id",)),
     Rpc("Controller", "ValidateVolumeCapabilities", required=("volume_id", "volume_capabilities")),
@@ -119,7 +114,6 @@ RPCS = (
         needs=can.MODIFY_VOLUME,
         required=("volume_id",),
         key=_volume,
-        notes=notes.of_modify,
     ),
     Rpc(
         "Controller",
@@ -167,7 +161,6 @@ RPCS = (
         needs=can.STAGE_UNSTAGE_VOLUME,
         required=("volume_id", "staging_target_path", "volume_capability"),
         key=_at_staging,
-        notes=notes.of_stage,
     ),
     Rpc(
         "Node",
@@ -175,7 +168,6 @@ RPCS = (
         needs=can.STAGE_UNSTAGE_VOLUME,
         required=("volume_id", "staging_target_path"),
         key=_at_staging,
-        notes=notes.of_unstage,
     ),
     Rpc(
         "Node",

@@ -29,6 +29,8 @@ class CloudCall(NamedTuple):
     ids: tuple[str, ...]
     duration_seconds: float
     error: str
+    sent_by: int = 0
+    """For a batch that another RPC sent, the sequence number of that RPC."""
 
 
 @dataclass(eq=False)
@@ -63,7 +65,9 @@ class Entry:
     faults: tuple[str, ...] = later(default=(), init=False)
     """The names of the faults that acted on it; whoever applies them sets it."""
     notes: tuple[str, ...] = later(default=(), init=False)
-    """Rules of CSI that the CO broke with it, whatever the answer; the driver sets it."""
+    """Spec violations by the CO, each written as `rule: description`."""
+    warnings: tuple[str, ...] = later(default=(), init=False)
+    """Problems that are not the CO's fault."""
     cloud_calls: list[CloudCall] = later(default_factory=list, init=False)
     """The calls of the cloud's API that it has made so far, in the order of their ends."""
 

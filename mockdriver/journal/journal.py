@@ -10,6 +10,7 @@ from google.protobuf.message import Message
 
 from mockdriver.cloud import Caller
 from mockdriver.journal.entry import MAX_REQUEST_BYTES, Entry
+from mockdriver.journal.violations import Rule, Violations
 from mockdriver.runtime import Runtime
 
 DEFAULT_CAPACITY = 10_000
@@ -57,6 +58,7 @@ class Journal:
         self._followers: tuple[Caller, ...] = ()
         self._changes: deque[Entry] = deque()
         self._changes_made = 0
+        self._violations: dict[Rule, Violations] = {}
 
     def begin(
         self,
@@ -115,6 +117,20 @@ class Journal:
         if self._on_end is not None:
             self._on_end(entry)
 
+    def note(self, entry: Entry, rule: Rule, detail: str) -> None:
+        """Record that the CO broke a rule with a call."""
+        entry.notes = (*entry.notes, f"{rule}: {detail}")
+        with self._lock:
+            tally = self._violations.get(rule) or Violations(
+                rule, 0, entry.sequence, entry.rpc, detail
+            )
+            self._violations[rule] = tally._replace(times=tally.times + 1)
+
+    def violations(self) -> tuple[list[Violations], int]:
+        """Return the violations and the number of calls since `clear`, dropped calls included."""
+        with self._lock:
+            return list(self._violations.values()), len(self._ring) + self._forgotten
+
     def entries(self) -> list[Entry]:
         """Return the remembered calls, oldest first."""
         with self._lock:
@@ -145,6 +161,7 @@ class Journal:
             self._ring = deque(entry for entry in self._ring if not entry.ended)
             self._bytes = sum(len(entry.request_bytes) for entry in self._ring)
             self._forgotten = self._newest_forgotten = 0
+            self._violations.clear()
             return before - len(self._ring)
 
     def in_flight(self) -> int:

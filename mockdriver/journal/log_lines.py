@@ -38,7 +38,12 @@ def call_line(entry: Entry, log_format: LogFormat, epoch_seconds: float) -> str:
         return _e2e_line(entry, request, response)
     time = timestamp(epoch_seconds + entry.started_seconds)
     milliseconds = entry.duration_seconds * 1000
-    more = {"message": entry.message, "faults": entry.faults, "notes": entry.notes}
+    more = {
+        "message": entry.message,
+        "faults": entry.faults,
+        "notes": entry.notes,
+        "warnings": entry.warnings,
+    }
     more = {name: json_line(value) for name, value in more.items() if value}
     if log_format is LogFormat.JSON:
         return _object(

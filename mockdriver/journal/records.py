@@ -39,6 +39,7 @@ def record(call: Entry, epoch_seconds: float) -> dict[str, Any]:
             for made in call.cloud_calls
         ],
         "notes": list(call.notes),
+        "warnings": list(call.warnings),
     }
 
 

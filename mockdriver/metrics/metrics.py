@@ -133,6 +133,8 @@ class CallMetrics:
         method, code = _names(entry.request_type.DESCRIPTOR, entry.service, entry.rpc, entry.code)
         self._operations(driver_name, method, code).observe(entry.duration_seconds)
         for call in entry.cloud_calls:
+            if call.sent_by:  # A batch counts once, with the RPC that sent it.
+                continue
             outcome = call.error or "ok"
             self._cloud_calls(driver_name, call.api, outcome).observe(call.duration_seconds)
 

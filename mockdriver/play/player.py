@@ -115,7 +115,7 @@ def _by_the_control_api(session: StorySession, step: Step) -> Outcome:
         elif verb == "add_instance":
             for volume_id in request.published:
                 session.records.remember(request.id, volume_id, published=True)
-        elif verb == "expect_calls" and answer.problem:
+        elif verb in ("expect_calls", "verify_rules") and answer.problem:
             return Outcome(problem=answer.problem)
         elif verb == "list_calls":
             notes = dict.fromkeys(note for call in answer.calls for note in call.notes)

@@ -71,7 +71,10 @@ class CsiRouter(Router):
         for name, handlers in driver.handlers(self.node_id, self.role).items():
             pool = self.threads.identity if name == "Identity" else self.threads.csi
             methods = {rpc: _method(handler) for rpc, handler in handlers.items()}
-            self.add(csi_pb2.DESCRIPTOR.services_by_name[name].full_name, methods, pool)
+            service = csi_pb2.DESCRIPTOR.services_by_name[name].full_name
+            if lookup := methods.pop("ControllerGetNodeInfo", None):
+                self.add(service, {"ControllerGetNodeInfo": lookup}, self.threads.lookups)
+            self.add(service, methods, pool)
 
     def find(self, call: Any) -> Route | None:
         route = super().find(call)

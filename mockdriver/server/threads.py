@@ -135,6 +135,8 @@ class ServerThreads:
 
     def __init__(self, runtime: Runtime) -> None:
         self.csi = ThreadPool(runtime, "csi", CSI_THREADS, MAX_CALLS)
+        self.lookups = ThreadPool(runtime, "lookup", CSI_THREADS, MAX_CALLS)
+        """For ControllerGetNodeInfo, which can fill a whole pool while it waits for a batch."""
         self.identity = ThreadPool(runtime, "identity", CSI_THREADS, MAX_CALLS)
         self.control = ThreadPool(runtime, "control", CONTROL_THREADS, MAX_CALLS)
         self.health = ThreadPool(runtime, "health", 100, MAX_CALLS)
@@ -160,7 +162,7 @@ class ServerThreads:
 
     def are_idle(self) -> bool:
         """Return whether no CSI call is in flight. Shutdown does not wait for watchers."""
-        return self.csi.calls == self.identity.calls == 0
+        return self.csi.calls == self.lookups.calls == self.identity.calls == 0
 
     def close(self) -> None:
         for pool in self._pools:

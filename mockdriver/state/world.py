@@ -100,6 +100,7 @@ class World:
         """Let a scenario take the place of everything: all snapshots are forgotten, too."""
         with self._changing, self._driver_stopped(loaded, caller):
             self.cloud.load(loaded.start)
+            self.driver.rules.reset()
             self.mounts.put_back({}, self.driver.targets)
             self.driver.contents.keep_only(())
             self.faults.load(loaded.faults)
@@ -172,6 +173,7 @@ class World:
     def go_on_from(self, cloud: CloudSnapshot, mounts: MountsState) -> None:
         """Replace the cloud and the mount tables with an earlier state."""
         self.cloud.restore(cloud)
+        self.driver.rules.reset()
         self.mounts.put_back(mounts, self.driver.targets, self.driver.size_of)
         self.drop_contents()
 
@@ -218,6 +220,8 @@ class World:
             yield
             self.loaded = loaded
         finally:
-            self.driver = self._make_driver(self.loaded, self.mounts)
+            driver = self._make_driver(self.loaded, self.mounts)
+            driver.rules.continue_from(self.driver.rules)
+            self.driver = driver
             for switch in self._switches:
                 switch(self.driver, self.loaded)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Literal, Self, Unpack
@@ -170,6 +170,13 @@ class Driver(ServerProcess):
         `request={"volume_id": "pvc-1"}`.
         """
         return self.control.calls(rpc, **filter)
+
+    def verify_rules(self, *, ignore: Sequence[str] = ()) -> None:
+        """Raise CallsNotAsExpected, an AssertionError, if the CO has broken a rule of CSI.
+
+        `ignore` lists rules to tolerate, such as "unchanged-retry".
+        """
+        self.control.verify_rules(ignore=ignore)
 
     # --------------------------------------------------------------------------------------- state
 

@@ -84,7 +84,7 @@ def test_calls_that_run_at_once_record_their_own_cloud_calls() -> None:
     driver = RacingDriver(3, quotas={"describe_instances": Quota(delay_seconds=1)})
     for name in ("i-1", "i-2", "i-3"):
         driver.region.add_instance(name, slots=3)
-    driver.run(*[lambda name=name: driver.get_controller_info(name) for name in ("i-1", "i-2")])
+    driver.run(*[lambda name=name: driver.node_info(name) for name in ("i-1", "i-2")])
     for entry in driver.journal.entries():
-        node = entry.request()["node_id"]
+        node = entry.node_id
         assert [call.ids for call in entry.cloud_calls] == [(node,), (f"type-of-{node}",)]

@@ -183,4 +183,6 @@ def test_a_volume_is_created_with_them() -> None:
 def test_a_call_that_names_none_is_noted() -> None:
     driver = driver_with()
     assert modify(driver).ok
-    assert driver.journal.entries()[-1].notes == ("mutable_parameters: are required, got none",)
+    assert driver.journal.entries()[-1].notes == (
+        "required-field: mutable_parameters is required but empty",
+    )

@@ -9,7 +9,6 @@ from google.protobuf.message import Message
 
 from csi_spec import csi_pb2
 from mockdriver.driver.errors import InvalidField
-from mockdriver.driver.field_checks import check
 from mockdriver.driver.rpcs import RPCS
 from tests.driver.small_driver import Mode, capability, request_class
 
@@ -58,14 +57,12 @@ def test_a_required_field_that_is_missing_is_named(rpc: str, field: str) -> None
     request.ClearField(field)
     problem = problem_of(request, *row.required)
     assert problem is not None
-    assert problem.startswith(f"{field}: is required, got ")
+    assert problem.startswith(f"{field}: is required")
 
 
 def test_a_capacity_range_has_to_say_something() -> None:
     request = csi_pb2.CreateVolumeRequest(capacity_range=csi_pb2.CapacityRange())
-    assert problem_of(request) == (
-        "capacity_range: is empty, allowed: required_bytes, limit_bytes or both"
-    )
+    assert problem_of(request) == ("capacity_range: must set required_bytes or limit_bytes")
     request.capacity_range.limit_bytes = 1
     assert problem_of(request) is None
 
@@ -83,7 +80,7 @@ def test_the_key_of_a_secret_has_no_other_characters(rpc: str, key: str) -> None
     assert problem_of(sound) is None
     sound.secrets[key] = "hunter2"
     assert problem_of(sound) == (
-        f"secrets: the key {key!r} is not allowed, allowed: letters, digits, '-', '_' and '.'"
+        f"secrets: the key {key!r} may contain only letters, digits, '-', '_' and '.'"
     )
 
 
@@ -94,7 +91,7 @@ def test_a_capability_needs_an_access_type() -> None:
     request = csi_pb2.CreateVolumeRequest(volume_capabilities=[capability(), capability()])
     request.volume_capabilities[1].ClearField("mount")
     assert problem_of(request) == (
-        "volume_capabilities[1].access_type: is required, set either mount or block"
+        "volume_capabilities[1].access_type: is required; set either mount or block"
     )
 
 
@@ -105,7 +102,7 @@ def test_a_capability_needs_an_access_mode(access_mode: Any) -> None:
             block=csi_pb2.VolumeCapability.BlockVolume(), access_mode=access_mode
         )
     )
-    assert problem_of(request) == "volume_capability.access_mode.mode: is required, got UNKNOWN"
+    assert problem_of(request) == "volume_capability.access_mode.mode: is required"
 
 
 @pytest.mark.parametrize("mode", [-1, 8, 99, 2**31 - 1])

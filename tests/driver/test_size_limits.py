@@ -118,8 +118,7 @@ def answer_to(place: Place, size: int, folder: Path) -> tuple[str, str]:
 @pytest.mark.parametrize("place", PLACES, ids=str)
 def test_a_field_that_is_full_is_not_too_large(place: Place, tmp_path: Path) -> None:
     code, message = answer_to(place, place.limit, tmp_path)
-    assert "bytes, allowed are" not in message
-    assert "bytes in all, allowed are" not in message
+    assert "but the limit is" not in message
     assert code not in {"UNKNOWN", "INTERNAL"}
 
 
@@ -128,7 +127,7 @@ def test_a_field_with_a_byte_more_is_named(place: Place, tmp_path: Path) -> None
     code, message = answer_to(place, place.limit + 1, tmp_path)
     assert code == "INVALID_ARGUMENT"
     assert message.startswith(f"{place.path}: has {place.limit + 1} bytes")
-    assert f"allowed are {place.limit}" in message
+    assert f"the limit is {place.limit}" in message
     assert len(message) < 500
 
 

@@ -343,6 +343,20 @@ def expect(session: Session, words: Words) -> None:
     _call(session, "ExpectCalls", [json.dumps(data)])
 
 
+@_command(
+    "[ignore=RULE]...",
+    "ctl verify",
+    "ctl verify ignore=unchanged-retry ignore=exhausted-retry",
+    rpc="VerifyRules",
+)
+def verify(session: Session, words: Words) -> None:
+    """Assert that the CO has broken no rule of CSI.
+
+    Prints the first violation of each rule, and exits with 1 if there is any.
+    """
+    _call(session, "VerifyRules", words)
+
+
 # -------------------------------------------------------------------------------------- the server
 
 

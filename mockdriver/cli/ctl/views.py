@@ -310,6 +310,7 @@ def _call_row(call: Data) -> Row:
     if call["message"]:
         about.append(f"-> {call['message']}")
     about += [f"[spec violation: {item}]" for item in call["notes"]]
+    about += [f"[warning: {item}]" for item in call["warnings"]]
     return [
         str(call["sequence"]),
         call.get("start", "")[11:23],
@@ -337,6 +338,15 @@ def _expectation(answer: Data) -> None:
     _line(answer["problem"] or f"as expected: {counted(answer['count'], 'call')}")
     if answer["nearest"]:
         table(_HEADINGS, map(_call_row, answer["nearest"]))
+
+
+def _rules(answer: Data) -> None:
+    for line in answer["problem"].splitlines():
+        _line(line)
+    if answer["met"]:
+        ignored = sum(answer["violations"].values())
+        suffix = f" ({ignored} ignored)" if ignored else ""
+        _line(f"no spec violations in {counted(answer['count'], 'call')}{suffix}")
 
 
 def follow(calls: Iterable[Data], output: str) -> None:
@@ -367,6 +377,7 @@ _VIEWS: Mapping[str, Callable[[Any], None]] = {
     "ChangeInstance": _instance,
     "Detach": _detached,
     "ExpectCalls": _expectation,
+    "VerifyRules": _rules,
     "ExportScenario": _file,
     "GetInstance": _instance,
     "GetScenario": _file,

@@ -32,8 +32,9 @@ class PublishingRpcs(ControllerBase):
     def ControllerGetNodeInfo(
         self, request: csi_pb2.ControllerGetNodeInfoRequest, caller: RpcCaller
     ) -> csi_pb2.ControllerGetNodeInfoResponse:
-        description = self._ask(self._api.describe_instance, request.node_id, caller=caller)
-        type_ = self._client.type_of(description.instance, caller)
+        batch = self._context.config.batch_lookups
+        description = self._client.describe_instance(request.node_id, caller, batch=batch)
+        type_ = self._client.type_of(description.instance, caller, batch=batch)
         info = node_info.controller_flow(description, type_)
         return csi_pb2.ControllerGetNodeInfoResponse(
             max_volumes_per_node=info.max_volumes_per_node,

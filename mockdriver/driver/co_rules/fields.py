@@ -1,0 +1,44 @@
+"""Rules that can be checked from one request and the driver's capabilities."""
+
+from __future__ import annotations
+
+from mockdriver.cloud.errors import quoted
+from mockdriver.driver import capabilities as can
+from mockdriver.driver.co_rules.call import Call, Findings
+from mockdriver.journal.violations import Rule
+
+_GATED_FIELDS = {
+    ("CreateVolume", "accessibility_requirements"): can.VOLUME_ACCESSIBILITY_CONSTRAINTS,
+    ("CreateVolume", "mutable_parameters"): can.MODIFY_VOLUME,
+    ("ControllerPublishVolume", "readonly"): can.PUBLISH_READONLY,
+    ("GetCapacity", "accessible_topology"): can.VOLUME_ACCESSIBILITY_CONSTRAINTS,
+    ("CreateSnapshot", "accessibility_requirements"): can.SNAPSHOT_ACCESSIBILITY_CONSTRAINTS,
+    ("NodeStageVolume", "publish_context"): can.PUBLISH_UNPUBLISH_VOLUME,
+    ("NodePublishVolume", "publish_context"): can.PUBLISH_UNPUBLISH_VOLUME,
+    ("NodeGetInfo", "controller_get_node_info"): can.NODE_INFO_FROM_CONTROLLER,
+}
+"""Fields that the CO may set only if the plugin has a capability."""
+
+_REQUIRED_BUT_TOLERATED = {
+    "ControllerModifyVolume": "mutable_parameters",
+    "DeleteVolumeGroupSnapshot": "snapshot_ids",
+    "GetVolumeGroupSnapshot": "snapshot_ids",
+}
+"""csi-sanity omits these fields and does not expect INVALID_ARGUMENT."""
+
+
+def check(call: Call, capabilities: can.Capabilities) -> Findings:
+    required = _REQUIRED_BUT_TOLERATED.get(call.rpc)
+    if required is not None and not getattr(call.request, required):
+        yield Rule.REQUIRED_FIELD, f"{required} is required but empty"
+    for field, value in call.request.ListFields():
+        name = field.name
+        needed = _GATED_FIELDS.get((call.rpc, name))
+        if needed is not None and needed not in capabilities:
+            yield Rule.CAPABILITY, f"{name} is set, but the capability {needed} is off"
+        elif name.endswith("_path") and not value.startswith("/"):
+            yield Rule.ABSOLUTE_PATH, f"{name} {quoted(value)} is not absolute"
+        elif name == "accessibility_requirements" and not (value.requisite or value.preferred):
+            yield Rule.EMPTY_TOPOLOGY, f"{name} has neither requisite nor preferred topologies"
+        elif name == "reason" and not call.node_id:
+            yield Rule.FIELD_VALUE, "reason must not be set without node_id"

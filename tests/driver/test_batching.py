@@ -1,0 +1,125 @@
+"""Batched ControllerGetNodeInfo lookups, on virtual time with seeded thread schedules."""
+
+from functools import partial
+
+import pytest
+
+from mockdriver.cloud import Quota
+from mockdriver.driver import in_flight
+from mockdriver.faults.fault_model import FaultModel
+from tests.driver.racing_driver import RacingDriver
+from tests.driver.small_driver import Peer, add_untyped_instance, of
+
+NODES = [f"i-{number}" for number in range(1, 21)]
+
+
+@pytest.fixture(params=range(4))
+def fleet(request):
+    drivers = []
+
+    def make(**quota):
+        drivers.append(RacingDriver(request.param, quotas={"describe_instances": Quota(**quota)}))
+        for node in NODES:
+            add_untyped_instance(drivers[-1].region, node, boot_disk=f"boot-{node}")
+        return drivers[-1]
+
+    yield make
+    for driver in drivers:
+        driver.assert_at_rest()
+        for batcher in driver.driver.client._batchers.values():
+            assert (len(batcher._queue), batcher._calls_in_flight) == (0, 0)
+
+
+def lookups(driver, nodes=NODES, *, at=0, peer=None):
+    return [driver.later(at, partial(driver.get_controller_info, node, peer)) for node in nodes]
+
+
+def volumes(answer):
+    return [volume.volume_id for volume in of(answer).published_volumes]
+
+
+def test_lone_lookup_is_sent_at_once(fleet):
+    driver = fleet(delay_seconds=1)
+    assert driver.run_for_codes(*lookups(driver, ["i-1"])) == ["OK"]
+    assert (driver.runtime.now(), driver.cloud_calls()) == (1, {"describe_instances": 1})
+
+
+def test_waiting_lookups_share_a_call_and_get_their_own_results(fleet, monkeypatch):
+    monkeypatch.setattr(in_flight, "MAX_WAITING", 2)
+    driver = fleet(delay_seconds=1)
+    _, *answers = driver.run(*lookups(driver, ["i-1"]), *lookups(driver, NODES * 2, at=0.5))
+    assert list(map(volumes, answers)) == [[f"boot-{node}"] for node in NODES * 2]
+    assert driver.cloud_calls() == {"describe_instances": 2}
+    records = [call for entry in driver.journal.entries() for call in entry.cloud_calls]
+    assert len(records) == 41
+    assert [len(call.ids) for call in records if not call.sent_by] == [1, 20]
+
+
+def test_full_batches_are_sent_in_parallel(fleet):
+    driver = fleet(delay_seconds=1, max_ids=5)
+    codes = driver.run_for_codes(*lookups(driver, ["i-1"]), *lookups(driver, at=0.5))
+    assert set(codes) == {"OK"}
+    assert (driver.runtime.now(), driver.cloud_calls()) == (1.5, {"describe_instances": 5})
+
+
+def test_batches_get_through_a_rate_limit(fleet):
+    driver = fleet(burst=1, per_second=0.5, max_ids=5)
+    assert set(driver.run_for_codes(*lookups(driver))) == {"OK"}
+
+
+def test_each_lookup_gives_up_after_its_own_retry_period(fleet):
+    driver = fleet(burst=0, per_second=0)
+    codes = driver.run_for_codes(*lookups(driver, ["i-1"]), *lookups(driver, ["i-2"], at=15))
+    assert codes == ["UNAVAILABLE"] * 2
+    assert all(19 <= entry.duration_seconds <= 21 for entry in driver.journal.entries())
+
+
+def test_unknown_ids_fail_only_their_own_callers(fleet):
+    driver = fleet(delay_seconds=1)
+    unknown = [lookups(driver, [f"gone-{n}"], at=n / 2)[0] for n in range(20)]
+    answers = driver.run(*unknown, *lookups(driver, at=0.7))
+    assert [answer.code for answer in answers] == ["NOT_FOUND"] * 20 + ["OK"] * 20
+    assert all(answer.message.count("gone-") == 1 for answer in answers[:20])
+    assert max(e.duration_seconds for e in driver.journal.entries() if e.code == "OK") < 3
+
+
+def test_lookup_never_joins_a_call_that_started_before_it(fleet):
+    driver = fleet(delay_seconds=1)
+    publish = partial(driver.publish, driver.region.add_disk("new"))
+    _, late = driver.run(
+        *lookups(driver, ["i-1"]), driver.later(0.5, publish, driver.get_controller_info)
+    )
+    assert volumes(late) == ["boot-i-1", "new"]
+    assert driver.cloud_calls()["describe_instances"] == 2
+
+
+@pytest.mark.parametrize("cancel_at", [0.8, 1.5], ids=["queued", "sending"])
+def test_cancelled_sender_does_not_delay_its_batch(fleet, cancel_at):
+    driver, peer = fleet(delay_seconds=1), Peer()
+    codes = driver.run_for_codes(
+        *lookups(driver, ["i-1"]),
+        *lookups(driver, ["i-2"], at=0.2, peer=peer),
+        *lookups(driver, ["i-3"], at=0.4),
+        driver.silently(cancel_at, peer.hang_up),
+    )
+    assert (codes, driver.runtime.now()) == (["OK", "CANCELLED", "OK"], 2)
+
+
+def test_cloud_fault_affects_only_the_lookup_it_matches(fleet):
+    driver = fleet(delay_seconds=1)
+    driver.faults.create(FaultModel(cloud_api="describe_instances", node_id="i-1", code="INTERNAL"))
+    assert driver.run_for_codes(*lookups(driver)) == ["INTERNAL"] + ["OK"] * 19
+
+
+def test_nodes_do_not_share_calls(fleet):
+    driver = fleet(delay_seconds=1)
+    driver.run(*[partial(driver.node_info, node) for node in NODES])
+    assert driver.cloud_calls() == {"describe_instances": 20}
+
+
+def test_instance_type_lookups_are_batched_too(fleet):
+    driver = fleet()
+    driver.region.add_instance("typed", slots=3)
+    driver.region.api.set_quota("describe_types", Quota(delay_seconds=1))
+    assert set(driver.run_for_codes(*lookups(driver, ["typed"] * 20))) == {"OK"}
+    assert driver.cloud_calls()["describe_types"] <= 2

@@ -1,0 +1,227 @@
+"""Each CO rule is reported when it is broken, and only then."""
+
+import pytest
+
+from mockdriver.cloud import Disk
+from mockdriver.driver import capabilities as can
+from mockdriver.faults.fault_model import FaultModel
+from mockdriver.journal.violations import Rule
+from tests.driver.small_driver import GIB, capability, of
+from tests.driver.small_node import SmallNode
+
+
+@pytest.fixture
+def node(tmp_path):
+    """A node to which the CO has published vol-1 and vol-2."""
+    node = SmallNode(tmp_path)
+    for volume in "vol-1", node.attach("vol-2"):
+        of(node.driver.publish(volume))
+    return node
+
+
+def broken(node):
+    return {item.rule.value: item.times for item in node.driver.journal.violations()[0]}
+
+
+def inject(node, rpc, **fault):
+    node.driver.faults.create(FaultModel(rpc=rpc, times=1, **fault))
+
+
+def detach(node, node_id="i-1", **fields):
+    return node.driver.ask(
+        "ControllerUnpublishVolume", volume_id="vol-1", node_id=node_id, **fields
+    )
+
+
+def expand(node):
+    size = {"required_bytes": 9 * GIB}
+    return node.driver.ask("ControllerExpandVolume", volume_id="vol-1", capacity_range=size)
+
+
+def expand_on_node(node):
+    return node.driver.ask("NodeExpandVolume", volume_id="vol-1", volume_path=str(node.target))
+
+
+def publish_in_another_zone(node):
+    node.driver.operator.add_disk(Disk(id="far", zone="elsewhere"))
+    return node.driver.publish("far")
+
+
+def delete_group_member(node):
+    group = of(node.driver.ask("CreateVolumeGroupSnapshot", name="g", source_volume_ids=["vol-1"]))
+    [member] = group.group_snapshot.snapshots
+    return node.driver.ask("DeleteSnapshot", snapshot_id=member.snapshot_id)
+
+
+def drop_publish_context(node):
+    inject(node, "ControllerPublishVolume", reply={"publish_context": {"device": "sdb"}})
+    node.driver.publish("vol-1")
+    node.stage(publish_context={"device": "sdb"})
+    return node.publish()
+
+
+def drop_volume_context(node):
+    inject(node, "CreateVolume", when="after", reply={"volume.volume_context.pool": "a"})
+    return node.driver.publish(node.driver.new_volume())
+
+
+def ignore_failed_attach(node):
+    detach(node)
+    inject(node, "ControllerPublishVolume", when="after", code="UNAVAILABLE")
+    node.driver.publish("vol-1")
+    return node.stage()
+
+
+def ignore_failed_stage(node):
+    inject(node, "NodeStageVolume", when="after", code="UNAVAILABLE")
+    node.stage()
+    return node.publish()
+
+
+def ignore_failed_unpublish(node):
+    inject(node, "NodeUnpublishVolume", when="after", code="UNAVAILABLE")
+    node.use().unpublish()
+    return node.unstage()
+
+
+def retry_unimplemented(node):
+    inject(node, "Probe", code="UNIMPLEMENTED")
+    node.driver.call("Probe")
+    return node.driver.call("Probe")
+
+
+def retry_on_full_node(node):
+    node.driver.publish_new(7)
+    volume = node.driver.new_volume()
+    node.driver.publish(volume)
+    return node.driver.publish(volume)
+
+
+INVALID, PRECONDITION = "INVALID_ARGUMENT", "FAILED_PRECONDITION"
+UNKNOWN_KEY = {"requisite": [{"segments": {"rack": "1"}}]}
+VIOLATIONS = [
+    ("required-field", INVALID, lambda n: n.driver.delete("")),
+    ("required-field", PRECONDITION, lambda n: n.publish(staging="")),
+    ("required-field", "OK", lambda n: n.driver.ask("ControllerModifyVolume", volume_id="vol-1")),
+    ("size-limit", INVALID, lambda n: n.driver.create("x" * 129)),
+    ("field-value", INVALID, lambda n: n.driver.ask("ListVolumes", max_entries=-1)),
+    ("field-value", "OK", lambda n: detach(n, "", reason=77)),
+    ("absolute-path", INVALID, lambda n: n.stage(path="relative")),
+    ("directory-exists", PRECONDITION, lambda n: n.stage(path=n.pods / "missing")),
+    ("directory-exists", PRECONDITION, lambda n: n.stage() and n.publish(path=n.pods / "a/b")),
+    ("empty-topology", "OK", lambda n: n.driver.create("v", accessibility_requirements={})),
+    (
+        "topology-requirement",
+        INVALID,
+        lambda n: n.driver.create("v", accessibility_requirements=UNKNOWN_KEY),
+    ),
+    ("accessibility", PRECONDITION, publish_in_another_zone),
+    ("node-id", "NOT_FOUND", lambda n: n.driver.node_info() and n.driver.publish("vol-1", "host")),
+    ("volume-context", "OK", drop_volume_context),
+    ("publish-context", "OK", drop_publish_context),
+    ("publish-context", "OK", lambda n: n.stage(publish_context={"made": "up"})),
+    ("setup-order", PRECONDITION, lambda n: n.stage(node="i-2")),
+    ("setup-order", PRECONDITION, lambda n: n.publish()),
+    ("setup-order", "OK", lambda n: n.stage(n.attach("out-of-band"))),
+    ("setup-order", "OK", ignore_failed_attach),
+    ("setup-order", "OK", ignore_failed_stage),
+    ("setup-order", "NOT_FOUND", expand_on_node),
+    ("teardown-order", "OK", lambda n: n.use().unstage()),
+    ("teardown-order", "OK", lambda n: n.stage() and detach(n, "")),
+    ("teardown-order", "OK", lambda n: detach(n.use(), reason="NODE_CLEANUP_SUCCEEDED")),
+    ("teardown-order", "OK", ignore_failed_unpublish),
+    ("unique-path", "OK", lambda n: n.stage() and n.stage("vol-2")),
+    ("unique-path", "OK", lambda n: n.stage() and n.stage(path=n.pods)),
+    (
+        "unique-path",
+        "ALREADY_EXISTS",
+        lambda n: n.use().stage("vol-2", n.pods) and n.publish("vol-2", staging=n.pods),
+    ),
+    ("foreign-volume", "OK", lambda n: n.driver.unpublish(n.attach("out-of-band"))),
+    ("node-expansion", "OK", lambda n: expand(n) and n.use().unpublish()),
+    ("group-snapshot", INVALID, delete_group_member),
+    ("unchanged-retry", "OK", retry_unimplemented),
+    ("exhausted-retry", "RESOURCE_EXHAUSTED", retry_on_full_node),
+]
+WITHOUT_CAPABILITY = [
+    ("capability", can.PUBLISH_READONLY, lambda n: n.driver.publish("vol-1", readonly=True)),
+    ("capability", can.NODE_INFO_FROM_CONTROLLER, lambda n: n.driver.node_info(flagged=True)),
+    ("capability", can.PUBLISH_UNPUBLISH_VOLUME, lambda n: n.stage(publish_context={"a": "b"})),
+    ("offline-expansion", can.ONLINE, lambda n: n.driver.publish("vol-1") and expand(n)),
+    ("teardown-order", can.PUBLISH_UNPUBLISH_VOLUME, lambda n: n.use().driver.delete("vol-1")),
+    ("unchanged-retry", can.EXPAND_VOLUME, lambda n: expand(n) and expand(n)),
+]
+
+
+@pytest.mark.parametrize(("rule", "code", "misbehave"), VIOLATIONS)
+def test_violation_is_noted(node, rule, code, misbehave):
+    assert misbehave(node).code == code
+    assert broken(node) == {rule: 1}
+    assert node.driver.journal.entries()[-1].notes[0].startswith(f"{rule}: ")
+
+
+@pytest.mark.parametrize(("rule", "off", "misbehave"), WITHOUT_CAPABILITY)
+def test_violation_of_a_capability_is_noted(tmp_path, rule, off, misbehave):
+    node = SmallNode(tmp_path, switches={off: False})
+    misbehave(node)
+    assert broken(node) == {rule: 1}
+
+
+def test_every_rule_has_an_example():
+    assert {rule for rule, *_ in VIOLATIONS + WITHOUT_CAPABILITY} == set(Rule)
+
+
+def test_correct_lifecycle_with_retries_is_clean(node):
+    steps = [expand, SmallNode.stage, SmallNode.publish, expand_on_node, expand]
+    steps += [SmallNode.unpublish, SmallNode.unstage, detach, lambda n: n.driver.delete("vol-1")]
+    for step in steps:
+        inject(node, "*", when="after", code="UNAVAILABLE")
+        assert [step(node).code for _ in range(3)] == ["UNAVAILABLE", "OK", "OK"]
+    node.driver.publish("no-such-volume")
+    assert broken(node) == {}
+    assert list(node.driver.driver.rules._history.volumes) == ["vol-2"]
+
+
+@pytest.mark.parametrize("reason", ["NODE_CLEANUP_TIMEOUT", "NODE_OUT_OF_SERVICE", 77])
+def test_forced_detach_with_a_reason_is_allowed(node, reason):
+    of(detach(node.use(), reason=reason))
+    assert broken(node) == {}
+
+
+def test_co_is_not_blamed_for_the_cloud_or_for_faults(node):
+    node.driver.node_info()
+    node.driver.operator.detach("vol-2", "i-1")
+    assert node.stage("vol-2").code == PRECONDITION
+    inject(node, "NodeStageVolume", code="OK")
+    of(node.stage())
+    assert node.publish().code == PRECONDITION
+    node.driver.operator.terminate_instance("i-1")
+    assert node.driver.get_controller_info().code == "NOT_FOUND"
+    of(detach(node))
+    assert broken(node) == {}
+
+
+def test_retry_after_removing_the_cause_is_allowed(node):
+    assert node.driver.publish("vol-1", readonly=True).code == "ALREADY_EXISTS"
+    detach(node)
+    of(node.driver.publish("vol-1", readonly=True))
+    assert broken(node) == {}
+
+
+def test_context_keys_added_by_kubernetes_are_allowed(node):
+    added = {"storage.kubernetes.io/csiProvisionerIdentity": "1", "csi.storage.k8s.io/pod.uid": "2"}
+    fields = {"node_id": "i-1", "volume_capability": capability(), "volume_context": added}
+    of(node.driver.ask("ControllerPublishVolume", volume_id=node.driver.new_volume(), **fields))
+    assert broken(node) == {}
+
+
+def test_violations_outlive_their_journal_entries(node):
+    journal = node.driver.journal
+    journal.capacity = 1
+    node.publish()
+    node.driver.call("Probe")
+    assert [entry.notes for entry in journal.entries()] == [()]
+    [violation], calls = journal.violations()
+    assert (violation.sequence, violation.rpc, calls) == (3, "NodePublishVolume", 4)
+    journal.clear()
+    assert broken(node) == {}
