@@ -40,7 +40,7 @@ def banner(running: RunningServer) -> str:
         lines += grpcurl_lines(
             plan.endpoint,
             plan.node_id,
-            driver.id_of_volume(FIRST_VOLUME),
+            driver.id_of_volume(FIRST_VOLUME, plan.node_id),
             topology,
             driver.config.capabilities,
         )

@@ -237,9 +237,9 @@ class Store:
         return self._of_instances["type", name]
 
     def has_topology_key(self, key: str) -> bool:
-        """Return whether an instance or a type declares an extra topology key."""
+        """Return whether an instance or a type declares an extra topology key (in lowercase)."""
         return bool(self._of_instances["topology", key]) or any(
-            key in type_.topology
+            key in map(str.lower, type_.topology)
             for types in (self.instance_types, self.disk_types)
             for type_ in types
         )
@@ -431,7 +431,7 @@ def _instance_sums(instance: Instance) -> Iterator[tuple[Hashable, int]]:
     yield ("zone", instance.zone), 1
     yield ("type", instance.type), 1
     for key in instance.topology:
-        yield ("topology", key), 1
+        yield ("topology", key.lower()), 1
 
 
 def _disk_sums(disk: Disk) -> Iterator[tuple[Hashable, int]]:

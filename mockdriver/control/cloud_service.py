@@ -320,11 +320,12 @@ class CloudService:
             instance = described.instance
             if instance.type is not None:
                 store.instance_types[instance.type]  # one that has gone is not found
+            topology = self._world.driver.node_topology(instance, store.type_of(instance))
             return message(
                 pb.NodeInfo,
                 node_info.controller_flow(described, store.type_of(instance)),
                 node_id=instance.id,
-                accessible_topology=self._world.driver.topology_of_zone(instance.zone),
+                accessible_topology=dict(topology.segments) if topology else {},
             )
 
         return self._world.cloud.look(info)
@@ -412,6 +413,7 @@ class CloudService:
             immediately=request.immediately,
             force=request.force,
             make=True,
+            any_zone=not self._world.driver.has_topology,
         )
         if request.wait:
             settled = self._operator.wait_until_settled(made, caller)

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from enum import StrEnum
+from functools import cache
 
 from csi_spec import csi_pb2
-from mockdriver.cloud import Cloud, DiskDescription
-from mockdriver.cloud.errors import DiskNotFound
-from mockdriver.driver.capabilities import Capabilities
+from mockdriver.cloud import Cloud, DiskDescription, Instance, InstanceState, InstanceType
+from mockdriver.cloud.api import ClientToken
+from mockdriver.cloud.errors import DiskNotFound, quoted
+from mockdriver.cloud.resources import GIB, NO_TAGS
+from mockdriver.driver.capabilities import VOLUME_ACCESSIBILITY_CONSTRAINTS, Capabilities
 from mockdriver.driver.cloud_client import CloudClient
+from mockdriver.driver.errors import NodeStopped
 from mockdriver.driver.in_flight import RpcCaller
 from mockdriver.driver.mounts.contents import Contents
 from mockdriver.driver.mounts.directory_targets import DirectoryTargets
@@ -20,7 +24,9 @@ from mockdriver.driver.mounts.targets import Targets
 from mockdriver.driver.topology import TopologyKeys
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.runtime import Runtime
+from mockdriver.scenario.codec import record
 from mockdriver.scenario.driver_model import DEFAULT_MUTABLE_PARAMETERS, DEFAULT_NAME
+from mockdriver.scenario.providers.profile import provider
 from mockdriver.validation.kinds import MAX_CSI_BYTES
 
 
@@ -36,7 +42,7 @@ class NodeInfoReply(StrEnum):
 class DriverConfig:
     """How the driver behaves; `name` is the CSI plugin name.
 
-    Without `topology_keys` they are made of the name. `mutable_parameters` are the keys that
+    `topology_keys` override those of the provider. `mutable_parameters` are the keys that
     ControllerModifyVolume knows. `targets` and `contents` outlive the driver.
     """
 
@@ -48,6 +54,8 @@ class DriverConfig:
     contents: Contents = field(default_factory=Contents)
     mutable_parameters: tuple[str, ...] = DEFAULT_MUTABLE_PARAMETERS
     topology_keys: TopologyKeys | None = None
+    size_unit_bytes: int = GIB
+    error_mapping: str = "spec"
     node_credentials: bool = True
     batch_lookups: bool = True
     max_volume_id_bytes: int = MAX_CSI_BYTES
@@ -67,13 +75,35 @@ class DriverContext:
         self.config = config
         self.cloud = cloud
         self.client = CloudClient(cloud, runtime, faults)
-        self.topology_keys = config.topology_keys or TopologyKeys.generic(config.name)
+        self.has_topology = VOLUME_ACCESSIBILITY_CONSTRAINTS in config.capabilities
         self.mounts = mounts
         self.targets = config.targets
         self.contents = config.contents
 
-    def topology(self, zone: str) -> csi_pb2.Topology:
-        return self.topology_keys.of_zone(zone, self.cloud.region)
+    @property
+    def topology_keys(self) -> TopologyKeys:
+        # Not fixed at start-up: a state file can replace the cloud, and with it the provider.
+        return self.config.topology_keys or _default_keys(
+            self.cloud.settings.provider, self.config.name
+        )
+
+    def topology(self, zone: str, extra: Mapping[str, str] = NO_TAGS) -> csi_pb2.Topology:
+        """Return a zone's topology with extra segments, which never replace zone or region."""
+        topology = self.topology_keys.of_zone(zone, self.cloud.region)
+        return csi_pb2.Topology(segments={**extra, **topology.segments}) if extra else topology
+
+    def node_topology(self, instance: Instance, type_: InstanceType) -> csi_pb2.Topology | None:
+        """Return what a node reports. CSI forbids a topology without the topology capability."""
+        if not self.has_topology:
+            return None
+        return self.topology(instance.zone, {**type_.topology, **instance.topology})
+
+    def require_running(self, node_id: str | None) -> None:
+        instance = self.cloud.look(lambda store: store.instances.get(node_id or ""))
+        if instance is not None and instance.state is InstanceState.STOPPED:
+            raise NodeStopped(
+                f"the node plugin is down because instance {quoted(instance.id)} is stopped"
+            )
 
     def size_of(self, disk_id: str) -> int:
         """Return a disk's size in bytes, without a cloud API call."""
@@ -88,17 +118,34 @@ class DriverContext:
         return description
 
     @contextmanager
-    def copies(self, kind: str, source_ids: Sequence[str]) -> Iterator[list[str]]:
-        """Give what is on disks or snapshots to new ids, one for each.
+    def copies(
+        self, kind: str, source_ids: Sequence[str], token: ClientToken, zones: Sequence[str] = ()
+    ) -> Iterator[list[str]]:
+        """Copy the contents of disks or snapshots to new ids, which the block then creates.
 
-        The copy comes first, so that nobody sees a volume, or a snapshot, that is not whole. What
-        the block then does not make has no contents either.
+        Copying comes first, so that no incomplete resource is ever visible. The copies are removed
+        unless the cloud commits `token`, which it may do and still report an error.
         """
-        ids = [self.cloud.fresh_id(kind) for _ in source_ids]
+        ids = [self.cloud.fresh_id(kind, zones) for _ in source_ids]
         try:
             self.contents.copy(dict(zip(source_ids, ids, strict=True)))
             yield ids
-        except BaseException:
-            for id in ids:
+        finally:
+            for id in () if token.committed else ids:
                 self.contents.remove(id)
-            raise
+
+    @contextmanager
+    def deleting(self, ids: Sequence[str]) -> Iterator[ClientToken]:
+        """Yield a token to delete disks or snapshots; remove their contents if it commits."""
+        token = ClientToken()
+        try:
+            yield token
+        finally:
+            for id in ids if token.committed else ():
+                self.contents.remove(id)
+
+
+@cache
+def _default_keys(provider_name: str, driver_name: str) -> TopologyKeys:
+    keys = provider(provider_name).topology_keys
+    return TopologyKeys.generic(driver_name) if keys is None else record(TopologyKeys, keys)

@@ -80,12 +80,14 @@ class Driver(DriverContext):
     def topology_of_zone(self, zone: str) -> Mapping[str, str]:
         return dict(self.topology(zone).segments)
 
-    def id_of_volume(self, name: str) -> str:
+    def id_of_volume(self, name: str, node_id: str | None = None) -> str:
         """Return the id of the volume that CreateVolume made, or would make next, for a name."""
         present = self.cloud.look(lambda store: store.disks_tagged((NAME_TAG, name)))
         if present:
             return present[0].id
-        return self.cloud.look(lambda store: store.next_id("vol", self.cloud.core.run_id))[1]
+        with self.cloud.core as store:
+            zones = [store.instances[node_id].zone] if node_id else []
+            return store.next_id("vol", self.cloud.core.run_id, zones)[1]
 
     def handlers(self, node_id: str | None, role: Role = Role.ALL) -> dict[str, Handlers]:
         """Return the handlers of a socket, by service and RPC name."""

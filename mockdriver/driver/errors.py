@@ -76,6 +76,10 @@ class TooManyWaiting(DriverError):
     """So many calls wait that one more could keep others from being answered."""
 
 
+class NodeStopped(DriverError):
+    """The node's instance is stopped, so its plugin cannot respond."""
+
+
 class PatienceExhausted(DriverError):
     """The cloud throttled a call longer than the driver's client waits."""
 

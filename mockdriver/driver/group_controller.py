@@ -54,10 +54,7 @@ class GroupControllerService:
     ) -> csi_pb2.DeleteVolumeGroupSnapshotResponse:
         found = self._find(request, caller)
         if found:
-            ids = [snapshot.id for snapshot in found]
-            self._ask(self._api.delete_snapshots, ids, caller=caller)
-            for id in ids:
-                self._context.contents.remove(id)
+            snapshots.delete(self._context, [snapshot.id for snapshot in found], caller)
         return csi_pb2.DeleteVolumeGroupSnapshotResponse()
 
     def GetVolumeGroupSnapshot(

@@ -1,4 +1,4 @@
-"""What CreateVolume asks for: a size in whole GiB, the parameters, and what is on it first.
+"""What CreateVolume asks for: a size, the parameters, and what is on it first.
 
 The driver understands one of the parameters and remembers all.
 """
@@ -11,10 +11,10 @@ from collections.abc import Mapping
 from csi_spec import csi_pb2
 from mockdriver.cloud import Disk
 from mockdriver.cloud.errors import quoted
+from mockdriver.cloud.resources import GIB, Gib, size_text, to_gib
 from mockdriver.driver.errors import CapacityOutOfRange, InvalidField
 from mockdriver.journal.violations import Rule
 
-GIB = 1024**3
 DEFAULT_SIZE_GIB = 10
 
 MAX_ATTACHMENTS = "max_attachments"
@@ -86,32 +86,37 @@ def source_of(disk: Disk) -> csi_pb2.VolumeContentSource:
     return source
 
 
-def choose_size_gib(wanted: csi_pb2.CapacityRange, default_gib: int = DEFAULT_SIZE_GIB) -> int:
-    """Return the size of a new disk for a capacity range, the default where it leaves the choice.
+def choose_size_gib(
+    wanted: csi_pb2.CapacityRange, default_gib: Gib = DEFAULT_SIZE_GIB, unit_bytes: int = GIB
+) -> Gib:
+    """Return the smallest multiple of the unit that holds `required_bytes`, or else the default.
 
-    The smallest whole number of GiB that holds `required_bytes`, within `limit_bytes` (CSI spec,
-    CapacityRange). Raises InvalidField, and CapacityOutOfRange if no whole number fits.
+    The result is within `limit_bytes` (CSI spec, CapacityRange). Raises InvalidField, and
+    CapacityOutOfRange if no multiple fits.
     """
     check_range(wanted)
     required, limit = wanted.required_bytes, wanted.limit_bytes
-    size_gib = -(-required // GIB) if required else default_gib
-    if limit and size_gib * GIB > limit:
-        if required or limit < GIB:
+    size_bytes = required or int(default_gib * GIB)
+    size_bytes += -size_bytes % unit_bytes
+    if 0 < limit < size_bytes:
+        if required or limit < unit_bytes:
             raise CapacityOutOfRange(
-                f"capacity_range: disks have whole GiB, none between {required} and {limit} bytes"
+                f"capacity_range: no multiple of {size_text(to_gib(unit_bytes))} is between "
+                f"{required} and {limit} bytes; set driver.size_unit_bytes or "
+                "--size-unit-bytes to 1 to allow any size"
             )
-        size_gib = limit // GIB
-    return size_gib
+        size_bytes = limit - limit % unit_bytes
+    return to_gib(size_bytes)
 
 
-def holds(size_gib: int, wanted: csi_pb2.CapacityRange) -> bool:
+def holds(size_gib: Gib, wanted: csi_pb2.CapacityRange) -> bool:
     """Tell whether a disk of this size lies in the capacity range; raises InvalidField."""
     check_range(wanted)
     size_bytes = size_gib * GIB
     return wanted.required_bytes <= size_bytes and not 0 < wanted.limit_bytes < size_bytes
 
 
-def expanded_gib(size_gib: int, wanted: csi_pb2.CapacityRange) -> int:
+def expanded_gib(size_gib: Gib, wanted: csi_pb2.CapacityRange, unit_bytes: int = GIB) -> Gib:
     """Return the size that a disk has to have then: its own if that is in the range.
 
     Raises InvalidField, and CapacityOutOfRange, also where it would have to shrink.
@@ -120,9 +125,9 @@ def expanded_gib(size_gib: int, wanted: csi_pb2.CapacityRange) -> int:
         return size_gib
     if wanted.required_bytes <= size_gib * GIB:
         raise CapacityOutOfRange(
-            f"capacity_range.limit_bytes: the volume has {size_gib} GiB, and none can shrink"
+            f"capacity_range.limit_bytes: the volume cannot shrink from {size_text(size_gib)}"
         )
-    return choose_size_gib(wanted)
+    return choose_size_gib(wanted, unit_bytes=unit_bytes)
 
 
 def check_range(wanted: csi_pb2.CapacityRange) -> None:

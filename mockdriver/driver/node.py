@@ -8,7 +8,8 @@ from typing import Any
 from csi_spec import csi_pb2
 from mockdriver.cloud import Attachment, AttachmentState, Disk
 from mockdriver.cloud.errors import DiskNotFound, quoted
-from mockdriver.driver import access, health, inline_volumes, new_volumes, node_info
+from mockdriver.cloud.resources import size_text
+from mockdriver.driver import access, health, inline_volumes, new_volumes, node_info, recent_writes
 from mockdriver.driver.capabilities import (
     EXPAND_VOLUME,
     NODE_INFO_FROM_CONTROLLER,
@@ -77,10 +78,11 @@ class NodeService:
             )
         node_id, client, cloud = self._node_id, self._context.client, self._context.cloud
         if self._context.config.node_credentials:
+            writes = recent_writes.of_node(cloud, node_id)
             description = client.describe_instance(node_id, caller)
             instance = description.instance
             type_ = client.type_of(instance, caller)
-            limit = node_info.plain_flow(description, type_)
+            limit = node_info.plain_flow(recent_writes.apply(writes, description), type_)
         else:
             # Instance metadata gives the zone and type, and the driver ships a table of types.
             instance = cloud.look(lambda store: store.instances[node_id])
@@ -89,7 +91,7 @@ class NodeService:
         return csi_pb2.NodeGetInfoResponse(
             node_id=self._node_id,
             max_volumes_per_node=limit,
-            accessible_topology=self._context.topology(instance.zone),
+            accessible_topology=self._context.node_topology(instance, type_),
         )
 
     def NodeStageVolume(
@@ -195,11 +197,13 @@ class NodeService:
             self._refuse_modes(request.volume_capability)
         disk, path, use = self._at_path(request, caller)
         _require_expandable(request, disk, use)
-        size_gib = new_volumes.expanded_gib(disk.size_gib, request.capacity_range)
+        size_gib = new_volumes.expanded_gib(
+            disk.size_gib, request.capacity_range, self._context.config.size_unit_bytes
+        )
         if size_gib > disk.size_gib:
             if EXPAND_VOLUME in self._capabilities:
                 raise CapacityOutOfRange(
-                    f"capacity_range: the volume has {disk.size_gib} GiB; "
+                    f"capacity_range: the volume has {size_text(disk.size_gib)}; "
                     "call ControllerExpandVolume first"
                 )
             if not self._context.config.node_credentials:
@@ -308,6 +312,7 @@ class NodeService:
 
         The volume's device has to be there, and no mode asks for more nodes than it can be on.
         """
+        self._context.require_running(self._node_id)  # again, now that the mount table is locked
         access.refuse_past_volume(disk, capability)
         if PUBLISH_UNPUBLISH_VOLUME not in self._capabilities:
             return

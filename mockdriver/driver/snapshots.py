@@ -6,10 +6,10 @@ from typing import Any
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import DiskSnapshot
+from mockdriver.cloud.api import ClientToken
 from mockdriver.driver.capabilities import SNAPSHOT_ACCESSIBILITY_CONSTRAINTS
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.in_flight import RpcCaller
-from mockdriver.driver.new_volumes import GIB
 
 NAME_TAG = "csi-snapshot-name"
 GROUP_TAG = "csi-group-snapshot"
@@ -23,16 +23,26 @@ def take(
     """Take snapshots of volumes at one moment; raises DiskNotFound."""
     for volume_id in volume_ids:
         context.describe_volume(volume_id, caller)
-    create = context.cloud.api.create_snapshots
-    with context.copies("snap", volume_ids) as ids:
-        return context.client.call(create, volume_ids, caller=caller, ids=ids, **options)
+    create, token = context.cloud.api.create_snapshots, ClientToken()
+    with context.copies("snap", volume_ids, token) as ids:
+        return context.client.call_with_token(
+            token, create, volume_ids, caller=caller, ids=ids, **options
+        )
+
+
+def delete(context: DriverContext, ids: list[str], caller: RpcCaller) -> None:
+    """Delete snapshots and their contents; raises DiskSnapshotNotFound."""
+    with context.deleting(ids) as token:
+        context.client.call_with_token(
+            token, context.cloud.api.delete_snapshots, ids, caller=caller
+        )
 
 
 def message_of(context: DriverContext, snapshot: DiskSnapshot) -> csi_pb2.Snapshot:
     message = csi_pb2.Snapshot(
         snapshot_id=snapshot.id,
         source_volume_id=snapshot.disk,
-        size_bytes=snapshot.size_gib * GIB,
+        size_bytes=snapshot.size_bytes,
         ready_to_use=snapshot.pending is None,
         group_snapshot_id=snapshot.tags.get(GROUP_TAG, ""),
     )

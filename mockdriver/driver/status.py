@@ -7,14 +7,18 @@ of its section "Error Scheme".
 from __future__ import annotations
 
 import logging
+from collections.abc import Mapping
 
 import grpc
 
 from mockdriver.cloud import errors as cloud
 from mockdriver.driver import errors as driver
 from mockdriver.faults.errors import InjectedFailure
+from mockdriver.scenario.providers.profile import provider
 
 Code = grpc.StatusCode
+
+Codes = Mapping[type[Exception], grpc.StatusCode]
 
 CODES: dict[type[Exception], grpc.StatusCode] = {
     driver.InvalidField: Code.INVALID_ARGUMENT,
@@ -30,6 +34,7 @@ CODES: dict[type[Exception], grpc.StatusCode] = {
     driver.OffsetOutOfRange: Code.OUT_OF_RANGE,
     driver.NoAccessibleZone: Code.RESOURCE_EXHAUSTED,
     driver.DriverStopped: Code.UNAVAILABLE,
+    driver.NodeStopped: Code.UNAVAILABLE,
     driver.PatienceExhausted: Code.UNAVAILABLE,
     driver.TooManyWaiting: Code.UNAVAILABLE,
     driver.AttachmentChanged: Code.ABORTED,
@@ -74,7 +79,16 @@ itself, and a CO would take that for a full node. Escaped, a character can be 12
 _log = logging.getLogger("mockdriver.driver")
 
 
-def status_of(error: Exception, rpc: str) -> tuple[grpc.StatusCode, str]:
+def codes_of(error_mapping: str) -> Codes:
+    """Return the table with the deviations of a provider's real driver, if any."""
+    deviations = provider(error_mapping).error_codes
+    codes = CODES | {getattr(cloud, name): Code[code] for name, code in deviations.items()}
+    if "Throttled" in deviations:
+        codes[driver.PatienceExhausted] = codes[cloud.Throttled]
+    return codes
+
+
+def status_of(error: Exception, rpc: str, codes: Codes = CODES) -> tuple[grpc.StatusCode, str]:
     """Return the code and the message that answer `error`.
 
     What a fault injects has its own code. Another error outside the table is a bug of ours: its
@@ -82,7 +96,7 @@ def status_of(error: Exception, rpc: str) -> tuple[grpc.StatusCode, str]:
     """
     if isinstance(error, InjectedFailure):
         return grpc.StatusCode[error.code], str(error)
-    code = CODES.get(type(error))
+    code = codes.get(type(error))
     if code is not None:
         return code, cut(str(error))
     _log.error("%s failed for a reason that has no code", rpc, exc_info=error)

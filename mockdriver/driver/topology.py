@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
 from csi_spec import csi_pb2
@@ -24,6 +24,11 @@ class TopologyKeys:
 
     zone: str
     region: str | None = None
+    zone_aliases: tuple[str, ...] = ()
+
+    @property
+    def names(self) -> list[str]:
+        return [key for key in (self.zone, *self.zone_aliases, self.region) if key]
 
     @classmethod
     def generic(cls, driver_name: str) -> TopologyKeys:
@@ -37,16 +42,24 @@ class TopologyKeys:
 
     def of_zone(self, zone: str, region: str) -> csi_pb2.Topology:
         """Return the topology of a zone. A key without a value is left out, never empty."""
-        segments = ((self.zone, zone), (self.region, region))
+        segments = (
+            (self.zone, zone),
+            (self.region, region),
+            *((key, zone) for key in self.zone_aliases),
+        )
         return csi_pb2.Topology(segments={key: value for key, value in segments if key and value})
 
-    def check(self, requirement: csi_pb2.TopologyRequirement) -> None:
+    def check(
+        self,
+        requirement: csi_pb2.TopologyRequirement,
+        is_extra: Callable[[str], bool] = lambda _: False,
+    ) -> None:
         """Raise InvalidField for a requirement that breaks a rule of CSI, or has unknown keys."""
         field = "accessibility_requirements"
         requisite, preferred = _distinct(requirement.requisite), _distinct(requirement.preferred)
-        known = [key for key in (self.zone, self.region) if key]
+        known = self.names
         for key in dict.fromkeys(key for item in (*requisite, *preferred) for key, _ in item):
-            if key not in map(str.lower, known):
+            if key not in map(str.lower, known) and not is_extra(key):
                 raise InvalidField(
                     field,
                     f"unknown topology key {quoted(key)}, allowed: {', '.join(known)}",

@@ -193,7 +193,7 @@ def _topology_of_node(session: StorySession, node_id: str) -> Mapping[str, str] 
         if error.error not in ("InstanceNotFound", "InstanceTypeNotFound"):
             raise
         return None
-    return dict(info.accessible_topology)
+    return dict(info.accessible_topology) or None
 
 
 def _topology_of_zone(session: StorySession, wanted: str) -> Mapping[str, str]:

@@ -16,7 +16,13 @@ ATTACHMENT = Attachment(number=7, disk=LONG, instance=LONG, state=AttachmentStat
 @pytest.mark.parametrize("kind", CloudError.__subclasses__(), ids=lambda kind: kind.__name__)
 def test_a_message_is_one_short_line(kind: Any) -> None:
     types = get_type_hints(kind, vars(errors))
-    samples: dict[Any, Any] = {str: LONG, int: 7, int | str: LONG, Attachment: ATTACHMENT}
+    samples: dict[Any, Any] = {
+        str: LONG,
+        int: 7,
+        int | float: 0.5,
+        int | str: LONG,
+        Attachment: ATTACHMENT,
+    }
     given = {name: samples.get(types[name], [LONG] * 100) for name in kind._fields}
     # Words of the cloud's own are as they are.
     given |= {name: "word" for name in ("api", "kind", "reason", "zones") if name in given}

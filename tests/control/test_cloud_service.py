@@ -45,6 +45,7 @@ def problems(world: SmallWorld, rpc: str, **fields: Any) -> list[tuple[str, str]
 
 def test_the_cloud_at_a_glance(world: SmallWorld) -> None:
     assert world.data("Cloud.GetCloud") == {
+        "provider": "generic",
         "region": "region-1",
         "zones": ["zone-a", "zone-b"],
         "capacity_gib": "1048576",
@@ -74,7 +75,7 @@ def test_zones_come_and_go(world: SmallWorld) -> None:
 
 def test_types_come_change_and_go(world: SmallWorld) -> None:
     added = world.data("Cloud.AddInstanceType", instance_type={"name": "new", "slots": 9})
-    shares = {"network_interfaces_share_slots": False}
+    shares = {"network_interfaces_share_slots": False, "gpus": "0", "local_disks": "0"}
     assert added == {"name": "new", "slots": "9", "boot_disk_uses_slot": True, **shares}
     changed = world.data("Cloud.ChangeInstanceType", name="new", boot_disk_uses_slot=False)
     assert changed == {"name": "new", "slots": "9", "boot_disk_uses_slot": False, **shares}
@@ -96,6 +97,7 @@ def test_an_instance_shows_who_uses_its_slots(world: SmallWorld) -> None:
     attachments = shown.pop("attachments")
     assert shown == {
         "id": "i-1",
+        "state": "running",
         "type": "small",
         "zone": "zone-a",
         "network_interfaces": ["i-1-eni-1"],
@@ -164,6 +166,7 @@ def test_an_instance_has_one_interface_and_the_regions_default_zone(world: Small
     added = world.data("Cloud.AddInstance", id="i-9")
     assert added == {
         "id": "i-9", "type": "", "zone": "zone-a", "network_interfaces": ["i-9-eni-1"],
+        "state": "running",
     }  # fmt: skip
     none = world.data("Cloud.AddInstance", id="i-8", network_interface_count=0)
     assert "network_interfaces" not in none
@@ -455,7 +458,7 @@ def test_attachments_are_listed_by_instance_by_disk_and_all(world: SmallWorld) -
 
 def test_what_only_answers_have_is_refused_in_requests(world: SmallWorld) -> None:
     assert problems(world, "Cloud.ChangeInstance", id="i-1", slots=3, attached=["d"]) == [
-        ("slots", "cannot be changed so"), ("attached", "cannot be changed so"),
+        ("slots", "cannot be changed"), ("attached", "cannot be changed"),
     ]  # fmt: skip
     assert problems(world, "Cloud.AddInstance", id="i-9", slot_users=3)[0][0] == "slot_users"
     assert problems(world, "Cloud.AddDisk", id="d", instances=["i-1"])[0][0] == "instances"

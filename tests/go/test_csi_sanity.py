@@ -98,6 +98,17 @@ def test_all_specs_pass_in_any_order_again_and_again(
         assert left == ([".mockdriver"] if mounts == "bind" else [])
 
 
+@pytest.mark.parametrize("mounts", ["directory", pytest.param("bind", marks=pytest.mark.mounts)])
+@pytest.mark.parametrize("size", [100 * 2**20, 10 * 10**9], ids=["100MiB", "10GB"])
+def test_all_specs_pass_with_byte_sizes(csi_sanity: Path, mounts: str, size: int) -> None:
+    flags = ["--scenario", "csi-sanity", "--node-mounts", mounts, "--size-unit-bytes", "1"]
+    with (
+        own_mounts() if mounts == "bind" else nullcontext(),
+        serving(*flags, variables={"PYTHONIOENCODING": "utf-8"}) as server,
+    ):
+        assert check(csi_sanity, server, f"--csi.testvolumesize={size}") == ALL_PASS
+
+
 def test_all_specs_pass_with_what_a_user_chooses_and_no_secret_is_told(csi_sanity: Path) -> None:
     with serving("--scenario", "csi-sanity") as server:
         flags = [

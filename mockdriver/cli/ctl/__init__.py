@@ -219,6 +219,24 @@ def detach(session: Session, words: Words) -> None:
     _call(session, "Detach", words)
 
 
+@_command("INSTANCE", rpc="StopInstance")
+def stop(session: Session, words: Words) -> None:
+    """Stop an instance, keeping its attachments."""
+    _call(session, "StopInstance", words)
+
+
+@_command("INSTANCE", rpc="StartInstance")
+def start(session: Session, words: Words) -> None:
+    """Start a stopped instance."""
+    _call(session, "StartInstance", words)
+
+
+@_command("INSTANCE", rpc="RebootInstance")
+def reboot(session: Session, words: Words) -> None:
+    """Reboot an instance, dropping its mounts."""
+    _call(session, "RebootInstance", words)
+
+
 # -------------------------------------------------------------------------------- what goes wrong
 
 

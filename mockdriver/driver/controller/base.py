@@ -11,10 +11,8 @@ from mockdriver.cloud import (
 from mockdriver.driver import access, new_volumes
 from mockdriver.driver.capabilities import (
     SINGLE_NODE_MULTI_WRITER,
-    VOLUME_ACCESSIBILITY_CONSTRAINTS,
 )
 from mockdriver.driver.context import DriverContext
-from mockdriver.driver.new_volumes import GIB
 
 
 class ControllerBase:
@@ -26,12 +24,19 @@ class ControllerBase:
 
     def _volume_of(self, disk: Disk) -> csi_pb2.Volume:
         """Return a disk as CSI's volume; its id is the disk's, byte for byte."""
-        volume = csi_pb2.Volume(volume_id=disk.id, capacity_bytes=disk.size_gib * GIB)
+        volume = csi_pb2.Volume(volume_id=disk.id, capacity_bytes=disk.size_bytes)
         source = new_volumes.source_of(disk)
         if source.WhichOneof("type") is not None:
             volume.content_source.CopyFrom(source)
-        if VOLUME_ACCESSIBILITY_CONSTRAINTS in self._capabilities:
-            volume.accessible_topology.append(self._context.topology(disk.zone))
+        if self._context.has_topology:
+            name = disk.type
+            type_ = (
+                self._context.cloud.look(lambda store: store.disk_types.get(name)) if name else None
+            )
+            for zone in disk.zones:
+                volume.accessible_topology.append(
+                    self._context.topology(zone, type_.topology if type_ else {})
+                )
         return volume
 
     def _refuse_unknown_modes(

@@ -10,20 +10,21 @@ from mockdriver.cloud import (
     Disk,
     DiskSnapshot,
 )
+from mockdriver.cloud.api import ClientToken
 from mockdriver.cloud.errors import (
     DiskNotFound,
     DiskSnapshotElsewhere,
     ZoneFull,
     quoted,
 )
-from mockdriver.driver import access, new_volumes, topology
+from mockdriver.cloud.resources import size_text
+from mockdriver.driver import access, disk_types, new_volumes, placement, topology
 from mockdriver.driver.capabilities import (
     CLONE_VOLUME,
     CREATE_DELETE_SNAPSHOT,
     MODIFY_VOLUME,
     NODE_EXPAND_VOLUME,
     ONLINE,
-    VOLUME_ACCESSIBILITY_CONSTRAINTS,
 )
 from mockdriver.driver.controller.base import ControllerBase
 from mockdriver.driver.errors import (
@@ -33,7 +34,7 @@ from mockdriver.driver.errors import (
     NotUsable,
 )
 from mockdriver.driver.in_flight import RpcCaller
-from mockdriver.driver.new_volumes import DEFAULT_SIZE_GIB, GIB, choose_size_gib
+from mockdriver.driver.new_volumes import DEFAULT_SIZE_GIB, choose_size_gib
 from mockdriver.journal.violations import Rule
 
 
@@ -70,9 +71,10 @@ class ProvisioningRpcs(ControllerBase):
                 f"volume {quoted(request.volume_id)} is still staged or published on node "
                 f"{quoted(nodes[0])}"
             )
-        with suppress(DiskNotFound):
-            self._ask(self._api.delete_disk, request.volume_id, caller=caller)
-            self._context.contents.remove(request.volume_id)
+        with suppress(DiskNotFound), self._context.deleting([request.volume_id]) as token:
+            self._client.call_with_token(
+                token, self._api.delete_disk, request.volume_id, caller=caller
+            )
         return csi_pb2.DeleteVolumeResponse()
 
     def _check_new(self, request: csi_pb2.CreateVolumeRequest) -> None:
@@ -92,7 +94,7 @@ class ProvisioningRpcs(ControllerBase):
         self._refuse_unknown_modes(request.volume_capabilities)
         self._context.contents.check(request.volume_capabilities)
         if self._has_requirements(request):
-            self._context.topology_keys.check(request.accessibility_requirements)
+            placement.check(self._context, request.accessibility_requirements)
 
     def _create(
         self, request: csi_pb2.CreateVolumeRequest, max_attachments: int, caller: RpcCaller
@@ -104,25 +106,41 @@ class ProvisioningRpcs(ControllerBase):
         source = self._source(request, caller)
         if source is not None:
             self._context.contents.check(request.volume_capabilities, source.id)
-        zones = self._zones_for(request, source)
+        context = self._context
+        type_, count = context.cloud.look(
+            lambda store: disk_types.choose(store, request.parameters)
+        )
+        candidates = list(self._zones_for(request, source))
+        if count > 1:
+            candidates, count = placement.with_replicas(candidates, context.cloud.zones(), count)
         default_gib = DEFAULT_SIZE_GIB if source is None else source.size_gib
-        size_gib = choose_size_gib(request.capacity_range, default_gib)
-        with self._context.copies("vol", [] if source is None else [source.id]) as ids:
-            for zone in zones:
-                try:
-                    return self._ask(
+        size_gib = choose_size_gib(
+            request.capacity_range, default_gib, context.config.size_unit_bytes
+        )
+        token = ClientToken()  # one for all zones: a zone that reports an error may have the disk
+        while True:
+            zones = candidates[:count]
+            to_copy = [] if source is None or token.committed else [source.id]
+            try:
+                with context.copies("vol", to_copy, token, zones) as ids:
+                    return self._client.call_with_token(
+                        token,
                         self._api.create_disk,
-                        zone,
+                        zones[0],
                         size_gib,
                         caller=caller,
                         max_attachments=max_attachments,
                         tags=new_volumes.tags_of(request),
                         source=source,
                         id=next(iter(ids), None),
+                        type=type_,
+                        replica_zones=zones[1:],
+                        any_zone=not context.has_topology,
                     )
-                except (ZoneFull, DiskSnapshotElsewhere) as error:
-                    refusal = error
-            raise refusal
+            except (ZoneFull, DiskSnapshotElsewhere) as error:
+                candidates.remove(getattr(error, "zone", zones[0]))  # injected errors have no zone
+                if len(candidates) < count:
+                    raise
 
     def _source(
         self, request: csi_pb2.CreateVolumeRequest, caller: RpcCaller
@@ -138,34 +156,29 @@ class ProvisioningRpcs(ControllerBase):
 
     def _has_requirements(self, request: csi_pb2.CreateVolumeRequest) -> bool:
         return (
-            not topology.is_empty(request.accessibility_requirements)
-            and VOLUME_ACCESSIBILITY_CONSTRAINTS in self._capabilities
+            not topology.is_empty(request.accessibility_requirements) and self._context.has_topology
         )
 
     def _zones_for(
         self, request: csi_pb2.CreateVolumeRequest, source: Disk | DiskSnapshot | None
     ) -> Sequence[str]:
         """Return the zones that a new volume may be in, best first."""
-        cloud = self._context.cloud
-        zones = cloud.zones()
         if self._has_requirements(request):
-            return self._context.topology_keys.zones_to_try(
-                request.accessibility_requirements, zones, cloud.region
-            )
-        if isinstance(source, DiskSnapshot) and source.zones:
+            return placement.zones_to_try(self._context, request.accessibility_requirements)
+        if isinstance(source, DiskSnapshot) and source.zones and self._context.has_topology:
             return source.zones
+        cloud = self._context.cloud
         first = cloud.look(lambda store: next(store.instances.after(0), None))
-        if first is not None:
-            return [first[1].zone]
+        zones = list(dict.fromkeys([*([first[1].zone] if first else []), *cloud.zones()]))
         if not zones:
             raise NoAccessibleZone("the cloud has no zone to create a volume in")
-        return zones[:1]
+        return zones[:1] if self._context.has_topology else zones
 
     def _refuse_other(self, disk: Disk, request: csi_pb2.CreateVolumeRequest) -> None:
         exists = f"volume {quoted(request.name)} exists"
         if not new_volumes.holds(disk.size_gib, request.capacity_range):
             raise IncompatibleRepeat(
-                f"capacity_range: {exists} and has {disk.size_gib} GiB, which is not in the range"
+                f"capacity_range: {exists} with {size_text(disk.size_gib)}, outside the range"
             )
         if request.volume_content_source != new_volumes.source_of(disk):
             raise IncompatibleRepeat(
@@ -189,7 +202,7 @@ class ProvisioningRpcs(ControllerBase):
         requirement = request.accessibility_requirements
         # Preferred is a wish; where requisite is given, any of it will do.
         allowed = requirement.requisite or requirement.preferred
-        return self._context.topology_keys.meets(allowed, disk.zone, self._context.cloud.region)
+        return bool(placement.accessible(self._context, disk.zones, allowed))
 
     def ControllerExpandVolume(
         self, request: csi_pb2.ControllerExpandVolumeRequest, caller: RpcCaller
@@ -202,7 +215,9 @@ class ProvisioningRpcs(ControllerBase):
         disk = description.disk
         if access.wants_many_nodes(wanted) and disk.max_attachments == 1:
             raise InvalidField("volume_capability.access_mode.mode", "the volume is for one node")
-        size_gib = new_volumes.expanded_gib(disk.size_gib, request.capacity_range)
+        size_gib = new_volumes.expanded_gib(
+            disk.size_gib, request.capacity_range, self._context.config.size_unit_bytes
+        )
         if size_gib > disk.size_gib:
             in_use = description.attachments or self._context.mounts.nodes_using(disk.id)
             if in_use and ONLINE not in self._capabilities:
@@ -212,7 +227,7 @@ class ProvisioningRpcs(ControllerBase):
                 )
             disk = self._ask(self._api.modify_disk, disk.id, caller=caller, size_gib=size_gib)
         return csi_pb2.ControllerExpandVolumeResponse(
-            capacity_bytes=disk.size_gib * GIB,
+            capacity_bytes=disk.size_bytes,
             node_expansion_required=NODE_EXPAND_VOLUME in self._capabilities,
         )
 

@@ -17,7 +17,7 @@ from mockdriver.cloud.errors import (
     NotAttached,
     quoted,
 )
-from mockdriver.driver import access, node_info
+from mockdriver.driver import access, node_info, recent_writes
 from mockdriver.driver.capabilities import (
     PUBLISH_READONLY,
 )
@@ -33,12 +33,13 @@ class PublishingRpcs(ControllerBase):
         self, request: csi_pb2.ControllerGetNodeInfoRequest, caller: RpcCaller
     ) -> csi_pb2.ControllerGetNodeInfoResponse:
         batch = self._context.config.batch_lookups
+        writes = recent_writes.of_node(self._context.cloud, request.node_id)
         description = self._client.describe_instance(request.node_id, caller, batch=batch)
         type_ = self._client.type_of(description.instance, caller, batch=batch)
-        info = node_info.controller_flow(description, type_)
+        info = node_info.controller_flow(recent_writes.apply(writes, description), type_)
         return csi_pb2.ControllerGetNodeInfoResponse(
             max_volumes_per_node=info.max_volumes_per_node,
-            accessible_topology=self._context.topology(description.instance.zone),
+            accessible_topology=self._context.node_topology(description.instance, type_),
             published_volumes=[
                 csi_pb2.ControllerGetNodeInfoResponse.PublishedVolume(volume_id=volume_id)
                 for volume_id in info.published_volumes
@@ -79,6 +80,7 @@ class PublishingRpcs(ControllerBase):
             request.node_id,
             caller=caller,
             judge=judge,
+            any_zone=not self._context.has_topology,
             tags={**tags, access.ACCESS_TYPE: access_type},
         )
         # Attachments from a scenario or an older state file have no access type.
@@ -94,6 +96,7 @@ class PublishingRpcs(ControllerBase):
                 f"asked for is {_readable(tags)}"
             )
         self._client.wait_until_attached(attachment, caller)
+        recent_writes.record(self._context.cloud, request.node_id, request.volume_id, attachment)
         return csi_pb2.ControllerPublishVolumeResponse()
 
     def ControllerUnpublishVolume(
@@ -113,6 +116,7 @@ class PublishingRpcs(ControllerBase):
             except (DiskNotFound, InstanceNotFound, NotAttached, BootDiskInUse):
                 continue
             self._client.wait_until_detached(leaving, caller)
+        recent_writes.record(self._context.cloud, request.node_id, request.volume_id, None)
         return csi_pb2.ControllerUnpublishVolumeResponse()
 
     def _nodes_to_leave(

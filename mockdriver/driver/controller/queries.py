@@ -9,11 +9,11 @@ from mockdriver.cloud import (
     DiskDescription,
     Page,
 )
-from mockdriver.cloud.api import MAX_DISK_GIB, MAX_KEPT_PAGES, MIN_DISK_GIB
-from mockdriver.driver import access, health, new_volumes
+from mockdriver.cloud.api import MAX_DISK_GIB, MAX_KEPT_PAGES
+from mockdriver.cloud.resources import GIB
+from mockdriver.driver import access, disk_types, health, new_volumes, placement
 from mockdriver.driver.capabilities import (
     LIST_VOLUMES_PUBLISHED_NODES,
-    VOLUME_ACCESSIBILITY_CONSTRAINTS,
 )
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.controller import paging
@@ -22,7 +22,6 @@ from mockdriver.driver.errors import (
     InvalidField,
 )
 from mockdriver.driver.in_flight import RpcCaller
-from mockdriver.driver.new_volumes import GIB
 
 _INT64_MAX = 2**63 - 1
 
@@ -152,21 +151,20 @@ class QueryRpcs(ControllerBase):
         new_volumes.read_max_attachments(
             request.parameters, access.wants_many_nodes(request.volume_capabilities)
         )
-        cloud, keys = self._context.cloud, self._context.topology_keys
+        cloud = self._context.cloud
+        cloud.look(lambda store: disk_types.choose(store, request.parameters))
         zones = cloud.zones()
-        if (
-            request.HasField("accessible_topology")
-            and VOLUME_ACCESSIBILITY_CONSTRAINTS in self._capabilities
-        ):
-            wanted = [request.accessible_topology]
-            zones = [zone for zone in zones if keys.meets(wanted, zone, cloud.region)]
-        free_gib = cloud.look(lambda store: list(map(store.available_gib, zones)))
+        if request.HasField("accessible_topology") and self._context.has_topology:
+            zones = placement.accessible(self._context, zones, [request.accessible_topology])
+        free = cloud.look(lambda store: list(map(store.available_bytes, zones)))
         response = csi_pb2.GetCapacityResponse(
-            available_capacity=min(sum(free_gib), _INT64_MAX // GIB) * GIB
+            available_capacity=min(sum(free), _INT64_MAX // GIB * GIB)
         )
         # The scheduler prefers this field to available_capacity, and a volume must fit in one zone.
-        response.maximum_volume_size.value = min(MAX_DISK_GIB, max(free_gib, default=0)) * GIB
-        response.minimum_volume_size.value = MIN_DISK_GIB * GIB
+        largest = min(MAX_DISK_GIB * GIB, max(free, default=0))
+        unit = self._context.config.size_unit_bytes
+        response.maximum_volume_size.value = largest - largest % unit
+        response.minimum_volume_size.value = unit
         return response
 
 

@@ -10,7 +10,7 @@ from mockdriver.cloud.errors import (
     DiskSnapshotNotFound,
     quoted,
 )
-from mockdriver.driver import snapshots, topology
+from mockdriver.driver import placement, snapshots, topology
 from mockdriver.driver.capabilities import (
     SNAPSHOT_ACCESSIBILITY_CONSTRAINTS,
 )
@@ -60,11 +60,9 @@ class SnapshotRpcs(ControllerBase):
             or SNAPSHOT_ACCESSIBILITY_CONSTRAINTS not in self._capabilities
         ):
             return ()
-        cloud, keys = self._context.cloud, self._context.topology_keys
-        keys.check(request.accessibility_requirements)
-        all_zones = cloud.zones()
-        zones = keys.zones_to_try(request.accessibility_requirements, all_zones, cloud.region)
-        return zones if len(zones) < len(all_zones) else ()
+        placement.check(self._context, request.accessibility_requirements)
+        zones = placement.zones_to_try(self._context, request.accessibility_requirements)
+        return zones if len(zones) < len(self._context.cloud.zones()) else ()
 
     def DeleteSnapshot(
         self, request: csi_pb2.DeleteSnapshotRequest, caller: RpcCaller
@@ -78,8 +76,7 @@ class SnapshotRpcs(ControllerBase):
                     f"the snapshot belongs to group {quoted(group)}; use DeleteVolumeGroupSnapshot",
                     Rule.GROUP_SNAPSHOT,
                 )
-            self._ask(self._api.delete_snapshots, [request.snapshot_id], caller=caller)
-            self._context.contents.remove(request.snapshot_id)
+            snapshots.delete(self._context, [request.snapshot_id], caller)
         return csi_pb2.DeleteSnapshotResponse()
 
     def GetSnapshot(

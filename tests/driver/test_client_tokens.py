@@ -1,0 +1,70 @@
+"""A cloud that commits a mutation and then reports an error must not cause a second mutation."""
+
+from unittest.mock import Mock
+
+import pytest
+
+from mockdriver.cloud.api import MUTATING_APIS
+from tests.cloud.small_region import OTHER_ZONE, ZONE
+from tests.driver.small_driver import in_zone, of
+from tests.driver.test_cloud_faults import call, cloud_calls, driver_with
+from tests.driver.test_faults import last
+from tests.faults.calls import a_fault
+
+
+def fails_after(api, times=1, **failure):
+    return a_fault(cloud_api=api, when="after", times=times, **(failure or {"error": "Throttled"}))
+
+
+def resources(driver):
+    return driver.region.cloud.look(
+        lambda store: (list(store.disks), list(store.attachments), [s.id for s in store.snapshots])
+    )
+
+
+@pytest.mark.parametrize("api", sorted(MUTATING_APIS))
+def test_retries_have_the_effect_of_one_call(api):
+    healthy, throttled = driver_with(), driver_with(fails_after(api, times=2))
+    for driver in (healthy, throttled):
+        driver.operator.take_snapshot("snap", "vol")
+        if api == "detach":
+            of(driver.publish("vol"))
+        assert call(driver, api) == "OK"
+    assert resources(throttled) == resources(healthy)
+    assert cloud_calls(last(throttled))[-3:] == [(api, "Throttled"), (api, "Throttled"), (api, "")]
+    assert throttled.cloud_calls()[api] == 3
+
+
+def test_group_snapshots_survive_retries():
+    driver = driver_with(fails_after("create_snapshot"), fails_after("delete_snapshot"))
+    created = driver.ask("CreateVolumeGroupSnapshot", name="g", source_volume_ids=["vol"])
+    group = of(created).group_snapshot.group_snapshot_id
+    (snapshot,) = resources(driver)[2]
+    of(driver.ask("DeleteVolumeGroupSnapshot", group_snapshot_id=group, snapshot_ids=[snapshot]))
+    assert resources(driver)[2] == []
+
+
+def test_falling_back_to_another_zone_creates_no_second_disk():
+    driver = driver_with(fails_after("create_disk", error="ZoneFull"))
+    driver.operator.add_zone(OTHER_ZONE)
+    of(driver.create("v", accessibility_requirements=in_zone(ZONE, OTHER_ZONE)))
+    assert [disk.zone for disk in resources(driver)[0] if disk.tags] == [ZONE]
+
+
+@pytest.mark.parametrize(
+    ("api", "when", "removals"),
+    [
+        ("create_snapshot", "before", 1),
+        ("create_snapshot", "after", 0),
+        ("delete_disk", "before", 0),
+        ("delete_disk", "after", 1),
+        ("delete_snapshot", "before", 0),
+        ("delete_snapshot", "after", 1),
+    ],
+)
+def test_contents_exist_exactly_when_the_resource_does(monkeypatch, api, when, removals):
+    driver = driver_with(a_fault(cloud_api=api, when=when, code="INTERNAL"))
+    driver.operator.take_snapshot("snap", "vol")
+    monkeypatch.setattr(driver.driver.contents, "remove", remove := Mock())
+    assert call(driver, api) == "INTERNAL"
+    assert remove.call_count == removals
