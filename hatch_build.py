@@ -111,6 +111,7 @@ PROTOS = (
         rpc_names="mockdriver/client/names_of_rpcs.py",
     ),
     Protos("kubelet_spec", _names_in("kubelet_spec")),
+    Protos("mockdriver/relay", ("relay",)),
     Protos(
         "mockdriver/control/v1",
         _names_in("mockdriver/control/v1"),

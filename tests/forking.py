@@ -28,6 +28,7 @@ from tests.waiting import wait_until
 
 _PID_DIGITS = 10
 _IMPORTED = (
+    "cli.agent",
     "cli.serve",
     "dashboard.app",
     "metrics.metrics",

@@ -84,6 +84,7 @@ class Serving:
 @contextmanager
 def serving(
     *flags: str | Path,
+    command: str = "serve",
     scenario: str | None = None,
     variables: Mapping[str, str] | None = None,
     endpoint: str | Path | None = None,
@@ -101,7 +102,7 @@ def serving(
     # Not below pytest's folder, whose long names leave too few bytes for a socket's.
     with tempfile.TemporaryDirectory(prefix="mockdriver-test-") as name:
         folder = Path(name)
-        arguments = [str(flag) for flag in flags]
+        arguments = [command, *map(str, flags)]
         if scenario is not None:
             (folder / "scenario.yaml").write_text(scenario, encoding="utf-8")
             arguments += ["--scenario", str(folder / "scenario.yaml")]
@@ -129,10 +130,10 @@ def _process(
     process: Process
     with (folder / "stdout").open("wb") as out, (folder / "stderr").open("wb") as log:
         if printing_to is None and "PYTHONIOENCODING" not in variables:
-            process = Forked(["serve", *arguments], folder, variables)
+            process = Forked(arguments, folder, variables)
         else:  # what Python itself looks at when it starts
             process = subprocess.Popen(
-                [sys.executable, "-m", "mockdriver", "serve", *arguments],
+                [sys.executable, "-m", "mockdriver", *arguments],
                 cwd=folder,
                 env=variables,
                 stdin=subprocess.DEVNULL,

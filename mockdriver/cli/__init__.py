@@ -19,6 +19,7 @@ os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
 
 COMMANDS = {
     "serve": "mockdriver.cli.serve",
+    "agent": "mockdriver.cli.agent",
     "wait": "mockdriver.cli.wait",
     "node-info-sidecar": "mockdriver.cli.node_info_sidecar",
     "play": "mockdriver.cli.play",
@@ -26,6 +27,7 @@ COMMANDS = {
     "check": "mockdriver.cli.scenarios",
     "scenarios": "mockdriver.cli.scenarios",
     "schema": "mockdriver.cli.scenarios",
+    "pin-volume": "mockdriver.cli.pin_volume",
 }
 """The module of each command; its function has the command's name."""
 

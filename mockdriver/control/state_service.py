@@ -105,13 +105,15 @@ class StateService:
     def _warnings(self, loaded: LoadedScenario) -> list[str]:
         """Return what is allowed but perhaps not meant; the nodes of sockets stay what they are."""
         config, endpoints = self._world.driver.config, self._world.endpoints
+        served = [endpoints.node_id, *endpoints.nodes, *self._world.agents.nodes]
+        instances = self._world.cloud.look(lambda store: {item.id for item in store.instances})
         return [
             *map(str, loaded.warnings),
             *config.capabilities.broken_invariants(),
             *(
                 f"the scenario has no instance {node_id!r}, whose Node service is served"
-                for node_id in dict.fromkeys([endpoints.node_id, *endpoints.nodes])
-                if node_id is not None and node_id not in loaded.instances
+                for node_id in dict.fromkeys(served)
+                if node_id is not None and node_id not in instances
             ),
         ]
 

@@ -13,7 +13,7 @@ from mockdriver.control import errors
 from mockdriver.driver import status
 from mockdriver.faults import errors as faults
 from mockdriver.journal import waiting as journal
-from mockdriver.state.world import SnapshotNotFound, TooManySnapshots
+from mockdriver.state.world import SnapshotNotFound, TooManySnapshots, VolumesMounted
 from mockdriver.validation.mistakes import InvalidInput
 
 Code = grpc.StatusCode
@@ -35,6 +35,7 @@ CODES: dict[type[Exception], grpc.StatusCode] = {
     errors.ScenarioRefused: Code.INVALID_ARGUMENT,
     errors.StateNotSayable: Code.FAILED_PRECONDITION,
     SnapshotNotFound: Code.NOT_FOUND,
+    VolumesMounted: Code.FAILED_PRECONDITION,
     TooManySnapshots: Code.RESOURCE_EXHAUSTED,
 }
 

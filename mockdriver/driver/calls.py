@@ -29,7 +29,7 @@ from mockdriver.driver.streams import Stream, StreamHandler, streaming
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.faults.errors import ERROR_DETAILS_KEY, InjectedFailure, ProcessEnds
 from mockdriver.faults.targets import rpc_call
-from mockdriver.journal import Entry, Journal
+from mockdriver.journal import Journal
 from mockdriver.runtime import Runtime
 
 _HOLDING_NOTHING = nullcontext()
@@ -103,10 +103,10 @@ class Calls:
         faults, journal, runtime = self._faults, self._journal, self._runtime
         callers, waiting = self._callers, self._waiting
 
-        def handle(body: bytes, context: PeerContext) -> bytes:
+        def handle(body: bytes, context: PeerContext, relayed: RpcCaller | None = None) -> bytes:
             entry = journal.begin(rpc.service, rpc.name, request_type, response_type, body, node_id)
-            caller = RpcCaller(runtime, context)
-            caller.entry, caller.waiting = entry, waiting
+            caller = relayed or RpcCaller(runtime, context)
+            caller.bind(entry, waiting)
             callers[caller] = None
             try:
                 if self._is_stopped or refusal is not None:
@@ -123,7 +123,7 @@ class Calls:
                     response = response.SerializeToString()
                 self._rules.succeeded(entry, call, response)
             except Exception as error:
-                self._refuse(entry, context, error)
+                self._refuse(caller, context, error)
             else:
                 journal.end(entry, response)
                 return response
@@ -178,12 +178,13 @@ class Calls:
                 return f"{rpc.name} needs the capability {needed}, which is off"
         return None
 
-    def _refuse(self, entry: Entry, context: PeerContext, error: Exception) -> NoReturn:
+    def _refuse(self, caller: RpcCaller, context: PeerContext, error: Exception) -> NoReturn:
+        entry, end_process = caller.entry, caller.end_process or self._end_process
         code, message = status_of(error, entry.rpc)
         self._rules.failed(entry, error, code.name)
         self._journal.end(entry, code=code.name, code_number=code.value[0], message=message)
-        if isinstance(error, ProcessEnds) and self._end_process is not None:
-            self._end_process(error.fault, error.exit_code)
+        if isinstance(error, ProcessEnds) and end_process is not None:
+            end_process(error.fault, error.exit_code)
         if isinstance(error, InjectedFailure) and error.details:
             context.set_trailing_metadata(((ERROR_DETAILS_KEY, error.details),))
         context.abort(code, message)

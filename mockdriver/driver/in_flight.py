@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import NamedTuple
 
@@ -61,6 +61,12 @@ class RpcCaller(Caller):
     waiting: WaitingCalls
     targets: Targets | None = None
     """The file system of the calling node, if that is not the local one."""
+    end_process: Callable[[str, int], None] | None = None
+    """Ends the calling node's agent for an `exit` fault, instead of this process."""
+
+    def bind(self, entry: Entry, waiting: WaitingCalls) -> None:
+        self.entry, self.waiting = entry, waiting
+
     is_batched = False
     """Batched lookups are exempt from MAX_WAITING. Their own thread pool bounds them."""
     serves_others = False

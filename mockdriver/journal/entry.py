@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from dataclasses import field as later
-from typing import Any, ClassVar, NamedTuple
+from typing import Any, NamedTuple
 
 from google.protobuf.message import DecodeError, Message
 
@@ -48,8 +48,8 @@ class Entry:
     request_bytes: bytes
     node_id: str | None
     started_seconds: float
-    peer: ClassVar[str] = "unix:"
-    """What gRPC calls whoever uses a Unix socket; there are no others."""
+    peer: str = later(default="unix:", init=False)
+    """The agent's address for a relayed call, and "unix:" for any other call."""
     # What is not known at the beginning costs a call nothing until it is written.
     sequence: int = later(default=0, init=False)
     calls_in_flight: int = later(default=0, init=False)

@@ -7,7 +7,7 @@ import os
 import resource
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 
 import mockdriver
@@ -24,10 +24,14 @@ from mockdriver.journal.journal_file import JournalFile, JournalFileMistake
 from mockdriver.journal.log_lines import LogFormat
 from mockdriver.journal.log_writer import LineWriter, LogWriter, standard_error
 from mockdriver.runtime import WallRuntime
+from mockdriver.scenario import shipped
 from mockdriver.scenario.build import build
+from mockdriver.scenario.cloud_model import InstanceTemplate
 from mockdriver.scenario.driver_model import plugin_name_problems
-from mockdriver.scenario.load import load
-from mockdriver.server.config import BIND, DIRECTORY, OptionError, ServerConfig, option_errors
+from mockdriver.scenario.joining import CannotJoin
+from mockdriver.scenario.load import LoadedScenario, load
+from mockdriver.server.agent_port import AgentPort
+from mockdriver.server.config import BIND, DIRECTORY, ServerConfig, option_errors
 from mockdriver.server.http_servers import http_servers
 from mockdriver.server.kubelet_registration import RegistrationSocket, plan_registrations
 from mockdriver.server.listening import (
@@ -41,6 +45,7 @@ from mockdriver.server.mock_server import DriverOverrides, MockServer, make_serv
 from mockdriver.server.own_files import ReadyFile
 from mockdriver.server.storage import Storage, remove_new_directories, volumes_dir
 from mockdriver.server.threads import require_threads
+from mockdriver.state.agent_registry import AgentRegistry
 
 _log = logging.getLogger("mockdriver")
 
@@ -73,6 +78,10 @@ def running_server(config: ServerConfig) -> Iterator[RunningServer]:
         writers: list[LineWriter] = [log]
         server = _make_server(config, runtime, writers)
         storage = Storage(config, server.world, if_refused)
+        if config.node is not None:
+            with option_errors("--node", CannotJoin):
+                server.world.join(config.node)
+        agent_port = config.agents_address and AgentPort(config.agents_address, config)
         plan = _plan(config, server.cloud)
         http = http_servers(
             server,
@@ -90,6 +99,10 @@ def running_server(config: ServerConfig) -> Iterator[RunningServer]:
         _log_warnings(server)
         server.threads.pause()
         listeners.callback(listening.close, 0)
+        if agent_port is not None:
+            agent_port.open(server)
+        if config.health_address is not None:
+            server.open_health(config.health_address)
         listening.open()
 
         if config.journal_path is not None:
@@ -117,11 +130,12 @@ def _raise_descriptor_limit() -> None:
 def _make_server(
     config: ServerConfig, runtime: WallRuntime, writers: Sequence[LineWriter]
 ) -> MockServer:
-    loaded = load(config.scenario, story=False)
+    loaded = _load_scenario(config.scenario)
     cloud = build(loaded, runtime)
     if config.seed is None:
         cloud.core.run_id = f"{runtime.id}-"
-    targets, contents = _node_mounts(config)
+    agents = AgentRegistry(runtime)
+    targets, contents = _node_mounts(config, agents)
     overrides = DriverOverrides(
         name=config.driver_name,
         node_info_reply=config.node_info_reply,
@@ -129,11 +143,25 @@ def _make_server(
         contents=contents,
         switches=config.switches,
     )
-    crash = partial(_crash, writers)
-    return make_server(loaded, cloud, runtime, overrides, config.journal_size, end_process=crash)
+    return make_server(
+        loaded,
+        cloud,
+        runtime,
+        overrides,
+        config.journal_size,
+        end_process=partial(crash, writers),
+        agents=agents,
+    )
 
 
-def _crash(writers: Sequence[LineWriter], fault: str, exit_code: int) -> None:
+def _load_scenario(name: str | None) -> LoadedScenario:
+    if name is not None:
+        return load(name, story=False)
+    template = InstanceTemplate(type="shared-25", boot_disk="{node}-boot")
+    return replace(load(shipped.DEFAULT, story=False), instance_template=template)
+
+
+def crash(writers: Sequence[LineWriter], fault: str, exit_code: int) -> None:
     """Exit for a fault without cleaning up, but flush the log and the journal first."""
     _log.error("fault %s ends the process with exit code %d", fault, exit_code)
     for writer in writers:
@@ -141,11 +169,11 @@ def _crash(writers: Sequence[LineWriter], fault: str, exit_code: int) -> None:
     os._exit(exit_code)
 
 
-def _node_mounts(config: ServerConfig) -> tuple[Targets, Contents]:
+def _node_mounts(config: ServerConfig, agents: AgentRegistry) -> tuple[Targets, Contents]:
     if config.node_mounts == DIRECTORY:
-        return DirectoryTargets(for_kubelet=config.registration_dir is not None), Contents()
+        return DirectoryTargets(for_kubelet=config.registration_dir is not None), agents
     if config.node_mounts != BIND:
-        return Targets(), Contents()
+        return Targets(), agents
     with option_errors("--node-mounts", CannotMount):
         contents = VolumesDirectory(volumes_dir(config))
     return BindTargets(contents.mounts), contents
@@ -153,11 +181,6 @@ def _node_mounts(config: ServerConfig) -> tuple[Targets, Contents]:
 
 def _plan(config: ServerConfig, cloud: Cloud) -> ListeningPlan:
     ids = cloud.look(lambda store: [instance.id for instance in store.instances])
-    if config.node is not None and config.node not in ids:
-        known = ", ".join(ids[:20]) or "none"
-        raise OptionError(
-            "--node", f"the scenario has no instance {config.node!r}, there are: {known}"
-        )
     return plan_listening(
         endpoint=config.endpoint,
         role=Role(config.role),

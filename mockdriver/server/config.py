@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from mockdriver.driver.capabilities import Capability
+from mockdriver.endpoint import TcpAddress
 
 BIND, DIRECTORY = "bind", "directory"
 
@@ -16,7 +17,7 @@ BIND, DIRECTORY = "bind", "directory"
 class ServerConfig:
     """One field per option of `mockdriver serve`, which defines the defaults and the help."""
 
-    scenario: str
+    scenario: str | None
     endpoint: str | None
     control_endpoint: str | None
     role: str
@@ -34,6 +35,12 @@ class ServerConfig:
     metrics_address: str | None
     dashboard_address: str | None
     dashboard_token: str | None
+    health_address: TcpAddress | None
+    agents_address: TcpAddress | None
+    agent_token_file: Path | None
+    agent_service_account: str | None
+    agent_tls_cert: Path | None
+    agent_tls_key: Path | None
     ready_file: Path | None
     state_path: Path | None
     resets_state: bool

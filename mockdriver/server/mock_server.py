@@ -27,6 +27,7 @@ from mockdriver.scenario.driver_model import DriverModel
 from mockdriver.scenario.load import LoadedScenario
 from mockdriver.server.plugin_server import PluginServer
 from mockdriver.server.router import CsiRouter, Router
+from mockdriver.state.agent_registry import AgentRegistry
 from mockdriver.state.world import World
 
 
@@ -127,6 +128,7 @@ def make_server(
     journal_size: int = DEFAULT_CAPACITY,
     *,
     end_process: EndProcess | None = None,
+    agents: AgentRegistry | None = None,
 ) -> MockServer:
     """Return a server for the scenario's driver over a cloud; it does not listen yet.
 
@@ -146,5 +148,5 @@ def make_server(
         config = driver_config(loaded.driver, overrides)
         return Driver(config, cloud, runtime, journal, faults, end_process, mounts)
 
-    world = World(runtime, loaded, cloud, journal, faults, make_driver)
+    world = World(runtime, loaded, cloud, journal, faults, make_driver, agents)
     return MockServer(world, on_call)

@@ -33,6 +33,12 @@ class PluginServer:
         else:
             self.add(SocketServer(address, router))
 
+    def open_health(self, address: TcpAddress) -> None:
+        """Serve nothing but health checks, which need no authentication."""
+        router = Router(self.threads)
+        router.add(health.SERVICE, self.health.methods(()), self.threads.health)
+        self.add(TcpServer(address, router))
+
     def add(self, listener: GrpcServer) -> None:
         """Stop this listener together with the others."""
         if not self._sockets:

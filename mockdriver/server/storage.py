@@ -85,7 +85,7 @@ def _remove_if_empty(path: Path) -> None:
 
 def _require_distinct_files(config: ServerConfig) -> None:
     users = {}
-    if os.path.lexists(config.scenario):
+    if config.scenario and os.path.lexists(config.scenario):
         users[os.path.realpath(config.scenario)] = "--scenario"
     for option, path in (
         ("--state", config.state_path),

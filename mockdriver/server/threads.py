@@ -138,6 +138,7 @@ class ServerThreads:
         self.lookups = ThreadPool(runtime, "lookup", CSI_THREADS, MAX_CALLS)
         """For ControllerGetNodeInfo, which can fill a whole pool while it waits for a batch."""
         self.identity = ThreadPool(runtime, "identity", CSI_THREADS, MAX_CALLS)
+        self.agents = ThreadPool(runtime, "agents", CSI_THREADS, MAX_CALLS)
         self.control = ThreadPool(runtime, "control", CONTROL_THREADS, MAX_CALLS)
         self.health = ThreadPool(runtime, "health", 100, MAX_CALLS)
         """Also serves kubelet registration, which times out after one second."""
@@ -162,7 +163,7 @@ class ServerThreads:
 
     def are_idle(self) -> bool:
         """Return whether no CSI call is in flight. Shutdown does not wait for watchers."""
-        return self.csi.calls == self.lookups.calls == self.identity.calls == 0
+        return self.csi.calls == self.lookups.calls == self.identity.calls == self.agents.calls == 0
 
     def close(self) -> None:
         for pool in self._pools:

@@ -15,6 +15,7 @@ from mockdriver.cloud.quotas import Meter
 from mockdriver.cloud.store import Store
 from mockdriver.driver.mounts.mount_table import MountsState, Published, TableState
 from mockdriver.driver.mounts.targets import Use
+from mockdriver.state.agent_registry import RECORD_TYPES, Changes
 from mockdriver.state.state_file import Key, StateFile, StateFileMistake
 from mockdriver.state.world import World
 
@@ -62,7 +63,9 @@ class KeptState:
         head, runtime = _record(_Head, self._file.head), self._world.runtime
         store, tables = self._written, {table.kind: table for table in self._written.tables}
         for (kind, place), text in self._file.records.items():
-            if kind not in _MOUNTED:
+            if kind in RECORD_TYPES:
+                self._world.agents.apply({(kind, str(place)): _record(RECORD_TYPES[kind], text)})
+            elif kind not in _MOUNTED:
                 tables[kind].replace(int(place), _record(tables[kind].type, text))
         for kind, last_place in head.last_places.items():
             tables[kind].last_place = last_place
@@ -108,6 +111,9 @@ class KeptState:
         self._file.write(there | dict.fromkeys(gone))
         self._file.records.clear()
         mounts.keep = self._keep_mount
+        self._world.agents.persist = self._keep_agents
+        # The previous process may have been killed between deleting a disk and its data.
+        self._world.agents.keep_only(self._world.content_ids())
 
     def close(self) -> None:
         self._file.close()
@@ -132,6 +138,9 @@ class KeptState:
             )
             self._file.write(texts, _text(head))
             self._written = store
+
+    def _keep_agents(self, changes: Changes) -> None:
+        self._file.write({key: _text(record) for key, record in changes.items()})
 
     def _keep_mount(self, node_id: str, part: str, key: Any, entry: Any) -> None:
         place = (key,) if isinstance(key, str) else key

@@ -7,6 +7,7 @@ ends with a driver that serves. They come one after the other.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Collection, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
@@ -20,7 +21,9 @@ from mockdriver.faults.engine import FaultEngine
 from mockdriver.faults.engine import Snapshot as FaultsSnapshot
 from mockdriver.journal import Journal
 from mockdriver.runtime import Runtime
+from mockdriver.scenario.joining import CannotJoin, ensure_instance
 from mockdriver.scenario.load import LoadedScenario
+from mockdriver.state.agent_registry import AgentRegistry
 from mockdriver.validation.mistakes import InvalidInput, not_among
 
 PARTS = ("cloud", "driver", "faults", "journal", "clock")
@@ -31,6 +34,12 @@ MAX_SNAPSHOTS = 100
 
 Switch = Callable[[Driver, LoadedScenario], None]
 """Lets the sockets serve another driver, of the same scenario or of a new one."""
+
+_log = logging.getLogger("mockdriver")
+
+
+class VolumesMounted(Exception):
+    """The cloud cannot be replaced while agents have volumes mounted."""
 
 
 class SnapshotNotFound(Exception):
@@ -78,26 +87,40 @@ class World:
         journal: Journal,
         faults: FaultEngine,
         make_driver: Callable[[LoadedScenario, MountTables], Driver],
+        agents: AgentRegistry | None = None,
     ) -> None:
         self.runtime = runtime
         self.loaded = loaded
         self.cloud = cloud
         self.journal = journal
         self.faults = faults
-        self.mounts = MountTables(runtime)
+        self.agents = agents or AgentRegistry(runtime)
+        self.mounts = MountTables(runtime, remote=self.agents.nodes)
         self.driver = make_driver(loaded, self.mounts)
         self.endpoints = Endpoints()
         self._make_driver = make_driver
         self._switches: list[Switch] = []
         self._changing = runtime.lock()
+        self._joining = runtime.lock()
+        self._local_nodes: list[str] = []
         self._start = self._snapshot()
         self._snapshots: dict[str, WorldSnapshot] = {}
 
     def on_switch(self, switch: Switch) -> None:
         self._switches.append(switch)
 
+    def join(self, node: str, *, has_agent: bool = False) -> None:
+        """Give a node an instance, now and whenever the cloud is replaced. Raises CannotJoin."""
+        with self._joining:
+            ensure_instance(self.cloud, self.loaded.instance_template, node)
+            if has_agent:
+                self.agents.add_node(node)
+            else:
+                self._local_nodes.append(node)
+
     def load(self, loaded: LoadedScenario, caller: Caller) -> None:
         """Let a scenario take the place of everything: all snapshots are forgotten, too."""
+        self._require_no_agent_mounts()
         with self._changing, self._driver_stopped(loaded, caller):
             self.cloud.load(loaded.start)
             self.driver.rules.reset()
@@ -108,6 +131,7 @@ class World:
             self.runtime.start_clock()
             self._start = self._snapshot()
             self._snapshots.clear()
+            self._rejoin(loaded)
 
     def reset(self, parts: Collection[str], caller: Caller) -> None:
         """Go back to the loaded scenario, by part if any are named; raises InvalidInput.
@@ -119,6 +143,8 @@ class World:
             if part not in PARTS:
                 raise InvalidInput(("parts", index), not_among("part", part, PARTS))
         wanted = frozenset(parts or PARTS)
+        if "cloud" in wanted:
+            self._require_no_agent_mounts()
         with self._changing, ExitStack() as stack:
             if "driver" in wanted:
                 stack.enter_context(self._driver_stopped(self.loaded, caller))
@@ -149,6 +175,7 @@ class World:
         """
         with self._changing:
             snapshot = self._kept(name)
+            self._require_no_agent_mounts()
             with self._driver_stopped(self.loaded, caller):
                 self.go_on_from(snapshot.cloud, snapshot.mounts)
                 self.faults.restore(snapshot.faults)
@@ -174,7 +201,9 @@ class World:
         """Replace the cloud and the mount tables with an earlier state."""
         self.cloud.restore(cloud)
         self.driver.rules.reset()
-        self.mounts.put_back(mounts, self.driver.targets, self.driver.size_of)
+        self._rejoin(self.loaded)
+        local = {node: table for node, table in mounts.items() if node not in self.agents.nodes}
+        self.mounts.put_back(local, self.driver.targets, self.driver.size_of)
         self.drop_contents()
 
     def drop_contents(self) -> None:
@@ -194,6 +223,22 @@ class World:
     def stop_driver(self) -> None:
         with self._changing:
             self.driver.stop(Caller(self.runtime))
+
+    def _rejoin(self, loaded: LoadedScenario) -> None:
+        """Recreate the instances of joined nodes, because kubelets do not register again."""
+        with self._joining:
+            for node in (*self._local_nodes, *self.agents.nodes):
+                try:
+                    ensure_instance(self.cloud, loaded.instance_template, node)
+                except CannotJoin as error:
+                    _log.warning("%s", error)
+
+    def _require_no_agent_mounts(self) -> None:
+        if nodes := self.mounts.remote_nodes_with_mounts():
+            raise VolumesMounted(
+                f"the cloud cannot be replaced while volumes are mounted on node "
+                f"{quoted(nodes[0])}; delete the pods first, or reset only faults and journal"
+            )
 
     def _kept(self, name: str) -> WorldSnapshot:
         snapshot = self._snapshots.get(name)

@@ -6,6 +6,10 @@ metadata:
 spec:
   template:
     spec:
+      containers:
+        - name: agent
+          env:
+            - {name: MOCKDRIVER_SHARED_VOLUMES, value: "true"}
       volumes:
         - name: data
           hostPath: {path: /var/lib/mockdriver-shared, type: DirectoryOrCreate}

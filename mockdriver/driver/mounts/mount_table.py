@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Any, NamedTuple, TypeVar
@@ -97,7 +97,9 @@ MountsState = Mapping[str, TableState]
 
 
 class MountTables:
-    def __init__(self, runtime: Runtime) -> None:
+    def __init__(self, runtime: Runtime, remote: Container[str] = ()) -> None:
+        """`remote` lists the nodes on other machines, whose paths are never touched from here."""
+        self._remote = remote
         self._runtime = runtime
         self._lock = runtime.lock()
         self._tables: dict[str, MountTable] = {}
@@ -175,12 +177,25 @@ class MountTables:
         its parent has gone for one, it is not published any more.
         """
         for node_id in {*self.node_ids(), *state}:
-            _put_back(self.of_node(node_id), state.get(node_id, ({}, {})), targets, size_of)
+            _put_back(
+                self.of_node(node_id),
+                state.get(node_id, ({}, {})),
+                self._for(node_id, targets),
+                size_of,
+            )
 
     def forget_node(self, node_id: str, targets: Targets) -> None:
         """Unstage and unpublish all on a node, as the end of a machine does."""
         if node_id in self.node_ids():
-            _put_back(self.of_node(node_id), ({}, {}), targets)
+            _put_back(self.of_node(node_id), ({}, {}), self._for(node_id, targets))
+
+    def remote_nodes_with_mounts(self) -> list[str]:
+        """Take no table's lock, because a call that waits for an agent holds it."""
+        tables = list(self._tables.items())
+        return [id for id, it in tables if id in self._remote and (it.staged or it.published)]
+
+    def _for(self, node_id: str, targets: Targets) -> Targets:
+        return Targets() if node_id in self._remote else targets
 
 
 def _put_back(

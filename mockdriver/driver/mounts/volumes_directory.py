@@ -130,6 +130,16 @@ def _is_volume(folder: Path) -> bool:
     )
 
 
+def is_claimed(directory: Path) -> bool:
+    """Return whether a running server on this kernel has claimed the directory."""
+    try:
+        with (directory / _CLAIM).open("rb") as claim:
+            fcntl.flock(claim, fcntl.LOCK_SH | fcntl.LOCK_NB)
+    except OSError as error:
+        return isinstance(error, BlockingIOError)
+    return False
+
+
 def _claim(folder: Path) -> int:
     """Take a folder for as long as this process lives, by a locked file in it.
 

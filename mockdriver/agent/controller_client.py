@@ -1,0 +1,77 @@
+"""An agent's connection to the controller."""
+
+from __future__ import annotations
+
+import ssl
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import grpc
+
+from mockdriver.endpoint import TcpAddress
+from mockdriver.relay import relay_pb2 as pb
+from mockdriver.relay.credentials import TokenFileError, read_token
+from mockdriver.relay.protocol import KEEPALIVE, NODE_KEY
+from mockdriver.relay.relay_pb2_grpc import AgentsStub
+from mockdriver.server.config import OptionError, option_errors
+
+_JOIN_TIMEOUT_SECONDS = 20
+
+_OPTIONS = (
+    *KEEPALIVE,
+    ("grpc.use_local_subchannel_pool", 1),
+    ("grpc.enable_http_proxy", 0),
+    ("grpc.enable_retries", 0),
+    ("grpc.max_receive_message_length", -1),
+    ("grpc.initial_reconnect_backoff_ms", 200),
+    ("grpc.max_reconnect_backoff_ms", 2_000),
+    ("grpc.min_reconnect_backoff_ms", 10_000),  # Despite its name, this is the connect timeout.
+    ("grpc.dns_min_time_between_resolutions_ms", 2_000),
+)
+
+
+class ControllerClient:
+    def __init__(
+        self,
+        address: TcpAddress,
+        node: str,
+        token_file: Path | None = None,
+        tls_ca: Path | None = None,
+    ) -> None:
+        """Load the credentials; the first call connects. Raises OptionError."""
+        self.address = address
+        self._token_file = token_file
+        self._metadata: dict[str, str | bytes] = {NODE_KEY: node.encode(errors="replace")}
+        with option_errors("--token-file", TokenFileError):
+            self.reload_token()
+        target = f"dns:///{address}"
+        if tls_ca is None:
+            self._channel = grpc.insecure_channel(target, _OPTIONS)
+        else:
+            self._channel = grpc.secure_channel(target, _tls(tls_ca), _OPTIONS)
+        self._stub = AgentsStub(self._channel)
+
+    def reload_token(self) -> None:
+        """Read the token again, since the kubelet rotates it. Raises TokenFileError."""
+        if self._token_file is not None:
+            self._metadata["authorization"] = f"Bearer {read_token(self._token_file)}"
+
+    def join(self, request: pb.JoinRequest) -> pb.JoinResponse:
+        return self._stub.Join(request, _JOIN_TIMEOUT_SECONDS, tuple(self._metadata.items()))
+
+    def relay(self, messages: Iterator[pb.AgentMessage], timeout_seconds: float) -> Any:
+        """Return the stream of the controller's messages, which is also a grpc.Call."""
+        return self._stub.Relay(messages, timeout_seconds, tuple(self._metadata.items()))
+
+    def close(self) -> None:
+        self._channel.close()
+
+
+def _tls(authority: Path) -> grpc.ChannelCredentials:
+    try:
+        # gRPC would report an invalid file only as a failure to connect.
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(authority)
+        return grpc.ssl_channel_credentials(authority.read_bytes())
+    except OSError as error:
+        raise OptionError("--tls-ca", f"{authority} must be a PEM certificate: {error}") from None

@@ -1,0 +1,83 @@
+"""The agent's CSI services, which forward each call to the controller."""
+
+from __future__ import annotations
+
+from functools import partial
+from queue import SimpleQueue
+from typing import Any, NoReturn
+
+import grpc
+
+from csi_spec import csi_pb2
+from mockdriver.agent.controller_client import ControllerClient
+from mockdriver.agent.storage import NodeStorage
+from mockdriver.driver.calls import EndProcess
+from mockdriver.relay import relay_pb2 as pb
+from mockdriver.relay.protocol import CSI_STATUS_KEY
+from mockdriver.server.router import Method
+
+MAX_CALL_SECONDS = 3_600
+"""The deadline for a call that has none, or a longer one."""
+
+
+class Forwarder:
+    def __init__(self, controller: ControllerClient, end_process: EndProcess) -> None:
+        self.storage: NodeStorage | None = None
+        """None until the agent has joined."""
+        self._controller = controller
+        self._end_process = end_process
+
+    def methods(self, service: str) -> dict[str, Method]:
+        return {
+            rpc: grpc.unary_unary_rpc_method_handler(partial(self._handle, rpc))
+            for rpc in csi_pb2.DESCRIPTOR.services_by_name[service].methods_by_name
+        }
+
+    def _handle(self, rpc: str, request: bytes, context: grpc.ServicerContext) -> bytes:
+        if rpc == "Probe":  # A controller outage must not make a liveness probe restart the agent.
+            probe = csi_pb2.ProbeResponse()
+            probe.ready.value = self.storage is not None
+            return probe.SerializeToString()
+        if self.storage is None:
+            self._unavailable(context, "the agent has not joined yet")
+        try:
+            return self._relay(pb.Call(rpc=rpc, request=request), context, self.storage)
+        except grpc.RpcError as error:
+            self._fail(context, error)
+
+    def _relay(self, call: pb.Call, context: grpc.ServicerContext, storage: NodeStorage) -> bytes:
+        outgoing: SimpleQueue[pb.AgentMessage | None] = SimpleQueue()
+        outgoing.put(pb.AgentMessage(call=call))
+        timeout = min(context.time_remaining(), MAX_CALL_SECONDS)
+        stream = self._controller.relay(iter(outgoing.get, None), timeout)
+        if not context.add_callback(stream.cancel):
+            stream.cancel()
+        message: pb.ControllerMessage
+        try:
+            for message in stream:
+                if message.HasField("response"):
+                    return message.response
+                if message.HasField("exit"):
+                    self._end_process(message.exit.fault, message.exit.code)
+                result = storage.perform(message.operation, call, stream.is_active)
+                outgoing.put(pb.AgentMessage(result=result))
+        finally:
+            outgoing.put(None)
+        raise AssertionError("the controller ended the call without a response or an error")
+
+    def _fail(self, context: grpc.ServicerContext, error: Any) -> NoReturn:
+        """Pass on the driver's status, and report a failure of the relay itself as UNAVAILABLE.
+
+        A kubelet would take most other codes as proof that the operation had no effect.
+        """
+        trailers = dict(error.trailing_metadata() or ())
+        if trailers.pop(CSI_STATUS_KEY, None) or error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
+            context.set_trailing_metadata(tuple(trailers.items()))
+            context.abort(error.code(), error.details())
+        self._unavailable(context, error.details())
+
+    def _unavailable(self, context: grpc.ServicerContext, reason: str) -> NoReturn:
+        context.abort(
+            grpc.StatusCode.UNAVAILABLE,
+            f"cannot relay the call to the controller at {self._controller.address}: {reason}",
+        )

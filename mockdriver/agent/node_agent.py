@@ -1,0 +1,144 @@
+"""The life cycle of an agent: listen, join, register with the kubelet, and stay joined."""
+
+from __future__ import annotations
+
+import logging
+from contextlib import suppress
+from functools import partial
+
+import grpc
+
+from mockdriver.agent.config import AgentConfig
+from mockdriver.agent.controller_client import ControllerClient
+from mockdriver.agent.forwarder import Forwarder
+from mockdriver.agent.storage import NodeStorage, open_storage
+from mockdriver.driver.driver import Role
+from mockdriver.journal import Journal
+from mockdriver.journal.log_writer import LogWriter
+from mockdriver.relay import relay_pb2 as pb
+from mockdriver.relay.credentials import TokenFileError
+from mockdriver.runtime import Runtime
+from mockdriver.server.assembly import crash
+from mockdriver.server.kubelet_registration import RegistrationSocket, plan_registrations
+from mockdriver.server.listening import ListeningPlan
+from mockdriver.server.plugin_server import PluginServer
+from mockdriver.server.router import Router
+
+SYNC_SECONDS = 5.0
+_RETRY_SECONDS = 0.5
+_GRACE_SECONDS = 5.0
+_TRANSIENT = (
+    grpc.StatusCode.UNAVAILABLE,
+    grpc.StatusCode.DEADLINE_EXCEEDED,
+    grpc.StatusCode.CANCELLED,
+)
+
+_log = logging.getLogger("mockdriver")
+
+
+class AgentError(Exception):
+    """The agent cannot continue."""
+
+
+class AgentStopped(Exception):
+    """`stop` was called."""
+
+
+class NodeAgent:
+    def __init__(self, config: AgentConfig, runtime: Runtime, log: LogWriter) -> None:
+        self._config = config
+        self._runtime = runtime
+        self._controller = ControllerClient(
+            config.controller, config.node, config.token_file, config.tls_ca
+        )
+        self._forwarder = Forwarder(self._controller, partial(crash, [log]))
+        # This journal only logs the kubelet's registration calls, which are not relayed.
+        self._server = PluginServer(runtime, "", Journal(runtime, capacity=1, on_end=log.call))
+        self._registration: RegistrationSocket | None = None
+        self._stopping = runtime.event()
+
+    def start(self) -> None:
+        """Return when the node has joined. Until then, CSI calls fail with UNAVAILABLE."""
+        self._listen()
+        self._server.name = self._join(pb.JoinRequest(starting=True)).driver_name
+        self._storage: NodeStorage = open_storage(self._config, self._runtime)
+        self._forwarder.storage = self._storage
+        self._server.health.serving = True
+        if self._config.registration_dir is not None:
+            self._register(self._config.registration_dir)
+
+    def run(self) -> None:
+        """Stay joined and remove deleted volumes, until AgentStopped or AgentError is raised."""
+        reclaimed: list[str] = []
+        while True:
+            response = self._join(pb.JoinRequest(reclaimed_volumes=reclaimed))
+            if response.driver_name != self._server.name:
+                raise AgentError(
+                    f"the driver was renamed to {response.driver_name!r}; restart the agent"
+                )
+            reclaimed = self._storage.reclaim(response.deleted_volumes)
+            self._pause(0 if reclaimed else SYNC_SECONDS)
+
+    def stop(self) -> None:
+        self._stopping.set()
+
+    def close(self) -> None:
+        """Unregister and stop serving. Volumes stay mounted."""
+        if self._registration is not None:
+            self._registration.close()
+        self._server.stop(_GRACE_SECONDS)
+        self._controller.close()
+
+    def _listen(self) -> None:
+        config, server = self._config, self._server
+        router = Router(server.threads)
+        router.add("csi.v1.Identity", self._forwarder.methods("Identity"), server.threads.identity)
+        router.add("csi.v1.Node", self._forwarder.methods("Node"), server.threads.csi)
+        with suppress(OSError):  # open() reports an unusable directory.
+            config.endpoint.parent.mkdir(parents=True, exist_ok=True)
+        server.open(config.endpoint, router)
+        if config.health_address is not None:
+            server.open_health(config.health_address)
+
+    def _register(self, directory: str) -> None:
+        config = self._config
+        (registration,) = plan_registrations(
+            ListeningPlan(config.endpoint, Role.NODE, config.node),
+            folder=directory,
+            csi_socket=config.csi_socket,
+            driver_name=self._server.name,
+        )
+        self._registration = RegistrationSocket(self._server, registration)
+        self._registration.open()
+
+    def _join(self, request: pb.JoinRequest) -> pb.JoinResponse:
+        """Retry until the controller accepts. A rejection is fatal only at startup."""
+        request.shared_volumes = self._config.shared_volumes
+        address, logged = self._config.controller, None
+        while True:
+            with suppress(TokenFileError):  # Keep the previous token while the file is replaced.
+                self._controller.reload_token()
+            try:
+                response = self._controller.join(request)
+            except grpc.RpcError as error:
+                code = error.code()
+                problem = f"cannot join the controller at {address}: {code.name}: {error.details()}"
+                if request.starting and code not in _TRANSIENT:
+                    raise AgentError(problem) from None
+                if code != logged:
+                    _log.warning("%s; retrying", problem)
+                    logged = code
+                self._pause(_RETRY_SECONDS if code in _TRANSIENT else SYNC_SECONDS)
+            else:
+                if logged is not None:
+                    _log.info("connected to the controller at %s", address)
+                return response
+
+    def _pause(self, seconds: float) -> None:
+        """Wait, then check that the sockets still exist."""
+        if self._runtime.wait(self._stopping, self._runtime.now() + seconds):
+            raise AgentStopped
+        if self._server.lost_sockets():
+            raise AgentError(f"the socket {self._config.endpoint} was removed or replaced")
+        if self._registration is not None:
+            self._registration.look()

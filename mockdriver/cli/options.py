@@ -1,0 +1,59 @@
+"""Options that several commands share."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+import click
+
+from mockdriver.endpoint import TcpAddress, parse_host_port
+
+_Function = TypeVar("_Function", bound=Callable[..., Any])
+
+
+def option(
+    flag: str,
+    *names: str,
+    envvar: str | None = None,
+    read: Callable[[Any], object] | None = None,
+    **settings: Any,
+) -> Callable[[_Function], _Function]:
+    """Make an option that the environment can set too, by its name or by `envvar`.
+
+    What `read` raises for a value, a ValueError, is told in one line.
+    """
+
+    def read_value(ctx: click.Context, parameter: click.Parameter, value: Any) -> Any:
+        try:
+            return value if read is None or value is None else read(value)
+        except ValueError as mistake:
+            raise click.BadParameter(str(mistake)) from None
+
+    own = f"MOCKDRIVER_{flag.removeprefix('--').replace('-', '_').upper()}"
+    variables = [own, envvar] if envvar else own
+    return click.option(flag, *names, envvar=variables, callback=read_value, **settings)
+
+
+def tcp_address(text: str) -> TcpAddress:
+    address = parse_host_port(text, prefix="tcp://")
+    if address.port == 0:
+        raise ValueError(f"{text!r}: the port must be between 1 and 65535")
+    return address
+
+
+health_option = option(
+    "--health",
+    "health_address",
+    read=tcp_address,
+    metavar="HOST:PORT",
+    help="Serve gRPC health checks for Kubernetes probes on this address.",
+)
+
+verbosity_option = click.option(
+    "-v",
+    "--v",
+    expose_value=False,
+    metavar="LEVEL",
+    help="Ignored. Accepted because CSI manifests commonly pass it.",
+)

@@ -1,0 +1,1 @@
+"""The protocol between node agents and the controller, and the controller's side of it."""

@@ -1,0 +1,96 @@
+"""Verifies the tokens that agents present."""
+
+from __future__ import annotations
+
+import hmac
+import re
+from functools import lru_cache
+from pathlib import Path
+
+from mockdriver.cloud.errors import quoted
+from mockdriver.relay.kube_api import KubeApi
+from mockdriver.runtime import Runtime
+
+AUDIENCE = "mockdriver"
+REVIEW_SECONDS = 300
+"""A successful TokenReview is cached for at most this long."""
+
+_CACHED_TOKENS = 10_000
+_NODE_CLAIM = "authentication.kubernetes.io/node-name"
+
+
+class Unauthenticated(Exception):
+    def __init__(self) -> None:
+        super().__init__("the agent's token is missing or invalid; check its --token-file")
+
+
+class PermissionDenied(Exception):
+    """The token is valid, but does not allow this call."""
+
+
+class TokenFileError(ValueError):
+    """A token file is unreadable or malformed."""
+
+
+def read_token(path: Path) -> str:
+    try:
+        with path.open(encoding="utf-8-sig", errors="replace") as file:
+            token = file.read(8192).strip()
+    except OSError as error:
+        raise TokenFileError(f"cannot read {path}: {error.strerror}") from None
+    if not re.fullmatch(r"[!-~]{1,4096}", token):
+        raise TokenFileError(f"{path} must contain 1 to 4,096 ASCII characters without spaces")
+    return token
+
+
+class Authenticator:
+    """This base class accepts every agent, and is used only on loopback."""
+
+    def check(self, token: str, node: str) -> None:
+        """Raise Unauthenticated or PermissionDenied unless the token may act for the node."""
+
+
+class SharedToken(Authenticator):
+    """One token for all nodes."""
+
+    def __init__(self, token: str) -> None:
+        self._token = token.encode()
+
+    def check(self, token: str, node: str) -> None:
+        if not hmac.compare_digest(token.encode(errors="replace"), self._token):
+            raise Unauthenticated
+
+
+class ServiceAccountTokens(Authenticator):
+    """Projected tokens of one service account. Each is valid only for the node of its pod."""
+
+    def __init__(self, api: KubeApi, clock: Runtime, account: str) -> None:
+        """`account` is NAMESPACE/NAME."""
+        self._api = api
+        self._clock = clock
+        self._user = f"system:serviceaccount:{account.replace('/', ':')}"
+        self._cached_review = lru_cache(_CACHED_TOKENS)(self._review)
+
+    def check(self, token: str, node: str) -> None:
+        if not token:
+            raise Unauthenticated
+        # The offset keeps the cache entries of all nodes from expiring at the same time.
+        period = (self._clock.now() + hash(token) % REVIEW_SECONDS) // REVIEW_SECONDS
+        own_node = self._cached_review(token, period)
+        if own_node not in (None, node):
+            raise PermissionDenied(f"the token is not valid for node {quoted(node)}")
+
+    def _review(self, token: str, period: float) -> str | None:
+        """Return the token's node. Tokens have none before Kubernetes 1.30."""
+        review = {
+            "apiVersion": "authentication.k8s.io/v1",
+            "kind": "TokenReview",
+            "spec": {"token": token, "audiences": [AUDIENCE]},
+        }
+        path = "/apis/authentication.k8s.io/v1/tokenreviews"
+        status = self._api.request("POST", path, review)["status"]
+        if not status.get("authenticated") or AUDIENCE not in status.get("audiences", ()):
+            raise Unauthenticated
+        if status["user"]["username"] != self._user:
+            raise PermissionDenied(f"the token does not belong to {self._user}")
+        return next(iter(status["user"].get("extra", {}).get(_NODE_CLAIM, ())), None)

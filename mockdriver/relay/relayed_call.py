@@ -1,0 +1,110 @@
+"""One CSI call that arrived through an agent, whose file operations run on that agent."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import Any
+
+import grpc
+
+from mockdriver.cloud.errors import CallerGone, quoted
+from mockdriver.driver import errors
+from mockdriver.driver.in_flight import RpcCaller, WaitingCalls
+from mockdriver.driver.mounts.targets import Target, Targets
+from mockdriver.journal import Entry
+from mockdriver.relay import relay_pb2 as pb
+from mockdriver.relay.protocol import RESULTS, TARGET
+from mockdriver.runtime import Runtime
+from mockdriver.state.agent_registry import AgentRegistry
+
+Send = Callable[[pb.ControllerMessage | None], None]
+"""Sends a message to the agent. None ends the stream with the status OK."""
+
+_ERRORS = {kind.__name__: kind for kind in errors.DriverError.__subclasses__()}
+
+
+class RemoteTargets(Targets):
+    """Forwards every method of Targets to one function."""
+
+    def __init__(self, perform: Callable[[str, Target], Any]) -> None:
+        for name in RESULTS:
+            setattr(self, name, partial(perform, name))
+
+
+class RelayedCaller(RpcCaller):
+    def __init__(
+        self,
+        runtime: Runtime,
+        context: grpc.ServicerContext,
+        messages: Iterator[pb.AgentMessage],
+        send: Send,
+        node: str,
+        registry: AgentRegistry | None,
+    ) -> None:
+        """`registry` tracks node-local data. It is None if the volumes directory is shared."""
+        super().__init__(runtime, context)
+        self._context = context
+        self._messages = messages
+        self._send = send
+        self._node = node
+        self._registry = registry
+        self._awaits_agent = False
+        self.targets = RemoteTargets(self._perform)
+        self.end_process = self._end_agent
+
+    def bind(self, entry: Entry, waiting: WaitingCalls) -> None:
+        super().bind(entry, waiting)
+        entry.peer = self._context.peer()
+
+    def leave(self, reason: CallerGone | None = None) -> None:
+        super().leave(reason)
+        if self._awaits_agent:
+            self._context.cancel()  # Nothing else interrupts a read from the stream.
+
+    def _end_agent(self, fault: str, exit_code: int) -> None:
+        self._send(pb.ControllerMessage(exit=pb.Exit(fault=fault, code=exit_code)))
+
+    def _perform(self, name: str, target: Target) -> Any:
+        # The data of an inline volume is removed when it is unpublished.
+        stores_data = name in ("stage", "publish") and not target.use.ephemeral
+        registry = self._registry if stores_data else None
+        if registry is not None:
+            registry.reserve(target.volume_id, self._node)
+        result = self._exchange(pb.Operation(name=name, target=TARGET.dump_json(target)))
+        if result.error:
+            kind = _ERRORS.get(result.error, RuntimeError)
+            # The constructors differ, and the message is already complete.
+            error = kind.__new__(kind, result.message)
+            vars(error).update(json.loads(result.value))
+            raise error
+        if registry is not None:
+            reason = registry.record_mount(
+                target.volume_id, self._node, had_data=result.had_data, published=name == "publish"
+            )
+            if reason is not None:
+                self._warn_of_missing_data(target.volume_id, reason)
+        return RESULTS[name].validate_json(result.value)
+
+    def _exchange(self, operation: pb.Operation) -> pb.Result:
+        self._awaits_agent = True
+        try:
+            self.raise_if_gone()
+            self._send(pb.ControllerMessage(operation=operation))
+            return next(self._messages).result
+        except (grpc.RpcError, StopIteration):
+            self.raise_if_gone()
+            raise errors.TooManyWaiting(
+                f"the call ended before the agent on node {quoted(self._node)} completed the "
+                f"{operation.name} operation"
+            ) from None
+        finally:
+            self._awaits_agent = False
+
+    def _warn_of_missing_data(self, volume_id: str, reason: str) -> None:
+        warning = (
+            f"volume {quoted(volume_id)} came up on node {quoted(self._node)} without its data: "
+            f"{reason}"
+        )
+        self.entry.warnings = (*self.entry.warnings, warning)

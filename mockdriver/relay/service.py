@@ -1,0 +1,147 @@
+"""The only service on the agents' port. See relay.proto."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import partial
+from typing import Any, TypeVar
+
+import grpc
+
+from mockdriver.cloud.errors import ChangeNotKept, quoted
+from mockdriver.driver.driver import Role
+from mockdriver.driver.errors import InvalidField, TooManyWaiting
+from mockdriver.driver.status import cut
+from mockdriver.relay import relay_pb2 as pb
+from mockdriver.relay.credentials import Authenticator, PermissionDenied, Unauthenticated
+from mockdriver.relay.kube_api import KubeApiError
+from mockdriver.relay.protocol import CSI_STATUS_KEY, NODE_KEY
+from mockdriver.relay.relayed_call import RelayedCaller, Send
+from mockdriver.scenario.joining import CannotJoin
+from mockdriver.state.world import World
+
+SERVICE = pb.DESCRIPTOR.services_by_name["Agents"].full_name
+
+BUSY_CALLS = 500
+CALLS_PER_NODE_WHEN_BUSY = 8
+"""Each relayed call occupies a thread. These limits keep a stuck node from taking all of them."""
+
+_DELETIONS_PER_RESPONSE = 1_000
+
+_CODES: dict[type[Exception], grpc.StatusCode] = {
+    Unauthenticated: grpc.StatusCode.UNAUTHENTICATED,
+    PermissionDenied: grpc.StatusCode.PERMISSION_DENIED,
+    InvalidField: grpc.StatusCode.INVALID_ARGUMENT,
+    CannotJoin: grpc.StatusCode.FAILED_PRECONDITION,
+    TooManyWaiting: grpc.StatusCode.UNAVAILABLE,
+    KubeApiError: grpc.StatusCode.UNAVAILABLE,
+    ChangeNotKept: grpc.StatusCode.UNAVAILABLE,
+}
+
+_Message = TypeVar("_Message")
+
+
+class AgentsService:
+    def __init__(self, world: World, authenticator: Authenticator, *, shared_volumes: bool) -> None:
+        self._world = world
+        self._authenticator = authenticator
+        self._shared_volumes = shared_volumes
+        self._lock = world.runtime.lock()
+        self._calls = Counter[str]()
+        self._total_calls = 0
+
+    def methods(self) -> dict[str, grpc.RpcMethodHandler[Any, Any]]:
+        relay: Any = partial(self._relay)
+        relay.experimental_non_blocking = True  # grpcio then passes a function to send with.
+        return {
+            # Declared as client-streaming so that no request is read before authentication.
+            "Join": grpc.stream_unary_rpc_method_handler(
+                partial(self._join), pb.JoinRequest.FromString, pb.JoinResponse.SerializeToString
+            ),
+            "Relay": grpc.stream_stream_rpc_method_handler(
+                relay, pb.AgentMessage.FromString, pb.ControllerMessage.SerializeToString
+            ),
+        }
+
+    def _join(
+        self, requests: Iterator[pb.JoinRequest], context: grpc.ServicerContext
+    ) -> pb.JoinResponse:
+        world = self._world
+        with self._admitted(context) as node:
+            request = _first(requests)
+            if request.shared_volumes != self._shared_volumes:
+                raise CannotJoin(
+                    "--shared-volumes on the agent and --node-mounts bind on the controller must "
+                    "be used together"
+                )
+            if request.starting or node not in world.agents.nodes:
+                world.join(node, has_agent=True)
+            if request.reclaimed_volumes:
+                world.agents.confirm_reclaimed(node, set(request.reclaimed_volumes))
+            return pb.JoinResponse(
+                driver_name=world.driver.config.name,
+                deleted_volumes=world.agents.nodes[node].deleted[:_DELETIONS_PER_RESPONSE],
+            )
+
+    def _relay(
+        self, messages: Iterator[pb.AgentMessage], context: grpc.ServicerContext, send: Send
+    ) -> None:
+        world = self._world
+        with self._admitted(context) as node:
+            call = _first(messages).call
+            handler = self._handler(node, call.rpc)
+            registry = None if self._shared_volumes else world.agents
+            caller = RelayedCaller(world.runtime, context, messages, send, node, registry)
+            try:
+                response = handler(call.request, context, caller)
+            except Exception:  # This is how context.abort() ends a handler.
+                trailers = context.trailing_metadata() or ()
+                context.set_trailing_metadata((*trailers, (CSI_STATUS_KEY, "1")))
+                raise
+            send(pb.ControllerMessage(response=response))
+            send(None)
+
+    def _handler(self, node: str, rpc: str) -> Any:
+        if node not in self._world.agents.nodes:
+            raise TooManyWaiting(f"node {quoted(node)} has not joined the controller yet")
+        for handlers in self._world.driver.handlers(node, Role.NODE).values():
+            if rpc in handlers:
+                return handlers[rpc]
+        raise PermissionDenied(f"agents can call only Identity and Node RPCs, not {quoted(rpc)}")
+
+    @contextmanager
+    def _admitted(self, context: grpc.ServicerContext) -> Iterator[str]:
+        """Authenticate a call, yield its node, and report errors as a gRPC status."""
+        metadata: dict[str, Any] = dict(context.invocation_metadata())
+        node = metadata.get(NODE_KEY, b"").decode(errors="replace")
+        token = metadata.get("authorization", "").removeprefix("Bearer ")
+        try:
+            self._authenticator.check(token, node)
+            with self._counted(node):
+                yield node
+        except tuple(_CODES) as error:
+            context.abort(_CODES[type(error)], cut(str(error)))
+
+    @contextmanager
+    def _counted(self, node: str) -> Iterator[None]:
+        with self._lock:
+            if self._total_calls >= BUSY_CALLS and self._calls[node] >= CALLS_PER_NODE_WHEN_BUSY:
+                raise TooManyWaiting(f"node {quoted(node)} has too many calls in flight")
+            self._total_calls += 1
+            self._calls[node] += 1
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._total_calls -= 1
+                self._calls[node] -= 1
+                if not self._calls[node]:
+                    del self._calls[node]
+
+
+def _first(messages: Iterator[_Message]) -> _Message:
+    for message in messages:
+        return message
+    raise InvalidField("request", "the call has no message")

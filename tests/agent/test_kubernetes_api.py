@@ -1,0 +1,110 @@
+"""Token reviews and pin-volume, against a fake API server on loopback."""
+
+import json
+import ssl
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from threading import Thread
+
+import pytest
+from click.testing import CliRunner
+
+from mockdriver.cli import main
+from mockdriver.relay import kube_api
+from mockdriver.relay.credentials import (
+    REVIEW_SECONDS,
+    PermissionDenied,
+    ServiceAccountTokens,
+    Unauthenticated,
+)
+from mockdriver.runtime import VirtualRuntime
+from tests.agent.certificates import self_signed
+
+REVIEWS = "/apis/authentication.k8s.io/v1/tokenreviews"
+VALID = {
+    "authenticated": True,
+    "audiences": ["mockdriver"],
+    "user": {
+        "username": "system:serviceaccount:ns:agent",
+        "extra": {"authentication.kubernetes.io/node-name": ["a"]},
+    },
+}
+
+
+class Handler(BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200 if self.path in self.server.objects else 404)
+        self.end_headers()
+        self.wfile.write(json.dumps(self.server.objects.get(self.path)).encode())
+
+    def do_POST(self):
+        self.server.writes.append(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
+        self.do_GET()
+
+    def do_PATCH(self):
+        self.do_POST()
+
+
+@pytest.fixture
+def api(tmp_path, monkeypatch):
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(*self_signed(tmp_path / "ca"))
+    (tmp_path / "token").write_text("controller")
+    (tmp_path / "namespace").write_text("ns")
+    with HTTPServer(("127.0.0.1", 0), Handler) as server:
+        server.socket = tls.wrap_socket(server.socket, server_side=True)
+        server.objects, server.writes = {}, []
+        monkeypatch.setattr(kube_api, "SERVICE_ACCOUNT", tmp_path)
+        monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "127.0.0.1")
+        monkeypatch.setenv("KUBERNETES_SERVICE_PORT", str(server.server_port))
+        Thread(target=server.serve_forever, args=[0.01]).start()
+        yield server
+        server.shutdown()
+
+
+@pytest.mark.parametrize(
+    ("status", "node", "error"),
+    [
+        ({"user": {}, "error": "expired"}, "a", Unauthenticated),
+        ({**VALID, "audiences": ["kubernetes"]}, "a", Unauthenticated),
+        ({**VALID, "user": {"username": "system:serviceaccount:ns:other"}}, "a", PermissionDenied),
+        (VALID, "b", PermissionDenied),
+    ],
+)
+def test_token_is_rejected(api, status, node, error):
+    api.objects[REVIEWS] = {"status": status}
+
+    with pytest.raises(error):
+        ServiceAccountTokens(kube_api.KubeApi(), VirtualRuntime(), "ns/agent").check("jwt", node)
+
+
+def test_successful_review_is_cached_for_a_limited_time(api):
+    clock = VirtualRuntime()
+    tokens = ServiceAccountTokens(kube_api.KubeApi(), clock, "ns/agent")
+    api.objects[REVIEWS] = {"status": VALID}
+
+    tokens.check("jwt", "a")
+    tokens.check("jwt", "a")
+    assert [body["spec"] for body in api.writes] == [{"token": "jwt", "audiences": ["mockdriver"]}]
+
+    api.objects.clear()
+    clock.advance(REVIEW_SECONDS)
+    with pytest.raises(kube_api.KubeApiError, match="returned 404"):
+        tokens.check("jwt", "a")
+
+
+def test_volume_is_pinned_once_to_the_hostname_label(api):
+    spec = {"hostPath": {"path": "/state"}}
+    api.objects = {
+        "/api/v1/namespaces/ns/persistentvolumeclaims/state": {"spec": {"volumeName": "pv"}},
+        "/api/v1/persistentvolumes/pv": {"spec": spec},
+        "/api/v1/nodes/a": {"metadata": {"labels": {"kubernetes.io/hostname": "host-a"}}},
+    }
+
+    for node in "ab":
+        result = CliRunner().invoke(main, ["pin-volume", "--claim=state", f"--node={node}"])
+        assert result.exit_code == 0, result.output
+        (patch,) = api.writes
+        spec |= patch["spec"]
+
+    (term,) = spec["nodeAffinity"]["required"]["nodeSelectorTerms"]
+    assert term["matchExpressions"][0]["values"] == ["host-a"]

@@ -1,0 +1,126 @@
+"""The controller or an agent is killed or hangs."""
+
+import signal
+
+import grpc
+import pytest
+
+from mockdriver.relay.service import BUSY_CALLS
+from tests.agent.cluster import failure, kill
+from tests.requests import is_ready
+from tests.waiting import wait_until
+
+UNAVAILABLE = grpc.StatusCode.UNAVAILABLE
+
+
+def test_agent_waits_for_the_controller(cluster):
+    node = cluster.agent("a", ready=False)
+    wait_until(lambda: "retrying" in node.server.log(), "the first attempt")
+    assert failure(node.call, "NodeGetInfo").code() is UNAVAILABLE
+    assert not is_ready(node.csi)
+
+    cluster.start()
+
+    node.server.wait_until_ready()
+    assert node.call("NodeGetInfo").node_id == "a"
+
+
+def test_calls_resume_after_the_controller_is_killed(cluster, tmp_path):
+    cluster.start("--state", tmp_path / "state.db")
+    node, first, second = cluster.agent("a"), cluster.create("1"), cluster.create("2")
+    file = node.mount(first) / "file"
+    file.write_text("kept")
+    fields = node.stage(second)
+    held = cluster.control.faults.hold("NodePublishVolume")
+    call = node.begin("NodePublishVolume", **fields)
+    held.wait_for()
+
+    kill(cluster.server)
+    assert call.code() is UNAVAILABLE
+    assert is_ready(node.csi)
+    cluster.start("--state", tmp_path / "state.db")
+    node.wait_until_connected()
+
+    node.call("NodePublishVolume", **fields)
+    assert node.target(second).is_dir()
+    assert file.read_text() == "kept"
+    node.unmount(first)
+    assert not file.exists()
+
+
+def publish_on_frozen_agent(cluster, node, fields):
+    """Leave the controller waiting for a file operation."""
+    with cluster.control.faults.hold("NodePublishVolume") as held:
+        call = node.begin("NodePublishVolume", **fields)
+        held.wait_for()
+        node.server.send(signal.SIGSTOP)
+    return call
+
+
+def wait_until_publish_failed(cluster):
+    calls = cluster.control.calls("NodePublishVolume", code="UNAVAILABLE")
+    wait_until(lambda: calls.count, "the controller has ended the call")
+
+
+def test_frozen_agent_blocks_no_other_node_and_can_be_replaced(cluster):
+    cluster.start()
+    node, volume = cluster.agent("a"), cluster.create()
+    fields = node.stage(volume)
+    call = publish_on_frozen_agent(cluster, node, fields)
+
+    assert cluster.agent("b").mount(cluster.create("other")).is_dir()
+    kill(node.server)
+
+    assert call.code() is UNAVAILABLE
+    wait_until_publish_failed(cluster)
+    cluster.agent("a").call("NodePublishVolume", **fields)
+    assert node.target(volume).is_dir()
+
+
+def test_driver_restart_interrupts_the_wait_for_an_agent(cluster):
+    cluster.start()
+    node = cluster.agent("a")
+    call = publish_on_frozen_agent(cluster, node, node.stage(cluster.create()))
+
+    cluster.control.state.RestartDriver()
+
+    node.server.send(signal.SIGCONT)
+    assert call.code() is UNAVAILABLE
+
+
+@pytest.mark.slow
+def test_controller_notices_a_silent_agent(cluster):
+    cluster.start()
+    node = cluster.agent("a")
+    fields = node.stage(cluster.create())
+    call = publish_on_frozen_agent(cluster, node, {**fields, "timeout": None})
+
+    wait_until_publish_failed(cluster)
+
+    node.server.send(signal.SIGCONT)
+    assert call.code() is UNAVAILABLE
+
+
+@pytest.mark.slow
+def test_agent_notices_a_silent_controller(cluster):
+    cluster.start()
+    node = cluster.agent("a")
+
+    cluster.server.send(signal.SIGSTOP)
+    assert failure(node.call, "NodeGetInfo").code() is UNAVAILABLE
+
+    cluster.server.send(signal.SIGCONT)
+    node.wait_until_connected()
+
+
+@pytest.mark.slow
+def test_one_node_cannot_occupy_all_threads(cluster):
+    cluster.start()
+    node = cluster.agent("a")
+    with cluster.control.faults.hold("NodeGetInfo", node_id="a") as held:
+        calls = [node.begin("NodeGetInfo") for _ in range(BUSY_CALLS + 20)]
+        wait_until(lambda: held.count + sum(c.done() for c in calls) == len(calls), "all calls")
+
+        assert held.count <= BUSY_CALLS
+        assert cluster.agent("b").call("NodeGetInfo").node_id == "b"
+    assert {call.code() for call in calls} == {grpc.StatusCode.OK, UNAVAILABLE}

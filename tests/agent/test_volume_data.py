@@ -1,0 +1,131 @@
+"""Agents with real mounts, on node-local and shared directories."""
+
+import shutil
+
+import pytest
+
+from tests.agent.cluster import kill
+from tests.driver.mounts.bound_node import own_mounts, read, wanted, write
+from tests.waiting import wait_until
+
+pytestmark = [pytest.mark.mounts, pytest.mark.slow]
+
+NOT_FORKED = {"PYTHONIOENCODING": "utf-8"}
+"""Makes `serve` start a child process, which inherits the test's mount namespace."""
+
+
+@pytest.fixture(autouse=True)
+def _own_mounts():
+    with own_mounts():
+        yield
+
+
+def bind(directory):
+    return "--node-mounts", "bind", "--volumes-dir", directory
+
+
+def local_agent(cluster, name):
+    return cluster.agent(name, *bind(cluster.directory / name), variables=NOT_FORKED)
+
+
+def mounted_file(node, volume, kind="folder"):
+    target = node.mount(volume, wanted(kind))
+    return target if kind == "block" else target / "file"
+
+
+def clone(cluster, volume, kind="folder"):
+    source = {"volume": {"volume_id": volume}}
+    return cluster.create(f"{volume}-clone", wanted(kind), volume_content_source=source)
+
+
+@pytest.mark.parametrize("kind", ["folder", "ext4", "block"])
+def test_data_survives_restarts_of_the_agent_and_the_pod(cluster, kind):
+    cluster.start()
+    node, volume = local_agent(cluster, "a"), cluster.create("pvc", wanted(kind))
+    file = mounted_file(node, volume, kind)
+    write(file, "hello")
+
+    kill(node.server)
+    node = local_agent(cluster, "a")
+    assert read(file) == "hello"
+    node.unmount(volume)
+
+    assert read(mounted_file(node, volume, kind)) == "hello"
+    assert cluster.warnings() == []
+
+
+def test_space_is_reclaimed_on_a_node_that_was_down(cluster, tmp_path):
+    cluster.start("--state", tmp_path / "state.db")
+    node, deleted, kept = local_agent(cluster, "a"), cluster.create("1"), cluster.create("2")
+    for volume in (deleted, kept):
+        node.mount(volume)
+        node.unmount(volume)
+    kill(node.server)
+    cluster.delete(deleted)
+    kill(cluster.server)
+
+    cluster.start("--state", tmp_path / "state.db")
+    local_agent(cluster, "a")
+
+    wait_until(lambda: not (tmp_path / "a" / deleted).exists(), "the data is removed")
+    assert (tmp_path / "a" / kept).exists()
+
+
+def test_agent_rejoins_and_keeps_its_data_when_the_controller_loses_its_state(cluster):
+    cluster.start()
+    node = local_agent(cluster, "a")
+    file = mounted_file(node, cluster.create())
+    write(file, "hello")
+
+    kill(cluster.server)
+    cluster.start()
+    node.wait_until_connected()
+
+    assert node.server.stop() == 0
+    assert read(file) == "hello"
+
+
+def test_missing_data_is_reported_after_a_move_a_clone_and_a_wipe(cluster, tmp_path):
+    cluster.start()
+    a, b, volume = local_agent(cluster, "a"), local_agent(cluster, "b"), cluster.create()
+    write(mounted_file(a, volume), "hello")
+    a.unmount(volume)
+
+    assert not mounted_file(b, volume).exists()
+    assert not mounted_file(a, clone(cluster, volume)).exists()
+    b.unmount(volume)
+    shutil.rmtree(tmp_path / "b" / volume)
+    b.mount(volume)
+
+    moved, cloned, wiped = cluster.warnings()
+    assert 'it was last used on node "a"' in moved
+    assert f'it is a copy of volume "{volume}"' in cloned
+    assert "did not keep the data" in wiped
+    wait_until(lambda: "did not keep the data" in cluster.server.log(), "the warning is logged")
+
+
+def test_shared_data_follows_a_move_and_appears_in_a_clone(cluster, tmp_path):
+    flags = bind(tmp_path / "shared")
+    cluster.start(*flags)
+    a, b = (cluster.agent(name, *flags, "--shared-volumes", variables=NOT_FORKED) for name in "ab")
+
+    for kind in ("folder", "ext4", "block"):
+        volume = cluster.create(kind, wanted(kind))
+        write(mounted_file(a, volume, kind), "hello")
+        assert read(mounted_file(b, clone(cluster, volume, kind), kind)) == "hello"
+        a.unmount(volume)
+        assert read(mounted_file(b, volume, kind)) == "hello"
+        b.unmount(volume)
+        cluster.delete(volume)
+        assert not (tmp_path / "shared" / volume).exists()
+    assert cluster.warnings() == []
+
+
+def test_agent_exits_unless_it_shares_the_directory_of_the_controller(cluster, tmp_path):
+    cluster.start(*bind(tmp_path / "shared"))
+    local = cluster.agent("a", ready=False).server
+    other = cluster.agent("b", *bind(tmp_path / "other"), "--shared-volumes", ready=False).server
+
+    assert (local.exit_code(), other.exit_code()) == (1, 2)
+    assert "must be used together" in local.log()
+    assert "is not the directory that the controller uses" in other.log()
