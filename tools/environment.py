@@ -14,6 +14,7 @@ import json
 import shutil
 import subprocess
 import sys
+from collections.abc import Iterable
 from pathlib import Path
 
 from tools.bare_machine import ROOT, environment
@@ -102,14 +103,14 @@ def _make_venv() -> None:
     options = ["--without-pip"] if has_pip else []
     if subprocess.run([sys.executable, "-m", "venv", *options, VENV], check=False).returncode != 0:
         sys.exit(
-            f"environment: {sys.executable} can make no virtual environment: "
+            f"environment: {sys.executable} cannot create a virtual environment: "
             "install its venv module (on Debian: python3-venv)"
         )
 
 
 def _install_packages(level: str) -> None:
-    print(f"environment: installing requirements/{level}.lock, half a minute or so", flush=True)
-    _pip("install", "--quiet", "--require-hashes", "--requirement", str(_lock(level)))
+    print(f"environment: installing requirements/{level}.lock", flush=True)
+    _pip("install", "--require-hashes", "--requirement", str(_lock(level)))
 
 
 def _install_project() -> None:
@@ -131,9 +132,26 @@ def _pip(*arguments: str) -> None:
         pip = [str(VENV_PYTHON), "-m", "pip"]
     else:
         pip = [sys.executable, "-m", "pip", "--python", str(VENV_PYTHON)]
-    done = subprocess.run([*pip, *arguments], cwd=ROOT, env=environment(), check=False)
-    if done.returncode != 0:
-        sys.exit(done.returncode)
+    with subprocess.Popen(
+        [*pip, *arguments], cwd=ROOT, env=environment(), stdout=subprocess.PIPE, text=True
+    ) as process:
+        assert process.stdout is not None
+        output = _show_progress(process.stdout)
+    if process.returncode != 0:
+        sys.stderr.writelines(output)
+        sys.exit(process.returncode)
+
+
+def _show_progress(pip_output: Iterable[str]) -> list[str]:
+    """Print one short line per package while pip runs, and return pip's full output."""
+    lines = []
+    for line in pip_output:
+        lines.append(line)
+        if line.startswith("Collecting "):
+            print(f"  downloading {line.split()[1]}", flush=True)
+        elif line.startswith("Installing collected packages"):
+            print("  unpacking and compiling the packages", flush=True)
+    return lines
 
 
 if __name__ == "__main__":

@@ -40,6 +40,7 @@ def clone(tmp_path_factory: pytest.TempPathFactory) -> Clone:
 @pytest.mark.packaging
 def test_a_clone_sets_itself_up_with_an_empty_home(clone: Clone) -> None:
     assert "installing requirements/run.lock" in clone.first_output
+    assert "  downloading grpcio==" in clone.first_output
     assert __version__ in clone.run(".venv/bin/mockdriver", "--version")
 
 
