@@ -19,16 +19,16 @@ pytest := $(venv)/pytest -n auto --dist worksteal
 quick := not browser and not go and not mounts and not packaging and not slow
 
 help:
-	@echo "make serve    start the mock driver   SCENARIO=name or file, ENDPOINT=unix:///path, DASHBOARD=host:port"
-	@echo "make check    lint, types, import rules and the quick tests"
-	@echo "make test     the same and all other tests: Go programs, built distributions"
-	@echo "make soak     mixed traffic and attacks for MINUTES=10   SEED=number, ATTACKS='names'"
-	@echo "make e2e      tests with a real Kubernetes   ARGS='options of pytest', PROGRAMS=folder"
-	@echo "make storage-suite  Kubernetes' own tests of storage drivers   ARGS='--help'"
-	@echo "make cluster  a real Kubernetes to play with   SCENARIO=name or file, PROGRAMS=folder, HOLLOW=1"
-	@echo "make format   rewrite the code as the linter wants it"
-	@echo "make lock     write requirements/*.lock anew   UPGRADE=1 for newest versions"
-	@echo "make clean    remove what the other targets made"
+	@echo "make serve          Start the driver. Options: SCENARIO=name|file ENDPOINT=unix:///path DASHBOARD=host:port"
+	@echo "make check          Run the linters, the type checker and the fast tests."
+	@echo "make test           Run make check plus the slow, browser, Go and packaging tests."
+	@echo "make soak           Run the soak test. Options: MINUTES=10 SEED=number ATTACKS='names'"
+	@echo "make e2e            Run the tests against a real Kubernetes cluster. Options: ARGS='pytest options' PROGRAMS=dir"
+	@echo "make storage-suite  Run the Kubernetes external storage tests. For options, pass ARGS=--help"
+	@echo "make cluster        Start a local Kubernetes cluster. Options: SCENARIO=name|file PROGRAMS=dir HOLLOW=1"
+	@echo "make format         Format the code and apply lint fixes."
+	@echo "make lock           Regenerate requirements/*.lock. UPGRADE=1 selects the newest versions."
+	@echo "make clean          Remove .venv, caches and generated files."
 
 serve: environment-run
 	@exec $(venv)/mockdriver serve $(if $(SCENARIO),--scenario '$(SCENARIO)') $(if $(ENDPOINT),--endpoint '$(ENDPOINT)') $(if $(DASHBOARD),--dashboard '$(DASHBOARD)')

@@ -1,10 +1,10 @@
-"""Fixtures for pytest: a mock CSI driver that each test finds as new.
+"""pytest fixtures that give each test a mock CSI driver in its initial state.
 
-* `mockdriver`: a driver, as `@pytest.mark.mockdriver(...)` says.
-* `mockdriver_factory`: as many as a test needs.
+* `mockdriver`: one driver, configured with `@pytest.mark.mockdriver(...)`.
+* `mockdriver_factory`: any number of drivers.
 
-Every test session imports this file, whether or not it uses a fixture; so it imports nothing but
-pytest, and the rest when a fixture is used. PYTEST_DONT_REWRITE: it has no assertions.
+Every pytest session loads this plugin, so it defers its imports until a fixture is used.
+PYTEST_DONT_REWRITE: it has no assertions.
 """
 
 # ruff: noqa: PLC0415
@@ -26,9 +26,9 @@ if TYPE_CHECKING:
 
 MARKER = "mockdriver"
 _MARKER_HELP = (
-    "mockdriver(scenario, capabilities=..., driver_name=..., nodes=..., ...): the scenario (a "
-    "shipped one's name, a file beside the test, a text, a dict) and the options of the fixture "
-    "`mockdriver`; see mockdriver.testing.start"
+    "mockdriver(scenario, capabilities=..., driver_name=..., nodes=..., ...): configure the "
+    "`mockdriver` fixture. The scenario is a shipped name, a path relative to the test, a YAML "
+    "string or a dict. See mockdriver.testing.start for the options."
 )
 
 
@@ -41,7 +41,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 class MockdriverFactory:
-    """Lends drivers to one test; see the fixture `mockdriver_factory`."""
+    """Provides drivers for one test. See the `mockdriver_factory` fixture."""
 
     def __init__(self, pool: Pool, folder: Path) -> None:
         self._pool = pool
@@ -50,10 +50,10 @@ class MockdriverFactory:
         """All drivers that the test has used."""
 
     def __call__(self, scenario: Scenario | None = None, **options: Unpack[ServeOptions]) -> Driver:
-        """Return another driver, in a process of its own that is ready.
+        """Return a ready driver that runs in a separate process.
 
-        Arguments are those of `mockdriver.testing.start`; a scenario's file is one in the folder of
-        the test.
+        Takes the arguments of `mockdriver.testing.start`. Scenario paths are relative to the
+        test's directory.
         """
         from mockdriver.testing.options import DEFAULT_SCENARIO, known_options, scenario_source
 
@@ -91,10 +91,10 @@ def _lending(request: pytest.FixtureRequest, pool: Pool) -> Iterator[MockdriverF
 def mockdriver_factory(
     request: pytest.FixtureRequest, _mockdriver_pool: Pool
 ) -> Iterator[MockdriverFactory]:
-    """Start as many mock drivers as a test needs, `mockdriver_factory(driver_name="a.example")`.
+    """Start any number of mock drivers, as in `mockdriver_factory(driver_name="a.example")`.
 
-    Arguments are those of `mockdriver.testing.start`. When the test has ended, the drivers are
-    kept for other tests that want the same.
+    Takes the arguments of `mockdriver.testing.start`. Later tests with the same options reuse the
+    processes.
     """
     with _lending(request, _mockdriver_pool) as factory:
         yield factory
@@ -102,11 +102,11 @@ def mockdriver_factory(
 
 @pytest.fixture
 def mockdriver(request: pytest.FixtureRequest, _mockdriver_pool: Pool) -> Iterator[Driver]:
-    """Return a mock CSI driver in the state in which its scenario begins.
+    """Return a mock CSI driver in the initial state of its scenario.
 
-    It runs in a process of its own, which tests share one after the other. Which scenario it is and
-    with which options: `@pytest.mark.mockdriver(scenario="three-zones", nodes="*")`, on the test,
-    its class or its module, the nearest winning.
+    Tests reuse the process, and its state is reset between them. Configure it with
+    `@pytest.mark.mockdriver(scenario="three-zones", nodes="*")` on the test, class or module. The
+    closest marker takes precedence.
     """
     with _lending(request, _mockdriver_pool) as factory:
         yield factory(**_marked(request.node))

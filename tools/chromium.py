@@ -42,7 +42,7 @@ def find() -> Path | None:
     if named:
         path = shutil.which(named)
         if path is None:
-            sys.exit(f"chromium: {VARIABLE}={named!r} is no program")
+            sys.exit(f"chromium: {VARIABLE}={named!r} is not an executable")
         return Path(path)
     on_path = (shutil.which(name) for name in NAMES)
     return next((Path(path) for path in on_path if path), None) or next(
@@ -66,17 +66,17 @@ def flags() -> list[str]:
 
 def _install() -> Path:
     hint = (
-        f"install one ({', '.join(NAMES)}), or say by {VARIABLE} where it is; "
+        f"install one ({', '.join(NAMES)}), or set {VARIABLE} to its path; "
         "on Debian: apt-get install chromium"
     )
     if not apt.can_install():
-        sys.exit(f"chromium: the page's tests need a Chromium, and there is none: {hint}")
-    print("chromium: installing Debian's package", flush=True)
+        sys.exit(f"chromium: the dashboard tests need Chromium, which was not found; {hint}")
+    print("chromium: installing the Debian package", flush=True)
     if not apt.install(["chromium"]):
         sys.exit(f"chromium: apt-get could not install it: {hint}")
     found = find()
     if found is None:
-        sys.exit(f"chromium: Debian's package is installed, but has no program: {hint}")
+        sys.exit(f"chromium: no executable found after installing the package; {hint}")
     return found
 
 

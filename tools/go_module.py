@@ -60,7 +60,9 @@ class GoModule:
             check=False,
         )
         if answer.returncode != 0:
-            raise SystemExit(f"go_module: no source of {module}: {answer.stderr or answer.stdout}")
+            raise SystemExit(
+                f"go_module: cannot download {module}: {answer.stderr or answer.stdout}"
+            )
         return Path(json.loads(answer.stdout)["Dir"])
 
     @property
@@ -73,5 +75,5 @@ class GoModule:
     def _line(self, pattern: str) -> str:
         found = re.search(pattern, self.text, re.MULTILINE)
         if found is None:
-            raise SystemExit(f"go_module: {self.folder / 'go.mod'} has no line {pattern}")
+            raise SystemExit(f"go_module: {self.folder / 'go.mod'} has no line matching {pattern}")
         return found.group(1)

@@ -77,7 +77,7 @@ def program(name: str) -> Path:
     """
     wanted = GoProgram(SOURCES / name)
     if not wanted.folder.is_dir():
-        raise SystemExit(f"go_programs: no program {name!r}; known: {', '.join(names())}")
+        raise SystemExit(f"go_programs: unknown program {name!r}; available: {', '.join(names())}")
     stamp = BINARIES / f"{name}.built-from"
     with one_at_a_time("go-programs"):
         built_from = stamp.read_text(encoding="utf-8") if stamp.exists() else None

@@ -46,12 +46,12 @@ class Forks:
         replacements = [f"-replace={path}={folder}" for path, folder in self.folders.items()]
         command = [str(go()), "mod", "edit", *replacements, str(file)]
         if subprocess.run(command, env=go_environment(), check=False).returncode != 0:
-            raise SystemExit("kubernetes_forks: Go does not take these replacements")
+            raise SystemExit("kubernetes_forks: Go rejected these module replacements")
         return file
 
 
 def forks(replacements: list[str], kubernetes: Path | None) -> Forks:
-    """Read MODULE=FOLDER texts, and the folder of a whole Kubernetes tree.
+    """Read MODULE=DIR texts, and the folder of a whole Kubernetes tree.
 
     Raises SystemExit, with a line that says why, for a folder that is not what it should be.
     """
@@ -61,7 +61,7 @@ def forks(replacements: list[str], kubernetes: Path | None) -> Forks:
     for text in replacements:
         module, equals, folder = text.partition("=")
         if not (module and equals and folder):
-            raise SystemExit(f"kubernetes_forks: --replace {text!r}: must be MODULE=FOLDER")
+            raise SystemExit(f"kubernetes_forks: --replace {text!r}: must be MODULE=DIR")
         found[module] = _module_folder(Path(folder).resolve(), module)
     return Forks(found)
 
@@ -83,7 +83,7 @@ def version_of_tree(kubernetes: Path, otherwise: str) -> str:
 def _kubernetes_tree(folder: Path) -> dict[str, Path]:
     staged = sorted(file.parent for file in (folder / STAGING).glob("*/go.mod"))
     if not staged:
-        raise SystemExit(f"kubernetes_forks: {folder} is no Kubernetes tree: it has no {STAGING}")
+        raise SystemExit(f"kubernetes_forks: {folder} is not a Kubernetes tree: missing {STAGING}")
     return {
         KUBERNETES: _module_folder(folder, KUBERNETES),
         **{f"k8s.io/{part.name}": part for part in staged},
@@ -95,9 +95,9 @@ def _module_folder(folder: Path, module: str) -> Path:
     text = go_mod.read_text(encoding="utf-8") if go_mod.is_file() else ""
     named = re.search(r"^module (\S+)", text, re.MULTILINE)
     if named is None:
-        raise SystemExit(f"kubernetes_forks: {folder} holds no Go module, {module} is wanted")
+        raise SystemExit(f"kubernetes_forks: {folder} is not a Go module; expected {module}")
     if named.group(1) != module:
         raise SystemExit(
-            f"kubernetes_forks: {folder} holds the module {named.group(1)}, {module} is wanted"
+            f"kubernetes_forks: {folder} contains module {named.group(1)}; expected {module}"
         )
     return folder

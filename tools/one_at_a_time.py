@@ -21,6 +21,6 @@ def one_at_a_time(subject: str) -> Iterator[None]:
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            print(f"{subject}: waiting for another process that does this", file=sys.stderr)
+            print(f"{subject}: waiting for another process to finish", file=sys.stderr)
             fcntl.flock(file, fcntl.LOCK_EX)  # released with the file, also when we crash
         yield

@@ -28,13 +28,13 @@ def can_mount() -> bool:
 def main() -> None:
     """Install what is missing, and print the options."""
     if not can_mount():
-        print("real_mounts: these tests are left out, they need Linux and root", file=sys.stderr)
+        print("real_mounts: skipping the mount tests, which need Linux and root", file=sys.stderr)
         print("-m not(mounts)")
         return
     with one_at_a_time("real-mounts"):
         packages = [PACKAGES[name] for name in PACKAGES if shutil.which(name) is None]
         if packages and not (apt.can_install() and apt.install(packages)):
-            sys.exit(f"real_mounts: install {' '.join(packages)}, as Debian calls the packages")
+            sys.exit(f"real_mounts: install {' '.join(packages)} (Debian package names)")
 
 
 if __name__ == "__main__":

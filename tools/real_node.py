@@ -34,7 +34,7 @@ def what_is_missing() -> str | None:
     programs = [name for name in PACKAGES if shutil.which(name) is None]
     if programs:
         packages = " ".join(PACKAGES[name] for name in programs)
-        return f"there is no {', no '.join(programs)}; on Debian: apt-get install {packages}"
+        return f"missing {', '.join(programs)}; on Debian: apt-get install {packages}"
     tried = subprocess.run(
         ["unshare", *_NAMESPACES, "mount", "-t", "proc", "proc", "/proc"],
         capture_output=True,
@@ -44,7 +44,7 @@ def what_is_missing() -> str | None:
     if tried.returncode != 0:
         return f"namespaces and mounts are not allowed: {tried.stderr.strip()}"
     if not os.access("/sys/fs/cgroup", os.W_OK):
-        return "/sys/fs/cgroup cannot be written to"
+        return "/sys/fs/cgroup is not writable"
     return None
 
 
@@ -57,7 +57,7 @@ def main() -> int:
             apt.install(packages)
     missing = what_is_missing()
     if missing is not None:
-        print(f"real_node: no container runs in the tests here: {missing}", file=sys.stderr)
+        print(f"real_node: cannot run containers on this machine: {missing}", file=sys.stderr)
         return 1
     return 0
 

@@ -1,4 +1,4 @@
-"""A typed client of the control API; it knows a mock by its socket only.
+"""A typed client for the control API of a running server.
 
     from mockdriver.client import ControlClient
 
@@ -7,8 +7,7 @@
         control.faults.add(rpc="ControllerGetNodeInfo", code="UNAVAILABLE", times=2)
         control.calls("ControllerGetNodeInfo").wait(3)
 
-It needs the protos of mockdriver.control.v1 and gRPC, and nothing of CSI: protobuf holds one
-csi.proto in an interpreter, which may be another than ours.
+This package does not import the CSI stubs, so it works in a process that has its own csi.proto.
 """
 
 from mockdriver.client.calls import Call, CallFilter, Calls, CallsNotAsExpected

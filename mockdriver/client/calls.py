@@ -1,4 +1,4 @@
-"""The record of calls: what the driver was asked, and what it answered."""
+"""Queries and assertions on the journal of CSI calls."""
 
 from __future__ import annotations
 
@@ -26,42 +26,42 @@ from mockdriver.deprecated import warn
 
 
 class CallFilter(CallConditions, total=False):
-    """Which calls are meant: each field that is given must be met."""
+    """Selects calls. A call must match every field that is set."""
 
     rpc: RpcName | RpcPattern
 
 
 class Call:
-    """One call of the driver."""
+    """One CSI call from the journal."""
 
     def __init__(self, call: journal_pb2.Call) -> None:
         self.original = call
         """The message that the control API returned."""
         self.sequence = call.sequence
-        """Counts from 1, in the order of arrival."""
+        """The position in arrival order, starting at 1."""
         self.start = call.start.ToDatetime(tzinfo=UTC)
         self.duration_seconds = call.duration_seconds
         self.peer = call.peer
         self.service = call.service
         self.rpc = call.rpc
         self.node_id = call.node_id
-        """The node whose Node service was asked."""
+        """The node that served the call, for Node service RPCs."""
         self.request: dict[str, Any] = whole_and_sorted(MessageToDict(call.request))
-        """With the field names of csi.proto; secrets are replaced."""
+        """The request, with the field names of csi.proto and secrets redacted."""
         self.response: dict[str, Any] = whole_and_sorted(MessageToDict(call.response))
         self.code = call.code
-        """"OK", "NOT_FOUND" …, or "RUNNING" while it is in flight."""
+        """The name of the status code, or "RUNNING" while the call is in flight."""
         self.message = call.message
         self.faults = tuple(call.faults)
         """The names of the faults that acted."""
         self.calls_in_flight = call.calls_in_flight
         """How many other calls were in flight when this one arrived."""
         self.cloud_calls = tuple(call.cloud_calls)
-        """The calls of the cloud's API that it made."""
+        """The cloud API calls that the driver made to serve this call."""
         self.warnings = tuple(call.warnings)
         """Problems that are not the CO's fault."""
         self.notes = tuple(call.notes)
-        """Rules of CSI that the CO broke with it, in words."""
+        """Descriptions of the spec violations in this call."""
 
     @classmethod
     def of(cls, call: journal_pb2.Call) -> Call:
@@ -92,25 +92,25 @@ def _json(value: object) -> str:
 
 
 class CallsNotAsExpected(AssertionError):
-    """The driver was asked something else than a test expects; the message shows what."""
+    """An assertion on the journal failed. The message lists the closest calls."""
 
 
 class Calls:
-    """The calls that match a filter. Each look asks the driver anew."""
+    """The calls that match a filter. Every access queries the server again."""
 
     def __init__(self, journal: Journal, filter: CallFilter) -> None:
-        """Take conditions; raises TypeError for one that there is not."""
+        """Raise TypeError if the filter has an unknown field."""
         self._journal = journal
         self._given = filter
         self._filter = filter_message(filter)
 
     @property
     def count(self) -> int:
-        """How many there are, those in flight included."""
+        """The number of matching calls, including calls in flight."""
         return self._journal.CountCalls(filter=self._filter).count
 
     def list(self, limit: int = 0) -> _Calls:
-        """Return them, oldest first: the newest `limit`, 1000 if it is 0."""
+        """Return the newest `limit` calls, oldest first. A limit of 0 means 1000."""
         found = self._journal.ListCalls(filter=self._filter, limit=limit)
         return [Call(call) for call in found.calls]
 
@@ -118,7 +118,7 @@ class Calls:
         return iter(self.list())
 
     def last(self) -> Call:
-        """Return the newest; raises LookupError if there is none."""
+        """Return the newest call. Raises LookupError if there is none."""
         if calls := self.list(1):
             return calls[0]
         raise LookupError(f"the journal has no match for {self!r}")
@@ -126,10 +126,10 @@ class Calls:
     def wait(
         self, count: int = 1, *, timeout_seconds: float = 10.0, arrived: bool = False
     ) -> _Calls:
-        """Return them once there are so many that have ended, or that have `arrived`.
+        """Wait until `count` calls have finished, and return them.
 
-        Raises ControlError with DEADLINE_EXCEEDED, the nearest calls in its message, if they do
-        not come in time.
+        With `arrived`, calls in flight count too. On timeout, raises ControlError with
+        DEADLINE_EXCEEDED and lists the closest calls.
         """
         found = self._journal.WaitForCalls(
             filter=self._filter, count=count, timeout=duration(timeout_seconds), arrived=arrived
@@ -145,10 +145,10 @@ class Calls:
         never: bool = False,
         in_this_order: Sequence[CallFilter | RpcName | RpcPattern] = (),
     ) -> None:
-        """Raise CallsNotAsExpected, an AssertionError with the nearest calls, unless it is so.
+        """Assert the number or order of calls. Raises CallsNotAsExpected, an AssertionError.
 
-        Give one of the five. `in_this_order` takes a filter, or the name of an RPC, for each call;
-        others may lie between.
+        Pass exactly one argument. Each item of `in_this_order` is a filter or an RPC name, and
+        other calls may occur between the items.
         """
         found = self._journal.ExpectCalls(
             filter=self._filter,
@@ -166,9 +166,9 @@ class Calls:
     def watch(
         self, *, from_start: bool = False, timeout_seconds: float | None = None
     ) -> Iterator[Iterator[Call]]:
-        """Watch them in a `with` block, each as it arrives and again as it ends.
+        """Stream calls in a `with` block. A call appears when it arrives and when it finishes.
 
-        `from_start` begins with those in the record. Without `timeout_seconds` it has no end.
+        `from_start` replays the journal first. By default, the stream has no timeout.
         """
         watch = self._journal.WatchCalls.within(timeout_seconds)
         with watch(filter=self._filter, from_start=from_start) as answers:

@@ -1,4 +1,4 @@
-"""The client of the whole control API."""
+"""The control API client."""
 
 from __future__ import annotations
 
@@ -20,33 +20,33 @@ from mockdriver.control.v1 import cloud_pb2, state_pb2
 from mockdriver.deprecated import with_attributes
 
 DEADLINE_SECONDS = 10.0
-"""How long a call may take that does not wait for anything."""
+"""The default deadline of a call that does not block."""
 
 
 class Detaching(TypedDict, total=False):
-    """How a disk is detached."""
+    """Options for `Cloud.detach`."""
 
     wait: bool
-    """Answer only when the transition has ended."""
+    """Block until the transition finishes, for up to `wait_seconds`."""
     immediately: bool
-    """Without a transition."""
+    """Skip the transition."""
     force: bool
-    """Although the cloud would refuse."""
+    """Bypass the cloud's checks."""
 
 
 class Attaching(Detaching, total=False):
-    """How a disk is attached."""
+    """Options for `Cloud.attach`."""
 
     published: bool
-    """As if the driver had published it."""
+    """Record the attachment as made by the driver."""
 
 
 @with_attributes(deprecated.CLOUD)
 class Cloud(control_rpcs.Cloud):
-    """The cloud behind a mock. Nothing here counts as a call of the cloud's API, nor as a read.
+    """The simulated cloud. These calls bypass rate limits and do not count as cloud API calls.
 
-    Changes that the cloud would refuse raise ControlError, its `error` being the name of the
-    cloud's error, "SlotsExhausted" for one; `force=True` makes them anyway.
+    An invalid change raises ControlError, whose `error` names the cloud error, for example
+    "SlotsExhausted". Pass `force=True` to apply the change anyway.
     """
 
     def __init__(self, connection: Connection) -> None:
@@ -64,7 +64,7 @@ class Cloud(control_rpcs.Cloud):
         wait_seconds: float = TRANSITION_SECONDS,
         **how: Unpack[Attaching],
     ) -> cloud_pb2.Attachment:
-        """Attach a disk out of band; one that is not there is made, in the instance's zone."""
+        """Attach a disk out of band. A missing disk is created in the instance's zone."""
         return self.Attach.within(self._deadline(how, wait_seconds))(
             instance=instance, disk=disk, **how
         )
@@ -77,7 +77,7 @@ class Cloud(control_rpcs.Cloud):
         wait_seconds: float = TRANSITION_SECONDS,
         **how: Unpack[Detaching],
     ) -> cloud_pb2.Attachment | None:
-        """Detach a disk out of band; return the attachment as it is now, None once it is gone."""
+        """Detach a disk out of band. Returns the attachment, or None if it is already gone."""
         answer = self.Detach.within(self._deadline(how, wait_seconds))(
             instance=instance, disk=disk, **how
         )
@@ -91,7 +91,7 @@ class State(control_rpcs.State):
 
 @with_attributes(deprecated.CLOCK)
 class Clock(control_rpcs.Clock):
-    """The clock that transitions, quotas and delays go by."""
+    """The clock that drives transitions, rate limits and delays."""
 
     def advance(self, by: Duration) -> state_pb2.ClockReading:
         """Move the clock forward, by seconds, "1m30s" or a timedelta."""
@@ -99,39 +99,39 @@ class Clock(control_rpcs.Clock):
 
 
 class ControlClient:
-    """Steers a running mock; close it, or use it in a `with` block.
+    """Controls a running server. Call `close()` or use a `with` block.
 
-    Each service has all RPCs of the API, `control.cloud.AddInstance(id="i-9")`, and a few methods
-    that do more than one RPC does. Each call has a deadline, and raises ControlError. Connecting is
-    left to the first. Threads may share a client.
+    Each service attribute exposes its RPCs, as in `control.cloud.AddInstance(id="i-9")`, plus a few
+    convenience methods. Every call has a deadline and raises ControlError on failure. The client
+    connects on first use and is thread-safe.
     """
 
     def __init__(self, endpoint: str | Path, *, deadline_seconds: float = DEADLINE_SECONDS) -> None:
-        """Take the endpoint of the control API, by default that of CSI.
+        """Create a client. By default, a server offers the control API on its CSI endpoint.
 
-        `deadline_seconds` is how long a call may take, beyond what it is told to wait. Raises
-        EndpointMistake.
+        `deadline_seconds` applies on top of any wait that a request asks for. Raises
+        EndpointMistake if the endpoint is invalid.
         """
         connection = Connection(endpoint, deadline_seconds, ControlError)
         self.endpoint = connection.endpoint
-        """Where it is connected to, as in `unix:///run/csi.sock`."""
+        """The server address, for example `unix:///run/csi.sock`."""
         self.channel: grpc.Channel = connection.channel
-        """The connection, for stubs of one's own."""
+        """The gRPC channel, for use with your own stubs."""
         self.cloud = Cloud(connection)
-        """What there is in the cloud, and changes out of band."""
+        """Reads cloud resources and changes them out of band."""
         self.faults = Faults(connection)
-        """What goes wrong on purpose."""
+        """Fault injection and barriers."""
         self.journal = control_rpcs.Journal(connection)
-        """What the driver was asked, and what it answered; see `calls` too."""
+        """The journal RPCs. `calls` is usually more convenient."""
         self.state = State(connection)
-        """Scenario, reset, snapshots, the server itself."""
+        """The loaded scenario, state snapshots and server information."""
         self.clock = Clock(connection)
 
     @deprecated.with_journal_methods
     def calls(self, rpc: RpcName | RpcPattern = "*", **filter: Unpack[CallConditions]) -> Calls:
-        """Return the calls that the driver was asked: those of an RPC (`*`, `?` as in a shell).
+        """Return the CSI calls that match an RPC name or glob pattern.
 
-        `control.calls("NodeGetInfo").count`, or with a filter: `code="!OK"`, `node_id="i-1"`,
+        Narrow the result with filters such as `code="!OK"`, `node_id="i-1"` or
         `request={"volume_id": "pvc-1"}`.
         """
         return Calls(self.journal, CallFilter(rpc=rpc, **filter))

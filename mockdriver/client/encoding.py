@@ -1,4 +1,4 @@
-"""Values of Python as the texts that the control API takes, and its JSON as values of Python."""
+"""Converts between Python values and the strings and JSON of the control API."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ from mockdriver.durations import format_duration, parse_duration
 _Message = TypeVar("_Message", bound=Message)
 
 Duration = str | float | timedelta
-"""Text as in scenario files ("50ms", "2s", "1m30s"), a number of seconds, or a timedelta."""
+"""A duration string such as "50ms" or "1m30s", a number of seconds, or a timedelta."""
 
 # Without types-grpcio, grpc.StatusCode is Any and would hide typos.
 Code = CodeName | int | Enum
 """A status code, its name or its number."""
 
 CodeFilter = Code | OtherCode | Literal["RUNNING"]
-"""The code of a call; "!OK" is any other one, and RUNNING has no code yet."""
+"""A status code to match. "!OK" matches any other code, and "RUNNING" matches calls in flight."""
 
 ApiName = Literal[
     "describe_instances",
@@ -43,7 +43,7 @@ ApiName = Literal[
     "delete_snapshot",
     "describe_snapshots",
 ]
-"""An API of the cloud."""
+"""The name of a cloud API."""
 
 
 Encoders = Mapping[str, Callable[[Any], object]]

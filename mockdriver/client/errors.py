@@ -1,4 +1,4 @@
-"""Calls that failed, as errors with fields."""
+"""Exceptions for failed RPCs."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ ERROR_METADATA = "mockdriver-error"
 
 
 class CallFailed(Exception):
-    """A call that came back with another code than OK."""
+    """An RPC returned a status other than OK."""
 
     def __init__(self, rpc: str, endpoint: str, error: grpc.RpcError) -> None:
         # An error of a call is the call itself too, which the stubs of grpc cannot say.
@@ -23,11 +23,11 @@ class CallFailed(Exception):
         self.rpc = rpc
         """The name of the RPC, without its service."""
         self.endpoint = endpoint
-        """Where it was called."""
+        """The server address."""
         self.code: grpc.StatusCode = call.code()
         self.trailing_metadata: dict[str, str | bytes] = dict(call.trailing_metadata() or ())
         self.message: str = call.details() or ""
-        """What the server says, or why none does."""
+        """The status message, or the reason why the server is unreachable."""
         super().__init__(rpc, self.code, self.message)
 
     def __str__(self) -> str:
@@ -35,16 +35,16 @@ class CallFailed(Exception):
 
 
 class CsiError(CallFailed):
-    """The driver answered a call of CSI with an error, or could not be reached."""
+    """A CSI call failed, or the driver is unreachable."""
 
 
 class ControlError(CallFailed):
-    """The control API refused, or could not be reached."""
+    """A control API call failed, or the server is unreachable."""
 
     def __init__(self, rpc: str, endpoint: str, error: grpc.RpcError) -> None:
         super().__init__(rpc, endpoint, error)
         self.error = str(self.trailing_metadata.get(ERROR_METADATA, ""))
-        """The class of the error, "SlotsExhausted" for one; empty if it is not the API's own."""
+        """The error name, such as "SlotsExhausted". It is empty for transport errors."""
         if self.error:
             return
         if self.code is grpc.StatusCode.UNIMPLEMENTED:
@@ -57,7 +57,7 @@ class ControlError(CallFailed):
 
 
 def why_unreachable(endpoint: str) -> str | None:
-    """Return why nobody can be asked at an endpoint; None if somebody listens there."""
+    """Return why an endpoint is unreachable, or None if a server is listening there."""
     path = parse_address(endpoint)
     where = f"cannot reach {endpoint}"
     advice = "start a server with `mockdriver serve`, or specify another endpoint"

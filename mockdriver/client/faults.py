@@ -17,23 +17,23 @@ from mockdriver.control.v1 import faults_pb2
 from mockdriver.deprecated import with_attributes
 
 Target = RpcName | RpcPattern | ApiName
-"""What a fault is about: an RPC of CSI, several of them, or an API of the cloud."""
+"""The target of a fault: a CSI RPC, a glob pattern of RPCs, or a cloud API."""
 
 
 @with_attributes(deprecated.FAULTS)
 class Faults(control_rpcs.Faults):
-    """What goes wrong on purpose: an ordered list of named faults, the first match wins."""
+    """The ordered list of faults. The first fault that matches a call acts on it."""
 
     @deprecated.accepts_cloud_api
     def add(self, rpc: Target, *, before: str = "", **fault: Unpack[FaultFields]) -> ActiveFault:
-        """Add a fault at the end of the list, or before the one that is named.
+        """Append a fault, or insert it ahead of the fault named in `before`.
 
-        It is about an RPC of CSI, or an API of the cloud, which has a name in small letters.
+        `rpc` is a CSI RPC or a glob pattern. Lowercase names select cloud APIs.
         """
         return ActiveFault(self, self._create(rpc, fault, before))
 
     def hold(self, rpc: Target, **conditions: Unpack[FaultFields]) -> Held:
-        """Hold calls of an RPC at a barrier until they are released, or the `with` block ends."""
+        """Block calls at a barrier until you release them or the `with` block exits."""
         barrier = f"{rpc}-{next(_HOLDS)}"
         return Held(self, self._create(rpc, {**conditions, "hold": barrier}))
 
@@ -46,7 +46,7 @@ _HOLDS = itertools.count(1)
 
 @with_attributes(deprecated.ACTIVE_FAULT)
 class ActiveFault:
-    """A fault of a running mock. In a `with` block it is removed at the end of it."""
+    """An injected fault. When used as a context manager, it is removed on exit."""
 
     def __init__(self, faults: control_rpcs.Faults, fault: faults_pb2.Fault) -> None:
         self._faults = faults
@@ -54,16 +54,16 @@ class ActiveFault:
 
     @property
     def matched(self) -> int:
-        """How many calls it matched so far, its count, times and chance aside."""
+        """The number of matching calls, before `calls`, `times` and `probability` are applied."""
         return self._faults.GetFault(name=self.name).matched
 
     @property
     def acted(self) -> int:
-        """How many calls it acted on so far."""
+        """The number of calls that the fault has acted on."""
         return self._faults.GetFault(name=self.name).acted
 
     def remove(self) -> None:
-        """Remove it; one that is not there any more is no mistake."""
+        """Remove the fault. This does nothing if the fault no longer exists."""
         try:
             self._faults.DeleteFault(name=self.name)
         except ControlError as error:
@@ -86,9 +86,9 @@ class ActiveFault:
 
 
 class Held(ActiveFault):
-    """Calls that are held at a barrier: those that come until the block ends, or until `remove()`.
+    """A fault that blocks calls at a barrier.
 
-    Then those that are still held go on.
+    Leaving the `with` block or calling `remove()` releases all held calls and stops holding.
     """
 
     def __init__(self, faults: control_rpcs.Faults, fault: faults_pb2.Fault) -> None:
@@ -97,21 +97,21 @@ class Held(ActiveFault):
 
     @property
     def count(self) -> int:
-        """How many calls are held now."""
+        """The number of calls that are currently held."""
         barriers = self._faults.ListBarriers().barriers
         return sum(barrier.held for barrier in barriers if barrier.name == self._barrier)
 
     def wait_for(self, calls: int = 1, *, timeout_seconds: float = 10.0) -> faults_pb2.Barrier:
-        """Return once so many calls are held.
+        """Wait until at least `calls` calls are held.
 
-        Raises ControlError with DEADLINE_EXCEEDED if they are not in time.
+        Raises ControlError with DEADLINE_EXCEEDED on timeout.
         """
         timeout = duration(timeout_seconds)
         return self._faults.WaitForHeld(barrier=self._barrier, calls=calls, timeout=timeout)
 
     def release(self, calls: int = 0) -> int:
-        """Let calls go on, the longest held first: so many, or all; return how many.
+        """Release the oldest `calls` calls, or all by default, and return how many were released.
 
-        Those that come later are held as before.
+        The barrier keeps holding later calls.
         """
         return self._faults.ReleaseBarrier(barrier=self._barrier, calls=calls).released

@@ -69,7 +69,7 @@ class Connection:
 
 
 class Asked(Generic[_P, _Request, _Answer]):
-    """Is called with the fields of a request, or with a request."""
+    """A callable that takes either a request message or its fields as keyword arguments."""
 
     def __init__(self, request_type: Callable[_P, _Request], ask: Callable[[Any], _Answer]) -> None:
         self.request_type: Any = request_type
@@ -80,7 +80,7 @@ class Asked(Generic[_P, _Request, _Answer]):
     @overload
     def __call__(self, *fields: _P.args, **more: _P.kwargs) -> _Answer: ...
     def __call__(self, *request: Any, **fields: Any) -> _Answer:
-        """Raise TypeError for what the request does not have, CallFailed for what fails."""
+        """Raise TypeError for an invalid field, and CallFailed if the call fails."""
         if len(request) == 1 and not fields and isinstance(request[0], self.request_type):
             return self._ask(request[0])
         try:
@@ -112,7 +112,7 @@ class _Method(Asked[_P, _Request, _Answer], Generic[_P, _Request, _Response, _An
         raise NotImplementedError
 
     def within(self, seconds: float | None) -> Self:
-        """Return the same with another deadline."""
+        """Return a copy of this RPC with the given deadline."""
         return type(self)(
             self._connection, self.path, self.request_type, self._response_type, seconds
         )
@@ -122,7 +122,7 @@ class _Method(Asked[_P, _Request, _Answer], Generic[_P, _Request, _Response, _An
 
 
 class Rpc(_Method[_P, _Request, _Response, _Response]):
-    """One RPC: makes the call and returns its answer."""
+    """A unary RPC. Calling it sends the request and returns the response."""
 
     def _call(self, message: Any) -> _Response:
         method, seconds = self._prepared(message)
@@ -135,12 +135,12 @@ class Rpc(_Method[_P, _Request, _Response, _Response]):
 
     @property
     def begin(self) -> Asked[_P, _Request, Pending[_Response]]:
-        """Begins the call and goes on; whoever wants the answer asks for `result()`."""
+        """Starts the call without blocking. Call `result()` on the return value to wait for it."""
         return Asked(self.request_type, self._begin)
 
     @property
     def all(self) -> Asked[_P, _Request, _Response]:
-        """Asks for one page after the other, and returns them as one answer."""
+        """Fetches all pages of a control API list and merges them into one response."""
         return Asked(self.request_type, self._all)
 
     def _begin(self, message: Any) -> Pending[_Response]:
@@ -167,14 +167,14 @@ class Rpc(_Method[_P, _Request, _Response, _Response]):
 
 
 class Pending(Generic[_Response]):
-    """A call under way."""
+    """A call in flight."""
 
     def __init__(self, failed: Callable[[grpc.RpcError], CallFailed], future: Any) -> None:
         self._failed = failed
         self._future = future
 
     def result(self) -> _Response:
-        """Wait for the answer and return it; raises CallFailed."""
+        """Wait for the response and return it. Raises CallFailed."""
         try:
             response: _Response = self._future.result()
         except grpc.RpcError as error:
@@ -189,12 +189,12 @@ class Pending(Generic[_Response]):
         return bool(self._future.done())
 
     def cancel(self) -> None:
-        """End the call; the server sees its caller leave."""
+        """Cancel the call."""
         self._future.cancel()
 
 
 class StreamRpc(_Method[_P, _Request, _Response, "Answers[_Response]"]):
-    """One RPC with many answers: returns them as they come. Its deadline is that of `within`."""
+    """A server-streaming RPC. It has no deadline unless you set one with `within`."""
 
     def _call(self, message: Any) -> Answers[_Response]:
         method: Any = self._connection.channel.unary_stream(
@@ -204,9 +204,9 @@ class StreamRpc(_Method[_P, _Request, _Response, "Answers[_Response]"]):
 
 
 class Answers(Generic[_Response]):
-    """Answers as they come: iterate, and cancel or leave the `with` block.
+    """A stream of responses. Call `cancel()` or leave the `with` block to close it.
 
-    Iterating raises CallFailed when the server goes away or the time is over.
+    Iteration raises CallFailed if the server stops or the deadline expires.
     """
 
     def __init__(self, failed: Callable[[grpc.RpcError], CallFailed], stream: Any) -> None:
@@ -232,7 +232,7 @@ class Answers(Generic[_Response]):
         return answer
 
     def cancel(self) -> None:
-        """End the call; whoever iterates comes to an end."""
+        """Cancel the stream, which ends any iteration over it."""
         self._cancelled = True
         self._stream.cancel()
 

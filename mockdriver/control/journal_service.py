@@ -50,7 +50,9 @@ class JournalService:
             if call.sequence == request.sequence:
                 return self._call(call)
         known = f"{calls[0].sequence} to {calls[-1].sequence}" if calls else "none"
-        raise CallNotFound(f"call {request.sequence} is not in the record, remembered are: {known}")
+        raise CallNotFound(
+            f"call {request.sequence} is not in the journal; retained calls: {known}"
+        )
 
     def CountCalls(self, request: pb.CountCallsRequest, caller: Caller) -> pb.CountCallsResponse:
         matching = _filter(request.filter, "filter").matching(self._journal.calls())
@@ -140,7 +142,7 @@ def _judged(request: pb.ExpectCallsRequest, journal: Journal) -> Verdict:
     if len(given) != 1:
         kinds = ", ".join(name for name in request.DESCRIPTOR.fields_by_name if name != "filter")
         found = " and ".join(given) or "none"
-        words = f"{found} is given, exactly one of {kinds} is needed"
+        words = f"exactly one of {kinds} is required, got {found}"
         raise InvalidInput(("expectation",), words)
     wanted = _filter(request.filter, "filter")
     if request.in_this_order:

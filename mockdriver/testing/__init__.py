@@ -1,4 +1,4 @@
-"""A mock that a test holds by the hand, in any Python program; pytest has fixtures of it besides.
+"""Starts and controls a mock driver from any Python program. The pytest fixtures build on this.
 
     import mockdriver.testing
 
@@ -7,7 +7,7 @@
         run_my_orchestrator(driver.endpoint)
         assert driver.calls("ControllerGetNodeInfo").count == 3
 
-It runs `mockdriver serve` as a process of its own, and knows it by its socket only.
+The driver is a `mockdriver serve` subprocess that listens on a private Unix socket.
 """
 
 from mockdriver.client import (

@@ -17,15 +17,15 @@ if TYPE_CHECKING:
     from mockdriver.client import csi_rpcs
 
 DEADLINE_SECONDS = 60.0
-"""How long a call may take if nothing else is said."""
+"""The default deadline of a CSI call."""
 
 
 class CsiStubsCollide(ImportError):
-    """Another csi.proto is in this interpreter already, and protobuf holds only one."""
+    """The process has already loaded another csi.proto, and protobuf allows only one."""
 
 
 class CsiStubs:
-    """Typed stubs of the services at the endpoint, and of other nodes."""
+    """Typed stubs for a driver's CSI services."""
 
     def __init__(self, endpoint: Path, nodes: Callable[[], Mapping[str, Path]]) -> None:
         """Take the endpoint's socket, and a function that returns those of other nodes.

@@ -1,4 +1,4 @@
-"""A running mock, as a test holds it."""
+"""The handle through which a test controls a running driver."""
 
 from __future__ import annotations
 
@@ -44,16 +44,15 @@ _FLUSH_SECONDS = 5.0
 """How long the log of a server that hangs is waited for."""
 
 Part = Literal["cloud", "driver", "faults", "journal", "clock"]
-"""What can be reset apart from the rest."""
+"""A part of the state that can be reset separately."""
 
 
 def start(scenario: Scenario = DEFAULT_SCENARIO, **options: Unpack[ServeOptions]) -> Driver:
-    """Start a mock and return it when it answers; leave its `with` block, or `stop()` it.
+    """Start a driver and wait until it is ready. Use a `with` block or call `stop()`.
 
-    `scenario` is the name of a shipped one, a file, the text of one, or the same as a dict. The
-    mock also ends when this process ends, however that comes about. Raises StartFailed with the
-    log of a server that does not start, OSError for a file that cannot be read, TypeError for an
-    option that does not exist.
+    `scenario` is the name of a shipped scenario, a path, a YAML string or a dict. The driver also
+    stops when this process exits or is killed. Raises StartFailed with the server's log if startup
+    fails, OSError for an unreadable file, and TypeError for an unknown option.
     """
     return Driver(scenario_source(scenario), known_options(options))
 
@@ -73,7 +72,7 @@ _DEPRECATED = {
 
 @with_attributes(_DEPRECATED)
 class Driver(ServerProcess):
-    """A mock CSI driver in a process of its own."""
+    """A mock CSI driver that runs in a subprocess."""
 
     def __init__(self, source: ScenarioSource, options: ServeOptions) -> None:
         super().__init__()
@@ -92,18 +91,18 @@ class Driver(ServerProcess):
 
     @property
     def endpoint(self) -> str:
-        """Where it listens, as drivers are told it: `unix:///tmp/…/csi.sock`."""
+        """The CSI endpoint, for example `unix:///tmp/…/csi.sock`."""
         return f"unix://{self.socket}"
 
     @property
     def control_endpoint(self) -> str:
-        """Where the control API listens: at the endpoint, or at a socket of its own."""
+        """The control API endpoint. It equals `endpoint` unless `own_control_socket` is set."""
         own = self._options.get("own_control_socket", False)
         return f"unix://{self._folder / CONTROL_SOCKET}" if own else self.endpoint
 
     @property
     def node_sockets(self) -> Mapping[str, Path]:
-        """The sockets of nodes that have one of their own, by node id; see the option `nodes`."""
+        """The socket of each node that the `nodes` option selects, by node ID."""
         if "nodes" not in self._options:
             return {}
         index = self._folder / NODE_SOCKETS / "index.json"
@@ -111,9 +110,9 @@ class Driver(ServerProcess):
         return {str(id): Path(path) for id, path in named.items()}
 
     def channel(self, node_id: str | None = None) -> grpc.Channel:
-        """Return a new connection, for stubs of one's own: to the endpoint, or to a node's socket.
+        """Open a gRPC channel to the endpoint or to a node's socket, for your own stubs.
 
-        It is closed when the mock stops. Raises LookupError for a node without a socket.
+        The channel closes when the driver stops. Raises LookupError if the node has no socket.
         """
         path = self.socket if node_id is None else socket_of(node_id, self.node_sockets)
         self._channels.append(open_channel(path))
@@ -123,10 +122,10 @@ class Driver(ServerProcess):
 
     @property
     def csi(self) -> CsiStubs:
-        """Typed stubs of the CSI services.
+        """Typed stubs for the CSI services.
 
-        Raises CsiStubsCollide if the interpreter holds another csi.proto; then `channel()` serves
-        the stubs that belong to it.
+        Raises CsiStubsCollide if the process has loaded another csi.proto. In that case, use your
+        own stubs with `channel()`.
         """
         if self._csi is None:
             self._csi = CsiStubs(self.socket, lambda: self.node_sockets)
@@ -134,7 +133,7 @@ class Driver(ServerProcess):
 
     @property
     def control(self) -> ControlClient:
-        """The client of the whole control API."""
+        """The control API client."""
         if self._control is None:
             self._control = ControlClient(self.control_endpoint)
         return self._control
@@ -146,27 +145,27 @@ class Driver(ServerProcess):
 
     @property
     def clock(self) -> Clock:
-        """The clock that transitions, quotas and delays go by: `driver.clock.advance(30)`."""
+        """The clock for transitions, rate limits and delays: `driver.clock.advance(30)`."""
         return self.control.clock
 
     def fail(self, rpc: Target, **fault: Unpack[FaultFields]) -> ActiveFault:
-        """Have calls of an RPC go wrong: all, or those that are said.
+        """Inject a fault into a CSI RPC or a cloud API.
 
-        `code="UNAVAILABLE"` ends them with a status code, `delay=0.2` lets them wait; `times=2`,
-        `node_id="i-1"`, `calls="every 2"`, `request={"volume_id": "pvc-*"}` say which. With
-        `when="after"` the work is done, and only the answer lost. An API of the cloud fails in the
-        same way: `driver.fail("attach", error="Throttled")`.
+        `code="UNAVAILABLE"` returns an error, and `delay=0.2` adds latency. Select calls with
+        `times=2`, `node_id="i-1"`, `calls="every 2"` or `request={"volume_id": "pvc-*"}`. With
+        `when="after"`, the operation takes effect and only the response is lost. Lowercase names
+        select cloud APIs: `driver.fail("attach", error="Throttled")`.
         """
         return self.control.faults.add(rpc, **fault)
 
     def hold(self, rpc: Target, **conditions: Unpack[FaultFields]) -> Held:
-        """Hold calls of an RPC at a barrier until they are released, or the `with` block ends."""
+        """Block calls at a barrier until you release them or the `with` block exits."""
         return self.control.faults.hold(rpc, **conditions)
 
     def calls(self, rpc: RpcName | RpcPattern = "*", **filter: Unpack[CallConditions]) -> Calls:
-        """Return the calls that the driver was asked: those of an RPC (`*`, `?` as in a shell).
+        """Return the CSI calls that match an RPC name or glob pattern.
 
-        `driver.calls("NodeGetInfo").count`, or with a filter: `code="!OK"`, `node_id="i-1"`,
+        Narrow the result with filters such as `code="!OK"`, `node_id="i-1"` or
         `request={"volume_id": "pvc-1"}`.
         """
         return self.control.calls(rpc, **filter)
@@ -181,13 +180,13 @@ class Driver(ServerProcess):
     # --------------------------------------------------------------------------------------- state
 
     def reset(self, *parts: Part) -> None:
-        """Go back to the scenario, in the parts that are named; in all without any."""
+        """Restore the scenario's initial state, for the given parts or for all of them."""
         self.control.state.Reset(parts=parts)
 
     def load(self, scenario: Scenario | ScenarioSource) -> None:
-        """Load another scenario in the place of everything, without a new process.
+        """Load a scenario, replacing all state without restarting the process.
 
-        Raises ControlError with the mistakes of one that is not right.
+        Raises ControlError with the validation errors if the scenario is invalid.
         """
         source = scenario if isinstance(scenario, ScenarioSource) else scenario_source(scenario)
         self.control.state.LoadScenario(name=source.name, yaml=source.yaml)
@@ -197,12 +196,12 @@ class Driver(ServerProcess):
 
     @property
     def log(self) -> str:
-        """What it has logged, a line a call; of a fixture's driver, since the test began."""
+        """The server's log. For a fixture, it starts at the beginning of the test."""
         self._flush_log()
         return super().log
 
     def forget_log(self) -> None:
-        """Let `log` begin here."""
+        """Drop everything that has been logged so far from `log`."""
         self._flush_log()
         self._log_start = self._log.stat().st_size
 
@@ -217,15 +216,15 @@ class Driver(ServerProcess):
                 control.state.FlushLog()
 
     def restart(self) -> None:
-        """Start the process again, at the same sockets, from the scenario; stop it if it runs.
+        """Restart the process on the same sockets. This discards all state unless --state is set.
 
-        To restart the driver and keep its cloud: `driver.control.state.RestartDriver()`.
+        To restart only the driver and keep the cloud, call `driver.control.state.RestartDriver()`.
         """
         self._finish()
         self._start()
 
     def stop(self) -> None:
-        """Stop the process, and remove its folder. Doing so twice is no mistake."""
+        """Stop the process and remove its directory. This method is idempotent."""
         self._finish()
         self._remove()
 

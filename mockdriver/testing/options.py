@@ -1,4 +1,4 @@
-"""How the process is started: its scenario, and the options beyond."""
+"""The scenario and options that a driver starts with."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ CONTROL_SOCKET = "control.sock"
 """Names in the folder of the process."""
 
 Scenario = str | Path | Mapping[str, object]
-"""The name of a shipped scenario, the path of a file, the text of one, or the same as a dict."""
+"""The name of a shipped scenario, a path, a YAML string or a dict."""
 
 DEFAULT_SCENARIO = "kep-6011-example"
 """That of `mockdriver serve` too."""
@@ -48,7 +48,7 @@ def scenario_source(scenario: Scenario, folder: Path | None = None) -> ScenarioS
         if "/" not in scenario and not scenario.endswith((".yaml", ".yml")):
             return ScenarioSource(name=scenario)
     if not isinstance(scenario, str | Path):
-        raise TypeError(f"{scenario!r} is no scenario: want a name, a path, a text or a dict")
+        raise TypeError(f"invalid scenario {scenario!r}; expected a name, a path, YAML or a dict")
     file = ((folder or Path.cwd()) / scenario).absolute()
     return ScenarioSource(yaml=file.read_text(encoding="utf-8"), file=file)
 
@@ -56,35 +56,34 @@ def scenario_source(scenario: Scenario, folder: Path | None = None) -> ScenarioS
 def _plain(value: object) -> object:
     if isinstance(value, Mapping):
         return dict(value)
-    raise TypeError(f"a scenario cannot hold {value!r}, but texts, numbers, flags, lists and dicts")
+    raise TypeError(f"a scenario cannot contain {value!r}; use JSON-compatible values")
 
 
 class ServeOptions(TypedDict, total=False):
-    """Options of `mockdriver serve`, as arguments."""
+    """The options of `mockdriver serve`, as keyword arguments."""
 
     capabilities: Mapping[str, bool]
-    """Capabilities to switch on or off: `{"GET_NODE_INFO": False, "node.GET_VOLUME_STATS": True}`.
-    """
+    """Capabilities to enable or disable, for example `{"GET_NODE_INFO": False}`."""
     driver_name: str
-    """The CSI plugin name; without it, the scenario's."""
+    """The CSI plugin name. Defaults to the name in the scenario."""
     node: str
-    """The instance that the Node service runs on; without it, the scenario's first."""
+    """The instance that the Node service runs on. Defaults to the scenario's first instance."""
     nodes: str | Sequence[str]
-    """Other nodes to serve at sockets of their own: ids, or patterns such as "*"."""
+    """The nodes to serve on separate sockets, as IDs or glob patterns such as "*"."""
     node_info_reply: Literal["omit", "full", "misleading"]
-    """What NodeGetInfo answers to `controller_get_node_info`."""
+    """How NodeGetInfo responds when `controller_get_node_info` is set."""
     node_mounts: Literal["bind", "directory", "none"]
-    """What NodePublishVolume does to files."""
+    """How NodePublishVolume creates the target path."""
     own_control_socket: bool
-    """Serve the control API at a socket of its own, so that the endpoint has CSI alone."""
+    """Serve the control API on a separate socket instead of the CSI endpoint."""
     seed: int
-    """Fixes all that is random."""
+    """The random seed, for reproducible runs."""
     grace_seconds: float
-    """How long calls in flight may take when it is stopped; 1 without it."""
+    """The shutdown grace period for calls in flight. Defaults to 1."""
     serve_options: Sequence[str]
-    """Any other options of `mockdriver serve`, as on its command line."""
+    """Additional command-line arguments for `mockdriver serve`."""
     start_timeout_seconds: float
-    """How long it may take to be ready; 60 without it."""
+    """The startup timeout. Defaults to 60."""
 
 
 _AS_THEY_ARE = ("driver_name", "node", "node_info_reply", "node_mounts", "seed", "grace_seconds")
@@ -94,7 +93,7 @@ def known_options(options: Mapping[str, object]) -> ServeOptions:
     """Return the options; raises TypeError that tells the known ones if there are others."""
     known = ServeOptions.__annotations__
     if unknown := sorted(options.keys() - known.keys()):
-        raise TypeError(f"no option {', '.join(unknown)}; there are: scenario, {', '.join(known)}")
+        raise TypeError(f"unknown option {unknown[0]}; valid options: scenario, {', '.join(known)}")
     return cast(ServeOptions, options)
 
 

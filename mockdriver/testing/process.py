@@ -1,4 +1,4 @@
-"""The process: started, ready, stopped, killed, started again; and its log."""
+"""Starts and stops the server subprocess and reads its log."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _READ_BYTES = 65536
 
 
 class StartFailed(RuntimeError):
-    """The server ended before it was ready, or was not ready in time; the message has its log."""
+    """The server exited or timed out during startup. The message includes its log."""
 
 
 class ServerProcess:
@@ -39,7 +39,7 @@ class ServerProcess:
         place = temporary_place(_LONGEST_FOLDER)
         self._folder = Path(tempfile.mkdtemp(prefix="mockdriver-", dir=place))
         self.socket = self._folder / "csi.sock"
-        """The path of its socket."""
+        """The path of the CSI socket."""
         self._log_start = 0
         """From which byte on `log` tells."""
         self._log = self._folder / "log"
@@ -73,7 +73,7 @@ class ServerProcess:
             piece = self._read(timeout_seconds)
             if not piece:
                 self.kill()
-                problem = "ended before it was ready"
+                problem = "exited before it was ready"
                 if piece is None:
                     problem = f"was not ready within {timeout_seconds:g} s"
                 raise StartFailed(
@@ -83,17 +83,17 @@ class ServerProcess:
 
     @property
     def is_running(self) -> bool:
-        """Whether the process has not ended."""
+        """Whether the process is still running."""
         return self.exit_code is None
 
     @property
     def pid(self) -> int:
-        """The number of the process."""
+        """The process ID."""
         return self._started[0].pid
 
     @property
     def exit_code(self) -> int | None:
-        """How the process ended; None while it runs. A negative number is that of a signal."""
+        """The exit code, or None while the process runs. -N means that signal N killed it."""
         return self._started[0].poll()
 
     @property
@@ -107,7 +107,7 @@ class ServerProcess:
             return ""
 
     def wait(self, timeout_seconds: float = 10.0) -> int | None:
-        """Return the exit code once the process has ended by itself; None if not in time."""
+        """Wait for the process to exit and return its exit code, or None on timeout."""
         while piece := self._read(timeout_seconds):
             del piece  # what else it prints is for people at a terminal
         if piece is not None:
@@ -115,7 +115,7 @@ class ServerProcess:
         return self.exit_code
 
     def kill(self) -> None:
-        """End the process at once, as a crash would; its socket stays behind. See `restart`."""
+        """Simulate a crash with SIGKILL, which leaves a stale socket. See `restart`."""
         _kill(self._started)
 
     def _terminate(self, grace_seconds: float) -> None:

@@ -21,16 +21,16 @@ def sections(driver: Driver) -> list[tuple[str, str]]:
 
 def _calls(driver: Driver) -> str:
     if not driver.is_running:
-        return f"not there any more: it ended with exit code {driver.exit_code}"
+        return f"unavailable: the driver exited with code {driver.exit_code}"
     # A client of its own: the test may have closed the driver's.
     try:
         with ControlClient(driver.control_endpoint, deadline_seconds=_DEADLINE_SECONDS) as control:
             record = control.journal.ListCalls(limit=MAX_CALLS)
     except ControlError as error:
-        return f"cannot be read: {error}"
+        return f"cannot read the journal: {error}"
     calls = [Call(call) for call in record.calls]
     older = record.total - len(calls)
-    lines = [f"({older} older ones)"] if older > 0 else []
+    lines = [f"(older calls omitted: {older})"] if older > 0 else []
     lines += [_cut(str(call)) for call in calls]
     return "\n".join(lines) or "none"
 

@@ -115,7 +115,7 @@ def test_an_answer_is_no_larger_than_what_clients_take() -> None:
 
 @pytest.mark.parametrize(
     ("rpcs", "number", "text"),
-    [((), 1, "remembered are: none"), (("Probe", "Probe"), 3, "remembered are: 1 to 2")],
+    [((), 1, "retained calls: none"), (("Probe", "Probe"), 3, "retained calls: 1 to 2")],
 )
 def test_a_call_that_is_not_remembered_is_not_found(
     rpcs: tuple[str, ...], number: int, text: str
@@ -151,9 +151,9 @@ def test_an_expectation_is_met_or_has_a_problem_and_the_nearest_calls(
 
 
 MISTAKES: list[tuple[dict[str, Any], str]] = [
-    ({}, "expectation: none is given, exactly one of exactly, at_least, at_most, never, in_this"),
-    ({"exactly": 1, "never": True}, "expectation: exactly and never is given"),
-    ({"at_least": 0, "at_most": 0}, "expectation: at_least and at_most is given"),
+    ({}, "expectation: exactly one of exactly, at_least, at_most, never, in_this"),
+    ({"exactly": 1, "never": True}, "is required, got exactly and never"),
+    ({"at_least": 0, "at_most": 0}, "is required, got at_least and at_most"),
     ({"exactly": -1}, "exactly: -1 is not allowed, allowed: at least 0"),
     ({"at_most": -7}, "at_most: -7 is not allowed"),
     ({"filter": Filter(rpc="Prob"), "never": True}, 'filter.rpc: unknown RPC "Prob"'),

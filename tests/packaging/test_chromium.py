@@ -41,7 +41,7 @@ def test_a_browser_on_the_path_is_taken_unless_a_variable_names_another(
 def test_a_variable_that_names_nothing_is_told(bare: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(chromium.VARIABLE, "/no/such/program")
 
-    with pytest.raises(SystemExit, match="MOCKDRIVER_CHROMIUM='/no/such/program' is no program"):
+    with pytest.raises(SystemExit, match="MOCKDRIVER_CHROMIUM='/no/such/program' is not an exec"):
         chromium.program()
 
 

@@ -37,6 +37,7 @@ def test_every_program_has_a_version_a_go_and_hashes(name: str) -> None:
 
 def test_an_unknown_program_is_refused_with_the_known_names() -> None:
     with pytest.raises(
-        SystemExit, match="no program 'grpcurll'; known: csi-client, csi-sanity, e2e-lines, grpcurl"
+        SystemExit,
+        match="unknown program 'grpcurll'; available: csi-client, csi-sanity, e2e-lines, grpcurl",
     ):
         program("grpcurll")

@@ -32,7 +32,7 @@ def test_who_cannot_mount_is_told_that_tests_are_left_out(
     real_mounts.main()
     out, error = capsys.readouterr()
     assert out == "-m not(mounts)\n"
-    assert error == "real_mounts: these tests are left out, they need Linux and root\n"
+    assert error == "real_mounts: skipping the mount tests, which need Linux and root\n"
 
 
 def test_what_is_missing_is_installed(bare: Path, capsys: pytest.CaptureFixture[str]) -> None:

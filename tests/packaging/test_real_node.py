@@ -30,7 +30,7 @@ def test_programs_that_are_missing_are_named_with_their_packages(bare: Path) -> 
     missing = real_node.what_is_missing()
 
     assert missing is not None
-    assert missing.startswith("there is no buildah, no containerd, no ")
+    assert missing.startswith("missing buildah, containerd, ")
     assert " apt-get install buildah containerd " in missing
 
 
@@ -45,4 +45,4 @@ def test_where_packages_can_be_installed_they_are(
     assert real_node.main() == 1  # this apt-get installs nothing
 
     assert "buildah containerd " in asked.read_text(encoding="utf-8")
-    assert "no container runs in the tests here: there is no buildah" in capsys.readouterr().err
+    assert "cannot run containers on this machine: missing buildah" in capsys.readouterr().err

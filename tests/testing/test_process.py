@@ -85,7 +85,9 @@ def test_a_server_without_the_control_api_answers_csi() -> None:
 
 
 def test_an_option_that_does_not_exist_is_refused_with_the_known_ones() -> None:
-    with pytest.raises(TypeError, match="no option nodez; there are: scenario, capabilities, "):
+    with pytest.raises(
+        TypeError, match="unknown option nodez; valid options: scenario, capabilities, "
+    ):
         start(TWO_NODES, nodez="*")  # type: ignore[call-arg]
 
 
@@ -112,7 +114,7 @@ def test_a_scenario_with_mistakes_fails_with_all_of_them() -> None:
     with pytest.raises(StartFailed) as caught:
         start({"scenario": "wrong", "cloud": {"instances": [{"id": "i", "type": "t", "zon": 1}]}})
 
-    assert "ended before it was ready" in str(caught.value)
+    assert "exited before it was ready" in str(caught.value)
     assert "zon" in str(caught.value)
 
 

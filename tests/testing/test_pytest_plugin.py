@@ -139,7 +139,7 @@ def test_a_mistake_in_a_marker_is_told_with_what_is_allowed(pytester: Pytester) 
             pass
     """)
 
-    assert "no option nodez; there are: scenario, capabilities, " in fails(pytester)
+    assert "unknown option nodez; valid options: scenario, capabilities, " in fails(pytester)
 
 
 def test_a_scenario_with_mistakes_is_told_and_the_driver_goes_on(pytester: Pytester) -> None:
@@ -239,7 +239,7 @@ def test_a_driver_that_has_died_is_told_with_its_log(pytester: Pytester) -> None
 
     printed = fails(pytester)
 
-    assert "not there any more: it ended with exit code -9" in printed
+    assert "unavailable: the driver exited with code -9" in printed
     assert "NodeGetInfo OK" in printed
 
 

@@ -22,10 +22,10 @@ def test_a_dict_becomes_a_file_that_says_the_same() -> None:
 @pytest.mark.parametrize(
     ("given", "problem"),
     [
-        ({"cloud": {"zones": {"a"}}}, r"a scenario cannot hold \{'a'\}, but texts, numbers"),
-        ({"about": Path("x")}, r"a scenario cannot hold PosixPath\('x'\)"),
-        (7, "7 is no scenario: want a name, a path, a text or a dict"),
-        (None, "None is no scenario"),
+        ({"cloud": {"zones": {"a"}}}, r"a scenario cannot contain \{'a'\}, but texts, numbers"),
+        ({"about": Path("x")}, r"a scenario cannot contain PosixPath\('x'\)"),
+        (7, "invalid scenario 7; expected a name, a path, YAML or a dict"),
+        (None, "invalid scenario None"),
     ],
 )
 def test_what_no_scenario_can_hold_is_told_by_its_value(given: Any, problem: str) -> None:
