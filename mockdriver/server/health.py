@@ -39,13 +39,15 @@ class Health:
         def list_all(request: Any, context: grpc.ServicerContext) -> Any:
             return health_pb2.HealthListResponse(statuses=dict.fromkeys(("", *services), status()))
 
-        return {
+        methods: dict[str, grpc.RpcMethodHandler[Any, Any]] = {
             "Check": grpc.unary_unary_rpc_method_handler(
                 check, health_pb2.HealthCheckRequest.FromString, _Response.SerializeToString
             ),
-            "List": grpc.unary_unary_rpc_method_handler(
+        }
+        if hasattr(health_pb2, "HealthListRequest"):  # Older grpcio-health-checking lacks List.
+            methods["List"] = grpc.unary_unary_rpc_method_handler(
                 list_all,
                 health_pb2.HealthListRequest.FromString,
                 health_pb2.HealthListResponse.SerializeToString,
-            ),
-        }
+            )
+        return methods
