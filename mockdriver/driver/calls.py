@@ -24,7 +24,7 @@ from mockdriver.driver.errors import DriverStopped, NotImplementedRpc
 from mockdriver.driver.field_checks import RequestParser
 from mockdriver.driver.in_flight import InFlight, RpcCaller, WaitingCalls
 from mockdriver.driver.rpcs import BY_NAME, SERVICE_NEEDS, Rpc
-from mockdriver.driver.status import status_of
+from mockdriver.driver.status import codes_of, status_of
 from mockdriver.driver.streams import Stream, StreamHandler, streaming
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.faults.errors import ERROR_DETAILS_KEY, InjectedFailure, ProcessEnds
@@ -66,6 +66,7 @@ class Calls:
         faults: FaultEngine,
         end_process: EndProcess | None,
         rules: RuleChecker,
+        require_running: Callable[[str], None],
     ) -> None:
         self._runtime = runtime
         self._journal = journal
@@ -73,6 +74,8 @@ class Calls:
         self._faults = faults
         self._end_process = end_process
         self._rules = rules
+        self._require_running = require_running
+        self._codes = codes_of(config.error_mapping)
         self._max_volume_id_bytes = config.max_volume_id_bytes
         # No lock: each change is one step of a dict, as is each look.
         self._callers: dict[Caller, None] = {}
@@ -109,9 +112,7 @@ class Calls:
             caller.bind(entry, waiting)
             callers[caller] = None
             try:
-                if self._is_stopped or refusal is not None:
-                    why = DriverStopped() if self._is_stopped else NotImplementedRpc(refusal)
-                    raise why  # noqa: TRY301 - answered as any other
+                self._admit(refusal, node_id)
                 request = parser.parse(body)
                 call = self._rules.before(entry, request)
                 work = faulty if faults.concerns(rpc.name) else method
@@ -156,6 +157,15 @@ class Calls:
             return streaming(handle, request_type, response_type)
         return handle
 
+    def _admit(self, refusal: str | None, node_id: str | None) -> None:
+        """Raise if the driver or the node is down, or if the RPC is disabled."""
+        if self._is_stopped:
+            raise DriverStopped
+        if node_id is not None:
+            self._require_running(node_id)
+        if refusal is not None:
+            raise NotImplementedRpc(refusal)
+
     def stop(self, caller: Caller) -> None:
         """Take no more calls, end those that wait with DriverStopped, return when all have ended.
 
@@ -180,7 +190,7 @@ class Calls:
 
     def _refuse(self, caller: RpcCaller, context: PeerContext, error: Exception) -> NoReturn:
         entry, end_process = caller.entry, caller.end_process or self._end_process
-        code, message = status_of(error, entry.rpc)
+        code, message = status_of(error, entry.rpc, self._codes)
         self._rules.failed(entry, error, code.name)
         self._journal.end(entry, code=code.name, code_number=code.value[0], message=message)
         if isinstance(error, ProcessEnds) and end_process is not None:

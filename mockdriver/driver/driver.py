@@ -56,7 +56,9 @@ class Driver(DriverContext):
         self.faults = FaultEngine(runtime) if faults is None else faults
         super().__init__(config, cloud, runtime, self.faults, mounts or MountTables(runtime))
         self.rules = RuleChecker(self, runtime, journal)
-        self._calls = Calls(runtime, journal, config, self.faults, end_process, self.rules)
+        self._calls = Calls(
+            runtime, journal, config, self.faults, end_process, self.rules, self.require_running
+        )
         self._identity = self._calls.handlers("Identity", IdentityService(self), None)
         self._controller = self._calls.handlers("Controller", ControllerService(self), None)
         self._groups = self._calls.handlers("GroupController", GroupControllerService(self), None)
