@@ -116,6 +116,8 @@ def driver_config(driver: DriverModel, overrides: DriverOverrides = NO_OVERRIDES
         targets=overrides.targets,
         contents=overrides.contents,
         mutable_parameters=driver.mutable_parameters,
+        node_credentials=driver.node_credentials,
+        batch_lookups=driver.batch_lookups,
         topology_keys=None if keys is None else record(TopologyKeys, keys),
     )
 

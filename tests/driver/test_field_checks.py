@@ -9,6 +9,7 @@ from google.protobuf.message import Message
 
 from csi_spec import csi_pb2
 from mockdriver.driver.errors import InvalidField
+from mockdriver.driver.field_checks import RequestParser
 from mockdriver.driver.rpcs import RPCS
 from tests.driver.small_driver import Mode, capability, request_class
 
@@ -16,7 +17,7 @@ from tests.driver.small_driver import Mode, capability, request_class
 def problem_of(message: Message, *required: str) -> str | None:
     """Return what is wrong with a message, or None."""
     try:
-        check(message, required)
+        RequestParser(type(message), required).parse(message.SerializeToString())
     except InvalidField as problem:
         return str(problem)
     return None
