@@ -48,7 +48,7 @@ def main(arguments: list[str]) -> int:
     given = parser.parse_args(arguments)
     interrupt_at_ending_signals()
     try:
-        scenario = load(given.scenario, story=False)
+        scenario = load(given.scenario)
         missing = "HOLLOW=1 is set" if given.hollow else what_is_missing()
         programs = Programs.from_environment()
         with run_folder() as folder:

@@ -32,10 +32,16 @@ MODULES: Mapping[str, tuple[str, ...]] = {
     "control.state_file": ("state.state_file",),
     "control.world": ("state.world",),
     "faults.status_codes": ("validation.status_codes",),
+    "scenario.composing": ("scenario.document.source", "scenario.document.writer"),
+    "scenario.control_verbs": ("story.control_verbs",),
     "scenario.fault_model": ("faults.fault_model",),
     "scenario.kinds": ("validation.kinds",),
     "scenario.mistakes": ("validation.mistakes",),
     "scenario.models": ("validation.models",),
+    "scenario.schema": ("story.schema",),
+    "scenario.story_checks": ("story.reader",),
+    "scenario.story_model": ("story.model",),
+    "scenario.validation": ("scenario.report",),
 }
 """Each former module and the modules that now define its names, relative to `mockdriver`."""
 

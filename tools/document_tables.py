@@ -14,7 +14,7 @@ from typing import Any
 
 from csi_spec import csi_pb2
 from mockdriver.driver.rpcs import BY_NAME
-from mockdriver.scenario.schema import json_schema
+from mockdriver.story.schema import json_schema
 from mockdriver.validation.status_codes import STATUS_CODES
 
 DOCS = Path(__file__).resolve().parent.parent / "docs"

@@ -17,7 +17,7 @@ from mockdriver.play import StepResult
 from mockdriver.play import play as play_story
 from mockdriver.play.outcome import described
 from mockdriver.play.targets import RemoteTarget
-from mockdriver.scenario.load import LoadedScenario, load
+from mockdriver.story.load import PlayableScenario, load
 from mockdriver.validation.mistakes import ScenarioMistakes, printable
 
 
@@ -55,6 +55,8 @@ def play(files: tuple[str, ...], output: str, endpoint: str | None, keep_state: 
     passed = failed = 0
     with _signals_end_the_story():
         for loaded in scenarios:
+            for warning in loaded.warnings:
+                click.echo(f"warning: {warning}", err=True)
             if not loaded.story:
                 click.echo(f"{loaded.file}: has no story", err=True)
             for result in _played(loaded, endpoint, keep_state=keep_state):
@@ -65,7 +67,7 @@ def play(files: tuple[str, ...], output: str, endpoint: str | None, keep_state: 
     sys.exit(1 if failed else 0)
 
 
-def _loaded(names: Iterable[str]) -> list[LoadedScenario]:
+def _loaded(names: Iterable[str]) -> list[PlayableScenario]:
     scenarios, mistakes = [], []
     for name in names:
         try:
@@ -79,7 +81,7 @@ def _loaded(names: Iterable[str]) -> list[LoadedScenario]:
 
 
 def _played(
-    loaded: LoadedScenario, endpoint: str | None, *, keep_state: bool
+    loaded: PlayableScenario, endpoint: str | None, *, keep_state: bool
 ) -> Iterator[StepResult]:
     try:
         target = None

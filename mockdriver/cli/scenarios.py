@@ -7,9 +7,9 @@ import sys
 
 import click
 
-from mockdriver.scenario.load import load
-from mockdriver.scenario.schema import json_schema
 from mockdriver.scenario.shipped import shipped
+from mockdriver.story.load import load
+from mockdriver.story.schema import json_schema
 from mockdriver.validation.mistakes import ScenarioMistakes
 
 

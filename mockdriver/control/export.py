@@ -13,19 +13,28 @@ from mockdriver.faults.engine import Snapshot
 from mockdriver.faults.fault_model import data_of
 from mockdriver.scenario.cloud_data import cloud_data
 from mockdriver.scenario.codec import short_data
-from mockdriver.scenario.composing import decode, file_text
+from mockdriver.scenario.document.source import decode
+from mockdriver.scenario.document.writer import file_text
 from mockdriver.scenario.driver_model import DriverModel, TopologyKeysModel
 from mockdriver.scenario.load import LoadedScenario, loads
 from mockdriver.state.world import WorldSnapshot
-from mockdriver.validation.mistakes import ScenarioMistakes
+from mockdriver.validation.mistakes import InvalidInput, ScenarioMistakes
 
 
 def export(name: str, present: WorldSnapshot, loaded: LoadedScenario, config: DriverConfig) -> str:
-    """Return a file that says the present state, under a new name.
+    """Return the current state as a scenario file, with comments that list what it omits.
 
-    Comments at its head tell what it cannot say. Raises StateNotSayable for a state that is too
-    large for a file, or that no file can say.
+    Raises StateNotSayable if the file would not load, for example because it exceeds a limit.
     """
+    try:
+        text = _file(name, present, loaded, config)
+        loads(decode(text.encode(), "export"), "export")
+    except (InvalidInput, ScenarioMistakes) as error:
+        raise StateNotSayable(f"the current state cannot be exported: {error}") from None
+    return text
+
+
+def _file(name: str, present: WorldSnapshot, loaded: LoadedScenario, config: DriverConfig) -> str:
     notes: list[str] = []
     cloud = cloud_data(present.cloud, notes)
     if (template := loaded.instance_template) is not None:
@@ -46,14 +55,9 @@ def export(name: str, present: WorldSnapshot, loaded: LoadedScenario, config: Dr
         "order of disks, the record of calls, snapshots and the clock.",
         *(f"Not kept: {note}." for note in notes),
     ]
-    text = file_text(
+    return file_text(
         {key: value for key, value in data.items() if value not in ("", {}, [])}, comments
     )
-    try:
-        loads(decode(text.encode(), "export"), "export", story=False)
-    except ScenarioMistakes as mistakes:
-        raise StateNotSayable(f"no scenario file can say the present state: {mistakes}") from None
-    return text
 
 
 def _driver(config: DriverConfig, notes: list[str]) -> dict[str, Any]:

@@ -9,18 +9,18 @@ from google.protobuf import message_factory
 from pydantic import Field
 
 from mockdriver.cloud import Caller
+from mockdriver.control.fault_message import message_of
 from mockdriver.control.messages import DEFAULT_TIMEOUT, message, plain, required
 from mockdriver.control.v1 import faults_pb2 as pb
 from mockdriver.driver.in_flight import MAX_WAITING
 from mockdriver.faults.engine import ActingFault, FaultEngine
 from mockdriver.faults.fault_model import FaultModel
-from mockdriver.faults.field_paths import filled
-from mockdriver.faults.targets import CLOUD_FIELDS, Call, cloud_call, rpc_call, rpcs
+from mockdriver.faults.targets import CLOUD_FIELDS, Call, cloud_call, rpc_call, rpcs, short_rpc_name
 from mockdriver.runtime import Runtime
-from mockdriver.scenario.fault_message import message_of
 from mockdriver.validation.kinds import Seconds
 from mockdriver.validation.mistakes import InvalidInput, not_allowed, unknown_name
 from mockdriver.validation.models import checked
+from mockdriver.validation.proto_json import fill
 
 _Calls = Annotated[int, Field(ge=0, le=MAX_WAITING)]
 _JSON = 'JSON, so a text has quotes of its own: "\\"a\\""'
@@ -127,10 +127,12 @@ def _call(request: pb.ExplainFaultsRequest) -> Call:
             raise InvalidInput(("request",), not_allowed(request.request, allowed))
         named = {"instance": request.node_id} if request.node_id and "instance" in known else {}
         return cloud_call(request.cloud_api, {**named, **{key: str(fields[key]) for key in fields}})
-    if request.rpc not in rpcs():
+    rpc = short_rpc_name(request.rpc)
+    if rpc not in rpcs():
         raise InvalidInput(("rpc",), unknown_name("RPC", request.rpc, rpcs()))
-    asked = message_factory.GetMessageClass(rpcs()[request.rpc].input_type)()
-    problem = filled(asked, fields) if isinstance(fields, dict) else "a mapping is needed"
-    if problem:
-        raise InvalidInput(("request",), problem)
-    return rpc_call(request.rpc, asked, request.node_id or None)
+    asked = message_factory.GetMessageClass(rpcs()[rpc].input_type)()
+    try:
+        fill(asked, fields)
+    except InvalidInput as invalid:
+        raise invalid.inside("request") from None
+    return rpc_call(rpc, asked, request.node_id or None)

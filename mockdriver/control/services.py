@@ -18,6 +18,7 @@ from mockdriver.control.errors import NoSuchRpc, TooManyWaiting
 from mockdriver.control.faults_service import FaultsService
 from mockdriver.control.journal_service import JournalService
 from mockdriver.control.messages import fitting
+from mockdriver.control.selectors import warn_of_unknown_nodes
 from mockdriver.control.state_service import ClockService, StateService
 from mockdriver.control.status import ERROR_KEY, status_of
 from mockdriver.control.v1 import cloud_pb2, faults_pb2, journal_pb2, state_pb2
@@ -43,6 +44,7 @@ class ControlServices:
     """
 
     def __init__(self, world: World) -> None:
+        self._world = world
         self._runtime = world.runtime
         self._lock = world.runtime.lock()
         self._taken = dict.fromkeys(PLACES, 0)
@@ -64,6 +66,7 @@ class ControlServices:
         if method is None or rpc not in DESCRIPTORS[service].methods_by_name:
             raise NoSuchRpc(f"{service}.{rpc} is not served here")
         descriptor = DESCRIPTORS[service].methods_by_name[rpc]
+        warn_of_unknown_nodes(rpc, request, self._world.cloud)
         if descriptor.server_streaming:
             return self._stream(method(request, caller))
         waits = "timeout" in descriptor.input_type.fields_by_name or getattr(request, "wait", False)

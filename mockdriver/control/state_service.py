@@ -17,7 +17,7 @@ from mockdriver.control.messages import required
 from mockdriver.control.v1 import state_pb2 as pb
 from mockdriver.runtime.utc import LAST_SECOND
 from mockdriver.scenario import shipped
-from mockdriver.scenario.composing import decode, read_text
+from mockdriver.scenario.document.source import decode, read_text
 from mockdriver.scenario.load import LoadedScenario, loads
 from mockdriver.state.world import World, WorldSnapshot
 from mockdriver.validation.kinds import Id, Seconds
@@ -164,10 +164,10 @@ def _loaded(request: pb.LoadScenarioRequest) -> LoadedScenario:
     try:
         if not request.name:
             text = decode(request.yaml.encode(), "scenario")
-            return loads(text, "scenario", story=False)
+            return loads(text, "scenario")
         if request.name not in (known := shipped.names()):
             raise InvalidInput(("name",), unknown_name("shipped scenario", request.name, known))
         path, file = shipped.shipped_file(request.name)
-        return loads(read_text(path, file), file, story=False)
+        return loads(read_text(path, file), file)
     except ScenarioMistakes as mistakes:
         raise ScenarioRefused(str(mistakes)) from None

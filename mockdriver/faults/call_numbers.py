@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 from functools import lru_cache
+from hashlib import sha256
 from sys import maxsize
 
-ALLOWED = 'which calls, as in "3", "3-5", "first 2", "from 3" or "every 2"'
+ALLOWED = 'call numbers such as "3", "3-5", "first 2", "from 3" or "every 2"'
 
 _N = "[1-9][0-9]{0,17}"
 PATTERN = rf"^\s*({_N}( *- *{_N})?|(first|from|every) +{_N})\s*$"
@@ -33,6 +34,4 @@ def draw(seed: int, number: int) -> float:
 
     It is made of the two numbers alone, so that no other call and no other fault can change it.
     """
-    from hashlib import sha256  # noqa: PLC0415 - OpenSSL, for which no start of a server waits
-
     return int.from_bytes(sha256(f"{seed}:{number}".encode()).digest()[:8]) / 2**64

@@ -1,50 +1,52 @@
-"""The details of an error, as `grpc-status-details-bin` carries them: a google.rpc.Status.
-
-Their messages are imported when somebody asks for one.
-"""
+"""Error details, as the `google.rpc.Status` in the `grpc-status-details-bin` trailer."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from google.protobuf import json_format
+from google.protobuf.message import Message
+from google.protobuf.message_factory import GetMessageClass
+from google.rpc import error_details_pb2, status_pb2
 
-from mockdriver.faults.field_paths import protobuf_words
-from mockdriver.validation.mistakes import unknown_name
+from mockdriver.validation.mistakes import InvalidInput, not_among
+from mockdriver.validation.proto_json import fill
+
+_TYPES = {
+    item.full_name: item for item in error_details_pb2.DESCRIPTOR.message_types_by_name.values()
+}
 
 
 def kinds() -> tuple[str, ...]:
-    """Return the types that a detail can have."""
-    from google.rpc import error_details_pb2 as known  # noqa: PLC0415
-
-    return tuple(item.full_name for item in known.DESCRIPTOR.message_types_by_name.values())
+    """Return the message types that a detail can have."""
+    return tuple(_TYPES)
 
 
 def status_bytes(code: int, message: str, details: Sequence[Mapping[str, Any]]) -> bytes:
-    """Return a google.rpc.Status; `details` are JSON for which `problem_of` says nothing."""
-    from google.rpc import error_details_pb2, status_pb2  # noqa: F401, PLC0415
-
-    data = {"code": code, "message": message, "details": [*map(_with_url, details)]}
-    encoded: bytes = json_format.ParseDict(data, status_pb2.Status()).SerializeToString(
-        deterministic=True
-    )
-    return encoded
+    """Serialize a google.rpc.Status. Raises InvalidInput for an invalid detail."""
+    status = status_pb2.Status(code=code, message=message)
+    for detail in details:
+        status.details.add().Pack(_message(detail), deterministic=True)
+    return bytes(status.SerializeToString())
 
 
 def problem_of(detail: Any) -> str | None:
-    """Say why JSON describes no detail, if it does not."""
-    kind, known = detail.get("@type") if isinstance(detail, Mapping) else None, kinds()
-    if not isinstance(kind, str):
-        return f'needed is a mapping with "@type", one of {", ".join(known)}'
-    if kind.rpartition("/")[2] not in known:
-        return unknown_name("type of detail", kind.rpartition("/")[2], known)
+    """Return why a detail is invalid, or None if it is valid."""
     try:
-        status_bytes(0, "", [detail])
-    except (json_format.ParseError, RecursionError) as error:
-        return protobuf_words(error)
+        _message(detail)
+    except InvalidInput as invalid:
+        return str(invalid)
     return None
 
 
-def _with_url(detail: Mapping[str, Any]) -> dict[str, Any]:
-    return {**detail, "@type": f"type.googleapis.com/{detail['@type'].rpartition('/')[2]}"}
+def _message(detail: Any) -> Message:
+    fields = dict(detail) if isinstance(detail, Mapping) else {}
+    url = fields.pop("@type", None)
+    if not isinstance(url, str):
+        raise InvalidInput((), f'"@type" is required; expected one of: {", ".join(_TYPES)}')
+    name = url.rpartition("/")[2]
+    if name not in _TYPES:
+        raise InvalidInput((), not_among("detail type", name, _TYPES))
+    message = GetMessageClass(_TYPES[name])()
+    fill(message, fields)
+    return message

@@ -9,10 +9,10 @@ from enum import Enum
 from functools import cache
 from typing import Annotated, Any, Literal
 
-from pydantic import BeforeValidator, Field, PositiveInt, WithJsonSchema
+from pydantic import AfterValidator, BeforeValidator, Field, PositiveInt
 
 from mockdriver.faults import call_numbers
-from mockdriver.faults.targets import ERROR_NAMES
+from mockdriver.faults.targets import ERROR_NAMES, short_rpc_name
 from mockdriver.validation.kinds import (
     ANY_NOTATION,
     INT64_MAX,
@@ -24,6 +24,7 @@ from mockdriver.validation.kinds import (
 )
 from mockdriver.validation.mistakes import not_allowed
 from mockdriver.validation.models import Model
+from mockdriver.validation.scalars import as_json, as_text
 
 MAX_FAULTS = 1_000
 """A call may be compared with every fault."""
@@ -49,11 +50,9 @@ CallNumbers = Annotated[
         json_schema_input_type=PositiveInt | Annotated[str, Field(pattern=call_numbers.PATTERN)],
     ),
 ]
-FieldPattern = Annotated[
-    str,
-    BeforeValidator(lambda value: str(value).lower() if isinstance(value, int) else value),
-    WithJsonSchema({"type": ["string", "number", "boolean"]}),
-]
+FieldPattern = Annotated[str, BeforeValidator(as_text, json_schema_input_type=str | float | bool)]
+JsonObject = Annotated[dict[str, Any], AfterValidator(as_json)]
+ExitCode = Annotated[int, Field(ge=0, le=255), ANY_NOTATION]
 CloudErrorName = Annotated[str, OneOf("cloud error", ERROR_NAMES)]
 
 
@@ -62,7 +61,7 @@ class FaultModel(Model):
 
     name: Id | None = None
     """The fault's name. Default: `fault-1`, `fault-2` and so on."""
-    rpc: str | None = None
+    rpc: Annotated[str, AfterValidator(short_rpc_name)] | None = None
     """The RPC to match. Supports `*` and `?`. Set either this or `cloud_api`."""
     cloud_api: str | None = None
     """The cloud API to match. Supports `*` and `?`. Set either this or `rpc`."""
@@ -85,7 +84,7 @@ class FaultModel(Model):
     """The gRPC status code to return."""
     message: str | None = None
     """The error message to return with `code`."""
-    details: tuple[dict[str, Any], ...] = ()
+    details: tuple[JsonObject, ...] = ()
     """`google.rpc` error details to return with `code`. Each needs an `@type`."""
     error: Annotated[CloudErrorName | None, Does.ANSWER] = None
     """The error that the cloud API returns."""
@@ -95,9 +94,9 @@ class FaultModel(Model):
     """The name of a barrier at which calls block until they are released."""
     no_answer: Annotated[bool, Does.ANSWER] = False
     """Whether calls hang until the client cancels them or their deadline expires."""
-    reply: Annotated[dict[str, Any], Does.ANSWER] = Field(default_factory=dict)
+    reply: Annotated[JsonObject, Does.ANSWER] = Field(default_factory=dict)
     """Response fields to override, by path."""
-    exit: Annotated[int | None, Does.ANSWER] = Field(default=None, ge=0, le=255)
+    exit: Annotated[ExitCode | None, Does.ANSWER] = None
     """The exit code with which the driver process terminates."""
     lifetime_seconds: Seconds | None = Field(default=None, alias="lifetime")
     """The duration after which the fault is removed."""

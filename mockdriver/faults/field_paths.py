@@ -23,7 +23,15 @@ from google.protobuf.message import Message
 from csi_spec import csi_pb2
 from mockdriver.descriptors import is_repeated
 from mockdriver.faults.pattern import Pattern
-from mockdriver.validation.mistakes import UnknownName, not_allowed, not_among, printable, shown
+from mockdriver.validation import proto_json
+from mockdriver.validation.keys import by_fold, fold
+from mockdriver.validation.mistakes import (
+    InvalidInput,
+    UnknownName,
+    not_allowed,
+    not_among,
+)
+from mockdriver.validation.scalars import as_text
 
 MAX_PATH_CHARACTERS = 1_000
 
@@ -43,7 +51,7 @@ _NAME = re.compile(r"\w*")
 # Three digits at most: an override fills a list that is shorter with empty items.
 _INDEX = re.compile(r"\[(\d{1,3}|\*)\]|\.(\d{1,3}|\*)(?=[.\[]|$)")
 _KEY = re.compile(r"""\.(.+)|\[(["'])(.*)\2\]""", re.DOTALL)
-_WHERE = re.compile(r"Failed to parse (\w+) field: ")
+_KEP_FIELD = re.compile(r"published_?volume_?ids(.*)", re.IGNORECASE)
 
 _Message = TypeVar("_Message", bound=Message)
 
@@ -102,17 +110,20 @@ def parse(text: str, of: Type) -> FieldPath:
     path, type_, at = FieldPath(()), of, 0
     if len(text) > MAX_PATH_CHARACTERS:
         return path._replace(problem=not_allowed(text, f"at most {MAX_PATH_CHARACTERS} characters"))
+    if "published_volumes" in of.fields_by_name:
+        text = _from_kep_name(text)
     while True:
         name = _NAME.findall(text, at)[0]
         at += len(name)
+        name = by_fold([*type_.fields_by_name, *type_.oneofs_by_name]).get(fold(name), name)
         field, oneof = type_.fields_by_name.get(name), type_.oneofs_by_name.get(name)
         if field is None and oneof is not None and at == len(text):
             return path._replace(oneof=oneof, is_whole=False)
         if field is None:
-            unknown = not_among(f"field of {type_.name}", name, type_.fields_by_name)
+            unknown = not_among(f"{type_.name} field", name, type_.fields_by_name)
             return path._replace(problem=unknown)
         steps, fields = (*path.steps, name), (*path.fields, field)
-        is_map, is_whole = _is_map(field), is_repeated(field) or _is_object(field)
+        is_map, is_whole = proto_json.is_map(field), is_repeated(field) or _is_object(field)
         place = (_KEY if is_map else _INDEX).match(text, at) if is_repeated(field) else None
         if place is not None:
             where, at = place[1] or place[place.lastindex or 0], place.end()
@@ -127,8 +138,12 @@ def parse(text: str, of: Type) -> FieldPath:
         type_, at = cast(Descriptor, field.message_type), at + 1
 
 
-def _is_map(field: FieldDescriptor) -> bool:
-    return field.message_type is not None and field.message_type.GetOptions().map_entry
+def _from_kep_name(text: str) -> str:
+    """Translate the KEP's `published_volume_ids`, a list of strings, to the field in CSI 1.14."""
+    match = _KEP_FIELD.fullmatch(text)
+    if match is None:
+        return text
+    return f"published_volumes{match[1]}.volume_id" if match[1] else "published_volumes"
 
 
 def _is_object(field: FieldDescriptor) -> bool:
@@ -140,22 +155,6 @@ def _is_object(field: FieldDescriptor) -> bool:
 def plain(message: Message) -> dict[str, Any]:
     """Return a message as the JSON of protobuf has it, with the names of the .proto file."""
     return json_format.MessageToDict(message, preserving_proto_field_name=True)
-
-
-def filled(message: _Message, data: Any) -> str | None:
-    """Fill an empty message with what JSON says; return what is wrong with that, if it is."""
-    try:
-        json_format.ParseDict(data, message)
-    except (json_format.ParseError, RecursionError, AttributeError, TypeError) as error:
-        return protobuf_words(error)
-    return None
-
-
-def protobuf_words(error: Exception) -> str:
-    """Return what protobuf says of JSON that it cannot read, after the field that it is about."""
-    place = ".".join(_WHERE.findall(str(error)))
-    words = _WHERE.sub("", str(error)).partition("\n")[0].rstrip(".")
-    return printable(f"{place}: {words}" if place else words)[:200]
 
 
 def in_types(
@@ -187,39 +186,45 @@ def wanted(
     pattern = Pattern(value)
     paths, words = in_types(text, types, lambda path: _never(path, pattern))
     for path in paths.values():
-        # An enum may be wanted by its number; one that CSI does not know has no name.
-        enum = path.fields[-1].enum_type if path.fields else None
-        if enum is not None and value.isdecimal() and int(value) in enum.values_by_number:
-            pattern = Pattern(enum.values_by_number[int(value)].name)
+        pattern = Pattern(_canonical_text(path, Pattern(value)))
     return paths, pattern, words
+
+
+def _canonical_text(path: FieldPath, pattern: Pattern) -> str:
+    """Spell a value as `FieldPath.texts` does: `yes` as `true`, and `1Ki` as `1024`.
+
+    Raises InvalidInput if the field cannot have the value.
+    """
+    text = pattern.text
+    if not text or not pattern.is_exact:
+        return text
+    if path.oneof is not None:
+        members = [field.name for field in path.oneof.fields]
+        if text not in members:
+            raise InvalidInput((), not_among("value", text, members))
+        return text
+    if not path.fields:
+        return text
+    field = path.fields[-1]
+    value = proto_json.item_json(field, text)
+    if field.enum_type is not None and isinstance(value, int):
+        known = field.enum_type.values_by_number.get(value)
+        value = known.name if known else value
+    return str(as_text(value))
 
 
 def _never(path: FieldPath, pattern: Pattern) -> Words | None:
     """Say why the values of a path can never be, or must not be, as a pattern says."""
     wanted = pattern.text
     if path.is_whole:
-        return None if wanted in ("", "*") else not_allowed(wanted, '"*" if it is there, "" if not')
+        return None if wanted in ("", "*") else not_allowed(wanted, '"*" (set) or "" (not set)')
     if any(map(is_secret, path.fields)) or path.steps[-1:] == (SERVICE_ACCOUNT_TOKENS,):
-        return "is secret, so it cannot be compared with anything"
-    if not pattern.is_exact or not wanted or not path.fields:
-        return None
-    known = _known_values(path)
-    if known:
-        is_number = path.oneof is None and path.fields[-1].enum_type and wanted.isdecimal()
-        return None if is_number or wanted in known else not_among("value", wanted, known)
-    if type(path.fields[-1].default_value) is int and re.fullmatch("-?[0-9]+", wanted) is None:
-        return not_allowed(wanted, "a whole number, or a pattern with * or ?")
+        return "secret fields cannot be matched"
+    try:
+        _canonical_text(path, pattern)
+    except InvalidInput as invalid:
+        return invalid.problems[0][1]
     return None
-
-
-def _known_values(path: FieldPath) -> list[str]:
-    """Return all texts that a value can have; none if there are too many."""
-    if path.oneof is not None:
-        return [field.name for field in path.oneof.fields]
-    field = path.fields[-1]
-    if field.enum_type is not None:
-        return list(field.enum_type.values_by_name)
-    return ["true", "false"] if field.type == FieldDescriptor.TYPE_BOOL else []
 
 
 def is_secret(field: FieldDescriptor) -> bool:
@@ -241,7 +246,7 @@ def overridden(reply: _Message, values: Mapping[str, Any]) -> _Message:
     data = plain(reply)
     for text, value in values.items():
         path = parse(text, cast(Descriptor, reply.DESCRIPTOR))
-        _put(data, path.steps, path.fields, value)
+        _put(data, path.steps, path.fields, _override_json(path, value))
     return json_format.ParseDict(data, type(reply)())
 
 
@@ -251,13 +256,24 @@ def never_overridden(path: FieldPath, value: Any) -> Words | None:
         known = [field.name for field in path.oneof.fields]
         return not_among("field", path.oneof.name, known)
     if ANY in path.steps:
-        return "[*] is not allowed, allowed: an index, as in [0]"
+        return "[*] is not allowed; expected an index such as [0]"
     data: dict[str, Any] = {}
-    _put(data, path.steps, path.fields, value)
     type_ = path.fields[0].containing_type
     assert type_ is not None
-    problem = filled(message_factory.GetMessageClass(type_)(), data)
-    return f"{shown(value)} is not allowed: {problem}" if problem else None
+    try:
+        _put(data, path.steps, path.fields, _override_json(path, value))
+        proto_json.fill(message_factory.GetMessageClass(type_)(), data)
+    except InvalidInput as invalid:
+        return str(invalid)
+    return None
+
+
+def _override_json(path: FieldPath, value: Any) -> Any:
+    if value is None:
+        return None
+    field = path.fields[-1]
+    is_item = path.fields[-2:] == (field, field)  # the last step is an index or a map key
+    return (proto_json.item_json if is_item else proto_json.field_json)(field, value)
 
 
 def _put(
@@ -278,14 +294,4 @@ def _put(
     elif value is None and isinstance(place, dict):
         place.pop(step, None)
     else:
-        place[step] = empty if value is None else _with_ids(field, value)
-
-
-def _with_ids(field: FieldDescriptor, value: Any) -> Any:
-    """Return a value; volumes that have nothing but an id may be written as their ids."""
-    inner = field.message_type.fields if field.message_type is not None else []
-    if [(item.type, is_repeated(item)) for item in inner] != [(FieldDescriptor.TYPE_STRING, False)]:
-        return deepcopy(value)
-    if isinstance(value, list | tuple):
-        return [_with_ids(field, item) for item in value]
-    return {inner[0].name: value} if isinstance(value, str) else deepcopy(value)
+        place[step] = empty if value is None else value

@@ -20,7 +20,7 @@ from mockdriver.faults.errors import InjectedFailure
 from mockdriver.faults.fault_model import Does, FaultModel
 from mockdriver.faults.field_paths import FieldPath, Words
 from mockdriver.faults.pattern import Pattern
-from mockdriver.faults.targets import CLOUD_ERRORS, CLOUD_FIELDS, rpcs
+from mockdriver.faults.targets import CLOUD_ERRORS, CLOUD_FIELDS, rpc_matcher, rpcs
 from mockdriver.validation.mistakes import (
     Path,
     Problem,
@@ -63,8 +63,8 @@ def _named(
     key: str, kind: str, wanted: str, known: Mapping[str, _Known], problems: list[Problem]
 ) -> dict[str, _Known]:
     """Return what a pattern names; that it names nothing is a problem."""
-    pattern = Pattern(wanted)
-    found = {name: item for name, item in known.items() if pattern.matches(name)}
+    matches = rpc_matcher(wanted) if key == "rpc" else Pattern(wanted).matches
+    found = {name: item for name, item in known.items() if matches(name)}
     if not found:
         problems.append(((key,), not_among(kind, wanted, known)))
     return found

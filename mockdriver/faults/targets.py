@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import cache
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    from google.protobuf.descriptor import MethodDescriptor
-    from google.protobuf.message import Message
+from google.protobuf.descriptor import MethodDescriptor
+from google.protobuf.message import Message
+
+from csi_spec import csi_pb2
+from mockdriver.faults.field_paths import plain
+from mockdriver.faults.pattern import Pattern
 
 CLOUD_FIELDS: Mapping[str, tuple[str, ...]] = {
     "describe_instances": ("instance",),
@@ -73,13 +76,32 @@ ERROR_NAMES = tuple(dict.fromkeys(name for names in CLOUD_ERRORS.values() for na
 @cache
 def rpcs() -> Mapping[str, MethodDescriptor]:
     """Return all RPCs of csi.proto, by name; no two services share a name."""
-    from csi_spec import csi_pb2  # noqa: PLC0415 - a scenario without faults does not pay for it
-
     return {
         method.name: method
         for service in csi_pb2.DESCRIPTOR.services_by_name.values()
         for method in service.methods
     }
+
+
+def rpc_matcher(text: str) -> Callable[[str | None], bool]:
+    """Return a predicate on RPC names. `text` may include the service, as in `/csi.v1.Node/*`."""
+    pattern = Pattern(text)
+    if "/" not in text and "." not in text:
+        return pattern.matches
+    names = {name for name in rpcs() if any(map(pattern.matches, _qualified_names(name)))}
+    return names.__contains__
+
+
+def short_rpc_name(text: str) -> str:
+    """Return `Probe` for `/csi.v1.Identity/Probe`, and anything but a method name unchanged."""
+    name = text.replace(".", "/").rpartition("/")[2]
+    return name if name in rpcs() and text in _qualified_names(name) else text
+
+
+def _qualified_names(rpc: str) -> list[str]:
+    service = rpcs()[rpc].containing_service
+    prefixes = (f"/{service.full_name}", service.full_name, service.name)
+    return [f"{prefix}{separator}{rpc}" for prefix in prefixes for separator in "/."]
 
 
 class Call:
@@ -95,8 +117,6 @@ class Call:
     def fields(self, side: str) -> Mapping[str, Any]:
         """Return the request as plain data; faults look at no other side."""
         if not isinstance(self._request, Mapping):
-            from mockdriver.faults.field_paths import plain  # noqa: PLC0415 - as above
-
             self._request = plain(self._request)
         return self._request
 

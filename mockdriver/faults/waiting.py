@@ -5,15 +5,22 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple, Protocol
 
 from mockdriver.cloud import Caller
 from mockdriver.cloud.errors import CallerGone
 from mockdriver.faults.errors import StateReplaced
 from mockdriver.runtime import Runtime
 
-if TYPE_CHECKING:
-    from mockdriver.faults.engine import ActingFault
+
+class BlockingFault(Protocol):
+    """What a blocked call needs to know about the fault that blocks it."""
+
+    is_removed: bool
+    is_set_back: bool
+
+    @property
+    def name(self) -> str: ...
 
 
 class Barrier(NamedTuple):
@@ -36,7 +43,7 @@ class _Wait:
     """One call's wait; `barrier` is empty unless it is held at one."""
 
     caller: Caller
-    fault: ActingFault
+    fault: BlockingFault
     barrier: str
     call_number: int
 
@@ -67,7 +74,7 @@ class Waiting:
     def stay(
         self,
         caller: Caller,
-        fault: ActingFault,
+        fault: BlockingFault,
         until_seconds: float | None,
         barrier: str = "",
         call_number: int = 0,
@@ -106,7 +113,7 @@ class Waiting:
 
     # ------------------------------------------------------------------ those who have the lock
 
-    def end_holds(self, fault: ActingFault) -> None:
+    def end_holds(self, fault: BlockingFault) -> None:
         """Release the calls that a fault holds."""
         self._end([wait for wait in self._waits if wait.fault is fault and wait.barrier])
 

@@ -8,6 +8,7 @@ from typing import Any
 
 from mockdriver.faults.matching import Condition, calls_meant, too_large
 from mockdriver.faults.pattern import Pattern
+from mockdriver.faults.targets import rpc_matcher
 from mockdriver.journal.entry import RUNNING, Entry, decoded
 from mockdriver.validation.mistakes import (
     not_allowed,
@@ -50,6 +51,7 @@ class CallFilter:
         message: str = "",
         note: str = "",
     ) -> None:
+        service = service.removeprefix("csi.v1.")
         self.code, self.after = code_name(code), after
         of_fields, problems = calls_meant(rpc, service, request, response)
         problems += too_large(node_id=node_id, code=code, fault=fault, message=message, note=note)
@@ -129,6 +131,8 @@ def _texts(texts: Iterable[str | None]) -> str:
 
 
 def _like(name: str, text: str) -> Callable[[str | None], bool]:
+    if name == "rpc":
+        return rpc_matcher(text)
     if name == "code" and text.startswith("!"):
         # A call in flight has no code yet, so it has no other one either.
         other = Pattern(text[1:])

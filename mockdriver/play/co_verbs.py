@@ -12,10 +12,9 @@ from mockdriver.co import registration
 from mockdriver.co.calling import Answer, Stub
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.co.registration import Lookup
-from mockdriver.faults.field_paths import filled
 from mockdriver.play.outcome import Outcome
 from mockdriver.play.session import StorySession
-from mockdriver.scenario.story_model import (
+from mockdriver.story.model import (
     CallRpc,
     CreateVolume,
     DeleteVolume,
@@ -23,6 +22,7 @@ from mockdriver.scenario.story_model import (
     Publish,
     Unpublish,
 )
+from mockdriver.validation.proto_json import fill
 
 _GIB = 1024**3
 _Mode = csi_pb2.VolumeCapability.AccessMode.Mode
@@ -159,7 +159,7 @@ def call(session: StorySession, step: CallRpc) -> Outcome:
     """Call any RPC; later steps can name what it has made."""
     client: CsiClient = session.controller if step.node is None else session.node(step.node)
     request: Any = getattr(csi_pb2, f"{step.rpc}Request")()
-    filled(request, _with_ids(session, step.request))
+    fill(request, _with_ids(session, step.request))
     answer = session.call(client.rpc(step.service, step.rpc), request)
     if answer.ok and "name" in request.DESCRIPTOR.fields_by_name:
         [(field, made), *_] = answer.response.ListFields()

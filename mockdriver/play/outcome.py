@@ -7,7 +7,7 @@ from collections.abc import Collection, Container, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from mockdriver.scenario.story_model import Expect
+from mockdriver.story.model import Expect
 
 _SHOWN_ITEMS = 3
 _QUIET = frozenset({"node_id", "accessible_topology", "publish_context"})

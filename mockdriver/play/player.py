@@ -15,7 +15,9 @@ from mockdriver.play.outcome import Outcome, mismatches
 from mockdriver.play.session import StorySession
 from mockdriver.play.targets import NotServed, PrivateTarget, StoryTarget
 from mockdriver.scenario.load import LoadedScenario
-from mockdriver.scenario.story_model import Step
+from mockdriver.story.load import PlayableScenario, loads
+from mockdriver.story.model import Step
+from mockdriver.story.shorthands import count_of
 
 _CLOUD_ERRORS = frozenset(kind.__name__ for kind in CloudError.__subclasses__())
 
@@ -45,6 +47,8 @@ def play(loaded: LoadedScenario, target: StoryTarget | None = None) -> Iterator[
     story: what follows may tell why. Raises ControlError if nobody answers at the target, or the
     scenario cannot be loaded there.
     """
+    if not isinstance(loaded, PlayableScenario):
+        loaded = loads(loaded.text, loaded.file)
     with StorySession(target or PrivateTarget(loaded)) as session:
         for step in loaded.story:
             outcome, cloud_calls = _play_step(session, step)
@@ -127,7 +131,7 @@ def _move_disks(session: StorySession, step: Step) -> Outcome:
     """Attach or detach disks out of band, one or so many."""
     [(verb, message)] = step.requests
     request = deepcopy(message)
-    count = step.given.get("count")
+    count = count_of(step.given)
     find = _new_disks if verb == "attach" else _disks_by_hand
     disks = [request.disk] if count is None else find(session, request.instance, count)
     if count is not None and len(disks) < count:

@@ -20,11 +20,11 @@ from mockdriver.endpoint import (
 from mockdriver.journal.entry import RUNNING
 from mockdriver.runtime import Runtime, VirtualRuntime, WallRuntime
 from mockdriver.scenario.build import build
-from mockdriver.scenario.control_verbs import RPCS
 from mockdriver.scenario.load import LoadedScenario
 from mockdriver.server.mock_server import make_server
 from mockdriver.server.own_files import THERE
 from mockdriver.server.router import NODE_KEY
+from mockdriver.story.control_verbs import RPCS
 
 AT_ONCE = 800
 """So many calls of a story are in flight together: the driver lets no more of them wait."""

@@ -1,6 +1,6 @@
-"""Scenario files: YAML, safely read, to a validated model, to a simulated cloud.
+"""Scenario files, from YAML to a simulated cloud and back.
 
-* `load.load` and `load.loads` give a `LoadedScenario` or raise `mistakes.ScenarioMistakes`.
-* `build.build` makes the `Cloud` that a scenario describes.
-* `shipped` finds the scenarios that come with the program; `schema` is for editors.
+`load` is the entry point. It parses a file with `document`, validates it against the pydantic
+models in `model`, and has `build` create the cloud. `report` gives each error its position.
+`cloud_data` goes the other way, for export. Story steps are read by `mockdriver.story`.
 """

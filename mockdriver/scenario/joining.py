@@ -10,7 +10,7 @@ from mockdriver.cloud.errors import ChangeNotKept, CloudError
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import add_instance, plan_instance
 from mockdriver.scenario.cloud_model import NODE_PLACEHOLDER, InstanceTemplate, NewInstance
-from mockdriver.scenario.validation import Report
+from mockdriver.scenario.report import Report
 from mockdriver.validation.kinds import Id
 from mockdriver.validation.mistakes import InvalidInput, not_among, quoted
 from mockdriver.validation.models import checked

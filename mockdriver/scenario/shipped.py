@@ -5,7 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 import mockdriver
-from mockdriver.scenario.composing import compose, read_text
+from mockdriver.scenario.document.reader import read_document
+from mockdriver.scenario.document.source import STDIN, read_text
 from mockdriver.validation.mistakes import refusal, unknown_name
 
 DEFAULT = "kep-6011-example"
@@ -25,7 +26,7 @@ def names() -> list[str]:
 def shipped() -> dict[str, str]:
     """Return what each shipped scenario says about itself, by its name."""
     return {
-        name: compose(read_text(path, file), file).data.get("about", "")
+        name: read_document(read_text(path, file), file).data.get("about", "")
         for name in names()
         for path, file in [shipped_file(name)]
     }
@@ -39,14 +40,16 @@ def shipped_file(name: str) -> tuple[str, str]:
 def resolve(file_or_name: str) -> tuple[str, str]:
     """Return the path of the file that is meant, and its name for messages.
 
-    What is there as a file, or looks like one (a slash, .yaml, .yml), is a file. Raises
+    What is there as a file, or looks like one (a slash, .yaml, .yml, .json), is a file. Raises
     ScenarioMistakes if it is neither that nor the name of a shipped scenario.
     """
+    if file_or_name == STDIN:
+        return STDIN, "<stdin>"
     try:
         is_file = file_or_name != "" and Path(file_or_name).exists()
     except (OSError, ValueError):  # too long, or with a NUL byte: no name of a file
         is_file = False
-    if is_file or "/" in file_or_name or file_or_name.endswith((".yaml", ".yml")):
+    if is_file or "/" in file_or_name or file_or_name.endswith((".yaml", ".yml", ".json")):
         return file_or_name, file_or_name
     known = names()
     if file_or_name in known:

@@ -156,9 +156,9 @@ def _make_server(
 
 def _load_scenario(name: str | None) -> LoadedScenario:
     if name is not None:
-        return load(name, story=False)
+        return load(name)
     template = InstanceTemplate(type="shared-25", boot_disk="{node}-boot")
-    return replace(load(shipped.DEFAULT, story=False), instance_template=template)
+    return replace(load(shipped.DEFAULT), instance_template=template)
 
 
 def crash(writers: Sequence[LineWriter], fault: str, exit_code: int) -> None:

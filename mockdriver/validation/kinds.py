@@ -25,6 +25,7 @@ from pydantic_core import CoreSchema, core_schema
 from mockdriver import durations
 from mockdriver.cloud import Transition
 from mockdriver.validation import quantities
+from mockdriver.validation.keys import by_fold, respell
 from mockdriver.validation.mistakes import (
     InvalidInput,
     not_allowed,
@@ -117,7 +118,20 @@ StatusCode = Annotated[
 ]
 
 
-# ------------------------------------------------------------------------------------------- lists
+# ------------------------------------------------------------------------------------- collections
+
+
+def keyed_by(names: Collection[str]) -> BeforeValidator:
+    """Treat a dict's fixed keys like a model's: any spelling works, and null omits the entry."""
+    spellings = by_fold(names)
+
+    def normalize(data: object) -> object:
+        if not isinstance(data, dict):
+            return data
+        entries = respell(data, spellings).items()
+        return {key: value for key, value in entries if value is not None or key not in names}
+
+    return BeforeValidator(normalize)
 
 
 def _unique(items: tuple[str, ...]) -> tuple[str, ...]:

@@ -15,7 +15,7 @@ MAX_MISTAKES = 100
 
 SHOWN_CHARACTERS = 100
 SHOWN_NAMES = 8
-COMPARED_NAMES = 100
+COMPARED_NAMES = 200
 COMPARED_CHARACTERS = 48
 """Comparing takes quadratic time, and nobody misspells what he cannot survey."""
 

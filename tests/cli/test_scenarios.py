@@ -10,7 +10,7 @@ import pytest
 from click.testing import CliRunner
 
 from mockdriver.cli import main
-from mockdriver.scenario.schema import json_schema
+from mockdriver.story.schema import json_schema
 
 SCENARIOS = Path(__file__).resolve().parent.parent.parent / "scenarios"
 

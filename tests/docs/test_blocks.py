@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from mockdriver.play import play
-from mockdriver.scenario.load import load, loads
+from mockdriver.story.load import load, loads
 from mockdriver.validation.mistakes import ScenarioMistakes
 from tests.docs.blocks import (
     ROOT,

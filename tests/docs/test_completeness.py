@@ -29,12 +29,13 @@ from mockdriver.faults.error_details import kinds
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.targets import CLOUD_ERRORS, CLOUD_FIELDS
 from mockdriver.metrics.metrics import MAX_NODES, METRICS, USERS
-from mockdriver.scenario.control_verbs import FORMS, MORE
-from mockdriver.scenario.schema import json_schema
-from mockdriver.scenario.story_model import CO_VERBS
 from mockdriver.server import listening
 from mockdriver.server.threads import CSI_THREADS
 from mockdriver.state.world import MAX_SNAPSHOTS, PARTS
+from mockdriver.story.control_verbs import FORMS
+from mockdriver.story.model import CO_VERBS
+from mockdriver.story.schema import json_schema
+from mockdriver.story.shorthands import EXTRA_ARGUMENTS
 from mockdriver.testing import ServeOptions, start
 from mockdriver.validation.mistakes import InvalidInput
 from mockdriver.validation.status_codes import STATUS_CODES
@@ -132,7 +133,7 @@ def test_keys_of_faults_and_verbs_are_explained() -> None:
     keys = list(FaultModel.model_json_schema()["properties"])
     assert {*keys, *(kind.rpartition(".")[2] for kind in kinds())} <= {*codes_in(prose)}
     verbs = names_under(SCENARIOS, "Verbs of the CO", "Verbs of the control API")
-    assert {*CO_VERBS, *FORMS, *MORE} <= {*verbs}
+    assert {*CO_VERBS, *FORMS, *EXTRA_ARGUMENTS} <= {*verbs}
 
 
 def test_errors_stand_beside_the_codes_that_they_become() -> None:

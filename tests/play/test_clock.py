@@ -7,7 +7,7 @@ import pytest
 from mockdriver.play import co_verbs
 from mockdriver.play.session import StorySession
 from mockdriver.play.targets import PrivateTarget
-from mockdriver.scenario.story_model import Publish
+from mockdriver.story.model import Publish
 from tests.play.stories import goes_well, told
 
 

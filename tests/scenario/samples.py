@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from mockdriver.scenario.load import loads
+from mockdriver.story.load import loads
 from mockdriver.validation.mistakes import ScenarioMistakes
 
 WORKED_EXAMPLE = """\

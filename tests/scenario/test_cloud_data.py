@@ -14,7 +14,7 @@ from mockdriver.cloud.api import API_NAMES
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import build
 from mockdriver.scenario.cloud_data import cloud_data
-from mockdriver.scenario.composing import file_text
+from mockdriver.scenario.document.writer import file_text
 from mockdriver.scenario.load import loads
 from tests.cloud.operator_machine import OperatorMachine
 from tests.cloud.small_region import CO_TAGS, Console

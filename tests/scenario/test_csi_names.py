@@ -19,7 +19,7 @@ def warnings(text: str) -> list[str]:
 
 @pytest.mark.parametrize("name", shipped.names())
 def test_names_of_shipped_scenarios_are_valid(name: str) -> None:
-    assert load(name, story=False).warnings == ()
+    assert load(name).warnings == ()
 
 
 @pytest.mark.parametrize(

@@ -7,11 +7,12 @@ from typing import Any
 
 import pytest
 
-from mockdriver.scenario import validation
-from mockdriver.scenario.control_verbs import MORE, arguments_of
-from mockdriver.scenario.load import loads
-from mockdriver.scenario.story_checks import FAULT_VERBS, VERBS
-from mockdriver.scenario.story_model import CO_VERBS, Expect, StoryFault
+from mockdriver.scenario import report
+from mockdriver.story.control_verbs import arguments_of
+from mockdriver.story.load import loads
+from mockdriver.story.model import CO_VERBS, Expect, StoryFault
+from mockdriver.story.reader import FAULT_VERBS, VERBS
+from mockdriver.story.shorthands import EXTRA_ARGUMENTS
 from mockdriver.validation.mistakes import ScenarioMistakes
 
 ODD: list[Any] = [
@@ -36,12 +37,12 @@ def names_of(verb: str) -> list[str]:
         return list(StoryFault.key_spellings())
     if verb in CO_VERBS:
         return list(CO_VERBS[verb].key_spellings())
-    return [*arguments_of(verb), *MORE.get(verb, ())]
+    return [*arguments_of(verb), *EXTRA_ARGUMENTS.get(verb, ())]
 
 
 @pytest.mark.parametrize("value", ODD, ids=repr)
 def test_no_value_ends_in_a_traceback(value: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(validation, "MAX_MISTAKES", 10**6)
+    monkeypatch.setattr(report, "MAX_MISTAKES", 10**6)
     steps: list[dict[str, Any]] = []
     for verb in VERBS:
         names = names_of(verb)

@@ -8,7 +8,7 @@ import pytest
 from mockdriver.cloud import Quota, Transition
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import build
-from mockdriver.scenario.load import load, loads
+from mockdriver.story.load import load, loads
 from mockdriver.validation.mistakes import ScenarioMistakes
 from tests.scenario.said import said
 from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE

@@ -15,8 +15,8 @@ from hypothesis import strategies as st
 
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import build
-from mockdriver.scenario.composing import decode
-from mockdriver.scenario.load import loads
+from mockdriver.scenario.document.source import decode
+from mockdriver.story.load import loads
 from mockdriver.validation.mistakes import ScenarioMistakes
 from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE
 

@@ -7,7 +7,7 @@ import grpc
 from mockdriver.driver import capabilities
 from mockdriver.driver.context import NodeInfoReply
 from mockdriver.scenario.capability_names import NAMES
-from mockdriver.scenario.load import loads
+from mockdriver.story.load import loads
 from mockdriver.validation.status_codes import STATUS_CODES
 
 

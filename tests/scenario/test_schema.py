@@ -8,9 +8,9 @@ import pytest
 import yaml
 from jsonschema import Draft202012Validator
 
-from mockdriver.scenario.schema import DIALECT, json_schema
 from mockdriver.scenario.shipped import folder
-from mockdriver.scenario.story_checks import VERBS
+from mockdriver.story.reader import VERBS
+from mockdriver.story.schema import DIALECT, json_schema
 from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE
 
 SCHEMA = json_schema()

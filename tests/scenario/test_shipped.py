@@ -6,7 +6,7 @@ import pytest
 
 import mockdriver
 from mockdriver.scenario import shipped
-from mockdriver.scenario.load import load
+from mockdriver.story.load import load
 from mockdriver.validation.mistakes import ScenarioMistakes
 
 CHECKOUT = Path(__file__).parents[2]

@@ -1,15 +1,16 @@
 from __future__ import annotations
 
-import os
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
-from mockdriver.scenario.composing import MAX_BYTES
+from mockdriver.scenario.document.limits import MAX_BYTES
 from mockdriver.scenario.load import load
 from mockdriver.validation.mistakes import ScenarioMistakes
 
-TOO_LARGE = "1:1: file: has more than 1048576 bytes, which is all that is allowed"
+TOO_LARGE = "1:1: file: the document exceeds the limit of 32 MiB"
 
 
 def refusal_of(path: Path | str) -> str:
@@ -30,58 +31,61 @@ def test_a_file_is_read_as_utf_8_without_its_byte_order_mark(tmp_path: Path) -> 
     assert load(str(written(tmp_path, b"\xef\xbb\xbfscenario: sm\xc3\xa5ll\n"))).name == "småll"
 
 
-def test_a_file_of_exactly_one_mebibyte_is_read_and_a_larger_one_refused(tmp_path: Path) -> None:
-    head = b"scenario: x\n#"
-    assert load(str(written(tmp_path, head + b"-" * (MAX_BYTES - len(head))))).name == "x"
-    with (tmp_path / "a.yaml").open("wb") as file:
-        file.truncate(50 * MAX_BYTES)
-    assert refusal_of(tmp_path / "a.yaml") == TOO_LARGE
+@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"])
+def test_a_byte_order_mark_selects_the_encoding(tmp_path, encoding):
+    content = "\ufeffscenario: småll\r\n".encode(encoding)
+    assert load(str(written(tmp_path, content))).name == "småll"
 
 
-def test_a_size_that_the_folder_does_not_tell_is_found_out_by_reading(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    # files in /proc, and files that grow meanwhile, hold more than their size says
-    smaller = tmp_path / "b.yaml"
-    smaller.touch()
-    status = smaller.stat()
-    path = written(tmp_path, b"#" * (MAX_BYTES + 1))
-    monkeypatch.setattr(os, "fstat", lambda _: status)
-    assert refusal_of(path) == TOO_LARGE
+def test_the_size_limit_is_exact(tmp_path):
+    content = b"scenario: x\n#".ljust(MAX_BYTES, b"-")
+    assert load(str(written(tmp_path, content))).name == "x"
+    assert refusal_of(written(tmp_path, content + b"-")) == TOO_LARGE
 
 
-def test_what_is_no_file_is_refused_without_waiting(tmp_path: Path) -> None:
-    pipe, loop = tmp_path / "pipe", tmp_path / "loop.yaml"
-    os.mkfifo(pipe)
+def test_endless_input_is_rejected():
+    assert refusal_of("/dev/zero") == TOO_LARGE
+
+
+@pytest.mark.parametrize(("argument", "name"), [("-", "<stdin>"), ("/dev/stdin", "/dev/stdin")])
+def test_a_pipe_is_read(argument, name):
+    command = [sys.executable, "-m", "mockdriver", "check", argument]
+    output = subprocess.check_output(command, input="scenario: x", text=True)
+    assert output == f"{name}: ok, 0 steps\n"
+
+
+def test_an_unreadable_path_is_an_error(tmp_path):
+    loop = tmp_path / "loop.yaml"
     loop.symlink_to(loop)
-    irregular = "1:1: file: is not a regular file, a YAML file is needed"
-    assert refusal_of(pipe) == refusal_of("/dev/zero") == irregular
-    assert refusal_of(tmp_path) == "1:1: file: cannot be read: Is a directory"
-    assert refusal_of(tmp_path / "a.yaml") == "1:1: file: there is no such file"
-    assert refusal_of(loop).startswith("1:1: file: cannot be read: Too many levels")
-    assert refusal_of("a" * 300 + ".yaml") == "1:1: file: cannot be read: File name too long"
+    assert refusal_of(tmp_path) == "1:1: file: cannot read the file: Is a directory"
+    assert (
+        refusal_of(tmp_path / "a.yaml")
+        == "1:1: file: cannot read the file: No such file or directory"
+    )
+    assert refusal_of(loop).startswith("1:1: file: cannot read the file: Too many levels")
+    assert refusal_of("a" * 300 + ".yaml") == "1:1: file: cannot read the file: File name too long"
 
 
 def test_a_name_with_a_nul_byte_is_refused_on_one_line() -> None:
     with pytest.raises(ScenarioMistakes) as caught:
         load("a\0\n/b.yaml")
     assert (
-        str(caught.value) == "a\\x00\\x0a/b.yaml:1:1: file: cannot be read: a NUL byte in its name"
+        str(caught.value)
+        == "a\\x00\\x0a/b.yaml:1:1: file: cannot read the file: its name contains a NUL byte"
     )
 
 
 @pytest.mark.parametrize(
     ("content", "line"),
     [
-        (b"\x89PNG\r\n\x1a\n", "1:1: file: is not UTF-8 text: byte 0x89"),
-        (b"scenario: x\nabout: \xff\n", "2:8: file: is not UTF-8 text: byte 0xff"),
+        (b"\x89PNG\r\n\x1a\n", "1:1: file: byte 0x89 is not valid UTF-8"),
+        (b"scenario: x\nabout: \xff\n", "2:8: file: byte 0xff is not valid UTF-8"),
         (
             b"scenario: x\nabout: a\x00b\n",
-            "1:1: file: not readable as YAML: control characters are",
+            "2:9: file: invalid YAML: the character U+0000 is not allowed",
         ),
-        ("scenario: x".encode("utf-16"), "1:1: file: is not UTF-8 text: byte 0xff"),
     ],
-    ids=["image", "byte", "control", "utf-16"],
+    ids=["image", "byte", "control"],
 )
 def test_what_is_no_text_or_too_much_of_it_is_refused_with_its_position(
     content: bytes, line: str, tmp_path: Path

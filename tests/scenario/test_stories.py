@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from mockdriver.control.services import DESCRIPTORS
-from mockdriver.scenario.control_verbs import RPCS
-from mockdriver.scenario.load import loads
-from mockdriver.scenario.story_checks import VERBS
-from mockdriver.scenario.story_model import Comparison, Expect, Step
+from mockdriver.story.control_verbs import RPCS
+from mockdriver.story.load import loads
+from mockdriver.story.model import Comparison, Expect, Step
+from mockdriver.story.reader import VERBS
 from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE, mistakes_of
 
 CLOUD = """\
@@ -81,7 +81,7 @@ CALLS = {
     "hold: {rpc: Probe}": 'create_fault fault { rpc: "Probe" hold: "Probe" }',
     "wait_for_calls: {barrier: b, count: 3}": 'wait_for_held barrier: "b" calls: 3',
     "wait_for_calls: {code: '!aborted', request: {readonly: true}}": (
-        'wait_for_calls filter { code: "!ABORTED" request { key: "readonly" value: "true" } }'
+        'wait_for_calls filter { code: "!aborted" request { key: "readonly" value: "true" } }'
     ),
 }
 

@@ -288,7 +288,7 @@ def _released(answer: Data) -> None:
 def remaining_hold(fault: Data) -> None:
     """Tell the user if a fault will hold more calls at its barrier."""
     if _fault_state(fault) == "active":
-        selective = fault["calls"] or fault["probability"]
+        selective = fault["calls"] or "probability" in fault
         effect = "may hold later calls" if selective else "will hold the next matching call"
         _note(f"barrier {fault['hold']} {effect} too")
         _note(

@@ -178,7 +178,7 @@ function matchesWhat(fault) {
   if (fault.node_id) parts.push(`on ${fault.node_id}`);
   for (const [path, value] of Object.entries(fault.request)) parts.push(`with ${path} ${value}`);
   if (fault.calls) parts.push(`calls ${fault.calls}`);
-  if (fault.probability) parts.push(`with probability ${fault.probability}`);
+  if (fault.probability !== undefined) parts.push(`with probability ${fault.probability}`);
   return parts.join(", ");
 }
 

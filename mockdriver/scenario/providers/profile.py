@@ -16,7 +16,7 @@ from mockdriver.scenario.cloud_model import (
     InstanceTypeModel,
     QuotaModel,
 )
-from mockdriver.scenario.composing import compose
+from mockdriver.scenario.document.reader import read_document
 from mockdriver.scenario.driver_model import TopologyKeysModel
 from mockdriver.scenario.providers import FILES
 from mockdriver.validation.kinds import OneOf, StatusCode
@@ -83,7 +83,9 @@ def provider(name: str) -> Provider:
     if name not in FILES:
         return Provider.model_construct(source="", date="")
     path = FILES[name]
-    return checked(Provider, compose(path.read_text(encoding="utf-8"), path.name).data, path.name)
+    return checked(
+        Provider, read_document(path.read_text(encoding="utf-8"), path.name).data, path.name
+    )
 
 
 def _merged(base: _Model, *layers: _Model | None) -> _Model:

@@ -2,33 +2,30 @@
 scenario: x
 cloud:
   provider: azur
-#> 3: cloud.provider: unknown value "azur", allowed: generic
+#> 3: cloud.provider: unknown provider "azur", did you mean "azure"?
   zones: [a, 5, a, {}]
-#> 14: cloud.zones[1]: 5 is not allowed, allowed: a string
 #> 20: cloud.zones[3]: a mapping is not allowed, allowed: a string
   instance_types:
     a: {slots: -1, network_interfaces_share_slots: 1}
-#> 9: cloud.instance_types.a.slots: -1 is not allowed, allowed: at least 0
+#> 9: cloud.instance_types.a.slots: "-1" is not allowed, allowed: at least 0
     b: {slots: 1000001, boot_disk_use_slot: true}
-#> 9: cloud.instance_types.b.slots: 1000001 is not allowed, allowed: at most 1000000
+#> 9: cloud.instance_types.b.slots: "1000001" is not allowed, allowed: at most 1000000
 #> 25: cloud.instance_types.b.boot_disk_use_slot: unknown key, did you mean "boot_disk_uses_slot"?
     c: {slots: 2.0}
     d: many
 #> 5: cloud.instance_types.d: "many" is not allowed, allowed: a mapping
   instances:
     - {id: 5, attached: -1}
-#> 8: cloud.instances[0].id: 5 is not allowed, allowed: a string
-#> 15: cloud.instances[0].attached: -1 is not allowed, allowed: at least 0
+#> 15: cloud.instances[0].attached: "-1" is not allowed, allowed: at least 0
     - {id: "", attached: [a, a, 3, "b\n"]}
 #> 8: cloud.instances[1].id: "" is not allowed, allowed: a non-empty string without control characters
-#> 33: cloud.instances[1].attached[2]: 3 is not allowed, allowed: a string
 #> 36: cloud.instances[1].attached[3]: "b\x0a" is not allowed, allowed: a non-empty string without control characters
     - {ip: a, published: x, network_interfaces: 1.5}
 #> 8: cloud.instances[2].ip: unknown key, allowed: id, type, zone, network_interfaces, boot_disk, attached, published, health …
 #> 15: cloud.instances[2].published: "x" is not allowed, allowed: a count or a list of IDs
-#> 29: cloud.instances[2].network_interfaces: 1.5 is not allowed, allowed: an integer
+#> 29: cloud.instances[2].network_interfaces: "1.5" is not allowed, allowed: an integer
     - {count: 0, count_from: 3}
-#> 8: cloud.instances[3].count: 0 is not allowed, allowed: at least 1
+#> 8: cloud.instances[3].count: "0" is not allowed, allowed: at least 1
     - {count: 3, id: i}
     - a
 #> 7: cloud.instances[5]: "a" is not allowed, allowed: a mapping
@@ -37,14 +34,12 @@ cloud:
   disks:
     - {size_gib: 0, max_attachments: 0, health: {Slow: SLOW, Fine: DEGRADED}}
 #> 7: cloud.disks[0].id: this key is required
-#> 8: cloud.disks[0].size_gib: 0 is not allowed, allowed: at least 1
-#> 21: cloud.disks[0].max_attachments: 0 is not allowed, allowed: at least 1
+#> 8: cloud.disks[0].size_gib: "0" is not allowed, allowed: at least 1
+#> 21: cloud.disks[0].max_attachments: "0" is not allowed, allowed: at least 1
 #> 50: cloud.disks[0].health.Slow: "SLOW" is not allowed, allowed: OK, or one of DEGRADED, INACCESSIBLE, DATA_LOSS with an optional ": message"
     - {id: a, size_gib: 65537, zone: 5, tags: {"": a, b: 5}}
-#> 15: cloud.disks[1].size_gib: 65537 is not allowed, allowed: at most 65536
-#> 32: cloud.disks[1].zone: 5 is not allowed, allowed: a string
+#> 15: cloud.disks[1].size_gib: "65537" is not allowed, allowed: at most 65536
 #> 48: cloud.disks[1].tags[""]: "" is not allowed, allowed: a non-empty string without control characters
-#> 55: cloud.disks[1].tags.b: 5 is not allowed, allowed: a string
   transitions: {attach: after 1.5 reads, detach: 2s}
 #> 17: cloud.transitions.attach: "after 1.5 reads" is not allowed, allowed: "immediately", "held", or a wait such as "after 2s" or "after 3 reads"
   api:
@@ -56,10 +51,11 @@ cloud:
     detach: {per_second: 1}
 #> 5: cloud.api.detach: burst and per_second must be set together
     create_disk: {burst: 1.5, per_second: -0.5}
-#> 19: cloud.api.create_disk.burst: 1.5 is not allowed, allowed: an integer
-#> 31: cloud.api.create_disk.per_second: -0.5 is not allowed, allowed: at least 0.0
+#> 19: cloud.api.create_disk.burst: "1.5" is not allowed, allowed: an integer
+#> 31: cloud.api.create_disk.per_second: "-0.5" is not allowed, allowed: at least 0.0
     delete_disk: {delay: 5, max_ids: 0}
-#> 29: cloud.api.delete_disk.max_ids: 0 is not allowed, allowed: at least 1
+#> 19: cloud.api.delete_disk.delay: "5" is not allowed, allowed: a duration with a unit, such as 50ms, 2s, 1m30s or 1h, up to 8760h
+#> 29: cloud.api.delete_disk.max_ids: "0" is not allowed, allowed: at least 1
     describe_disks: {delay: 5 s}
 #> 22: cloud.api.describe_disks.delay: "5 s" is not allowed, allowed: a duration with a unit, such as 50ms, 2s, 1m30s or 1h, up to 8760h
   attachments:

@@ -1,8 +1,6 @@
 # What a `driver` part can have wrong, and the `name` of a scenario too.
 scenario: 1.5
-#> 1: scenario: 1.5 is not allowed, allowed: a string
 about: true
-#> 1: about: true is not allowed, allowed: a string
 driver:
   name: -a
 #> 3: driver.name: "-a" is not allowed, allowed: a CSI plugin name: at most 63 letters, digits, "-", "_" or ".", starting and ending with a letter or digit
@@ -26,7 +24,7 @@ driver:
 stories: []
 #> 1: stories: unknown key, did you mean "story"?
 cloud: 7
-#> 1: cloud: 7 is not allowed, allowed: a mapping
+#> 1: cloud: "7" is not allowed, allowed: a mapping
 faults: {}
 #> 1: faults: a mapping is not allowed, allowed: a list
 story: {a: b}

@@ -12,7 +12,7 @@ cloud:
 #> 13: cloud.instance_types.wrong.slots: "x" is not allowed, allowed: an integer
   instances:
     - 5
-#> 7: cloud.instances[0]: 5 is not allowed, allowed: a mapping
+#> 7: cloud.instances[0]: "5" is not allowed, allowed: a mapping
     - {id: i-1, type: smal, zone: zone-c, network_interface: 2}
 #> 43: cloud.instances[1].network_interface: unknown key, did you mean "network_interfaces"?
     - {id: i-1, type: small, published: [d, d]}
@@ -21,13 +21,13 @@ cloud:
 #> 30: cloud.instances[3].attached: "x" is not allowed, allowed: a count or a list of IDs
   disks:
     - {id: d, size_gib: 0}
-#> 15: cloud.disks[0].size_gib: 0 is not allowed, allowed: at least 1
+#> 15: cloud.disks[0].size_gib: "0" is not allowed, allowed: at least 1
     - {id: d}
 faults:
   - {rpc: Prob, times: 0, code: ABORTED}
-#> 17: faults[0].times: 0 is not allowed, allowed: at least 1
+#> 17: faults[0].times: "0" is not allowed, allowed: at least 1
   - 7
-#> 5: faults[1]: 7 is not allowed, allowed: a mapping
+#> 5: faults[1]: "7" is not allowed, allowed: a mapping
   - {rpc: Probe, cod: ABORTED}
 #> 18: faults[2].cod: unknown key, did you mean "code"?
 story:

@@ -22,7 +22,7 @@ cloud:
     - {id: i-5, zone: zone-1}
 #> 7: cloud.instances[7]: instance 'i-5' exists already
     - {id: same, zone: zone-1, count: 3}
-#> 7: cloud.instances[8]: instance 'same' exists already; with a count ids need a {n} in them
+#> 7: cloud.instances[8]: instance 'same' exists already; with count, IDs must contain {n}
     - {id: "j-{n}", zone: zone-1, count: 500, attached: [f]}
 #> 7: cloud.instances[9]: disk 'f' can have 1 attachments at once and has them, to 'j-1'
     - {id: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa, zone: zone-1, published: 1}

@@ -1,4 +1,7 @@
-"""The JSON Schema of scenario files, for editors that complete and check while one writes."""
+"""The JSON Schema of scenario files, for completion and validation in editors.
+
+pydantic generates it, except for control API steps, which come from the protobuf descriptors.
+"""
 
 from __future__ import annotations
 
@@ -9,10 +12,11 @@ from pydantic.json_schema import GenerateJsonSchema, models_json_schema
 
 from mockdriver.descriptors import is_repeated
 from mockdriver.scenario.cloud_model import QuotaModel
-from mockdriver.scenario.control_verbs import CONTROL_VERBS, FORMS, MORE, RPCS, arguments_of
-from mockdriver.scenario.load import ScenarioModel
-from mockdriver.scenario.story_checks import FAULT_VERBS, VERBS
-from mockdriver.scenario.story_model import CO_VERBS, Expect, StoryFault
+from mockdriver.scenario.model import ScenarioModel
+from mockdriver.story.control_verbs import CONTROL_VERBS, RPCS, arguments_of, forms_of
+from mockdriver.story.model import CO_VERBS, Expect, StoryFault
+from mockdriver.story.reader import FAULT_VERBS, VERBS
+from mockdriver.story.shorthands import EXTRA_ARGUMENTS
 from mockdriver.validation.keys import EXTENSION_PREFIX
 from mockdriver.validation.models import Model
 
@@ -56,17 +60,17 @@ def _reference(model: type[Model]) -> dict[str, Any]:
 
 
 def _request(verb: str) -> dict[str, Any]:
-    """Describe what a verb of the control API takes; a mapping, nothing, or its one value."""
+    """Describe the arguments of a control API verb: a mapping, null, or its only value."""
     arguments = arguments_of(verb)
     properties = {name: _field(field) for name, field in arguments.items()}
     more = _reference(QuotaModel) if verb == "set_quota" else {}
-    properties |= dict.fromkeys(MORE.get(verb, ()), more)
-    rpc = RPCS[FORMS[verb][0].rpc if verb in FORMS else verb]
+    properties |= dict.fromkeys(EXTRA_ARGUMENTS.get(verb, ()), more)
+    rpc = RPCS[forms_of(verb)[0].rpc]
     others: list[dict[str, Any]] = [{"type": "null"}]
     if len(arguments) == 1:
         others += properties.values()
     return {
-        "description": f"{rpc.containing_service.name}.{rpc.name} of the control API.",
+        "description": f"Calls {rpc.containing_service.name}.{rpc.name} in the control API.",
         "anyOf": [
             {
                 "type": "object",
@@ -79,6 +83,6 @@ def _request(verb: str) -> dict[str, Any]:
 
 
 def _field(field: FieldDescriptor) -> dict[str, Any]:
-    if is_repeated(field) or field.message_type is not None or field.has_default_value:
+    if is_repeated(field) or field.message_type is not None or field.name.endswith("_gib"):
         return {}
     return {"type": _TYPES[field.cpp_type]} if field.cpp_type in _TYPES else {}

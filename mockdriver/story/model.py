@@ -12,23 +12,28 @@ from dataclasses import dataclass
 from typing import Annotated, Any, Self
 
 from pydantic import (
+    AfterValidator,
     ConfigDict,
     Field,
     NonNegativeInt,
     PlainSerializer,
     PlainValidator,
+    ValidationInfo,
+    field_validator,
     model_validator,
 )
 
 from csi_spec import csi_pb2
+from mockdriver.cloud import API_NAMES
 from mockdriver.cloud.api import MAX_DISK_GIB
 from mockdriver.cloud.errors import CloudError
 from mockdriver.faults.fault_model import FaultModel
-from mockdriver.faults.field_paths import filled
-from mockdriver.faults.targets import rpcs
+from mockdriver.faults.targets import rpcs, short_rpc_name
 from mockdriver.scenario.cloud_model import ApiName
-from mockdriver.scenario.control_verbs import MAX_COUNT, Request
+from mockdriver.story.control_verbs import Request
+from mockdriver.story.shorthands import MAX_COUNT
 from mockdriver.validation.kinds import (
+    ANY_NOTATION,
     IN_GIB,
     Bytes,
     Count,
@@ -37,9 +42,12 @@ from mockdriver.validation.kinds import (
     Int64,
     OneOf,
     StatusCode,
+    keyed_by,
 )
-from mockdriver.validation.mistakes import InvalidInput, not_allowed
+from mockdriver.validation.mistakes import not_allowed
 from mockdriver.validation.models import Model
+from mockdriver.validation.proto_json import fill, message_json
+from mockdriver.validation.quantities import parse_integer
 from mockdriver.validation.status_codes import STATUS_CODES, spellings
 
 _REASONS = OneOf("reason", csi_pb2.ControllerUnpublishVolumeRequest.Reason.keys())
@@ -58,7 +66,7 @@ AccessMode = Annotated[str, OneOf("access mode", csi_pb2.VolumeCapability.Access
 Reason = Annotated[
     str | int, PlainValidator(_reason, json_schema_input_type=Annotated[str, _REASONS] | int)
 ]
-RpcName = Annotated[str, OneOf("RPC", rpcs())]
+RpcName = Annotated[str, AfterValidator(short_rpc_name), OneOf("RPC", rpcs())]
 
 
 # ---------------------------------------------------------------------------------------- CO steps
@@ -123,7 +131,7 @@ class VolumesStep(CoStep):
 
     volume: str | None = None
     """A disk ID, or the name of a volume that the story created."""
-    count: int | None = Field(default=None, ge=1, le=MAX_COUNT)
+    count: Annotated[int, Field(ge=1, le=MAX_COUNT), ANY_NOTATION] | None = None
     """The number of volumes, as an alternative to `volume`."""
     concurrent: bool = False
     """Whether to send the calls concurrently, up to 800 at a time."""
@@ -183,9 +191,16 @@ class CallRpc(CoStep):
     def _node_service_requires_node(self) -> Self:
         if self.service == "Node" and self.node is None:
             raise ValueError(f"{self.rpc} requires node")
-        if problem := filled(getattr(csi_pb2, f"{self.rpc}Request")(), self.request):
-            raise InvalidInput(("request",), problem)
         return self
+
+    @field_validator("request")
+    @classmethod
+    def _fits_the_rpc(cls, request: dict[str, Any], info: ValidationInfo) -> dict[str, Any]:
+        if "rpc" not in info.data:
+            return request
+        message = getattr(csi_pb2, f"{info.data['rpc']}Request")()
+        fill(message, request)
+        return message_json(message.DESCRIPTOR, request)
 
     @property
     def service(self) -> str:
@@ -249,7 +264,7 @@ _COMPARISON = r"^(==|<=|>=|<|>)? *([0-9]{1,18})$"
 
 
 def _comparison(value: object) -> Comparison:
-    match = re.match(_COMPARISON, str(value).strip())
+    match = re.match(_COMPARISON, str(parse_integer(value)).strip())
     if match is None:
         expected = 'a count, or a comparison such as "<= 5" using ==, <, <=, > or >='
         raise ValueError(not_allowed(value, expected))
@@ -264,6 +279,7 @@ ComparisonRule = Annotated[
     ),
     PlainSerializer(str),
 ]
+CloudCalls = Annotated[dict[ApiName, ComparisonRule], keyed_by(API_NAMES)]
 
 
 def _list_status_codes(schema: dict[str, Any]) -> None:
@@ -303,7 +319,7 @@ class Expect(Model):
     """The complete `publish_context` of the step's only call."""
     count: ComparisonRule | None = None
     """The number of matching calls, or a comparison such as `<= 5`."""
-    cloud_calls: dict[ApiName, ComparisonRule] = Field(default_factory=dict)
+    cloud_calls: CloudCalls = Field(default_factory=dict)
     """The number of calls to each cloud API during the step, or a comparison."""
 
     @classmethod

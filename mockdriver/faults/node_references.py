@@ -1,0 +1,32 @@
+"""Finds faults and call filters that name an unknown node.
+
+This is a warning, not an error: the node may be added later, or be unknown on purpose.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator
+from typing import Any
+
+from mockdriver.faults.pattern import Pattern
+from mockdriver.validation.keys import fold
+from mockdriver.validation.mistakes import Path, Problem, not_among
+
+NodeReference = tuple[Path, str]
+"""A node ID or pattern, with its location."""
+
+
+def node_references(selector: Any, *path: str | int) -> Iterator[NodeReference]:
+    """Yield the nodes that a fault or a call filter names, whether it is a model or a message."""
+    if selector.node_id:
+        yield (*path, "node_id"), selector.node_id
+    for side in ("request", "response"):
+        for field, value in getattr(selector, side, {}).items():
+            if value and fold(field) in ("nodeid", "instance"):
+                yield (*path, side, field), value
+
+
+def unknown_nodes(references: Iterable[NodeReference], nodes: Collection[str]) -> Iterator[Problem]:
+    for path, text in references:
+        if text not in nodes and not any(map(Pattern(text).matches, nodes)):
+            yield path, not_among("node", text, nodes)

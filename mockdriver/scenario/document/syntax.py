@@ -1,0 +1,114 @@
+"""Parses YAML or JSON into PyYAML events, and explains common syntax errors."""
+
+from __future__ import annotations
+
+import json
+import re
+import unicodedata
+from collections.abc import Iterator
+from typing import Any
+
+import yaml
+
+from mockdriver.scenario.document.limits import MAX_VALUES
+from mockdriver.scenario.document.source import position_at
+from mockdriver.validation.mistakes import ScenarioMistakes, printable, refusal
+
+_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # some platforms lack libyaml
+
+_ODD_SPACE = "[\u00a0\u2000-\u200b\u202f\u2060\u3000\ufeff]"
+_MISPLACED_SPACE = re.compile(f"(?:^|^-|:)({_ODD_SPACE})|({_ODD_SPACE})$")
+_CURLY_QUOTES = re.compile("[\u2018\u201c\u201e].*[\u2019\u201c\u201d]")
+
+UNRENDERED_TEMPLATE = 'found "{{"; render the template first, or quote the value'
+_CAUSES = {
+    "\t": "found a tab; indent with spaces",
+    "```": "found a Markdown code fence; remove the ``` lines",
+    "~~~": "found a Markdown code fence; remove the ~~~ lines",
+    "{{": UNRENDERED_TEMPLATE,
+}
+"""Likely causes of a syntax error, by how a nearby line starts."""
+
+_JSON_TOKEN = re.compile(r'"(?:[^"\\]++|\\.)*+"|[][{}\n]|[^][{},:\s]+')
+
+
+def parse(text: str, file: str) -> Iterator[Any]:
+    """Yield the events of a YAML stream or JSON object. Raises ScenarioMistakes."""
+    try:
+        yield from _json_events(text, file) if _is_json(text) else yaml.parse(text, _LOADER)
+    except (yaml.YAMLError, UnicodeEncodeError) as error:
+        raise _explain(error, text, file) from None
+
+
+def lookalike_problem(scalar: str) -> str | None:
+    """Describe characters in an unquoted scalar that only look like YAML syntax."""
+    if scalar.isascii():
+        return None
+    if match := _MISPLACED_SPACE.search(scalar):
+        return _odd_space(match[1] or match[2])
+    if _CURLY_QUOTES.fullmatch(scalar):
+        return "found typographic quotes; use straight quotes"
+    return None
+
+
+def _odd_space(character: str) -> str:
+    name = "non-breaking space" if character == "\u00a0" else unicodedata.name(character).lower()
+    return f"found a {name} (U+{ord(character):04X}); use a regular space, or quote the value"
+
+
+def _explain(error: Exception, text: str, file: str) -> ScenarioMistakes:
+    if isinstance(error, yaml.MarkedYAMLError) and (mark := error.problem_mark):
+        lines = text.split("\n", mark.line + 1)
+        # The parser may notice a problem one line late.
+        for number in range(max(mark.line - 1, 0), min(mark.line + 1, len(lines))):
+            line = lines[number].partition("#")[0]
+            if match := re.search(_ODD_SPACE, line):
+                return refusal(file, _odd_space(match[0]), (number + 1, match.start() + 1))
+            for start, cause in _CAUSES.items():
+                if line.lstrip(" ").startswith(start):
+                    return refusal(file, cause, (number + 1, line.index(start) + 1))
+        problem = f"invalid YAML: {printable(str(error.problem))}"
+        if error.context and re.search("alias|block scalar", error.context):
+            problem += '; quote values that start with "*" or ">"'
+        return refusal(file, problem, (mark.line + 1, mark.column + 1))
+    if match := yaml.reader.Reader.NON_PRINTABLE.search(text):
+        problem = f"invalid YAML: the character U+{ord(match[0]):04X} is not allowed"
+        return refusal(file, problem, position_at(text, match.start()))
+    return refusal(file, f"invalid YAML: {printable(str(error))}")
+
+
+def _is_json(text: str) -> bool:
+    # json.loads enforces no limits, so oversized input is left to the streaming YAML parser.
+    if not re.match(r"\s*\{", text) or text.count(",") + text.count("[") > MAX_VALUES:
+        return False
+    try:
+        json.loads(text, object_pairs_hook=len, parse_int=len)  # checks syntax, keeps no data
+    except (ValueError, RecursionError):
+        return False
+    return True
+
+
+def _json_events(text: str, file: str) -> Iterator[yaml.Event]:
+    """Yield events for valid JSON.
+
+    PyYAML rejects some JSON, such as surrogate pairs and long keys, and `json` has no positions.
+    """
+    yield yaml.DocumentStartEvent()
+    line = line_start = 0
+    for match in _JSON_TOKEN.finditer(text):
+        lexeme = match[0]
+        mark = yaml.Mark(file, match.start(), line, match.start() - line_start, None, 0)
+        if lexeme == "\n":
+            line, line_start = line + 1, match.end()
+        elif lexeme == "{":
+            yield yaml.MappingStartEvent(None, None, True, mark)
+        elif lexeme == "[":
+            yield yaml.SequenceStartEvent(None, None, True, mark)
+        elif lexeme in "]}":
+            yield yaml.CollectionEndEvent(mark)
+        elif not lexeme.startswith('"'):
+            yield yaml.ScalarEvent(None, None, (True, False), lexeme, mark)
+        elif re.search("[\ud800-\udfff]", value := json.loads(lexeme)):
+            raise refusal(file, "the string has an unpaired surrogate", (line + 1, mark.column + 1))
+        else:
+            yield yaml.ScalarEvent(None, None, (False, True), value, mark)

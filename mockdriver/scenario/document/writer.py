@@ -1,0 +1,74 @@
+"""Writes plain data as YAML.
+
+Events are streamed to the emitter, because `yaml.dump` first builds a node for every value.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
+
+import yaml
+
+from mockdriver.scenario.document.limits import check_size
+from mockdriver.scenario.document.syntax import lookalike_problem
+from mockdriver.validation.mistakes import printable
+
+_DUMPER = getattr(yaml, "CSafeDumper", yaml.SafeDumper)  # some platforms lack libyaml
+_RESOLVER: Any = yaml.resolver.Resolver()
+_YAML_1_2_NUMBER = re.compile(r"[-+]?[0-9.]+([eE][-+]?[0-9]+)?|0o[0-7]+")
+
+
+def file_text(data: Mapping[str, Any], comments: Iterable[str] = ()) -> str:
+    """Return a YAML document below comment lines. Raises InvalidInput if it exceeds a limit."""
+    header = "".join(f"# {printable(comment)}".rstrip() + "\n" for comment in comments)
+    body: str = yaml.emit(_stream(data), Dumper=_DUMPER, allow_unicode=True, width=2**30)
+    return header + body
+
+
+def _stream(data: Mapping[str, Any]) -> Iterator[yaml.Event]:
+    yield from (yaml.StreamStartEvent(), yaml.DocumentStartEvent())
+    values = size = 0
+    for event in _events(data):
+        values += isinstance(event, yaml.NodeEvent)
+        size += len(getattr(event, "value", ""))
+        check_size(values=values, size=size)
+        yield event
+    yield from (yaml.DocumentEndEvent(), yaml.StreamEndEvent())
+
+
+def _events(value: Any) -> Iterator[yaml.Event]:
+    if isinstance(value, str):
+        yield yaml.ScalarEvent(None, None, (not _needs_quotes(value), True), str(value))
+    elif isinstance(value, Mapping):
+        one_line = not any(map(_has_mapping, value.values()))
+        yield yaml.MappingStartEvent(None, None, True, flow_style=one_line)
+        for key, item in value.items():
+            yield from _events(key)
+            yield from _events(item)
+        yield yaml.MappingEndEvent()
+    elif isinstance(value, list | tuple):
+        yield yaml.SequenceStartEvent(None, None, True)
+        for item in value:
+            yield from _events(item)
+        yield yaml.SequenceEndEvent()
+    else:
+        yield yaml.ScalarEvent(None, None, (True, False), json.dumps(value))
+
+
+def _has_mapping(value: object) -> bool:
+    if isinstance(value, list | tuple):
+        return any(map(_has_mapping, value))
+    return isinstance(value, Mapping)
+
+
+def _needs_quotes(text: str) -> bool:
+    """Return whether our reader, or another tool, would not take `text` for a string."""
+    tag = _RESOLVER.resolve(yaml.ScalarNode, text, (True, False))
+    return bool(
+        tag != _RESOLVER.DEFAULT_SCALAR_TAG
+        or _YAML_1_2_NUMBER.fullmatch(text)
+        or lookalike_problem(text)
+    )

@@ -1,0 +1,54 @@
+"""The top level of a scenario file, and the result of loading one."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any
+
+from pydantic import Field
+
+from mockdriver.cloud import CloudSnapshot
+from mockdriver.faults.fault_model import MAX_FAULTS, FaultModel
+from mockdriver.scenario.cloud_model import CloudModel, InstanceTemplate
+from mockdriver.scenario.driver_model import DriverModel
+from mockdriver.validation.mistakes import Mistake
+from mockdriver.validation.models import Model
+
+
+class ScenarioModel(Model):
+    """A mockdriver scenario."""
+
+    scenario: str = Field(min_length=1)
+    """The scenario's name."""
+    about: str = ""
+    """A description of the scenario."""
+    driver: DriverModel = Field(default_factory=DriverModel)
+    """The driver's configuration."""
+    cloud: CloudModel = Field(default_factory=CloudModel)
+    """The initial state of the simulated cloud."""
+    faults: tuple[FaultModel, ...] = Field(default=(), max_length=MAX_FAULTS)
+    """Faults that are active from the start. The first matching fault applies."""
+    story: Any = ()
+    """The steps that `mockdriver play` runs, with their expected results."""
+    schema_url: str = Field(default="", alias="$schema")
+    """The location of the JSON Schema, for editors. mockdriver ignores it."""
+
+
+@dataclass(frozen=True)
+class LoadedScenario:
+    """A valid scenario.
+
+    `file` is its name in messages, and `text` is its source. `start` is the initial state of the
+    cloud, and `instances` are the instance IDs in that state.
+    """
+
+    file: str
+    text: str
+    name: str
+    about: str
+    driver: DriverModel
+    instances: tuple[str, ...]
+    start: CloudSnapshot
+    faults: tuple[FaultModel, ...]
+    warnings: tuple[Mistake, ...]
+    instance_template: InstanceTemplate | None = None

@@ -1,0 +1,80 @@
+"""Collects the errors and warnings of one scenario file, and finds their positions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from itertools import chain, islice
+from typing import TypeVar
+
+from mockdriver.faults.node_references import NodeReference, unknown_nodes
+from mockdriver.scenario.document.reader import read_document
+from mockdriver.validation.mistakes import (
+    MAX_MISTAKES,
+    InvalidInput,
+    Mistake,
+    Path,
+    Problem,
+    ScenarioMistakes,
+    UnknownName,
+    path_text,
+    printable,
+)
+from mockdriver.validation.models import Model, checked
+
+_Model = TypeVar("_Model", bound=Model)
+
+
+class Report:
+    """A parsed file and the findings about it.
+
+    `node_references` are compared with `nodes` only at the end, because a fault may name a node
+    that the story adds later.
+    """
+
+    def __init__(self, text: str, file: str) -> None:
+        """Parse `text`. Raises ScenarioMistakes for a syntax error."""
+        self.text = text
+        self.file = printable(file)
+        self.document = read_document(text, file)
+        self.mistakes: list[Mistake] = []
+        self.nodes: dict[str, None] = {}
+        self.node_references: list[NodeReference] = []
+        self._warnings: list[Problem] = []
+
+    def add(self, path: Path, text: str | UnknownName) -> None:
+        """Add an error. Raises ScenarioMistakes once there are MAX_MISTAKES of them."""
+        self.mistakes.append(self._located(path, text))
+        if len(self.mistakes) >= MAX_MISTAKES:
+            raise ScenarioMistakes(self.mistakes)
+
+    def add_all(self, path: Path, problems: Iterable[Problem]) -> None:
+        for inside, text in problems:
+            self.add((*path, *inside), text)
+
+    @contextmanager
+    def catching(self, path: Path) -> Iterator[None]:
+        """Turn an InvalidInput into errors below `path`."""
+        try:
+            yield
+        except InvalidInput as invalid:
+            self.add_all(path, invalid.problems)
+
+    def checked(self, model: type[_Model], data: object, path: Path) -> _Model | None:
+        """Validate the data at `path`. Add its errors and return None if it is invalid."""
+        try:
+            return checked(model, {} if data is None else data)
+        except InvalidInput as invalid:
+            self.add_all(path, invalid.problems)
+            return None
+
+    def warn(self, path: Path, text: str) -> None:
+        self._warnings.append((path, text))
+
+    def warnings(self) -> tuple[Mistake, ...]:
+        unknown = islice(unknown_nodes(self.node_references, self.nodes), MAX_MISTAKES)
+        return tuple(self._located(*problem) for problem in chain(self._warnings, unknown))
+
+    def _located(self, path: Path, text: str | UnknownName) -> Mistake:
+        written, position = self.document.locate(path)
+        return Mistake(self.file, position, path_text(written), text)

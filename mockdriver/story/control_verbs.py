@@ -1,0 +1,169 @@
+"""Turns story steps into control API requests.
+
+Every unary RPC is a verb, named in snake case, and takes the fields of its request. A new RPC or
+field therefore needs no change here. `FORMS` lists the verbs whose names or arguments differ.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from functools import cache
+from typing import Annotated, Any, NamedTuple
+
+from google.protobuf.descriptor import FieldDescriptor, MethodDescriptor
+from google.protobuf.message_factory import GetMessageClass
+from pydantic import AfterValidator
+
+from mockdriver.control.services import DESCRIPTORS
+from mockdriver.control.v1 import is_asked
+from mockdriver.descriptors import is_repeated
+from mockdriver.durations import format_duration
+from mockdriver.story.shorthands import EXTRA_ARGUMENTS, expand
+from mockdriver.validation.keys import by_fold, respell
+from mockdriver.validation.kinds import Seconds
+from mockdriver.validation.mistakes import InvalidInput, Problem, not_among, refuse
+from mockdriver.validation.models import checked
+from mockdriver.validation.proto_json import field_json, fill
+
+RPCS: Mapping[str, MethodDescriptor] = {
+    re.sub(r"(?<=.)([A-Z])", r"_\1", method.name).lower(): method
+    for service in DESCRIPTORS.values()
+    for method in service.methods
+    if not method.server_streaming
+}
+
+
+class Request(NamedTuple):
+    """A control API call: the verb of its RPC, and its request message."""
+
+    verb: str
+    message: Any
+
+
+class Form(NamedTuple):
+    """One meaning of a verb: an RPC, the fields behind renamed arguments, and default values."""
+
+    rpc: str
+    fields: Mapping[str, str] = {}
+    defaults: Mapping[str, Any] = {}
+
+
+FORMS: Mapping[str, tuple[Form, ...]] = {
+    "attach": (Form("attach", defaults={"wait": True}),),
+    "detach": (Form("detach", defaults={"wait": True}),),
+    "terminate_instance": (Form("remove_instance", {"instance": "id"}),),
+    "stop_instance": (Form("stop_instance", {"instance": "id"}),),
+    "start_instance": (Form("start_instance", {"instance": "id"}),),
+    "reboot_instance": (Form("reboot_instance", {"instance": "id"}),),
+    "edit_instance_type": (
+        Form("change_instance_type", {"type": "name"}),
+        Form("change_instance", {"instance": "id"}),
+    ),
+    "release": (Form("release"), Form("release_barrier")),
+    "add_fault": (Form("create_fault"),),
+    "hold": (Form("create_fault", {"barrier": "hold"}),),
+    "clear_faults": (Form("clear_faults"), Form("delete_fault")),
+    "wait_for_calls": (Form("wait_for_calls"), Form("wait_for_held", {"count": "calls"})),
+    "calls": (Form("list_calls", defaults={"limit": 3}), Form("expect_calls")),
+    "advance": (Form("advance_clock"),),
+}
+"""A step uses the first form that accepts all of its arguments."""
+
+CONTROL_VERBS = tuple(dict.fromkeys((*FORMS, *RPCS)))
+
+_Duration = Annotated[Seconds, AfterValidator(format_duration)]
+_DURATION_FIELDS = ("by", "timeout", "delay")
+"""String fields that are validated before the story starts. The server validates the others."""
+
+
+def forms_of(verb: str) -> tuple[Form, ...]:
+    return FORMS.get(verb, (Form(verb),))
+
+
+@cache
+def arguments_of(verb: str) -> Mapping[str, FieldDescriptor]:
+    """Return the request fields that a verb accepts, by argument name."""
+    arguments: dict[str, FieldDescriptor] = {}
+    for form in forms_of(verb):
+        names = {field: argument for argument, field in form.fields.items()}
+        arguments |= {
+            names.get(name, name): field for name, (_, field) in _fields(form.rpc).items()
+        }
+    return arguments
+
+
+def named_arguments(verb: str, given: object) -> dict[str, Any]:
+    """Return a step's arguments under their canonical names. Raises InvalidInput.
+
+    A verb's only argument needs no name, as in `advance: 30s`. Null omits an argument, unless the
+    request has a field such as `no_slots` that clears it.
+    """
+    fields, names = arguments_of(verb), _argument_names(verb)
+    if len(fields) == 1 and not isinstance(given, dict):
+        given = {names[0]: given}
+    return {
+        name: value
+        for name, value in respell(checked(dict[str, Any], given), by_fold(names)).items()
+        if value is not None or f"no_{name}" in fields or name not in names
+    }
+
+
+def requests_of(verb: str, arguments: dict[str, Any]) -> tuple[Request, ...]:
+    """Return the calls that a step makes. Raises InvalidInput."""
+    return tuple(_request(*call) for call in expand(verb, arguments))
+
+
+def _argument_names(verb: str) -> tuple[str, ...]:
+    return (*arguments_of(verb), *EXTRA_ARGUMENTS.get(verb, ()))
+
+
+@cache
+def _fields(rpc: str) -> Mapping[str, tuple[str, FieldDescriptor]]:
+    """Return the fields of a request and of its nested messages, which steps write inline.
+
+    Each field comes with the name of its nested message, or "" at the top level.
+    """
+    top_level: Any = RPCS[rpc].input_type.fields
+    nested = {
+        field.name: (parent.name, field)
+        for parent in top_level
+        if parent.message_type is not None and not is_repeated(parent)
+        for field in parent.message_type.fields
+        if is_asked(field)
+    }
+    return nested | {field.name: ("", field) for field in top_level if is_asked(field)}
+
+
+def _request(verb: str, arguments: Mapping[str, Any]) -> Request:
+    def unaccepted(form: Form) -> int:
+        return sum(form.fields.get(name, name) not in _fields(form.rpc) for name in arguments)
+
+    form = min(forms_of(verb), key=unaccepted)
+    message = GetMessageClass(RPCS[form.rpc].input_type)()
+    problems: list[Problem] = []
+    for argument, value in {**form.defaults, **arguments}.items():
+        try:
+            fill(message, _argument_json(verb, form, argument, value))
+        except InvalidInput as invalid:
+            problems += invalid.inside(argument).problems
+    refuse(problems)
+    return Request(form.rpc, message)
+
+
+def _argument_json(verb: str, form: Form, argument: str, value: object) -> dict[str, Any]:
+    """Return the part of a request that one argument sets."""
+    name, fields = form.fields.get(argument, argument), _fields(form.rpc)
+    if name not in fields:
+        if argument in _argument_names(verb):
+            raise InvalidInput((), f"{argument} cannot be combined with the other arguments")
+        raise InvalidInput((), not_among("argument", argument, _argument_names(verb)))
+    parent, field = fields[name]
+    data: dict[str, Any]
+    if value is None and f"no_{name}" in fields:
+        data = {f"no_{name}": True}
+    elif name in _DURATION_FIELDS:
+        data = {name: checked(_Duration, value)}
+    else:
+        data = {name: field_json(field, value)}
+    return {parent: data} if parent else data

@@ -1,0 +1,191 @@
+"""Validates story steps, individually and against the cloud and earlier steps.
+
+Names that a story may get wrong on purpose are not checked: `refresh`, `publish` and `unpublish`
+use unknown IDs to test NOT_FOUND, and so may any step that expects an error.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from typing import Any
+
+from mockdriver.cloud.store import Store
+from mockdriver.control.fault_message import message_of
+from mockdriver.control.messages import plain
+from mockdriver.control.selectors import selectors
+from mockdriver.control.v1.faults_pb2 import CreateFaultRequest
+from mockdriver.faults.matching import examine
+from mockdriver.faults.node_references import node_references
+from mockdriver.journal.filters import CallFilter
+from mockdriver.scenario.report import Report
+from mockdriver.story.control_verbs import CONTROL_VERBS, Request, named_arguments, requests_of
+from mockdriver.story.model import CO_VERBS, Collect, Expect, Step, StoryFault
+from mockdriver.validation.keys import by_fold, respell
+from mockdriver.validation.mistakes import InvalidInput, Path, not_allowed, not_among, quoted
+from mockdriver.validation.models import checked
+from mockdriver.validation.scalars import as_json
+
+VERBS = (*CO_VERBS, *CONTROL_VERBS)
+FAULT_VERBS = ("add_fault", "create_fault", "hold")
+
+_STEP_KEYS = by_fold((*VERBS, "expect"))
+
+_CALL = ("cloud_calls", "code")
+_NODE = ("max_volumes_per_node", "accessible_topology", "effective_limit", "node_id")
+_RESULTS: Mapping[str, Collection[str]] = {
+    "register": (*_CALL, *_NODE, "published_volumes"),
+    "refresh": (*_CALL, *_NODE, "published_volumes"),
+    "node_info": (*_CALL, *_NODE),
+    "create_volume": (*_CALL, "volume_id", "capacity_bytes", "accessible_topology"),
+    "delete_volume": _CALL,
+    "publish": (*_CALL, "publish_context"),
+    "unpublish": _CALL,
+    "call": _CALL,
+    "wait_for_calls": (),
+    "calls": ("count",),
+}
+"""The `expect` keys that each verb supports."""
+_DEFAULT_RESULTS = (*_CALL, "error")
+
+_CREATES = {
+    "add_instance": ("instance", "id"),
+    "add_instance_type": ("instance type", "name"),
+    "add_zone": ("zone", "name"),
+}
+"""Verbs that create something that later steps can name: its kind, and the naming argument."""
+
+
+class StoryReader:
+    """Reads steps in order, tracking which resources and background steps exist."""
+
+    def __init__(self, report: Report, store: Store | None) -> None:
+        """Start from the scenario's cloud, or from None if the scenario has errors."""
+        self._report = report
+        self._background: dict[str, tuple[str, Path]] = {}
+        self._names: dict[str, dict[str, None]] = {}  # a kind that is absent is not checked
+        if store is not None:
+            self._names["instance"] = report.nodes
+            self._names["instance type"] = dict.fromkeys(item.name for item in store.instance_types)
+            if store.region.zones_are_fixed:
+                self._names["zone"] = dict.fromkeys(zone.name for zone in store.zones)
+
+    def steps(self) -> tuple[Step, ...]:
+        steps, story = [], self._report.document.section("story")
+        with self._report.catching(("story",)):
+            for index, data in enumerate(checked(list[Any] | None, story) or ()):
+                with self._report.catching(("story", index)):
+                    steps.append(self._step(("story", index), data))
+        for _, path in self._background.values():
+            self._report.add((*path, "wait"), "no later step collects this background step")
+        return tuple(steps)
+
+    def _step(self, step_path: Path, data: Any) -> Step:
+        verb, given, expected = _split(data)
+        path, expect_path = (*step_path, verb), (*step_path, "expect")
+        expect = self._report.checked(Expect, expected, expect_path) or Expect()
+        arguments, requests = None, tuple[Request, ...]()
+        with self._report.catching(path):
+            if verb in CO_VERBS:
+                arguments = checked(CO_VERBS[verb], given)
+                self._check_names(verb, vars(arguments), path, expect)
+            elif verb in FAULT_VERBS and not (isinstance(given, dict) and "fault" in given):
+                requests = (self._fault(verb, given, path),)
+            else:
+                given = named_arguments(verb, given)
+                self._check_names(verb, given, path, expect)
+                requests = requests_of(verb, given)
+        if requests:
+            self._check_selectors(requests[0].message, path)
+        name, result_verb = self._track_background(verb, arguments, path)
+        self._check_expect(result_verb, expect, expect_path)
+        _, (line, column) = self._report.document.locate(step_path)
+        return Step(verb, as_json(given), expect, line, column, arguments, requests, name)
+
+    def _fault(self, verb: str, given: Any, path: Path) -> Request:
+        fault = checked(StoryFault, given)
+        barrier = fault.barrier or fault.hold or (fault.rpc if verb == "hold" else None)
+        fault = fault.model_copy(update={"hold": barrier})
+        self._report.add_all(path, examine(fault)[1])
+        message = CreateFaultRequest(fault=message_of(fault), before=fault.before or "")
+        return Request("create_fault", message)
+
+    def _check_selectors(self, request: Any, path: Path) -> None:
+        for inside, selector in selectors(request):
+            if "instance" in self._names:
+                self._report.node_references += node_references(selector, *path, *inside)
+            if inside != ("fault",):
+                with self._report.catching((*path, *inside)):
+                    CallFilter(**plain(selector))
+
+    def _check_names(self, verb: str, given: Mapping[str, Any], path: Path, expect: Expect) -> None:
+        """Record the names that a step creates, and report unknown ones that it uses."""
+        if verb == "load_scenario":
+            self._names.clear()
+        elif verb in _CREATES:
+            kind, key = _CREATES[verb]
+            self._names.get(kind, {})[str(given.get(key))] = None
+        for key, kind in _references(verb, given, expect).items():
+            name, known = given.get(key), self._names.get(kind)
+            if isinstance(name, str) and known is not None and name not in known:
+                self._report.add((*path, key), not_among(kind, name, known))
+
+    def _track_background(self, verb: str, arguments: Any, path: Path) -> tuple[str, str | None]:
+        """Return the background step's name, if any, and the verb whose result this step has."""
+        if isinstance(arguments, Collect):
+            if not self._background:
+                text = 'there is no background step to collect; start one with "wait: false"'
+                raise InvalidInput((verb,), text)
+            oldest = next(iter(self._background))
+            name = arguments.step or oldest
+            if name not in self._background:
+                self._report.add((*path, "step"), not_among("step", name, self._background))
+                name = oldest
+            return name, self._background.pop(name)[0]
+        if getattr(arguments, "wait", True):
+            return "", verb
+        name = arguments.as_ or f"step {path[1]}"
+        if name in self._background:
+            self._report.add((*path, "as"), f"a step named {quoted(name)} is still running")
+        self._background.setdefault(name, (verb, path))
+        return name, None
+
+    def _check_expect(self, verb: str | None, expect: Expect, path: Path) -> None:
+        if verb is None:
+            if expect.data():
+                self._report.add(path, "a background step has no result yet; move this to collect")
+            return
+        if "instance" in self._names:
+            self._report.node_references += node_references(expect, *path)
+        supported = _RESULTS.get(verb, _DEFAULT_RESULTS)
+        for key in expect.data():
+            if ("code" if key in expect.codes else key) not in supported:
+                hint = f"; expected one of: {', '.join(supported)}" if supported else ""
+                self._report.add((*path, key), f"{verb} has no such result{hint}")
+
+
+def _split(step: object) -> tuple[str, Any, Any]:
+    """Return a step's verb, arguments and expectation. Raises InvalidInput."""
+    if not isinstance(step, dict):
+        raise InvalidInput((), not_allowed(step, "a mapping with a verb"))
+    verbs = respell(step, _STEP_KEYS)
+    expect = verbs.pop("expect", None)
+    for key in verbs:
+        if key not in VERBS:
+            raise InvalidInput((key,), not_among("verb", key, _STEP_KEYS.values()))
+    if len(verbs) != 1:
+        raise InvalidInput((), f"a step needs exactly one verb; found {', '.join(verbs) or 'none'}")
+    [(verb, arguments)] = verbs.items()
+    return verb, {} if arguments is None else arguments, expect
+
+
+def _references(verb: str, given: Mapping[str, Any], expect: Expect) -> dict[str, str]:
+    """Return the arguments that must name an existing resource, with the resource's kind."""
+    if verb in CO_VERBS:
+        needs_node = verb in ("register", "node_info", "call") or given.get("count")
+        return {"node": "instance"} if needs_node else {}
+    codes = {expect.code, *(code for code, count in expect.codes.items() if count)}
+    if expect.error or codes - {None, "OK"} or verb.startswith(("list_", "get_")):
+        return {}
+    references = {"instance": "instance", "zone": "zone"}
+    # The server checks disk types.
+    return references if verb.endswith("_disk") else references | {"type": "instance type"}

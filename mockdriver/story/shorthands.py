@@ -1,0 +1,108 @@
+"""Step arguments that no request field corresponds to, and steps that make several calls."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from typing import Annotated, Any, Literal
+
+from pydantic import Field
+
+from mockdriver.cloud import API_NAMES
+from mockdriver.control.cloud_service import MAX_AT_ONCE
+from mockdriver.scenario.cloud_model import ApiName, Quotas
+from mockdriver.validation.kinds import ANY_NOTATION
+from mockdriver.validation.mistakes import InvalidInput
+from mockdriver.validation.models import checked
+
+MAX_COUNT = 100_000
+
+EXTRA_ARGUMENTS: Mapping[str, tuple[str, ...]] = {
+    "attach": ("count",),
+    "detach": ("count",),
+    "set_quota": API_NAMES,
+    "restart_driver": ("state",),
+}
+
+_Count = Annotated[int, Field(ge=0, le=MAX_COUNT), ANY_NOTATION]
+_Arguments = dict[str, Any]
+_Calls = Iterator[tuple[str, _Arguments]]
+
+
+def expand(verb: str, arguments: _Arguments) -> _Calls:
+    """Yield the verb and arguments of each call that a step makes. Raises InvalidInput."""
+    if verb in _EXPANSIONS:
+        yield from _EXPANSIONS[verb](verb, dict(arguments))
+    else:
+        yield verb, arguments
+
+
+def count_of(arguments: Mapping[str, Any], key: str = "count") -> int | None:
+    return checked(_Count, arguments[key], key) if key in arguments else None
+
+
+def _attach_or_detach(verb: str, arguments: _Arguments) -> _Calls:
+    if ("disk" in arguments) == (count_of(arguments) is not None):
+        raise InvalidInput((), "exactly one of disk and count is required")
+    arguments.pop("count", None)  # the player picks the disks and repeats the request
+    yield verb, arguments
+
+
+def _network_interfaces(verb: str, arguments: _Arguments) -> _Calls:
+    count = count_of(arguments)
+    if count is None:
+        yield verb, arguments
+    else:
+        for done in range(0, count, MAX_AT_ONCE):
+            yield verb, arguments | {"count": min(MAX_AT_ONCE, count - done)}
+
+
+def _add_instance(verb: str, arguments: _Arguments) -> _Calls:
+    for key in ("network_interfaces", "attached", "published"):
+        if isinstance(arguments.get(key), str):
+            count = checked(_Count, arguments.pop(key), key)
+            if key == "network_interfaces":
+                arguments["network_interface_count"] = count
+            else:
+                arguments[key] = [f"{arguments.get('id')}-{key}-{n + 1}" for n in range(count)]
+    yield verb, arguments
+
+
+def _set_quota(verb: str, arguments: _Arguments) -> _Calls:
+    if "api" in arguments:
+        checked(ApiName, arguments["api"], "api")
+        yield verb, arguments
+    else:
+        for api, quota in checked(Quotas, arguments).items():
+            yield verb, {"api": api, "quota": quota.model_dump(exclude_defaults=True)}
+
+
+def _release(verb: str, arguments: _Arguments) -> _Calls:
+    yield verb, arguments
+    if not arguments:
+        yield "release_barrier", {}
+
+
+def _calls(verb: str, arguments: _Arguments) -> _Calls:
+    yield verb, arguments
+    if "in_this_order" in arguments:  # a second call counts the matches
+        yield verb, {key: value for key, value in arguments.items() if key != "in_this_order"}
+
+
+def _restart_driver(verb: str, arguments: _Arguments) -> _Calls:
+    if checked(Literal["keep", "lose"], arguments.pop("state", "keep"), "state") == "lose":
+        yield "reset", arguments | {"parts": ["cloud", "driver", "faults", "journal"]}
+    else:
+        yield verb, arguments
+
+
+_EXPANSIONS: Mapping[str, Callable[[str, _Arguments], _Calls]] = {
+    "attach": _attach_or_detach,
+    "detach": _attach_or_detach,
+    "add_network_interface": _network_interfaces,
+    "remove_network_interface": _network_interfaces,
+    "add_instance": _add_instance,
+    "set_quota": _set_quota,
+    "release": _release,
+    "calls": _calls,
+    "restart_driver": _restart_driver,
+}

@@ -1,0 +1,122 @@
+"""Converts YAML data to protobuf JSON, accepting the same spellings as the scenario models.
+
+The descriptor selects each field's type, and pydantic validates the value.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable
+from functools import partial
+from typing import Annotated, Any
+
+from google.protobuf import json_format
+from google.protobuf.descriptor import FieldDescriptor
+from google.protobuf.message import Message
+from pydantic import Field, FiniteFloat
+
+from mockdriver.descriptors import is_repeated
+from mockdriver.validation.keys import by_fold, respell
+from mockdriver.validation.kinds import ANY_NOTATION, IN_GIB, Bytes, Int64, Seconds, UtcTime
+from mockdriver.validation.mistakes import InvalidInput, Problem, not_among, printable, refuse
+from mockdriver.validation.models import checked
+from mockdriver.validation.scalars import as_text
+
+_Int32 = Annotated[int, Field(ge=-(2**31), lt=2**31), ANY_NOTATION]
+_Gib = Annotated[Int64, IN_GIB]
+_SCALAR_TYPES: dict[int, object] = {
+    FieldDescriptor.CPPTYPE_BOOL: bool,
+    FieldDescriptor.CPPTYPE_DOUBLE: FiniteFloat,
+    FieldDescriptor.CPPTYPE_INT32: _Int32,
+    FieldDescriptor.CPPTYPE_INT64: Int64,
+}
+_BYTE_FIELDS = ("_bytes", "_capacity", "_offset")
+
+
+def fill(message: Message, data: object) -> None:
+    """Merge data into a message. Raises InvalidInput."""
+    try:
+        json_format.ParseDict(message_json(message.DESCRIPTOR, data), message)
+    except json_format.ParseError as error:  # for example, two members of one oneof
+        raise InvalidInput((), printable(str(error).partition("\n")[0].rstrip("."))) from None
+
+
+def message_json(descriptor: Any, data: object) -> dict[str, Any]:
+    """Convert the fields of a message, omitting nulls. Raises InvalidInput."""
+    fields = descriptor.fields_by_name
+
+    def convert(name: str, value: object) -> Any:
+        if name not in fields:
+            raise InvalidInput((), not_among("field", name, fields))
+        return None if value is None else field_json(fields[name], value)
+
+    given = respell(checked(dict[str, Any], data), by_fold(fields))
+    converted = _collect((name, partial(convert, name, value)) for name, value in given.items())
+    return {name: value for name, value in converted.items() if value is not None}
+
+
+def field_json(field: Any, value: object) -> Any:
+    """Convert a field's whole value. Raises InvalidInput."""
+    if is_map(field):
+        entries = checked(dict[str, Any], value).items()
+        return _collect((key, partial(item_json, field, item)) for key, item in entries)
+    if is_repeated(field):
+        items = enumerate(checked(list[Any], value))
+        return list(_collect((at, partial(item_json, field, item)) for at, item in items).values())
+    return item_json(field, value)
+
+
+def item_json(field: Any, value: object) -> Any:
+    """Convert a singular field's value, a list item or a map value. Raises InvalidInput."""
+    value = as_text(value)
+    if is_map(field):
+        field = field.message_type.fields_by_name["value"]
+    if field.message_type is not None:
+        return _nested_json(field.message_type, value)
+    if field.enum_type is not None:
+        return _enum_json(field.enum_type, checked(str, value))
+    type_ = _SCALAR_TYPES.get(field.cpp_type, str)
+    if type_ is Int64 and field.name.endswith("_gib"):
+        type_ = _Gib
+    elif type_ is Int64 and field.name.endswith(_BYTE_FIELDS):
+        type_ = Bytes
+    return checked(type_, value)
+
+
+def is_map(field: Any) -> bool:
+    return field.message_type is not None and bool(field.message_type.GetOptions().map_entry)
+
+
+def _nested_json(descriptor: Any, value: object) -> Any:
+    match descriptor.full_name:
+        case "google.protobuf.Timestamp":
+            return checked(UtcTime, value)
+        case "google.protobuf.Duration":
+            return f"{checked(Seconds, value):.9f}s"
+        case "google.protobuf.BoolValue":
+            return checked(bool, value)
+        case "google.protobuf.Int64Value":  # CSI uses it only for volume sizes
+            return checked(Bytes, value)
+    if isinstance(value, str) and len(descriptor.fields) == 1:
+        value = {descriptor.fields[0].name: value}  # such as a published volume, given by its ID
+    return message_json(descriptor, value)
+
+
+def _enum_json(enum: Any, text: str) -> str | int:
+    if re.fullmatch("-?[0-9]+", text):
+        return int(checked(_Int32, text))
+    if text not in enum.values_by_name:
+        raise InvalidInput((), not_among("value", text, enum.values_by_name))
+    return text
+
+
+def _collect(conversions: Iterable[tuple[Any, Callable[[], Any]]]) -> dict[Any, Any]:
+    """Run a conversion for each key, and report all failures together."""
+    results, problems = {}, list[Problem]()
+    for key, convert in conversions:
+        try:
+            results[key] = convert()
+        except InvalidInput as invalid:
+            problems += invalid.inside(key).problems
+    refuse(problems)
+    return results

@@ -1,0 +1,35 @@
+"""Scalars keep their source text until a field's type says what they mean.
+
+This is how `0755` and `1.10` survive in a string field, and why `"28"` works in an integer field.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from typing import Any
+
+JSON_LITERAL = re.compile(r"true|false|-?(0|[1-9][0-9]{0,18})(\.[0-9]{1,17})?")
+
+
+class Unquoted(str):
+    """An unquoted scalar that looks like a JSON number or boolean."""
+
+    __slots__ = ()
+
+
+def as_json(value: Any) -> Any:
+    """Turn unquoted scalars into numbers and booleans wherever `as_text` can undo that."""
+    if isinstance(value, dict):
+        return {key: as_json(item) for key, item in value.items()}
+    if isinstance(value, list):
+        return [as_json(item) for item in value]
+    if isinstance(value, Unquoted):
+        parsed = json.loads(value)
+        return parsed if as_text(parsed) == value else str(value)
+    return value
+
+
+def as_text(value: Any) -> Any:
+    """Return the text of a number or boolean, and any other value unchanged."""
+    return json.dumps(value) if isinstance(value, bool | int | float) else value
