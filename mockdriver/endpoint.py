@@ -93,13 +93,15 @@ def parse_endpoint(endpoint: str | Path) -> Path:
             )
         if not path.startswith("/"):
             raise EndpointMistake(
-                f"endpoint {text!r}: the path after unix: must be absolute, as in "
+                f"endpoint {text!r}: the path after unix: must be absolute, such as "
                 "unix:///run/csi.sock"
             )
     if not path:
-        raise EndpointMistake("endpoint: is empty, want a path as in unix:///run/csi.sock")
+        raise EndpointMistake(
+            "the endpoint is empty; expected a path, such as unix:///run/csi.sock"
+        )
     if "\0" in path:
-        raise EndpointMistake(f"endpoint {text!r}: a path has no zero byte")
+        raise EndpointMistake(f"endpoint {text!r}: the path must not contain a null byte")
     absolute = Path(os.path.abspath(path))  # noqa: PTH100 - Path.absolute() keeps `..`
     require_short(absolute)
     return absolute
@@ -110,8 +112,8 @@ def require_short(path: Path) -> None:
     size = len(os.fsencode(path))
     if size > MAX_PATH_BYTES:
         raise EndpointMistake(
-            f"endpoint {str(path)!r}: has {size} bytes, a Unix socket's path has at most "
-            f"{MAX_PATH_BYTES}; choose a shorter folder"
+            f"endpoint {str(path)!r}: the path has {size} bytes, but the limit for a Unix "
+            f"socket is {MAX_PATH_BYTES}; choose a shorter path"
         )
 
 

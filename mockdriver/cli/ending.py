@@ -47,8 +47,8 @@ def serve_until_stopped(listening: Listening, config: ServerConfig) -> int:
     def stop_for_loss(paths: list[Path]) -> None:
         lost.extend(paths)
         _log.error(
-            "socket %s was removed or replaced by somebody else: no client can find this server "
-            "any more, so it ends",
+            "socket %s was removed or replaced; shutting down because clients can no longer "
+            "connect",
             ", ".join(map(str, paths)),
         )
         os.kill(os.getpid(), signal.SIGTERM)
@@ -57,7 +57,7 @@ def serve_until_stopped(listening: Listening, config: ServerConfig) -> int:
         stop_when_stdin_closes(runtime)
     listening.watch(stop_for_loss)
     name = wait_for_signal().name
-    _log.info("%s: no new calls, those in flight may finish for %g s", name, config.grace_seconds)
+    _log.info("%s: shutting down with a grace period of %g s", name, config.grace_seconds)
     listening.close(config.grace_seconds)
     _log.info("stopped")
     for number in STOP_SIGNALS:  # A late signal must not change the exit code.
@@ -109,7 +109,7 @@ def stop_when_stdin_closes(runtime: Runtime) -> None:
     /dev/null, which is at its end at once; a terminal says by SIGHUP that it is closed.
     """
     if not _is_held_open():
-        _log.warning("standard input is no pipe: its end does not stop this server")
+        _log.warning("ignoring --until-stdin-closes because standard input is not a pipe")
         return
 
     def read_to_the_end() -> None:

@@ -1,4 +1,4 @@
-"""Lines to copy into a second terminal, for whoever meets the driver for the first time."""
+"""The startup banner, with commands to copy into a second terminal."""
 
 from __future__ import annotations
 
@@ -25,13 +25,13 @@ from mockdriver.endpoint import DEFAULT_ENDPOINT, Address, TcpAddress, endpoint_
 from mockdriver.server.assembly import RunningServer
 
 FIRST_VOLUME = "pvc-1"
-_HTTP = {"metrics": "metrics", "dashboard": "page"}
+_SANITY_SCENARIO = "csi-sanity"
 
 
 def banner(running: RunningServer) -> str:
     """Return the text that announces a ready server."""
     plan, world = running.plan, running.server.world
-    http = [f"{_HTTP[name]} on {url}" for name, url in running.urls.items()]
+    http = [f"{name} on {url}" for name, url in running.urls.items()]
     parts = [f"scenario {world.loaded.name}", str(plan), *http]
     lines = [f"mockdriver {mockdriver.__version__} is ready: {', '.join(parts)}"]
     if plan.endpoint is not None and plan.role is Role.ALL:
@@ -45,6 +45,7 @@ def banner(running: RunningServer) -> str:
             driver.config.capabilities,
         )
         lines += ctl_lines(plan.control, running.urls.get("dashboard"))
+        lines += _sanity_lines(plan.endpoint, running)
     return "\n".join(lines)
 
 
@@ -74,12 +75,15 @@ def grpcurl_lines(
         "volume_capability": capability,
     }
     registration = [
-        "Ask the node for all it knows:",
+        "Get the node's ID, volume limit and topology:",
         _grpcurl(path, "Node/NodeGetInfo", {}),
     ]
     if on.all_on(CONTROLLER_SERVICE, GET_NODE_INFO, NODE_INFO_FROM_CONTROLLER):
         registration = [
-            "Ask the node for its id only, then the controller for the rest (KEP-6011):",
+            (
+                "Get the ID from the node, then its limit and topology from the controller "
+                "(KEP-6011):"
+            ),
             _grpcurl(path, "Node/NodeGetInfo", {"controller_get_node_info": True}),
             _grpcurl(path, "Controller/ControllerGetNodeInfo", {"node_id": node_id}),
         ]
@@ -87,7 +91,7 @@ def grpcurl_lines(
         return registration
     return [
         *registration,
-        "Make a volume and publish it on the node:",
+        "Create a volume and publish it to the node:",
         _grpcurl(path, "Controller/CreateVolume", create),
         _grpcurl(path, "Controller/ControllerPublishVolume", publish),
     ]
@@ -96,17 +100,37 @@ def grpcurl_lines(
 def ctl_lines(control: Address | None, page: str | None) -> list[str]:
     lines = []
     if control is not None:
-        is_default = str(control) == DEFAULT_ENDPOINT.removeprefix("unix://")
-        endpoint = endpoint_url(control).removeprefix("unix://")
-        where = "" if is_default else f" --endpoint {shlex.quote(endpoint)}"
-        ctl = f"  {_program()} ctl"
         lines += [
-            "See who uses the slots, let the next publish fail, watch the calls:",
-            f"{ctl} instances{where}",
-            f"{ctl} fail ControllerPublishVolume code=UNAVAILABLE times=1{where}",
-            f"{ctl} calls --follow{where}",
+            "Show slot usage, make the next publish fail, and follow the calls:",
+            _ctl(control, "instances"),
+            _ctl(control, "fail ControllerPublishVolume code=UNAVAILABLE times=1"),
+            _ctl(control, "calls --follow"),
         ]
-    return lines if page is None else [*lines, "All of it in a browser:", f"  {page}"]
+    return lines if page is None else [*lines, "Open the dashboard:", f"  {page}"]
+
+
+def _sanity_lines(endpoint: Address, running: RunningServer) -> list[str]:
+    plan = running.plan
+    target = f"dns:///{endpoint}" if isinstance(endpoint, TcpAddress) else str(endpoint)
+    command = f"  csi-sanity --csi.endpoint {shlex.quote(target)} --csi.testnodevolumeattachlimit"
+    lines = [
+        "csi-sanity 5.6.0 rejects the two KEP-6011 capabilities, so its scenario turns them off."
+    ]
+    if running.server.world.loaded.name == _SANITY_SCENARIO:
+        lines += ["Run the suite:"]
+    elif plan.control is not None and plan.follow and not plan.node_sockets:
+        load = _ctl(plan.control, f"load {_SANITY_SCENARIO}")
+        lines += ["Load that scenario, which replaces all state, and run the suite:", load]
+    else:
+        lines += [f"Start the server with --scenario {_SANITY_SCENARIO}, then run the suite:"]
+    return [*lines, command]
+
+
+def _ctl(control: Address, arguments: str) -> str:
+    line, url = f"  {_program()} ctl {arguments}", endpoint_url(control)
+    if url == DEFAULT_ENDPOINT:
+        return line
+    return f"{line} --endpoint {shlex.quote(url.removeprefix('unix://'))}"
 
 
 def _program() -> str:

@@ -29,20 +29,20 @@ _PAUSE_SECONDS = 0.1
     "--endpoint",
     default=DEFAULT_ENDPOINT,
     envvar=["MOCKDRIVER_ENDPOINT", "CSI_ENDPOINT"],
-    help="The Unix socket of the server, with or without unix://; it need not be there yet.",
+    help="The endpoint of the server. It does not have to exist yet.",
 )
 @click.option(
     "--timeout",
     default="30s",
     envvar="MOCKDRIVER_TIMEOUT",
     metavar="DURATION",
-    help="How long to wait at most: 500ms, 30s, 2m.",
+    help="The maximum time to wait, such as 500ms, 30s or 2m.",
 )
 def wait(endpoint: str, timeout: str) -> None:
-    """Wait until a server is ready, by its gRPC health service.
+    """Wait until a server's gRPC health service reports that it is ready.
 
-    Exits with 0 when it is; with 1 when the time is over, or when who answers there has no health
-    service; with 2 if an option is wrong.
+    The exit code is 0 when the server is ready, 1 on a timeout or if it has no health service, and
+    2 for an invalid option.
     """
     path = parse_address(endpoint)
     timeout_seconds = parse_duration(timeout)
@@ -68,17 +68,17 @@ def _wait(path: Address, timeout_seconds: float) -> str | None:
                 answer = check(asked, timeout=left, wait_for_ready=True)
                 if answer.status == health_pb2.HealthCheckResponse.SERVING:
                     return None
-                problem = "it answers that it does not serve"
+                problem = "the server reports NOT_SERVING"
             except grpc.RpcError as error:
                 if error.code() is grpc.StatusCode.UNIMPLEMENTED:
-                    return "who answers there has no gRPC health service"
+                    return "the server has no gRPC health service"
                 if error.code() is not grpc.StatusCode.DEADLINE_EXCEEDED:
                     problem = f"{error.code().name}: {error.details()}"
             runtime.wait(never, min(runtime.now() + _PAUSE_SECONDS, timeout_seconds))
     if problem is None:
         problem = (
-            "nobody answers there"
+            "the server does not respond"
             if isinstance(path, TcpAddress) or path.exists()
-            else "there is no socket"
+            else "the socket does not exist"
         )
     return f"{problem}, after {timeout_seconds:g} s"

@@ -71,41 +71,43 @@ class Metric(NamedTuple):
     help: str
 
 
-INFO = Metric("csi_mock_info", "gauge", ("version", "scenario"), "1, with what runs here.")
+INFO = Metric(
+    "csi_mock_info",
+    "gauge",
+    ("version", "scenario"),
+    "Always 1. The labels identify the version and the scenario.",
+)
 OPERATIONS = Metric(
     "csi_plugin_operations_seconds",
     "histogram",
     ("method_name", "grpc_status_code"),
-    "Calls of CSI that have ended: how long they took, by method and gRPC code.",
+    "Latency of completed CSI calls, by method and gRPC status code.",
 )
-IN_FLIGHT = Metric(
-    "csi_plugin_operations_in_flight", "gauge", (), "Calls of CSI that have not been answered yet."
-)
-HELD = Metric(
-    "csi_mock_calls_held", "gauge", ("barrier",), "Calls that a fault holds at a barrier now."
-)
+IN_FLIGHT = Metric("csi_plugin_operations_in_flight", "gauge", (), "Number of CSI calls in flight.")
+HELD = Metric("csi_mock_calls_held", "gauge", ("barrier",), "Number of calls held at a barrier.")
 CLOUD_CALLS = Metric(
     "csi_mock_cloud_api_calls_seconds",
     "histogram",
     ("api", "outcome"),
-    "Calls of the cloud's API that CSI calls have made: how long they took, by API and outcome, "
-    "which is ok or the name of the cloud's error. Counted when the CSI call ends.",
+    "Latency of cloud API calls, by API and outcome (ok or the error name). Recorded when "
+    "the CSI call ends.",
 )
-NODES = Metric("csi_mock_nodes", "gauge", (), "Instances of the cloud.")
+NODES = Metric("csi_mock_nodes", "gauge", (), "Number of instances in the cloud.")
 NODES_SHOWN = Metric(
-    "csi_mock_nodes_shown", "gauge", (), "Instances that have metrics of their own, by node_id."
+    "csi_mock_nodes_shown", "gauge", (), "Number of instances that have per-node metrics."
 )
-SLOTS = Metric(
-    "csi_mock_slots", "gauge", (), "Slots of all instances together, of those that have a limit."
-)
+SLOTS = Metric("csi_mock_slots", "gauge", (), "Total slots of all instances that have a limit.")
 SLOT_USERS = Metric(
-    "csi_mock_slot_users", "gauge", ("user",), "What uses slots on all instances together."
+    "csi_mock_slot_users", "gauge", ("user",), "Slots in use on all instances, by kind of user."
 )
 NODE_SLOTS = Metric(
     "csi_mock_node_slots", "gauge", ("node_id",), "Slots of an instance; absent without a limit."
 )
 NODE_SLOT_USERS = Metric(
-    "csi_mock_node_slot_users", "gauge", ("node_id", "user"), "What uses an instance's slots."
+    "csi_mock_node_slot_users",
+    "gauge",
+    ("node_id", "user"),
+    "Slots in use on an instance, by kind of user.",
 )
 NODE_MAX_VOLUMES = Metric(
     "csi_mock_node_max_volumes",
@@ -250,8 +252,8 @@ def make_metrics(
     server = HttpServer(bound, Guard(app, bound, Token(None, bound.port)), runtime, PATH)
     if not bound.is_loopback:
         _log.warning(
-            "metrics on %s: whoever reaches this address reads ids of instances and counts of "
-            "calls; they hold no secrets, and nothing can be changed there",
+            "metrics on %s have no authentication; anyone who can reach this address can "
+            "read instance IDs and call counts",
             server.url,
         )
     return server

@@ -232,4 +232,4 @@ def _log_warnings(server: MockServer) -> None:
         for problem in plugin_name_problems(server.name, loaded.driver.topology_keys):
             _log.warning("--driver-name: %s", problem)
     for sentence in server.world.driver.config.capabilities.broken_invariants():
-        _log.warning("broken on purpose? %s", sentence)
+        _log.warning("the capabilities are inconsistent: %s", sentence)

@@ -31,8 +31,8 @@ class Health:
             if request.service not in ("", *services):
                 context.abort(
                     grpc.StatusCode.NOT_FOUND,
-                    f"service: {request.service[:100]!r} is not on this socket, "
-                    f"there are: {', '.join(services)}",
+                    f"service: {request.service[:100]!r} is not served at this endpoint; "
+                    f"expected one of: {', '.join(services)}",
                 )
             return status()
 

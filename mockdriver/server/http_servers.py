@@ -50,6 +50,6 @@ def _needing(extra: str) -> Iterator[None]:
         if (error.name or "").partition(".")[0] not in EXTRAS[extra]:
             raise
         raise HttpMistake(
-            f"--{extra} needs the extra {extra}, which is not installed: "
-            f"pip install 'mockdriver[{extra}]'"
+            f"--{extra} requires the {extra} extra; install it with pip install "
+            f"'mockdriver[{extra}]'"
         ) from None

@@ -86,8 +86,7 @@ def plan_registrations(
     if len({registration.path for registration in planned}) < len(planned):
         raise EndpointMistake(
             f"{FOLDER_OPTION} {folder!r}: {len(planned)} nodes would share one registration "
-            f"socket; put {NODE} into the path, which stands for each node's id, or choose one "
-            "node by --nodes"
+            f"socket; add the {NODE} placeholder to the path, or select one node with --nodes"
         )
     return planned
 
@@ -109,20 +108,23 @@ def _csi_sockets(plan: ListeningPlan) -> Mapping[str, Path]:
     if plan.folder is None and plan.role is Role.CONTROLLER:
         raise EndpointMistake(
             f"{FOLDER_OPTION}: a kubelet registers a Node service, and --role controller has "
-            "none; use --role node or all, or serve nodes by --node-socket-dir"
+            "none; use --role node or all, or serve nodes with --node-socket-dir"
         )
     if plan.folder is None and plan.node_id is not None and plan.endpoint is not None:
         if isinstance(plan.endpoint, TcpAddress):
             raise EndpointMistake(f"{FOLDER_OPTION}: a kubelet requires a Unix socket endpoint")
         sockets = {plan.node_id: plan.endpoint}
     if not sockets:
-        raise EndpointMistake(f"{FOLDER_OPTION}: the scenario has no instance to register")
+        raise EndpointMistake(f"{FOLDER_OPTION}: the cloud has no instance to register")
     return sockets
 
 
 def _registration_path(folder: str, node_id: str, driver_name: str) -> Path:
     if not folder:
-        raise EndpointMistake(f"{FOLDER_OPTION}: is empty, want a folder that a kubelet watches")
+        raise EndpointMistake(
+            f"{FOLDER_OPTION}: the value is empty; expected the plugins_registry directory of a "
+            "kubelet"
+        )
     absolute = os.path.abspath(folder.replace(NODE, path_component(node_id)))  # noqa: PTH100 - Path.absolute() keeps `..`
     path = Path(absolute) / f"{driver_name}-reg.sock"
     try:
@@ -136,7 +138,8 @@ def _as_the_kubelet_sees_it(path: Path, csi_socket: str | None, node_id: str) ->
     if csi_socket is not None:
         if not csi_socket.removeprefix("unix:").startswith("/"):
             raise EndpointMistake(
-                f"{SOCKET_OPTION} {csi_socket!r}: must be an absolute path, as the kubelet sees it"
+                f"{SOCKET_OPTION} {csi_socket!r}: expected the absolute path at which the "
+                "kubelet sees the socket"
             )
         try:
             path = parse_endpoint(csi_socket.replace(NODE, path_component(node_id)))
@@ -146,8 +149,8 @@ def _as_the_kubelet_sees_it(path: Path, csi_socket: str | None, node_id: str) ->
         str(path).encode()
     except UnicodeEncodeError:
         raise EndpointMistake(
-            f"endpoint {str(path)!r}: a kubelet can be told of paths in UTF-8 only; choose another "
-            f"path, or give {SOCKET_OPTION}"
+            f"endpoint {str(path)!r}: the kubelet requires a UTF-8 path; choose another "
+            f"path, or set {SOCKET_OPTION}"
         ) from None
     return str(path)
 
@@ -183,7 +186,7 @@ class RegistrationSocket:
             raise EndpointMistake(f"{FOLDER_OPTION}: {mistake}") from None
         self._made += 1
         _log.info(
-            "registration socket %s tells a kubelet that node %r has its CSI socket at %s",
+            "registration socket %s advertises node %r with the CSI socket %s",
             self.path,
             self._registration.node_id,
             self._registration.endpoint,
@@ -194,16 +197,16 @@ class RegistrationSocket:
         if self._socket is not None:
             if self._socket.file.is_there():
                 return
-            _log.warning(
-                "registration socket %s was removed or replaced by somebody else", self.path
-            )
+            _log.warning("registration socket %s was removed or replaced", self.path)
             self.close()
         try:
             self.open()
         except EndpointMistake as mistake:
             if str(mistake) != self._trouble:
                 self._trouble = str(mistake)
-                _log.warning("it is made again as soon as possible: %s", mistake)
+                _log.warning(
+                    "cannot recreate the registration socket and will keep retrying: %s", mistake
+                )
         else:
             self._trouble = ""
 
@@ -230,11 +233,10 @@ def _make_folder(folder: Path) -> None:
         folder.mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise EndpointMistake(
-            f"{FOLDER_OPTION} {str(folder)!r}: cannot be made: {error.strerror}"
+            f"{FOLDER_OPTION} {str(folder)!r}: cannot create the directory: {error.strerror}"
         ) from None
     _log.warning(
-        "registration folder %s was not there and is made: no kubelet has made it, so perhaps none "
-        "looks there",
+        "created the missing registration directory %s; check that a kubelet watches this path",
         folder,
     )
 
@@ -252,7 +254,7 @@ def _methods(
     def notify(status: pluginregistration_pb2.RegistrationStatus) -> Message:
         if not status.plugin_registered:
             _log.warning(
-                "the kubelet at %s has not registered node %r: %s",
+                "the kubelet at %s failed to register node %r: %s",
                 registration.path,
                 registration.node_id,
                 _shown(status.error),
@@ -282,7 +284,7 @@ def _recorded(
             response = method(request_type.FromString(body)).SerializeToString()
         except DecodeError:
             code = grpc.StatusCode.INVALID_ARGUMENT
-            message = f"{len(body)} bytes that are no {rpc.input_type.full_name}"
+            message = f"the request of {len(body)} bytes is not a valid {rpc.input_type.full_name}"
         journal.end(entry, response, code=code.name, code_number=code.value[0], message=message)
         if message:
             context.abort(code, message)

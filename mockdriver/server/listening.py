@@ -115,12 +115,12 @@ def choose_nodes(ids: Sequence[str], patterns: Iterable[str]) -> list[str]:
     for pattern in listed:
         matches = [pattern] if pattern in known else fnmatch.filter(ids, pattern)
         if not matches:
-            raise EndpointMistake(f"--nodes: the scenario has no instance {quoted(pattern)}")
+            raise EndpointMistake(f"--nodes: the cloud has no instance {quoted(pattern)}")
         wanted |= dict.fromkeys(matches)
     chosen = [id for id in ids if id in wanted]
     if len(chosen) > MAX_NODES:
         raise EndpointMistake(
-            f"--nodes: {len(chosen)} nodes, one process serves at most {MAX_NODES}; name fewer"
+            f"--nodes: {len(chosen)} nodes are selected, but the limit is {MAX_NODES}; select fewer"
         )
     return chosen
 
@@ -184,7 +184,8 @@ class Listening:
                 plan.folder.mkdir(exist_ok=True)
             except OSError as error:
                 raise EndpointMistake(
-                    f"--node-socket-dir {str(plan.folder)!r}: cannot be made: {error.strerror}"
+                    f"--node-socket-dir {str(plan.folder)!r}: cannot create the directory: "
+                    f"{error.strerror}"
                 ) from None
             for node_id, path in plan.node_sockets.items():
                 server.listen(path, node_id, Role.NODE, control=False)

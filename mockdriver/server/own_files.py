@@ -107,16 +107,16 @@ class ReadyFile(AnnouncedFile):
 def _make_way(path: Path) -> str | None:
     """Remove what a server that runs no more has left; return why the file cannot be there."""
     if not path.parent.is_dir():
-        return f"there is no folder {str(path.parent)!r}; make it first"
+        return f"cannot find the directory {str(path.parent)!r}; create it first"
     if not os.access(path.parent, os.W_OK | os.X_OK):
-        return f"no permission to write to the folder {str(path.parent)!r}"
+        return f"this user cannot write to the directory {str(path.parent)!r}"
     try:
         former = _former(path)
         # That of a server which runs is let be until this one is ready: it may never be.
         if former is not None and not _runs(former.get("pid")):
             path.unlink(missing_ok=True)
     except ValueError:
-        return "something that is no ready file is in the way; remove it or choose another path"
+        return "the path exists and is not a ready file; remove it or choose another path"
     except OSError as error:
         return f"cannot be used: {error.strerror}"
     return None

@@ -41,13 +41,13 @@ def make_way(path: Path) -> None:
         return
     if not stat.S_ISSOCK(mode):
         raise EndpointMistake(
-            f"endpoint {str(path)!r}: something that is no socket is in the way; remove it or "
+            f"endpoint {str(path)!r}: the path exists and is not a socket; remove it or "
             "choose another path"
         )
     if _answers(path):
         raise EndpointMistake(
-            f"endpoint {str(path)!r}: in use, another process answers there; stop it or choose "
-            "another path"
+            f"endpoint {str(path)!r}: the socket is in use by another process; stop it or "
+            "choose another path"
         )
     with contextlib.suppress(FileNotFoundError):
         path.unlink()
@@ -69,17 +69,18 @@ def _require_folder(path: Path) -> None:
         mode = folder.stat().st_mode
     except FileNotFoundError:
         raise EndpointMistake(
-            f"endpoint {str(path)!r}: there is no folder {str(folder)!r}; make it first"
+            f"endpoint {str(path)!r}: cannot find the directory {str(folder)!r}; create it first"
         ) from None
     except OSError as error:
         raise EndpointMistake(
-            f"endpoint {str(path)!r}: the folder {str(folder)!r} cannot be used: {error.strerror}"
+            f"endpoint {str(path)!r}: the directory {str(folder)!r} cannot be used: "
+            f"{error.strerror}"
         ) from None
     if not stat.S_ISDIR(mode):
-        raise EndpointMistake(f"endpoint {str(path)!r}: {str(folder)!r} is no folder")
+        raise EndpointMistake(f"endpoint {str(path)!r}: {str(folder)!r} is not a directory")
     if not os.access(folder, os.W_OK | os.X_OK):
         raise EndpointMistake(
-            f"endpoint {str(path)!r}: no permission to write to the folder {str(folder)!r}"
+            f"endpoint {str(path)!r}: this user cannot write to the directory {str(folder)!r}"
         )
 
 
@@ -178,14 +179,14 @@ class SocketServer(GrpcServer):
         try:
             self._server.add_insecure_port(grpc_target(bound))
         except RuntimeError:
-            raise EndpointMistake(f"endpoint {str(path)!r}: cannot be bound") from None
+            raise EndpointMistake(f"endpoint {str(path)!r}: cannot bind the socket") from None
         self._server.start()
         try:
             bound.rename(path)
         except OSError as error:
             self._server.stop(None)
             raise EndpointMistake(
-                f"endpoint {str(path)!r}: cannot be bound: {error.strerror}"
+                f"endpoint {str(path)!r}: cannot bind the socket: {error.strerror}"
             ) from None
         self.file = OwnFile(path)
 

@@ -243,7 +243,7 @@ class World:
     def _kept(self, name: str) -> WorldSnapshot:
         snapshot = self._snapshots.get(name)
         if snapshot is None:
-            raise SnapshotNotFound(f"no snapshot has the name {quoted(name)}")
+            raise SnapshotNotFound(f"there is no state snapshot named {quoted(name)}")
         return snapshot
 
     def _snapshot(self) -> WorldSnapshot:

@@ -11,8 +11,8 @@ from mockdriver.cloud.errors import quoted
 from mockdriver.endpoint import EndpointMistake, is_loopback, parse_host_port
 
 _REASONS = {
-    errno.EADDRINUSE: "in use, another process listens there; stop it or choose another port",
-    errno.EACCES: "not permitted; ports below 1024 are for root, choose another one",
+    errno.EADDRINUSE: "the port is in use by another process; stop it or choose another port",
+    errno.EACCES: "only root can use ports below 1024; choose another port",
     errno.EADDRNOTAVAIL: "this machine has no such address",
 }
 
@@ -48,9 +48,9 @@ def listen(option: str, text: str) -> Bound:
         # Two never share a port, but a server can start again where one has just ended.
         listener = socket.create_server(where[:2], family=family)
     except (socket.gaierror, UnicodeError):
-        raise HttpMistake(f"{option} {quoted(text)}: the host is not known here") from None
+        raise HttpMistake(f"{option} {quoted(text)}: cannot resolve the host name") from None
     except OSError as error:
         number = error.errno or errno.EIO
-        reason = _REASONS.get(number, f"cannot be listened on: {os.strerror(number)}")
+        reason = _REASONS.get(number, f"cannot listen on this address: {os.strerror(number)}")
         raise HttpMistake(f"{option} {quoted(text)}: {reason}") from None
     return Bound(listener, host, listener.getsockname()[1], is_loopback(str(where[0])))

@@ -89,13 +89,15 @@ class Guard:
     def _refusal(self, request: HTTPConnection, method: str, path: str) -> Response | None:
         host = request.headers.get("host", "")
         if not self._is_ours(host):
-            return _refuse(421, "WrongHost", "this name is not that of a server here")
+            return _refuse(
+                421, "WrongHost", "the Host header must be localhost or a loopback address"
+            )
         origin = request.headers.get("origin")
         if method not in _SAFE_METHODS and (
             origin not in (None, f"http://{host}", f"https://{host}")
             or request.headers.get("sec-fetch-site", "none") not in ("same-origin", "none")
         ):
-            return _refuse(403, "CrossSite", "requests from pages of other sites are refused")
+            return _refuse(403, "CrossSite", "cross-site requests are not allowed")
         if path in _WITHOUT_TOKEN or self._token.is_given(request):
             return None
         if path == "/":

@@ -81,7 +81,7 @@ def test_a_server_that_listens_but_is_not_ready_is_waited_for(folder: Path) -> N
     try:
         done = run("--endpoint", folder / "s", "--timeout", "300ms")
         assert done.exit_code == 1
-        assert "it answers that it does not serve, after 0.3 s" in done.stderr
+        assert "the server reports NOT_SERVING, after 0.3 s" in done.stderr
         health.asked = False
 
         with ThreadPoolExecutor() as pool:
@@ -121,11 +121,12 @@ def test_a_server_without_a_health_service_is_told_at_once(folder: Path) -> None
 
         other.stop(None).wait()
     assert done.exit_code == 1
-    assert done.stderr.endswith("not ready: who answers there has no gRPC health service\n")
+    assert done.stderr.endswith("not ready: the server has no gRPC health service
+")
 
 
 @pytest.mark.parametrize(
-    ("is_there", "problem"), [(False, "there is no socket"), (True, "nobody answers there")]
+    ("is_there", "problem"), [(False, "the socket does not exist"), (True, "the server does not respond")]
 )
 def test_a_server_that_never_comes_is_told_when_the_time_is_over(
     folder: Path, is_there: bool, problem: str

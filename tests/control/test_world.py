@@ -219,7 +219,7 @@ def test_snapshots_have_names_and_a_new_one_replaces_the_old(world: LiveWorld) -
     for rpc in ("State.RestoreSnapshot", "State.DeleteSnapshot"):
         assert world.refused(rpc, name="a") == (
             "NOT_FOUND",
-            "SnapshotNotFound: no snapshot has the name 'a'",
+            "SnapshotNotFound: there is no state snapshot named 'a'",
             "SnapshotNotFound",
         )
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -14,6 +15,7 @@ import pytest
 from mockdriver.cli.first_steps import ctl_lines
 from tests.conftest import Serve
 from tests.serving import Serving
+from tools.go_programs import program
 
 pytestmark = pytest.mark.go
 
@@ -59,7 +61,7 @@ def test_they_show_the_slots_let_a_publish_fail_and_follow_the_calls(
     grpcurl: Path, serve: Serve
 ) -> None:
     server = serve()
-    see, fail, follow = ctl(server)
+    see, fail, follow, _ = ctl(server)
 
     assert "[BNNCCCCCCCCO" in shell(see)
     shell(fail)
@@ -132,3 +134,14 @@ def test_a_driver_without_the_controller_flow_shows_the_plain_one(
     assert plain["maxVolumesPerNode"] == "24"
     assert made["volume"]["volumeId"].startswith("vol-")
     assert published == {}
+
+
+@pytest.mark.parametrize("tcp", [False, True], ids=["unix", "tcp"])
+def test_csi_sanity_commands_pass(serve, tcp):
+    with socket.create_server(("127.0.0.1", 0)) as unused:
+        flags = ["--endpoint", f"tcp://127.0.0.1:{unused.getsockname()[1]}"]
+    server = serve(*flags) if tcp else serve()
+    *_, load, run = server.printed().splitlines()
+    shell(load)
+    path = f"{program('csi-sanity').parent}:{os.environ['PATH']}"
+    assert "0 Failed" in shell(run, PATH=path, TMPDIR=str(server.folder))

@@ -66,7 +66,7 @@ def test_an_address_that_others_can_reach_is_warned_of(caplog: pytest.LogCapture
     mock = make("scenario: s")
     with make_metrics(mock.world, WallRuntime(), "0.0.0.0:0", mock.on_call.append):
         pass
-    assert "whoever reaches this address" in caplog.text
+    assert "anyone who can reach this address" in caplog.text
 
 
 def without(package: str, *arguments: str) -> subprocess.CompletedProcess[str]:
@@ -94,8 +94,8 @@ def test_without_the_extra_it_is_told_what_to_install(extra: str, package: str) 
 
     assert done.returncode == 1
     assert done.stderr == (
-        f"Error: --{extra} needs the extra {extra}, which is not installed: "
-        f"pip install 'mockdriver[{extra}]'\n"
+        (f"Error: --{extra} requires the {extra} extra; install it with pip install " f"'mockdriver[{extra}]'
+")
     )
 
 

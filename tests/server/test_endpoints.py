@@ -53,7 +53,7 @@ def test_a_path_is_taken_as_it_is_written(scheme: str, name: str) -> None:
         ("unix://", "must be absolute"),
         ("unix:", "must be absolute"),
         ("", "is empty"),
-        ("/run/a\0b.sock", "no zero byte"),
+        ("/run/a\0b.sock", "null byte"),
         ("/run/" + "ü" * 52, "has 109 bytes"),
     ],
 )

@@ -44,7 +44,9 @@ def test_it_tells_of_the_services_of_its_socket_and_of_no_others(tmp_path: Path)
         with pytest.raises(grpc.RpcError) as caught:
             check(health, "csi.v1.Node")
         assert caught.value.code() is grpc.StatusCode.NOT_FOUND
-        assert "'csi.v1.Node' is not on this socket, there are: csi.v1.Iden" in str(caught.value)
+        assert "'csi.v1.Node' is not served at this endpoint; expected one of: csi.v1.Iden" in str(
+            caught.value
+        )
 
         answer = health.List(health_pb2.HealthListRequest(), timeout=PATIENCE_SECONDS)
         assert {"", "csi.v1.Identity", "csi.v1.Controller"} <= answer.statuses.keys()

@@ -82,13 +82,21 @@ def test_the_nodes_that_have_sockets_are_registered() -> None:
     ("plan", "options", "reason"),
     [
         (one(Role.CONTROLLER), {}, "registers a Node service, and --role controller has none"),
-        (one(node_id=None), {}, "the scenario has no instance to register"),
-        (many(), {}, "the scenario has no instance to register"),
+        (one(node_id=None), {}, "the cloud has no instance to register"),
+        (many(), {}, "the cloud has no instance to register"),
         (many("i-1", "i-2"), {}, "2 nodes would share one registration socket"),
         (many("i-1", "i-2"), {"folder": "/reg/{node}/../x"}, "2 nodes would share"),
-        (one(), {"folder": ""}, "is empty, want a folder that a kubelet watches"),
-        (one(), {"folder": "/" + "f" * 77}, "has 108 bytes, a Unix socket's path has at most 107"),
-        (one(), {"csi_socket": "csi.sock"}, "must be an absolute path, as the kubelet sees it"),
+        (
+            one(),
+            {"folder": ""},
+            "the value is empty; expected the plugins_registry directory of a kubelet",
+        ),
+        (one(), {"folder": "/" + "f" * 77}, "the limit for a Unix socket is 107"),
+        (
+            one(),
+            {"csi_socket": "csi.sock"},
+            "expected the absolute path at which the kubelet sees the socket",
+        ),
         (one(), {"csi_socket": "tcp://127.0.0.1:1"}, "must be an absolute path"),
         (one(), {"csi_socket": "{node}/x"}, "must be an absolute path"),
     ],
@@ -125,7 +133,7 @@ def test_a_kubelet_is_told_the_plain_path_that_it_sees(written: str) -> None:
 def test_a_path_that_is_no_text_cannot_be_told_to_a_kubelet() -> None:
     plan = ListeningPlan(Path(os.fsdecode(b"/run/\xff.sock")), Role.ALL, "i-1")
 
-    with pytest.raises(EndpointMistake, match="can be told of paths in UTF-8 only"):
+    with pytest.raises(EndpointMistake, match="requires a UTF-8 path"):
         planned(plan)
     assert planned(plan, csi_socket="/csi.sock")[0].endpoint == "/csi.sock"
 
@@ -176,8 +184,8 @@ def test_a_refusal_is_a_warning_with_the_kubelets_text(
 
     (line,) = warnings_in(caplog)
     assert line == (
-        f"the kubelet at {folder / NAME} has not registered node 'i-1': "
-        "'no\\n2026 INFO all is \\x1b[32mwell\\u2028\\x9b'"
+        f"the kubelet at {folder / NAME} failed to register node 'i-1': 'no\n2026 INFO all "
+        "is \x1b[32mwell\u2028\x9b'"
     )
 
 
@@ -189,7 +197,7 @@ def test_bytes_that_are_no_message_are_an_invalid_argument(
         call = method.future(b"\xff", timeout=PATIENCE_SECONDS)
 
         assert call.code() is grpc.StatusCode.INVALID_ARGUMENT
-        assert "1 bytes that are no pluginregistration." in call.details()
+        assert "1 bytes is not a valid pluginregistration." in call.details()
 
 
 def test_a_socket_is_bound_under_a_name_that_kubelets_ignore() -> None:
@@ -208,7 +216,7 @@ def test_a_socket_that_was_deleted_is_made_again(
         registered.look()
         assert answers(folder / NAME)
 
-    told = f"registration socket {folder / NAME} was removed or replaced by somebody else"
+    told = f"registration socket {folder / NAME} was removed or replaced"
     assert warnings_in(caplog) == [told] * 12
     registered.close()
     assert names_in(folder) == []
@@ -227,8 +235,8 @@ def test_what_somebody_has_put_in_the_place_stays_and_is_told_once(
 
         assert os.lstat(folder / NAME).st_ino == theirs
     _, why = warnings_in(caplog)
-    assert why.startswith("it is made again as soon as possible: ")
-    assert "in use, another process answers there" in why
+    assert why.startswith("cannot recreate the registration socket and will keep retrying: ")
+    assert "the socket is in use by another process" in why
 
     (folder / NAME).unlink()
     registered.look()
@@ -291,7 +299,7 @@ def test_a_server_registers_its_node_and_says_so(serve: Serve, folder: Path) -> 
     told = [line for line in calls if line.startswith("NotifyRegistrationStatus OK")]
     assert '{"error":"try again"} -> {}' in told[0]
     assert '{"plugin_registered":true} -> {}' in told[1]
-    assert "was not there" not in server.log()
+    assert "created the missing" not in server.log()
 
 
 def test_each_of_many_nodes_has_its_own_registration(serve: Serve, folder: Path) -> None:
@@ -322,13 +330,14 @@ def refused(serve: Serve, *flags: Any) -> str:
 def test_what_is_in_the_way_is_told_in_one_line(serve: Serve, folder: Path) -> None:
     (folder / "file").touch()
     assert refused(serve, "--kubelet-registration-dir", folder / "file" / "reg") == (
-        f"Error: --kubelet-registration-dir '{folder}/file/reg': cannot be made: Not a directory"
+        f"Error: --kubelet-registration-dir '{folder}/file/reg': cannot create the "
+        "directory: Not a directory"
     )
 
     first = serve("--kubelet-registration-dir", folder)
     assert refused(serve, "--kubelet-registration-dir", folder) == (
-        f"Error: --kubelet-registration-dir: endpoint '{folder / NAME}': in use, another process "
-        "answers there; stop it or choose another path"
+        f"Error: --kubelet-registration-dir: endpoint '{folder / NAME}': the socket is in "
+        "use by another process; stop it or choose another path"
     )
     assert endpoint_told_at(folder / NAME) == str(first.path)
 

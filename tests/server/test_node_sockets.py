@@ -157,10 +157,10 @@ def test_what_cannot_be_served_is_told_in_one_line_and_nothing_is_made(
     room = MAX_PATH_BYTES - len(str(folder)) - len("/0.sock") - 1
     too_long = folder / ("f" * (room + 1))
     for directory, flags, reason in [
-        (folder, [], "--nodes: 300 nodes, one process serves at most 256; name fewer"),
-        (folder, ["--nodes", "x*"], "--nodes: the scenario has no instance 'x*'"),
-        (folder / "a" / "b", ["--nodes", "i-1"], "cannot be made: No such file or directory"),
-        (too_long, ["--nodes", "i-1"], "has 108 bytes, a Unix socket's path has at most 107"),
+        (folder, [], "--nodes: 300 nodes are selected, but the limit is 256; select fewer"),
+        (folder, ["--nodes", "x*"], "--nodes: the cloud has no instance 'x*'"),
+        (folder / "a" / "b", ["--nodes", "i-1"], "directory: No such file or directory"),
+        (too_long, ["--nodes", "i-1"], "the limit for a Unix socket is 107"),
     ]:
         line = refused(serve, "--node-socket-dir", directory, *flags, scenario=many)
         assert reason in line
@@ -176,7 +176,7 @@ def test_a_server_leaves_what_others_have_in_the_folder(serve: Serve, folder: Pa
     first = serve("--node-socket-dir", folder, scenario=SCENARIO)
     before = (folder / "index.json").read_text(encoding="utf-8")
     line = refused(serve, "--node-socket-dir", folder)
-    assert f"endpoint '{folder}/0.sock': in use, another process answers there" in line
+    assert f"endpoint '{folder}/0.sock': the socket is in use by another process" in line
     assert (folder / "index.json").read_text(encoding="utf-8") == before
     assert node_id_at(folder / "0.sock") == IDS[0]
 

@@ -127,7 +127,7 @@ def test_a_file_that_no_server_has_written_is_left_alone(content: str, tmp_path:
     path = tmp_path / "thesis.txt"
     path.write_text(content, encoding="utf-8")
 
-    with pytest.raises(EndpointMistake, match="no ready file is in the way"):
+    with pytest.raises(EndpointMistake, match="is not a ready file"):
         ReadyFile(path, {})
 
     assert path.read_text(encoding="utf-8") == content
@@ -138,12 +138,12 @@ def test_mistakes_in_the_path_are_told_before_anything_is_opened(tmp_path: Path)
     (tmp_path / "binary").write_bytes(b"\xff\xfe\x00")
     os.mkfifo(tmp_path / "pipe")
     reasons = {
-        tmp_path / "none" / "ready.json": "there is no folder",
-        tmp_path / "folder": "no ready file is in the way",
-        tmp_path / "pipe": "no ready file is in the way",
-        tmp_path / "binary": "no ready file is in the way",
+        tmp_path / "none" / "ready.json": "cannot find the directory",
+        tmp_path / "folder": "is not a ready file",
+        tmp_path / "pipe": "is not a ready file",
+        tmp_path / "binary": "is not a ready file",
         tmp_path / ("x" * 300): "File name too long",
-        Path("/dev/null"): "no ready file is in the way",
+        Path("/dev/null"): "is not a ready file",
     }
     for path, reason in reasons.items():
         with pytest.raises(EndpointMistake, match=reason) as refused:

@@ -42,7 +42,7 @@ def test_a_server_that_is_told_to_stop_ends_well_and_leaves_nothing(
 
     assert server.exit_code() == 0
     assert not server.path.exists()
-    assert f"{number.name}: no new calls" in server.log()
+    assert f"{number.name}: shutting down" in server.log()
     assert server.log().endswith(" INFO stopped\n")
 
 
@@ -112,7 +112,7 @@ def test_a_second_signal_ends_the_server_at_once(
         wait_until(lambda: published_ids(client, "i-1"), "the publish has begun")
 
         server.send(first)
-        wait_until(lambda: "no new calls" in server.log(), "the first signal has arrived")
+        wait_until(lambda: "shutting down" in server.log(), "the first signal has arrived")
 
         assert server.insist(second) == 128 + second
         assert publishing.code() is Code.UNAVAILABLE
@@ -149,4 +149,4 @@ def test_a_server_whose_socket_is_deleted_says_so_and_ends(serve: Serve) -> None
     server.path.unlink()
 
     assert server.exit_code() == 1
-    assert f"socket {server.path} was removed or replaced by somebody else" in server.log()
+    assert f"socket {server.path} was removed or replaced" in server.log()

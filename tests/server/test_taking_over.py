@@ -100,8 +100,8 @@ def test_a_path_in_use_is_refused_and_the_first_server_goes_on(serve: Serve) -> 
 
     assert second.exit_code() == 1
     assert second.log() == (
-        f"Error: endpoint '{first.path}': in use, another process answers there; stop it or choose "
-        "another path\n"
+        (f"Error: endpoint '{first.path}': the socket is in use by another process; stop it " "or choose another path
+")
     )
     assert answers(first.path)
     assert first.stop() == 0
@@ -140,7 +140,7 @@ def test_what_is_no_socket_is_refused_and_left_alone(
     put(path)
     before = os.lstat(path)
 
-    with pytest.raises(EndpointMistake, match="something that is no socket is in the way"):
+    with pytest.raises(EndpointMistake, match="the path exists and is not a socket"):
         make().listen(path, None)
 
     after = os.lstat(path)
@@ -155,8 +155,8 @@ def test_what_is_no_socket_is_refused_and_left_alone(
 def test_a_folder_that_cannot_be_used_is_named(folder: Path) -> None:
     (folder / "file").touch()
     for path, reason in {
-        "no/s": f"there is no folder '{folder}/no'; make it first",
-        "file/s": f"'{folder}/file' is no folder",
+        "no/s": f"cannot find the directory '{folder}/no'; create it first",
+        "file/s": f"'{folder}/file' is not a directory",
         "file/inner/s": "cannot be used: Not a directory",
     }.items():
         with pytest.raises(EndpointMistake, match=reason):
@@ -165,7 +165,7 @@ def test_a_folder_that_cannot_be_used_is_named(folder: Path) -> None:
 
     with (
         as_nobody(),
-        pytest.raises(EndpointMistake, match=f"no permission to write to the folder '{folder}'"),
+        pytest.raises(EndpointMistake, match=f"this user cannot write to the directory '{folder}'"),
     ):
         make_way(folder / "csi.sock")
 

@@ -54,8 +54,8 @@ def test_a_free_port_is_found_and_no_other_server_gets_it(host: str) -> None:
 @pytest.mark.parametrize(
     ("host", "reason"),
     [
-        ("no-such-host.invalid", "the host is not known here"),
-        ("x" * 300, "the host is not known here"),
+        ("no-such-host.invalid", "cannot resolve the host name"),
+        ("x" * 300, "cannot resolve the host name"),
         ("192.0.2.1", "this machine has no such address"),
     ],
 )
