@@ -100,7 +100,7 @@ LISTS: dict[str, tuple[Iterable[str], Iterable[str]]] = {
     "services of the control API": (names_under(CONTROL_API, "Control API"), DESCRIPTORS),
     "parts of a reset": (names_under(CONTROL_API, "Reset and snapshots"), PARTS),
     "options of the fixtures": (
-        names_under(FIXTURES, "The marker"),
+        names_under(FIXTURES, "Options"),
         ["scenario", *ServeOptions.__annotations__],
     ),
     "metrics": (
@@ -108,14 +108,14 @@ LISTS: dict[str, tuple[Iterable[str], Iterable[str]]] = {
         [metric.name for metric in METRICS],
     ),
     "commands of ctl": (
-        [cells[0].strip("`") for cells in rows(CTL, "The commands of every day")[1:]],
+        [cells[0].strip("`") for cells in rows(CTL, "Commands")[1:]],
         [
             " ".join([name, *command.collect_usage_pieces(click.Context(command))[1:]])
             for name, command in ctl.commands.items()
         ],
     ),
     "variables of ctl's endpoint": (
-        codes_in(rows(CTL, "Settings, and programs that ask")[1][1]),
+        codes_in(rows(CTL, "Options")[1][1]),
         ENDPOINT_VARIABLES,
     ),
 }
@@ -186,7 +186,7 @@ def test_options_that_the_page_about_serving_names_exist_and_have_their_variable
 def test_a_driver_of_a_test_has_all_that_is_documented() -> None:
     named = {
         re.split(r"\W", code)[0]
-        for cells in rows(FIXTURES, "What a test can ask and do")
+        for cells in rows(FIXTURES, "Driver API")
         for code in codes_in(cells[0])
     }
 

@@ -66,7 +66,7 @@ def test_where_nothing_can_be_installed_it_is_told_what_to_do(
     if user:
         script(bare / "apt-get", "exit 1")
 
-    with pytest.raises(SystemExit, match=r"there is none: install one .*apt-get install chromium"):
+    with pytest.raises(SystemExit, match=r"not found; install one .*apt-get install chromium"):
         chromium.program()
 
 

@@ -22,7 +22,10 @@ def test_a_dict_becomes_a_file_that_says_the_same() -> None:
 @pytest.mark.parametrize(
     ("given", "problem"),
     [
-        ({"cloud": {"zones": {"a"}}}, r"a scenario cannot contain \{'a'\}, but texts, numbers"),
+        (
+            {"cloud": {"zones": {"a"}}},
+            r"a scenario cannot contain \{'a'\}; use JSON-compatible values",
+        ),
         ({"about": Path("x")}, r"a scenario cannot contain PosixPath\('x'\)"),
         (7, "invalid scenario 7; expected a name, a path, YAML or a dict"),
         (None, "invalid scenario None"),
