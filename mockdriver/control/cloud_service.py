@@ -36,6 +36,7 @@ from mockdriver.control.messages import (
 from mockdriver.control.v1 import cloud_pb2 as pb
 from mockdriver.driver import node_info
 from mockdriver.driver.access import is_out_of_band
+from mockdriver.driver.errors import DriverError
 from mockdriver.scenario.build import PUBLISHED_TAGS, add_instance, add_snapshot, plan_instance
 from mockdriver.scenario.cloud_model import (
     ApiName,
@@ -390,7 +391,11 @@ class CloudService:
         required(request, "id", "disk")
         model = checked(SnapshotModel, _given(request))
         snapshot = add_snapshot(self._world.cloud, model)
-        self._world.driver.contents.copy({snapshot.disk: snapshot.id})
+        try:
+            self._world.driver.contents.copy({snapshot.disk: snapshot.id})
+        except DriverError:
+            self._operator.remove_snapshot(snapshot.id)
+            raise
         return self._show(lambda _: snapshot)
 
     def RemoveDiskSnapshot(self, request: pb.RemoveDiskSnapshotRequest, caller: Caller) -> None:

@@ -6,6 +6,7 @@ import pytest
 
 from mockdriver.driver.mounts import file_systems
 from mockdriver.driver.mounts.volume_data import VolumeData
+from mockdriver.testing import ControlError, start
 from tests.driver.mounts.bound_node import BoundNode, own_mounts, read, wanted, write
 from tests.driver.mounts.test_contents import use
 from tests.driver.mounts.test_snapshots import ask, restored, snapshot
@@ -137,3 +138,15 @@ def test_unaligned_offset_returns_whole_blocks_inside_the_volume(node):
     ids = {"base_snapshot_id": base, "target_snapshot_id": snapshot(node, "b")}
     (extent,) = ask(node, "GetMetadataDelta", **ids, starting_offset=3 * GIB - 100).block_metadata
     assert (extent.byte_offset, extent.size_bytes) == (3 * GIB - 4096, 4096)
+
+
+def test_control_api_adds_no_snapshot_on_a_full_disk(tmp_path):
+    with own_mounts():
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "none", tmp_path], check=True)
+        with start(serve_options=["--node-mounts=bind", f"--volumes-dir={tmp_path}/v"]) as mock:
+            mock.cloud.AddDisk(id="a")
+            (tmp_path / "v/a").mkdir()
+            write(tmp_path / "v/a/block", "x" * 700_000)
+            with pytest.raises(ControlError, match="no space left"):
+                mock.cloud.AddDiskSnapshot(id="s", disk="a")
+            assert mock.csi.controller.ListSnapshots().entries == []
