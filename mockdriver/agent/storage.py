@@ -11,7 +11,7 @@ from pathlib import Path, PurePosixPath
 from csi_spec import csi_pb2
 from mockdriver.agent.config import AgentConfig
 from mockdriver.cloud.errors import quoted
-from mockdriver.driver.errors import DriverError, InvalidField, TooManyWaiting
+from mockdriver.driver.errors import DriverError, InvalidField, NodeUnavailable
 from mockdriver.driver.mounts.bind_targets import BindTargets
 from mockdriver.driver.mounts.directory_targets import DirectoryTargets
 from mockdriver.driver.mounts.targets import Target, Targets
@@ -56,7 +56,7 @@ class NodeStorage:
         _require_requested(target, call)
         with nullcontext() if operation.name in _READ_ONLY else self._changing:
             if not is_active():
-                raise TooManyWaiting("the call ended before the operation started")
+                raise NodeUnavailable("the call ended before the operation started")
             had_data = bool(self._volumes and self._volumes.mounts.data(target.volume_id).kind)
             value = getattr(self._targets, operation.name)(target)
         return pb.Result(value=serializer.dump_json(value), had_data=had_data)

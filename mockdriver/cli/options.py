@@ -50,9 +50,9 @@ health_option = option(
     help="Serve gRPC health checks for Kubernetes probes on this address.",
 )
 
-verbosity_option = click.option(
-    "-v",
+verbosity_option = option(
     "--v",
+    "-v",
     expose_value=False,
     metavar="LEVEL",
     help="Ignored. Accepted because CSI manifests commonly pass it.",

@@ -48,6 +48,10 @@ class OutOfSpace(DriverError):
     """The file system that stores volume data is full."""
 
 
+class NodeUnavailable(DriverError):
+    """The node's agent cannot handle the call now."""
+
+
 class NotAtPath(DriverError):
     """The volume is not at the path that was named."""
 

@@ -33,6 +33,7 @@ CODES: dict[type[Exception], grpc.StatusCode] = {
     driver.CapacityOutOfRange: Code.OUT_OF_RANGE,
     driver.OffsetOutOfRange: Code.OUT_OF_RANGE,
     driver.NoAccessibleZone: Code.RESOURCE_EXHAUSTED,
+    driver.NodeUnavailable: Code.UNAVAILABLE,
     driver.DriverStopped: Code.UNAVAILABLE,
     driver.NodeStopped: Code.UNAVAILABLE,
     driver.PatienceExhausted: Code.UNAVAILABLE,

@@ -94,8 +94,7 @@ class RelayedCaller(RpcCaller):
             self._send(pb.ControllerMessage(operation=operation))
             return next(self._messages).result
         except (grpc.RpcError, StopIteration):
-            self.raise_if_gone()
-            raise errors.TooManyWaiting(
+            raise errors.NodeUnavailable(
                 f"the call ended before the agent on node {quoted(self._node)} completed the "
                 f"{operation.name} operation"
             ) from None

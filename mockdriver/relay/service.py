@@ -12,7 +12,7 @@ import grpc
 
 from mockdriver.cloud.errors import ChangeNotKept, quoted
 from mockdriver.driver.driver import Role
-from mockdriver.driver.errors import InvalidField, TooManyWaiting
+from mockdriver.driver.errors import InvalidField, NodeUnavailable
 from mockdriver.driver.status import cut
 from mockdriver.relay import relay_pb2 as pb
 from mockdriver.relay.credentials import Authenticator, PermissionDenied, Unauthenticated
@@ -35,7 +35,7 @@ _CODES: dict[type[Exception], grpc.StatusCode] = {
     PermissionDenied: grpc.StatusCode.PERMISSION_DENIED,
     InvalidField: grpc.StatusCode.INVALID_ARGUMENT,
     CannotJoin: grpc.StatusCode.FAILED_PRECONDITION,
-    TooManyWaiting: grpc.StatusCode.UNAVAILABLE,
+    NodeUnavailable: grpc.StatusCode.UNAVAILABLE,
     KubeApiError: grpc.StatusCode.UNAVAILABLE,
     ChangeNotKept: grpc.StatusCode.UNAVAILABLE,
 }
@@ -105,7 +105,7 @@ class AgentsService:
 
     def _handler(self, node: str, rpc: str) -> Any:
         if node not in self._world.agents.nodes:
-            raise TooManyWaiting(f"node {quoted(node)} has not joined the controller yet")
+            raise NodeUnavailable(f"node {quoted(node)} has not joined the controller yet")
         for handlers in self._world.driver.handlers(node, Role.NODE).values():
             if rpc in handlers:
                 return handlers[rpc]
@@ -128,7 +128,7 @@ class AgentsService:
     def _counted(self, node: str) -> Iterator[None]:
         with self._lock:
             if self._total_calls >= BUSY_CALLS and self._calls[node] >= CALLS_PER_NODE_WHEN_BUSY:
-                raise TooManyWaiting(f"node {quoted(node)} has too many calls in flight")
+                raise NodeUnavailable(f"node {quoted(node)} has too many calls in flight")
             self._total_calls += 1
             self._calls[node] += 1
         try:

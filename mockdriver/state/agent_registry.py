@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from mockdriver.cloud.errors import quoted
-from mockdriver.driver.errors import TooManyWaiting
+from mockdriver.driver.errors import NodeUnavailable
 from mockdriver.driver.mounts.contents import Contents
 from mockdriver.runtime import Runtime
 
@@ -59,10 +59,10 @@ class AgentRegistry(Contents):
             self.apply({(AGENT, node): AgentRecord(remaining)})
 
     def reserve(self, id: str, node: str) -> None:
-        """Record that a node is about to store data for a volume. Raises TooManyWaiting."""
+        """Record that a node is about to store data for a volume. Raises NodeUnavailable."""
         with self._lock:
             if id in self.nodes[node].deleted:
-                raise TooManyWaiting(
+                raise NodeUnavailable(
                     f"the node is still removing an earlier volume with the ID {quoted(id)}"
                 )
             location = self._locations.get(id, DataLocation())

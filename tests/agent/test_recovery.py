@@ -57,9 +57,9 @@ def publish_on_frozen_agent(cluster, node, fields):
     return call
 
 
-def wait_until_publish_failed(cluster):
-    calls = cluster.control.calls("NodePublishVolume", code="UNAVAILABLE")
-    wait_until(lambda: calls.count, "the controller has ended the call")
+def wait_until_publish_ended(cluster):
+    calls = cluster.control.calls("NodePublishVolume", code="RUNNING")
+    wait_until(lambda: calls.count == 0, "the controller has ended the call")
 
 
 def test_frozen_agent_blocks_no_other_node_and_can_be_replaced(cluster):
@@ -72,7 +72,7 @@ def test_frozen_agent_blocks_no_other_node_and_can_be_replaced(cluster):
     kill(node.server)
 
     assert call.code() is UNAVAILABLE
-    wait_until_publish_failed(cluster)
+    wait_until_publish_ended(cluster)
     cluster.agent("a").call("NodePublishVolume", **fields)
     assert node.target(volume).is_dir()
 
@@ -95,7 +95,7 @@ def test_controller_notices_a_silent_agent(cluster):
     fields = node.stage(cluster.create())
     call = publish_on_frozen_agent(cluster, node, {**fields, "timeout": None})
 
-    wait_until_publish_failed(cluster)
+    wait_until_publish_ended(cluster)
 
     node.server.send(signal.SIGCONT)
     assert call.code() is UNAVAILABLE

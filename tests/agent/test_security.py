@@ -110,7 +110,7 @@ def test_tls_admits_only_agents_that_trust_the_certificate(cluster, token, tmp_p
     [
         ("requested", True, ""),
         ("other", True, "InvalidField"),
-        ("requested", False, "TooManyWaiting"),
+        ("requested", False, "NodeUnavailable"),
     ],
 )
 def test_agent_touches_only_the_paths_of_an_active_request(tmp_path, name, active, error):

@@ -98,15 +98,15 @@ def test_missing_data_is_reported_after_a_move_a_clone_and_a_wipe(cluster, tmp_p
     b.mount(volume)
 
     moved, cloned, wiped = cluster.warnings()
-    assert 'it was last used on node "a"' in moved
-    assert f'it is a copy of volume "{volume}"' in cloned
+    assert "it was last used on node 'a'" in moved
+    assert f"it is a copy of volume {volume!r}" in cloned
     assert "did not keep the data" in wiped
     wait_until(lambda: "did not keep the data" in cluster.server.log(), "the warning is logged")
 
 
 def test_shared_data_follows_a_move_and_appears_in_a_clone(cluster, tmp_path):
     flags = bind(tmp_path / "shared")
-    cluster.start(*flags)
+    cluster.start(*flags, scenario=None)
     a, b = (cluster.agent(name, *flags, "--shared-volumes", variables=NOT_FORKED) for name in "ab")
 
     for kind in ("folder", "ext4", "block"):
