@@ -139,6 +139,7 @@ def _make_server(
     overrides = DriverOverrides(
         name=config.driver_name,
         node_info_reply=config.node_info_reply,
+        size_unit_bytes=config.size_unit_bytes,
         targets=targets,
         contents=contents,
         switches=config.switches,

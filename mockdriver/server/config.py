@@ -31,6 +31,7 @@ class ServerConfig:
     switches: Mapping[Capability, bool]
     driver_name: str | None
     node_info_reply: str | None
+    size_unit_bytes: int | None
     log_format: str
     metrics_address: str | None
     dashboard_address: str | None

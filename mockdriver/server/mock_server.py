@@ -95,6 +95,7 @@ class DriverOverrides:
 
     name: str | None = None
     node_info_reply: str | None = None
+    size_unit_bytes: int | None = None
     targets: Targets = field(default_factory=DirectoryTargets)
     contents: Contents = field(default_factory=Contents)
     switches: Mapping[Capability, bool] = field(default_factory=dict)
@@ -117,6 +118,8 @@ def driver_config(driver: DriverModel, overrides: DriverOverrides = NO_OVERRIDES
         contents=overrides.contents,
         create_missing_directories=driver.create_missing_directories,
         follow_symlinks=driver.follow_symlinks,
+        size_unit_bytes=overrides.size_unit_bytes or driver.size_unit_bytes,
+        error_mapping=driver.error_mapping,
         mutable_parameters=driver.mutable_parameters,
         node_credentials=driver.node_credentials,
         batch_lookups=driver.batch_lookups,

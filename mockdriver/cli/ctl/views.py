@@ -190,8 +190,10 @@ def _slots(instance: Data) -> tuple[str, str]:
     using = [item for item in instance["attachments"] if item["uses_slot"]]
     boot = sum(item["boot"] for item in using)
     by_hand = sum(item["out_of_band"] and not item["boot"] for item in using)
-    interfaces = instance["slot_users"] - len(using)
-    letters = "B" * boot + "N" * interfaces + "C" * (len(using) - boot - by_hand) + "O" * by_hand
+    devices = "G" * instance["gpus"] + "L" * instance["local_disks"]
+    interfaces = instance["slot_users"] - len(using) - len(devices)
+    letters = "B" * boot + "N" * interfaces + devices
+    letters += "C" * (len(using) - boot - by_hand) + "O" * by_hand
     slots = instance.get("slots")
     if slots is None:
         return f"{instance['slot_users']}/no limit", letters
@@ -207,28 +209,47 @@ def _instances(answer: Data) -> None:
     if not rows:
         _note("no instances")
         return
-    table(["ID", "TYPE", "ZONE", "SLOTS", "USAGE"], rows)
-    _note(_USERS)
+    headings = ["ID", "TYPE", "ZONE", "SLOTS", "USAGE"]
+    if any(item["state"] == "stopped" for item in answer["instances"]):
+        headings.insert(3, "STATE")
+        for row, item in zip(rows, answer["instances"], strict=True):
+            row.insert(3, item["state"])
+    table(headings, rows)
+    _legend(answer["instances"])
+
+
+def _legend(instances: Iterable[Data]) -> None:
+    has_devices = any(item["gpus"] or item["local_disks"] for item in instances)
+    _note(f"{_USERS}, G GPUs, L local disks" if has_devices else _USERS)
 
 
 def _instance(instance: Data) -> None:
     _anything({**instance, "slots": " ".join(_slots(instance)), "slot_users": ""})
-    _note(_USERS)
+    _legend([instance])
+
+
+def _power_state(instance: Data) -> None:
+    _line(f"instance {instance['id']} is {instance['state']}")
 
 
 def _volumes(answer: Data) -> None:
+    has_types = any("type" in disk for disk in answer["disks"])
     rows = [
         [
             disk["id"],
             disk["tags"].get("csi-volume-name", "-"),
-            f"{disk.get('size_gib', 0)}Gi",
-            disk.get("zone", "-"),
+            str(disk.get("size_bytes") or f"{disk.get('size_gib', 0)}Gi"),
+            *([disk.get("type", "-")] if has_types else []),
+            ",".join([disk.get("zone", "-"), *disk["replica_zones"]]),
             _text(disk["instances"]),
         ]
         for disk in answer["disks"]
     ]
     if rows:
-        table(["ID", "CSI NAME", "SIZE", "ZONE", "ATTACHED TO"], rows)
+        table(
+            ["ID", "CSI NAME", "SIZE", *(["TYPE"] if has_types else []), "ZONE", "ATTACHED TO"],
+            rows,
+        )
     else:
         _note("no volumes")
 
@@ -384,6 +405,9 @@ _VIEWS: Mapping[str, Callable[[Any], None]] = {
     "ListCalls": _calls,
     "ListInstances": _instances,
     "LoadScenario": _loaded,
+    "RebootInstance": _power_state,
+    "StartInstance": _power_state,
+    "StopInstance": _power_state,
     "WaitForCalls": _calls,
     "count": lambda answer: _line(str(answer["count"])),
     "faults": _faults,
