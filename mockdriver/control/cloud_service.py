@@ -268,7 +268,7 @@ class CloudService:
         new = _given(request)
         if "network_interface_count" in new:
             if "network_interfaces" in new:
-                problem = "is given with network_interfaces, allowed: one of both"
+                problem = "cannot be combined with network_interfaces"
                 raise InvalidInput(("network_interface_count",), problem)
             count = new.pop("network_interface_count")
             new["network_interfaces"] = checked(_Count, count, "network_interface_count")
@@ -505,5 +505,5 @@ def _count(request: Any) -> int:
     required(request, "instance")
     count: int = checked(_Count, request.count, "count")
     if request.id and count > 1:
-        raise InvalidInput(("count",), f"{count} is given with id, allowed: one of both")
+        raise InvalidInput(("count",), f"must be 1 when id is set, got {count}")
     return count or 1

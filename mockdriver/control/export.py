@@ -48,12 +48,12 @@ def _file(name: str, present: WorldSnapshot, loaded: LoadedScenario, config: Dri
     }
     mounted = sum(len(part) for state in present.mounts.values() for part in state)
     if mounted:
-        notes.append(f"{mounted} volumes that are staged or published on nodes")
+        notes.append(f"volumes staged or published on nodes ({mounted})")
     comments = [
         f"Exported by mockdriver {mockdriver.__version__} from {loaded.name}.",
-        "Not kept: the numbers of attachments, counters and buckets of the cloud's APIs, the",
-        "order of disks, the record of calls, snapshots and the clock.",
-        *(f"Not kept: {note}." for note in notes),
+        "Not exported: attachment numbers, cloud API counters and rate limit tokens,",
+        "disk order, the journal, state snapshots and the clock.",
+        *(f"Not exported: {note}." for note in notes),
     ]
     return file_text(
         {key: value for key, value in data.items() if value not in ("", {}, [])}, comments
@@ -84,8 +84,8 @@ def _faults(snapshot: Snapshot, notes: list[str]) -> list[dict[str, Any]]:
             data["lifetime"] = format_duration(max(1e-9, state.expires_at - snapshot.taken_at))
         if state.matched or state.acted:
             notes.append(
-                f"that fault {state.fault.name} has matched {state.matched} calls and acted on "
-                f"{state.acted}"
+                f"the counters of fault {state.fault.name} "
+                f"(matched {state.matched}, acted {state.acted})"
             )
         found.append(data)
     return found

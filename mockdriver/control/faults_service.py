@@ -23,7 +23,7 @@ from mockdriver.validation.models import checked
 from mockdriver.validation.proto_json import fill
 
 _Calls = Annotated[int, Field(ge=0, le=MAX_WAITING)]
-_JSON = 'JSON, so a text has quotes of its own: "\\"a\\""'
+_JSON = 'JSON, in which a string needs its own quotes: "\\"a\\""'
 
 
 class FaultsService:
@@ -114,8 +114,8 @@ def _message(state: ActingFault) -> pb.Fault:
 
 def _call(request: pb.ExplainFaultsRequest) -> Call:
     if bool(request.rpc) == bool(request.cloud_api):
-        given = "both are given" if request.rpc else "neither is given"
-        raise InvalidInput(("rpc",), f"{given}, exactly one of rpc and cloud_api is needed")
+        given = "both" if request.rpc else "neither"
+        raise InvalidInput(("rpc",), f"exactly one of rpc and cloud_api is required, got {given}")
     fields = _json(request.request or "{}", "request")
     if request.cloud_api:
         known = CLOUD_FIELDS.get(request.cloud_api)
@@ -123,7 +123,7 @@ def _call(request: pb.ExplainFaultsRequest) -> Call:
             words = unknown_name("cloud API", request.cloud_api, CLOUD_FIELDS)
             raise InvalidInput(("cloud_api",), words)
         if not isinstance(fields, dict) or not fields.keys() <= set(known):
-            allowed = f"a mapping from {', '.join(known)} to texts"
+            allowed = f"a mapping from {', '.join(known)} to strings"
             raise InvalidInput(("request",), not_allowed(request.request, allowed))
         named = {"instance": request.node_id} if request.node_id and "instance" in known else {}
         return cloud_call(request.cloud_api, {**named, **{key: str(fields[key]) for key in fields}})

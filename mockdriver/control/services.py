@@ -64,7 +64,7 @@ class ControlServices:
         """
         method = getattr(self._services.get(service), rpc, None)
         if method is None or rpc not in DESCRIPTORS[service].methods_by_name:
-            raise NoSuchRpc(f"{service}.{rpc} is not served here")
+            raise NoSuchRpc(f"unknown RPC {service}.{rpc}")
         descriptor = DESCRIPTORS[service].methods_by_name[rpc]
         warn_of_unknown_nodes(rpc, request, self._world.cloud)
         if descriptor.server_streaming:
@@ -83,7 +83,7 @@ class ControlServices:
         """Take one of the places; raises TooManyWaiting."""
         with self._lock:
             if self._taken[kind] >= PLACES[kind]:
-                raise TooManyWaiting(f"{PLACES[kind]} calls {kind}, and no more can")
+                raise TooManyWaiting(f"at most {PLACES[kind]} calls can {kind} at the same time")
             self._taken[kind] += 1
         try:
             yield

@@ -27,7 +27,7 @@ from mockdriver.validation.models import checked
 MAX_CLOCK_SECONDS = 100 * 365 * 86_400
 """A hundred years: records tell times, and no calendar goes beyond the year 9999."""
 
-_CLOCK_RANGE = "at most 100 years after the start of this server, in all"
+_CLOCK_RANGE = "a total of at most 100 years since the server started"
 
 
 class StateService:
@@ -57,8 +57,8 @@ class StateService:
         self, request: pb.LoadScenarioRequest, caller: Caller
     ) -> pb.LoadScenarioResponse:
         if bool(request.name) == bool(request.yaml):
-            given = "both are given" if request.name else "neither is given"
-            raise InvalidInput(("name",), f"{given}, exactly one of name and yaml is needed")
+            given = "both" if request.name else "neither"
+            raise InvalidInput(("name",), f"exactly one of name and yaml is required, got {given}")
         loaded = _loaded(request)
         self._world.load(loaded, caller)
         return pb.LoadScenarioResponse(name=loaded.name, warnings=self._warnings(loaded))
@@ -111,7 +111,7 @@ class StateService:
             *map(str, loaded.warnings),
             *config.capabilities.broken_invariants(),
             *(
-                f"the scenario has no instance {node_id!r}, whose Node service is served"
+                f"the scenario must define instance {node_id!r}, which this server serves"
                 for node_id in dict.fromkeys(served)
                 if node_id is not None and node_id not in instances
             ),

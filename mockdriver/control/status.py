@@ -55,6 +55,6 @@ def status_of(error: Exception, rpc: str) -> tuple[grpc.StatusCode, str, str]:
     name = type(error).__name__
     if code is not None:
         return code, name, status.cut(f"{name}: {error}")
-    _log.error("%s failed for a reason that has no code", rpc, exc_info=error)
-    message = f"InternalError: {rpc} failed for a reason that only the log tells"
+    _log.error("%s failed with an unexpected error", rpc, exc_info=error)
+    message = f"InternalError: {rpc} failed unexpectedly; see the server log"
     return Code.INTERNAL, "InternalError", message

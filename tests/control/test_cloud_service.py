@@ -159,7 +159,7 @@ def test_a_made_up_page_token_is_refused(world: SmallWorld, token: str) -> None:
     for rpc in ("Cloud.ListInstances", "Cloud.ListDisks"):
         ((field, problem),) = problems(world, rpc, page_token=token)
         assert field == "page_token"
-        assert "no next_page_token of this server" in problem
+        assert "not a page token from this server" in problem
 
 
 def test_an_instance_has_one_interface_and_the_regions_default_zone(world: SmallWorld) -> None:
@@ -219,7 +219,7 @@ def test_interfaces_come_and_go(world: SmallWorld) -> None:
     assert ids(instance="i-1") == ["i-1-eni-2"]
     assert ids() == ["i-2-eni-1", "i-2-eni-2", "i-3-eni-1", "i-1-eni-2"]
     assert problems(world, "Cloud.AddNetworkInterface", instance="i-1", id="a", count=2) == [
-        ("count", "2 is given with id, allowed: one of both")
+        ("count", "must be 1 when id is set, got 2")
     ]
 
 

@@ -125,7 +125,7 @@ HUGE = "x" * 1_000_000
             {"delay": "5"},
             'delay: "5" is not allowed, allowed: a duration with a unit, such as 50ms',
         ),
-        ({"reply": {"publish_context": "nope"}}, "allowed: JSON, so a text has quotes of its own"),
+        ({"reply": {"publish_context": "nope"}}, "allowed: JSON, in which a string needs"),
         ({"reply": {"publish_context": "[" * 200_000}}, "allowed: JSON"),
         ({"reply": {"publish_context": "[]"}}, "reply.publish_context: a list is not allowed"),
         ({"details": ["x"], "code": "ABORTED"}, 'details[0]: "x" is not allowed, allowed: JSON'),
@@ -168,7 +168,7 @@ def test_explain_takes_a_call_of_the_cloud() -> None:
 @pytest.mark.parametrize(
     ("keys", "problem"),
     [
-        ({}, "rpc: neither is given"),
+        ({}, "rpc: exactly one of rpc and cloud_api"),
         ({"rpc": "Prob"}, 'did you mean "Probe"?'),
         ({"rpc": RPC, "request": "{"}, 'request: "{" is not allowed, allowed: JSON'),
         ({"rpc": RPC, "request": '{"volume": 5}'}, 'no field named "volume"'),

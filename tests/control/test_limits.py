@@ -95,7 +95,7 @@ def test_those_who_wait_leave_threads_for_others(tmp_path: Any) -> None:
         wait_until(lambda: control._taken == PLACES, "all wait")
         code, message, name = world.refused("Journal.WaitForCalls")
         assert (code, name) == ("RESOURCE_EXHAUSTED", "TooManyWaiting")
-        assert message == "TooManyWaiting: 150 calls wait, and no more can"
+        assert message == "TooManyWaiting: at most 150 calls can wait at the same time"
         with pytest.raises(grpc.RpcError, match="TooManyWaiting"):
             next(watch(b""))
         assert world.call("Cloud.Attach", instance="i-1", disk="new").state == "attached"
@@ -110,6 +110,6 @@ def test_a_clock_is_not_moved_beyond_a_hundred_years(tmp_path: Any) -> None:
             world.call("Clock.AdvanceClock", by="8760h")
         code, message, _ = world.refused("Clock.AdvanceClock", by="8760h")
         assert code == "INVALID_ARGUMENT"
-        assert "at most 100 years after the start of this server" in message
+        assert "at most 100 years since the server started" in message
         assert world.call("Journal.CountCalls").count == 0
     assert timestamp(1e12) == "9999-12-31T23:59:59.000Z"  # in a story that waits for that long

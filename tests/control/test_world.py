@@ -345,18 +345,18 @@ def test_the_command_line_keeps_beating_the_scenario(tmp_path: Path) -> None:
         assert refusal.value.code() is grpc.StatusCode.NOT_FOUND
         assert loaded.name == "other"
         assert list(loaded.warnings) == [
-            "the scenario has no instance 'i-1', whose Node service is served"
+            "the scenario must define instance 'i-1', which this server serves"
         ]
 
 
 @pytest.mark.parametrize(
     ("given", "name", "problem"),
     [
-        ({}, "InvalidInput", "name: neither is given, exactly one of name and yaml is needed"),
+        ({}, "InvalidInput", "name: exactly one of name and yaml is required, got neither"),
         (
             {"name": "a", "yaml": "b"},
             "InvalidInput",
-            "name: both are given, exactly one of name and yaml is needed",
+            "name: exactly one of name and yaml is required, got both",
         ),
         ({"name": "/etc/passwd"}, "InvalidInput", 'name: unknown shipped scenario "/etc/passwd"'),
         ({"name": "../scenarios/three-zones.yaml"}, "InvalidInput", "name: unknown shipped"),
@@ -414,8 +414,8 @@ def test_an_export_says_what_it_cannot_keep(mounting: LiveWorld, tmp_path: Path)
         if line.startswith("#")
     ]
     assert comments[-2:] == [
-        "# Not kept: that fault f has matched 1 calls and acted on 1.",
-        "# Not kept: 1 volumes that are staged or published on nodes.",
+        "# Not exported: the counters of fault f (matched 1, acted 1).",
+        "# Not exported: volumes staged or published on nodes (1).",
     ]
 
 

@@ -78,7 +78,7 @@ def _settings(*, of_each: bool) -> list[click.Parameter]:
             ["--endpoint"],
             envvar=None if of_each else ENDPOINT_VARIABLES,
             metavar="ENDPOINT",
-            help="The server's Unix socket, with or without unix://.  "
+            help="Server address: a socket path, unix://PATH or tcp://HOST:PORT.  "
             f"[default: {DEFAULT_ENDPOINT}]",
         ),
     ]
