@@ -121,12 +121,12 @@ def test_a_server_without_a_health_service_is_told_at_once(folder: Path) -> None
 
         other.stop(None).wait()
     assert done.exit_code == 1
-    assert done.stderr.endswith("not ready: the server has no gRPC health service
-")
+    assert done.stderr.endswith("not ready: the server has no gRPC health service\n")
 
 
 @pytest.mark.parametrize(
-    ("is_there", "problem"), [(False, "the socket does not exist"), (True, "the server does not respond")]
+    ("is_there", "problem"),
+    [(False, "the socket does not exist"), (True, "the server does not respond")],
 )
 def test_a_server_that_never_comes_is_told_when_the_time_is_over(
     folder: Path, is_there: bool, problem: str

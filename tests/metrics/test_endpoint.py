@@ -94,8 +94,8 @@ def test_without_the_extra_it_is_told_what_to_install(extra: str, package: str) 
 
     assert done.returncode == 1
     assert done.stderr == (
-        (f"Error: --{extra} requires the {extra} extra; install it with pip install " f"'mockdriver[{extra}]'
-")
+        f"Error: --{extra} requires the {extra} extra; install it with pip install "
+        f"'mockdriver[{extra}]'\n"
     )
 
 

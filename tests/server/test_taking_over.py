@@ -100,8 +100,8 @@ def test_a_path_in_use_is_refused_and_the_first_server_goes_on(serve: Serve) -> 
 
     assert second.exit_code() == 1
     assert second.log() == (
-        (f"Error: endpoint '{first.path}': the socket is in use by another process; stop it " "or choose another path
-")
+        f"Error: endpoint '{first.path}': the socket is in use by another process; stop it "
+        "or choose another path\n"
     )
     assert answers(first.path)
     assert first.stop() == 0
