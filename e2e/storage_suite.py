@@ -1,8 +1,7 @@
-"""Kubernetes' own tests of storage drivers: `python -m e2e.storage_suite`, `make storage-suite`.
+"""Run Kubernetes' external storage tests against the shipped manifests, on real nodes.
 
-They run on real nodes, in a cluster as the other end-to-end tests have it, and are told of the
-driver by testdriver.yaml. The exit code tells whether all have passed that it does not skip.
-Options that are not listed here are ginkgo's, such as --procs=4, --seed=7 or --label-filter.
+testdriver.yaml declares the driver's capabilities. Options that are not listed here go to ginkgo,
+such as --procs=4, --seed=7 or --label-filter.
 """
 
 from __future__ import annotations
@@ -17,24 +16,22 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from e2e.cluster.bench import Bench
 from e2e.cluster.cluster import Cluster, running_cluster
+from e2e.cluster.installation import DRIVER_NAME, Installation
 from e2e.cluster.processes import EndedEarly
 from e2e.cluster.programs import NoSuchProgram, Programs
 from e2e.cluster.run_folder import run_folder
 from e2e.cluster.signals import interrupt_at_ending_signals
 from e2e.cluster.waiting import NotSeen
-from e2e.objects.kinds import ATTRIBUTES_CLASS
-from e2e.objects.volumes import csi_driver, storage_class
 from tools.real_node import what_is_missing
 
 TEST_DRIVER = Path(__file__).with_name("testdriver.yaml")
-DRIVER, CLASS = "mock.csi.example.com", "mock"
-"""The names that the file above has."""
+COMPONENTS = ("kep-6011", "snapshots", "shared-data", "volume-attributes")
 
 SCENARIO = """
 scenario: storage-suite
-about: Two machines in one zone, one in another. A test fills one up, so they are small.
+about: Two nodes in one zone and one in another. They are small because a test fills one.
+driver: {size_unit_bytes: 1}
 cloud:
   zones: [a, b]
   instance_types: {t: {slots: 16}}
@@ -45,22 +42,11 @@ cloud:
 """
 NODES = ("i-1", "i-2", "i-3")
 
-_AT_ONCE = ("--kube-api-qps=100", "--kube-api-burst=200")
-SIDECARS = {
-    "csi-attacher": _AT_ONCE,
-    "csi-provisioner": (
-        *_AT_ONCE,
-        *("--enable-capacity", "--capacity-ownerref-level=-1", "--capacity-poll-interval=5s"),
-        # By default one object a second: pods would wait for their new class.
-        *("--kube-api-capacity-qps=100", "--kube-api-capacity-burst=200"),
-    ),
-    "csi-resizer": _AT_ONCE,
-    "csi-snapshotter": _AT_ONCE,
-}
+_API_RATE_LIMITS = ("--kube-api-qps=100", "--kube-api-burst=200")
 
 LEFT_OUT = (
     r"\[Feature:(SELinux|snapshotmetadata|Windows)|\[Disruptive\]"
-    "|any volume data source|data consistency after restore"
+    "|any volume data source"
 )
 """The reasons are in docs/real-kubernetes.md."""
 
@@ -82,20 +68,22 @@ def main(arguments: list[str]) -> int:
         prog="python -m e2e.storage_suite", description=__doc__, allow_abbrev=False
     )
     parser.add_argument(
-        "--focus", default=".", metavar="REGEX", help="tests with this in their name"
+        "--focus", default=".", metavar="REGEX", help="run only tests whose name matches"
     )
-    parser.add_argument("--skip", default=LEFT_OUT, metavar="REGEX", help="but not with this")
+    parser.add_argument(
+        "--skip", default=LEFT_OUT, metavar="REGEX", help="skip tests whose name matches"
+    )
     parser.add_argument(
         "--testdriver",
         default=TEST_DRIVER,
         metavar="FILE",
-        help="in the place of testdriver.yaml; the driver and its classes have the same names",
+        help="replaces testdriver.yaml; keep the names of the driver and its classes",
     )
     given, of_ginkgo = parser.parse_known_args(arguments)
     interrupt_at_ending_signals()
     missing = what_is_missing()
     if missing is not None:
-        print(f"storage_suite: there can be no real node: {missing}", file=sys.stderr)
+        print(f"storage_suite: cannot start real nodes: {missing}", file=sys.stderr)
         return 1
     try:
         with run_folder() as folder:
@@ -103,11 +91,15 @@ def main(arguments: list[str]) -> int:
             try:
                 with (
                     running_cluster(folder, Programs.from_environment()) as cluster,
-                    cluster.bench("suite", driver_name=DRIVER) as bench,
+                    cluster.bench("suite", driver_name=DRIVER_NAME) as bench,
                 ):
-                    cluster.start_snapshot_controller(_AT_ONCE)
-                    _start(bench)
+                    cluster.start_snapshot_controller(_API_RATE_LIMITS)
+                    bench.start_standard_nodes(NODES)
+                    installation = Installation(cluster, bench, COMPONENTS, SCENARIO)
+                    installation.apply()
                     results = _run(cluster, folder.logs, given, of_ginkgo)
+                    rules = installation.ctl("verify")
+                    print(f"mockdriver ctl verify:\n{rules.stdout}{rules.stderr}", flush=True)
             finally:
                 print(f"logs of all programs: {folder.move_logs()}", flush=True)
     except (EndedEarly, NotSeen, NoSuchProgram) as problem:
@@ -119,21 +111,6 @@ def main(arguments: list[str]) -> int:
     print(_summary(results))
     states = {result.state for result in results}
     return 0 if "passed" in states <= {"passed", "skipped"} else 1
-
-
-def _start(bench: Bench) -> None:
-    """Start the driver on nodes of its own, with all that belongs to it."""
-    scenario = bench.folder / "scenario.yaml"
-    scenario.write_text(SCENARIO, encoding="utf-8")
-    bench.start_real_nodes(NODES)
-    bench.start_driver(scenario)
-    for name, flags in SIDECARS.items():
-        bench.start_sidecar(name, flags)
-    bench.namespace.create(csi_driver(DRIVER, storageCapacity=True))
-    bench.namespace.create(storage_class(CLASS, driver=DRIVER))
-    bench.namespace.create(
-        ATTRIBUTES_CLASS.manifest(CLASS, driverName=DRIVER, parameters={"iops": "3000"})
-    )
 
 
 def _run(
