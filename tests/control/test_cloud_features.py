@@ -1,0 +1,95 @@
+"""Power states, disk types and providers in the control API, exports and state files."""
+
+import pytest
+
+from mockdriver.cloud.errors import DiskTypeInUse, DiskTypeNotFound, InstanceNotRunning
+from mockdriver.testing import start
+from tests.driver.scenario_driver import ScenarioDriver
+from tests.driver.small_driver import capability, of
+
+
+@pytest.mark.parametrize("rpcs", [["RebootInstance"], ["StopInstance", "StartInstance"]])
+def test_power_cycle_drops_mounts_and_keeps_attachments(tmp_path, rpcs):
+    driver, target = ScenarioDriver(instances=[{"published": ["v"]}]), tmp_path / "target"
+    stage = {
+        "volume_id": "v",
+        "staging_target_path": str(tmp_path),
+        "volume_capability": capability(),
+    }
+    for _ in range(2):
+        of(driver.ask("NodeStageVolume", **stage))
+        of(driver.ask("NodePublishVolume", target_path=str(target), **stage))
+        for rpc in rpcs:
+            driver.control(rpc, id="i-1")
+        assert not target.exists()
+        assert driver.listed() == ["v"]
+        unstaged = driver.ask("NodePublishVolume", target_path=str(target), **stage)
+        assert unstaged.code == "FAILED_PRECONDITION"
+
+
+def test_stopped_instance_has_no_node_plugin():
+    driver = ScenarioDriver(instances=[{"state": "stopped"}], disks=[{"id": "v"}])
+    assert driver.ask("NodeGetCapabilities").code == "UNAVAILABLE"
+    assert driver.publish("v").code == "OK"
+    with pytest.raises(InstanceNotRunning):
+        driver.control("RebootInstance", id="i-1")
+
+
+def test_disk_type_cannot_be_removed_while_in_use():
+    driver = ScenarioDriver()
+    driver.control("AddDiskType", name="ssd")
+    driver.control("AddDisk", id="d", type="ssd")
+    driver.control("ChangeCloudSettings", default_disk_type="ssd")
+    with pytest.raises(DiskTypeInUse, match="'default_disk_type', 'd'"):
+        driver.control("RemoveDiskType", name="ssd")
+    driver.control("ChangeDisk", id="d", type="")
+    driver.control("ChangeCloudSettings", default_disk_type="")
+    driver.control("RemoveDiskType", name="ssd")
+    with pytest.raises(DiskTypeNotFound):
+        driver.control("ChangeDisk", id="d", type="ssd")
+
+
+def everything(mock):
+    lists = ("Zones", "InstanceTypes", "DiskTypes", "Instances", "DiskSnapshots")
+    responses = [getattr(mock.cloud, f"List{name}")() for name in lists]
+    for instance in responses[3].instances:
+        for attachment in instance.attachments:
+            attachment.ClearField("number")
+    return (
+        responses,
+        {disk.id: disk for disk in mock.cloud.ListDisks().disks},
+        [api.quota for api in mock.cloud.ListApis().apis],
+        mock.cloud.GetCloud(),
+        mock.cloud.GetCloudSettings(),
+        mock.csi.controller.GetCapacity(),
+    )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("provider", ["gcp", "azure"])
+def test_features_survive_a_restart_and_an_export(tmp_path, provider):
+    scenario = {
+        "scenario": "features",
+        "driver": {"size_unit_bytes": 1, "error_mapping": provider},
+        "cloud": {
+            "provider": provider,
+            "provider_rate_limits": True,
+            "instances": [{"count": 3}, {"id": "bare", "boot_disk": None}],
+        },
+    }
+    with start(scenario, serve_options=["--state", str(tmp_path / "state.db")]) as mock:
+        cloud = mock.cloud
+        type_ = cloud.ListInstanceTypes().instance_types[0].name
+        cloud.AddDiskType(name="new", topology={"fast": "true"})
+        cloud.ChangeDiskType(name="new", replicas=2)
+        cloud.ChangeInstanceType(name=type_, no_slots=True, gpus=1, disk_types={"new": 1})
+        cloud.ChangeCloudSettings(read_lag="3s", default_disk_type="", no_regional_parameters=True)
+        cloud.AddDisk(id="d", type="new", size_bytes=7, replica_zones=["far"])
+        cloud.AddDiskSnapshot(id="s", disk="d")
+        cloud.AddInstance(id="n", type=type_, zone="far", topology={"rack": "1"}, published=["d"])
+        cloud.StopInstance(id="n")
+        before = everything(mock)
+        mock.restart()
+        assert everything(mock) == before
+        mock.control.state.LoadScenario(yaml=mock.control.state.ExportScenario().yaml)
+        assert everything(mock) == before

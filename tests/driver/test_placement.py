@@ -1,0 +1,106 @@
+"""Disk types, regional disks and extra topology keys."""
+
+import pytest
+
+from tests.driver.scenario_driver import ScenarioDriver
+from tests.driver.small_driver import GIB, in_zone, of, topology
+
+ZONE_KEY = "topology.mock.csi.example.com/zone"
+
+
+def three_zones(driver=None):
+    return ScenarioDriver(
+        driver,
+        capacity_gib=30,
+        disk_types={"hdd": {}, "ssd": {}, "mirror": {"replicas": 2}},
+        instance_types={"t": {"disk_types": {"hdd": 2, "ssd": 1}}},
+        instances=[{"id": z, "zone": z, "topology": {"example.com/Rack": f"r-{z}"}} for z in "abc"],
+    )
+
+
+def create(driver, name, type_, *zones):
+    return driver.create(
+        name, parameters={"type": type_}, accessibility_requirements=in_zone(*zones)
+    )
+
+
+def zones_of(answer):
+    return "".join(item.segments[ZONE_KEY] for item in of(answer).volume.accessible_topology)
+
+
+def test_parameters_are_opaque_without_disk_types():
+    assert create(ScenarioDriver(), "v", "anything").code == "OK"
+    assert create(three_zones(), "v", "anything").code == "INVALID_ARGUMENT"
+    assert three_zones().ask("GetCapacity", parameters={"Type": "x"}).code == "INVALID_ARGUMENT"
+
+
+def test_each_disk_type_has_its_own_limit():
+    driver = three_zones()
+    driver.control("ChangeInstance", id="a", type="t")
+    types = ["ssd", "ssd", "hdd"]
+    ids = [of(create(driver, f"v{n}", type_)).volume.volume_id for n, type_ in enumerate(types)]
+    assert [driver.publish(id, "a").code for id in ids] == ["OK", "RESOURCE_EXHAUSTED", "OK"]
+    driver.control("ChangeInstanceType", name="t", disk_types={"hdd": 2})
+    assert driver.publish(ids[1], "a").code == "INVALID_ARGUMENT"
+    driver.control("ChangeInstanceType", name="t", no_disk_types=True)
+    assert driver.publish(ids[1], "a").code == "OK"
+
+
+@pytest.mark.parametrize(("wanted", "zones"), [("cba", "cb"), ("c", "ca"), ("", "ab")])
+def test_regional_disk_attaches_in_each_of_its_zones(wanted, zones):
+    driver = three_zones()
+    created = create(driver, "v", "mirror", *wanted)
+    assert zones_of(created) == zones == zones_of(create(driver, "v", "mirror", zones[1]))
+    id = of(created).volume.volume_id
+    for zone in "abc":
+        free = of(driver.ask("GetCapacity", accessible_topology=topology(zone))).available_capacity
+        assert free == (20 if zone in zones else 30) * GIB
+        assert driver.control("ListDisks", zone=zone).total == (zone in zones)
+        assert driver.publish(id, zone).ok == (zone in zones)
+        of(driver.unpublish(id, zone))
+
+
+def test_regional_disk_skips_a_full_zone_only_within_the_requirement():
+    driver = three_zones()
+    driver.control("AddDisk", id="filler", zone="b", size_gib=30)
+    assert create(driver, "v", "mirror", "a", "b").code == "RESOURCE_EXHAUSTED"
+    assert zones_of(create(driver, "v", "mirror", "a", "b", "c")) == "ac"
+
+
+def test_gcp_selects_regional_disks_with_a_second_parameter():
+    parameters = {"type": "pd-ssd", "replication-type": "regional-pd"}
+    volume = of(ScenarioDriver(provider="gcp").create("v", parameters=parameters)).volume
+    assert len(volume.accessible_topology) == 2
+    assert "/regions/us-central1/" in volume.volume_id
+    one_zone = ScenarioDriver(provider="gcp", zones=["a"])
+    assert one_zone.create("v", parameters=parameters).code == "RESOURCE_EXHAUSTED"
+
+
+def test_extra_keys_are_reported_and_accepted():
+    driver = three_zones()
+    reported = driver.controller_info("b").accessible_topology
+    assert reported == driver.node_info("b").accessible_topology
+    assert reported.segments["example.com/Rack"] == "r-b"
+    assert (
+        of(driver.ask("GetCapacity", accessible_topology=reported)).available_capacity == 30 * GIB
+    )
+
+    def require(name, segments):
+        return driver.create(
+            name, accessibility_requirements={"requisite": [{"segments": segments}]}
+        )
+
+    assert zones_of(require("v", dict(reported.segments))) == "b"
+    assert zones_of(require("w", {"example.com/Rack": "r-c"})) == "c"
+    assert require("x", {"example.com/Rack": "none"}).code == "RESOURCE_EXHAUSTED"
+    assert require("x", {ZONE_KEY: "a", "example.com/row": "1"}).code == "INVALID_ARGUMENT"
+
+
+def test_zones_restrict_nothing_without_the_topology_capability():
+    driver = three_zones({"capabilities": {"plugin": {"VOLUME_ACCESSIBILITY_CONSTRAINTS": False}}})
+    driver.control("AddDiskSnapshot", id="s", disk="gone", size_gib=30, zones=["c"])
+    for name in "uvw":  # each one fills a zone
+        created = driver.create(name, volume_content_source={"snapshot": {"snapshot_id": "s"}})
+        of(driver.publish(of(created).volume.volume_id, "b"))
+    assert len(driver.listed("b")) == 3
+    assert not driver.node_info("b").HasField("accessible_topology")

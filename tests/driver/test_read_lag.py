@@ -1,0 +1,74 @@
+"""Eventually consistent reads."""
+
+import random
+
+import pytest
+
+from mockdriver.cloud import Caller
+from tests.driver.scenario_driver import ScenarioDriver
+from tests.driver.small_driver import of
+
+
+def lagging(**cloud):
+    return ScenarioDriver(read_lag="10s", instances=[{"published": ["v"]}], **cloud)
+
+
+def advance(driver, seconds):
+    runtime = driver.world.runtime
+    Caller(runtime).sleep_until(runtime.now() + seconds)
+
+
+def cloud_view(driver):
+    (view,) = driver.world.cloud.api.describe_instances(["i-1"], Caller(driver.world.runtime))
+    return [item.disk for item in view.attachments]
+
+
+@pytest.mark.parametrize("node", ["i-1", ""])
+@pytest.mark.parametrize("already_detached", [False, True])
+def test_unpublished_volume_stays_hidden_across_a_driver_restart(node, already_detached):
+    driver = lagging()
+    if already_detached:
+        driver.control("Detach", instance="i-1", disk="v")
+    of(driver.unpublish("v", node))
+    driver.control("State.RestartDriver")
+    assert (cloud_view(driver), driver.listed()) == (["v"], [])
+    driver.control("State.Reset", parts=["cloud"])
+    assert driver.listed() == ["v"]
+
+
+def test_slow_stale_response_does_not_outlive_the_record_of_the_write():
+    driver = lagging()
+    of(driver.unpublish("v"))
+    fault = {"cloud_api": "describe_instances", "when": "after", "delay": "15s"}
+    driver.control("Faults.CreateFault", fault=fault)
+    assert driver.listed() == []
+
+
+def test_lag_counts_from_the_end_of_a_transition():
+    driver = lagging(transitions={"detach": "5s"})
+    driver.control("Detach", instance="i-1", disk="v")
+    advance(driver, 14)
+    assert driver.listed() == ["v"]
+    advance(driver, 1)
+    assert driver.listed() == []
+
+
+def test_changing_the_lag_makes_past_changes_visible():
+    driver = lagging()
+    driver.control("Attach", instance="i-1", disk="manual")
+    assert driver.listed() == ["v"]
+    assert driver.control("ChangeCloudSettings", read_lag="20s").read_lag == "20s"
+    assert driver.listed() == ["v", "manual"]
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_driver_is_current_while_the_cloud_is_ten_seconds_behind(seed):
+    driver, chance = lagging(disks=[{"id": "w"}, {"id": "x"}]), random.Random(seed)
+    history = [{"v"}] * 10
+    for _ in range(100):
+        volume = chance.choice("vwx")
+        of(driver.unpublish(volume) if volume in history[-1] else driver.publish(volume))
+        history.append(history[-1] ^ {volume})
+        assert sorted(driver.listed()) == sorted(history[-1])
+        assert sorted(cloud_view(driver)) == sorted(history[-11])
+        advance(driver, 1)
