@@ -55,11 +55,14 @@ NAMES: Mapping[str, str] = {
     "client.Faults": "client.faults.Faults",
     "client.State": "client.control_client.State",
     "client.Watch": "client.deprecated.Watch",
+    "control.errors.SnapshotNotFound": "state.world.SnapshotNotFound",
+    "control.errors.TooManySnapshots": "state.world.TooManySnapshots",
     "control.v1.cloud_pb2.AddDiskRequest": "control.v1.cloud_pb2.Disk",
     "control.v1.cloud_pb2.AddInstanceRequest": "control.v1.cloud_pb2.Instance",
     "control.v1.cloud_pb2.ChangeDiskRequest": "control.v1.cloud_pb2.Disk",
     "control.v1.cloud_pb2.ChangeInstanceRequest": "control.v1.cloud_pb2.Instance",
     "control.v1.cloud_pb2.ChangeInstanceTypeRequest": "control.v1.cloud_pb2.InstanceType",
+    "scenario.fault_model.message_of": "control.fault_message.message_of",
     "testing.CallsSeen": "testing.Calls",
     "testing.calls_seen.CallsSeen": "testing.Calls",
 }
@@ -67,6 +70,11 @@ NAMES: Mapping[str, str] = {
 
 REMOVED: Mapping[str, str] = {
     "client.Connection": "ControlClient(endpoint) and its channel attribute",
+    "control.record_json": "pydantic.TypeAdapter",
+    "driver.mounts.bound_files": "serve --node-mounts bind",
+    "driver.mounts.files": "mockdriver.driver.mounts.targets and .contents",
+    "driver.notes": "mockdriver.driver.co_rules",
+    "server.answers": "mockdriver.server.router",
     "testing.running": "the Driver objects that start() returns",
 }
 """Modules and names that cannot be forwarded, with their replacements."""

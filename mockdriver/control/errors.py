@@ -1,13 +1,14 @@
-"""What the control API itself refuses, as typed errors; the cloud and the driver have their own.
-
-A request that makes no sense is InvalidInput, of `scenario.mistakes`.
-"""
+"""Errors of the control API. Invalid requests raise `validation.mistakes.InvalidInput`."""
 
 from __future__ import annotations
 
+from mockdriver.deprecated import forward_names
+
+forward_names(globals())
+
 
 class ControlError(Exception):
-    """Base of what the control API refuses."""
+    """The base class of control API errors."""
 
 
 class NoSuchRpc(ControlError):
@@ -15,20 +16,20 @@ class NoSuchRpc(ControlError):
 
 
 class TooManyWaiting(ControlError):
-    """So many calls wait or watch that one more could keep others from being answered."""
+    """Too many calls are waiting or streaming, and another could starve other requests."""
 
 
 class AttachmentGone(ControlError):
-    """Somebody detached the disk while this call waited for it."""
+    """The disk was detached while the call waited for the attachment."""
 
 
 class CallNotFound(ControlError):
-    """The record has no call of this number: it is forgotten, or is still to come."""
+    """The journal has no call with this sequence number."""
 
 
 class ScenarioRefused(ControlError):
-    """A scenario with mistakes cannot be loaded; the text tells all of them."""
+    """The scenario is invalid. The message lists the validation errors."""
 
 
 class StateNotSayable(ControlError):
-    """The state is more than a scenario file can say, or has what none can say."""
+    """The current state cannot be represented as a scenario file."""

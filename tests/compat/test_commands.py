@@ -9,6 +9,7 @@ from click.testing import CliRunner
 
 from mockdriver.cli import main
 from mockdriver.cli.ctl import deprecated
+from mockdriver.testing import start
 from tests.cli.ctl.running import ctl
 from tests.compat.surface import differences
 
@@ -16,15 +17,21 @@ RELEASE = Path(__file__).parent / "ae3c9b1"
 SURFACE = json.loads((RELEASE / "surface.json").read_text())
 
 
-def test_recorded_session_gives_the_same_results(mockdriver):
+@pytest.fixture
+def new_driver():
+    """A process that no test has used, because a reset does not restart attachment numbers."""
+    with start() as driver:
+        yield driver
+
+
+def test_recorded_session_gives_the_same_results(new_driver):
     """The recording omits times, prose and the differences that docs/upgrading.md lists."""
-    mockdriver.load("kep-6011-example")  # Drops the snapshot that the fixture keeps.
-    mockdriver.csi.identity.Probe()
-    mockdriver.csi.controller.ControllerGetNodeInfo(node_id="i-worker-2")
+    new_driver.csi.identity.Probe()
+    new_driver.csi.controller.ControllerGetNodeInfo(node_id="i-worker-2")
     changed = []
     for recorded in map(json.loads, (RELEASE / "ctl.jsonl").read_text().splitlines()):
         command = recorded["command"]
-        done = ctl(*shlex.split(command), "-o", "json", "--endpoint", mockdriver.endpoint)
+        done = ctl(*shlex.split(command), "-o", "json", "--endpoint", new_driver.endpoint)
 
         assert done.exit_code == recorded["exit_code"], done.stderr
         assert done.stderr.startswith("warning: this syntax is deprecated; use: "), command
