@@ -36,7 +36,7 @@ def scenario_source(scenario: Scenario, folder: Path | None = None) -> ScenarioS
     """Return what is meant by `scenario`; paths of files are relative to `folder`.
 
     A text is a scenario if it has several lines or begins with a bracket, a file if it has a slash
-    or ends with .yaml or .yml, else a name. Raises OSError for a file that cannot be read, and
+    or ends with .yaml, .yml or .json, else a name. Raises OSError for an unreadable file, and
     TypeError for a value that no scenario can hold.
     """
     if isinstance(scenario, Mapping):
@@ -45,7 +45,7 @@ def scenario_source(scenario: Scenario, folder: Path | None = None) -> ScenarioS
     if isinstance(scenario, str):
         if "\n" in scenario or scenario.lstrip().startswith(("{", "scenario:")):
             return ScenarioSource(yaml=scenario)
-        if "/" not in scenario and not scenario.endswith((".yaml", ".yml")):
+        if "/" not in scenario and not scenario.endswith((".yaml", ".yml", ".json")):
             return ScenarioSource(name=scenario)
     if not isinstance(scenario, str | Path):
         raise TypeError(f"invalid scenario {scenario!r}; expected a name, a path, YAML or a dict")

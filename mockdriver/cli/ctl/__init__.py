@@ -12,7 +12,7 @@ import shlex
 import sys
 from collections.abc import Callable, Iterable, Sequence
 from inspect import cleandoc
-from pathlib import Path
+from os.path import isfile
 from typing import Any
 
 import click
@@ -21,13 +21,12 @@ from mockdriver.cli.ctl import deprecated, requests, views
 from mockdriver.cli.ctl.session import (
     ENDPOINT_VARIABLES,
     REFUSED,
-    USAGE,
-    Failed,
     Session,
     connected,
     setting,
 )
 from mockdriver.endpoint import DEFAULT_ENDPOINT
+from mockdriver.scenario.document.source import read_text
 from mockdriver.validation.mistakes import printable, unknown_name
 
 Words = Sequence[str]
@@ -398,18 +397,14 @@ def load(session: Session, words: Words) -> None:
     """Load a scenario, replacing all state.
 
     FILE is a path, `-` for standard input, or the name of a shipped scenario. It is treated as a
-    path if that file exists, or if it contains a slash or ends in .yaml or .yml.
+    path if that file exists, or if it contains a slash or ends in .yaml, .yml or .json.
     """
     if len(words) != 1:
         raise click.UsageError("expected one argument: a file or the name of a shipped scenario")
     [name] = words
     data = {"name": name}
-    try:
-        if name == "-" or "/" in name or name.endswith((".yaml", ".yml")) or Path(name).is_file():
-            with click.open_file(name, encoding="utf-8-sig") as file:
-                data = {"yaml": file.read()}
-    except (OSError, ValueError) as error:
-        raise Failed(f"{name}: {error}", USAGE) from None
+    if name == "-" or "/" in name or name.endswith((".yaml", ".yml", ".json")) or isfile(name):  # noqa: PTH113 - Path raises for long names
+        data = {"yaml": read_text(name, name)}
     _call(session, "LoadScenario", [json.dumps(data)])
 
 

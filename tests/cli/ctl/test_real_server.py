@@ -163,6 +163,13 @@ def test_a_scenario_is_loaded_exported_and_loaded_again(server: Serving, tmp_pat
     at(server, "load", "kep-6011-example")
 
 
+def test_load_reads_utf_16(server, tmp_path):
+    file = tmp_path / "exported.yaml"
+    file.write_text(at(server, "export").stdout, encoding="utf-16")
+
+    assert at(server, "load", str(file)).lines == ["loaded scenario kep-6011-example"]
+
+
 def test_mistakes_of_a_scenario_are_told_line_by_line(server: Serving, tmp_path: Path) -> None:
     broken = tmp_path / "broken.yaml"
     broken.write_text("scenario: x\nclod: {}\ncloud: {regin: y}\n", encoding="utf-8")

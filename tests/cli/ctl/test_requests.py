@@ -138,6 +138,7 @@ def test_a_command_asks_one_rpc(
         ("call AddDisk d tags=3", "expected a JSON object"),
         ("hold", "missing argument RPC"),
         ("load", "expected one argument"),
+        ("load none.json", "No such file"),
         ("load nowhere/none.yaml", "No such file"),
     ],
 )
@@ -211,7 +212,7 @@ def cloud(fake: FakeControl) -> FakeControl:
             ["volume_capabilities.access_mode.mode=MULTI_NODE_SINGLE_WRITER"],
         ),
         ("load", "three", ["three-zones"]),
-        ("call AddDisk d", "size", ["size_gib=", "size_gib=..."]),
+        ("call AddDisk d", "size_g", ["size_gib=", "size_gib=..."]),
         ("call AddDisk d", "z", ["zone=", "zone=..."]),
         ("call Attach", "d", ["disk=", "disk=vol-1"]),
         ("call Frob", "x", []),
