@@ -108,4 +108,4 @@ class Caller:
 
     def raise_if_gone(self) -> None:
         if self.gone:
-            raise self._reason or CallerGone("the caller has left")
+            raise self._reason or CallerGone("the request was canceled or timed out")

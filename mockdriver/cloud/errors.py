@@ -57,22 +57,22 @@ class InstanceNotFound(CloudError):
     """One or more ids are unknown; a whole batch fails for one of them."""
 
     ids: Sequence[str]
-    text = "no instance has the id {ids}"
+    text = "instance {ids} does not exist"
 
 
 class DiskNotFound(CloudError):
     ids: Sequence[str]
-    text = "no disk has the id {ids}"
+    text = "disk {ids} does not exist"
 
 
 class DiskSnapshotNotFound(CloudError):
     id: str
-    text = "no snapshot has the id {id}"
+    text = "snapshot {id} does not exist"
 
 
 class InstanceTypeNotFound(CloudError):
     name: str
-    text = "no instance type has the name {name}"
+    text = "instance type {name} does not exist"
 
 
 class DiskTypeNotFound(CloudError):
@@ -86,19 +86,19 @@ class NetworkInterfaceNotFound(CloudError):
     instance: str
     wanted: int | str
     present: int
-    text = "instance {instance} has {present} network interfaces, cannot remove {wanted}"
+    text = "cannot remove {wanted} from the {present} network interfaces of instance {instance}"
 
 
 class ZoneNotFound(CloudError):
     zone: str
     zones: Sequence[str]
-    text = "no zone {zone}, there are: {zones:s}"
+    text = "zone {zone} does not exist; the zones are {zones:s}"
 
 
 class AlreadyExists(CloudError):
     kind: str
     id: str
-    text = "{kind:s} {id} exists already"
+    text = "{kind:s} {id} already exists"
 
 
 class NotAttached(CloudError):
@@ -111,7 +111,7 @@ class AlreadyAttached(CloudError):
     """The disk is attached to this very instance."""
 
     attachment: Attachment
-    text = "disk {attachment.disk} is attached to instance {attachment.instance} already"
+    text = "disk {attachment.disk} is already attached to instance {attachment.instance}"
 
 
 class TransitionUnderWay(CloudError):
@@ -133,7 +133,9 @@ class TooManyAttachments(CloudError):
     disk: str
     max_attachments: int
     instances: Sequence[str]
-    text = "disk {disk} can have {max_attachments} attachments at once and has them, to {instances}"
+    text = (
+        "disk {disk} has reached max_attachments ({max_attachments}); it is attached to {instances}"
+    )
 
 
 class ZoneMismatch(CloudError):
@@ -141,14 +143,14 @@ class ZoneMismatch(CloudError):
     disk_zone: str
     instance: str
     instance_zone: str
-    text = "disk {disk} is in zone {disk_zone}, instance {instance} in zone {instance_zone}"
+    text = "disk {disk} is in zone {disk_zone}, but instance {instance} is in zone {instance_zone}"
 
 
 class SlotsExhausted(CloudError):
     instance: str
     slots: int
     users: int
-    text = "instance {instance} has {slots} slots and {users} slot users"
+    text = "instance {instance} has no free slot ({users} of {slots} in use)"
 
 
 class DiskTypeNotSupported(CloudError):
@@ -190,13 +192,13 @@ class DiskInUse(CloudError):
 class ZoneInUse(CloudError):
     zone: str
     users: int
-    text = "zone {zone} has {users} instances and disks in it"
+    text = "zone {zone} still contains instances or disks ({users} in total)"
 
 
 class InstanceTypeInUse(CloudError):
     name: str
     users: int
-    text = "instance type {name} is that of {users} instances"
+    text = "instance type {name} is still used by instances ({users} in total)"
 
 
 class DiskSizeNotAllowed(CloudError):
@@ -210,12 +212,12 @@ class ZoneFull(CloudError):
     zone: str
     size_gib: Gib
     available_gib: Gib
-    text = "zone {zone} has {available_gib:size} left, too little for {size_gib:size}"
+    text = "zone {zone} has {available_gib:size} free, but {size_gib:size} is needed"
 
 
 class DiskSnapshotNotReady(CloudError):
     id: str
-    text = "snapshot {id} is not ready to make a disk of"
+    text = "snapshot {id} is not ready to use"
 
 
 class DiskSnapshotElsewhere(CloudError):
@@ -224,19 +226,19 @@ class DiskSnapshotElsewhere(CloudError):
     id: str
     zones: Sequence[str]
     zone: str
-    text = "disks can be made of snapshot {id} in {zones}, not in zone {zone}"
+    text = "snapshot {id} cannot be restored in zone {zone}, only in {zones}"
 
 
 class Throttled(CloudError):
     api: str
-    text = "request limit of {api:s} exceeded"
+    text = "the rate limit of {api:s} was exceeded"
 
 
 class TooManyIds(CloudError):
     api: str
     given: int
     max_ids: int
-    text = "{api:s} takes {max_ids} ids a call, got {given}"
+    text = "{api:s} accepts at most {max_ids} IDs per call, but received {given}"
 
 
 class ChangeNotKept(CloudError):

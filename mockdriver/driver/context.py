@@ -99,6 +99,7 @@ class DriverContext:
         return self.topology(instance.zone, {**type_.topology, **instance.topology})
 
     def require_running(self, node_id: str | None) -> None:
+        """Raise NodeStopped if the node's instance is stopped."""
         instance = self.cloud.look(lambda store: store.instances.get(node_id or ""))
         if instance is not None and instance.state is InstanceState.STOPPED:
             raise NodeStopped(

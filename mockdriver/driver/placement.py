@@ -36,12 +36,14 @@ def accessible(
 
 
 def with_replicas(
-    wanted: Sequence[str], zones: Sequence[str], replicas: int
+    context: DriverContext, wanted: Sequence[str], replicas: int
 ) -> tuple[list[str], int]:
     """Return the candidate zones of a regional disk, and how many of them it needs.
 
     CSI lets the plugin add zones of its own only if fewer are requisite than the disk needs.
     """
+    with context.cloud.core as store:  # prefer zones that are in use
+        zones = sorted((zone.name for zone in store.zones), key=lambda z: not store.zone_users(z))
     if len(zones) < MIN_REGIONAL_ZONES:
         raise NoAccessibleZone("a regional disk needs at least two zones; add one to cloud.zones")
     count = min(replicas, len(zones))

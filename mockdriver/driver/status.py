@@ -83,7 +83,9 @@ _log = logging.getLogger("mockdriver.driver")
 def codes_of(error_mapping: str) -> Codes:
     """Return the table with the deviations of a provider's real driver, if any."""
     deviations = provider(error_mapping).error_codes
-    codes = CODES | {getattr(cloud, name): Code[code] for name, code in deviations.items()}
+    codes = CODES | {
+        getattr(cloud, name): grpc.StatusCode[code] for name, code in deviations.items()
+    }
     if "Throttled" in deviations:
         codes[driver.PatienceExhausted] = codes[cloud.Throttled]
     return codes

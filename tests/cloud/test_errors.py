@@ -33,6 +33,6 @@ def test_a_message_is_one_short_line(kind: Any) -> None:
 
 def test_what_was_given_is_quoted_and_cut() -> None:
     assert str(errors.TransitionUnderWay(ATTACHMENT)).startswith("disk 'xxx")
-    assert str(errors.AlreadyExists("disk", "a")) == "disk 'a' exists already"
-    assert "there are: zone-a, zone-b" in str(errors.ZoneNotFound("z", ["zone-a", "zone-b"]))
+    assert str(errors.AlreadyExists("disk", "a")) == "disk 'a' already exists"
+    assert "the zones are zone-a, zone-b" in str(errors.ZoneNotFound("z", ["zone-a", "zone-b"]))
     assert "5000 characters" in quoted(LONG)

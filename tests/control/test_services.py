@@ -65,7 +65,7 @@ def test_the_cloud_is_answered_for_as_the_driver_answers_for_it() -> None:
 def test_a_message_begins_with_the_name_of_the_error() -> None:
     code, name, message = status_of(InstanceNotFound(["i-9"]), "GetInstance")
     assert (code, name) == (grpc.StatusCode.NOT_FOUND, "InstanceNotFound")
-    assert message == "InstanceNotFound: no instance has the id 'i-9'"
+    assert message == "InstanceNotFound: instance 'i-9' does not exist"
 
 
 def test_an_error_that_has_no_code_stays_in_the_log(caplog: pytest.LogCaptureFixture) -> None:

@@ -59,7 +59,7 @@ def test_a_refusal_has_code_error_and_message(page: Site) -> None:
     assert answer.json == {
         "code": "RESOURCE_EXHAUSTED",
         "error": "SlotsExhausted",
-        "message": "SlotsExhausted: instance 'i-1' has 4 slots and 4 slot users",
+        "message": "SlotsExhausted: instance 'i-1' has no free slot (4 of 4 in use)",
     }
 
 

@@ -134,7 +134,7 @@ def test_a_call_that_is_refused_is_shown_with_its_message_and_what_it_asked(tab:
     expect(row).to_contain_text('"password": "***stripped***"')
     assert "very-secret" not in tab.page.content()
     expect(row).to_contain_text('"volume_id": "vol-none"')
-    expect(row).to_contain_text("no disk has the id 'vol-none'")
+    expect(row).to_contain_text("disk 'vol-none' does not exist")
     expect(row).to_contain_text(re.compile(r"attach vol-none, i-1 .* ms DiskNotFound"))
 
 
@@ -201,7 +201,7 @@ def test_what_the_cloud_refuses_is_told_and_can_be_forced(tab: Tab) -> None:
         dialog.get_by_role("textbox", name="Disk").fill(disk)
         dialog.get_by_role("button", name="Attach", exact=True).click()
     expect(dialog.get_by_role("alert")).to_have_text(
-        "SlotsExhausted: instance 'i-1' has 4 slots and 4 slot users"
+        "SlotsExhausted: instance 'i-1' has no free slot (4 of 4 in use)"
     )
 
     dialog.get_by_label("force").check()

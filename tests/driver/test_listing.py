@@ -131,7 +131,7 @@ def test_without_its_capability_list_volumes_tells_no_nodes() -> None:
 def test_what_is_no_volume_is_not_found(volume: str) -> None:
     answer = get(small_driver(1), volume)
     assert answer.code == "NOT_FOUND"
-    assert answer.message == f"no disk has the id {volume!r}"
+    assert answer.message == f"disk {volume!r} does not exist"
 
 
 # ----------------------------------------------------------------------------------------- pages

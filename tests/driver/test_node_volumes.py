@@ -113,7 +113,7 @@ def test_a_volume_that_does_not_exist_is_not_found(
     call: Callable[[SmallNode, str], Answer], node: SmallNode
 ) -> None:
     answer = call(node, "vol-no-such")
-    assert (answer.code, answer.message) == ("NOT_FOUND", "no disk has the id 'vol-no-such'")
+    assert (answer.code, answer.message) == ("NOT_FOUND", "disk 'vol-no-such' does not exist")
 
 
 def test_what_is_there_already_comes_before_more_than_the_volume_has(node: SmallNode) -> None:

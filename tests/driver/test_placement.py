@@ -76,6 +76,12 @@ def test_gcp_selects_regional_disks_with_a_second_parameter():
     assert one_zone.create("v", parameters=parameters).code == "RESOURCE_EXHAUSTED"
 
 
+def test_replicas_prefer_zones_in_use_to_the_providers_defaults():
+    driver = ScenarioDriver(provider="azure", instances=[{"id": z, "zone": z} for z in "ab"])
+    volume = of(driver.create("v", parameters={"skuname": "Premium_ZRS"})).volume
+    assert driver.publish(volume.volume_id, "b").code == "OK"
+
+
 def test_extra_keys_are_reported_and_accepted():
     driver = three_zones()
     reported = driver.controller_info("b").accessible_topology

@@ -211,7 +211,7 @@ def test_a_full_node_is_resource_exhausted_until_a_volume_leaves() -> None:
     volume = driver.new_volume()
     answer = driver.publish(volume)
     assert answer.code == "RESOURCE_EXHAUSTED"
-    assert answer.message == "instance 'i-1' has 2 slots and 2 slot users"
+    assert answer.message == "instance 'i-1' has no free slot (2 of 2 in use)"
     of(driver.unpublish(first))
     assert driver.publish(volume).ok
 
@@ -259,7 +259,7 @@ def test_a_boot_disk_is_no_volume_and_stays_with_its_instance() -> None:
     before = driver.operator.attachments("i-1"), driver.node_info()
     for node in ("i-1", "i-2"):
         answer = driver.publish("vol-boot", node)
-        assert (answer.code, answer.message) == ("NOT_FOUND", "no disk has the id 'vol-boot'")
+        assert (answer.code, answer.message) == ("NOT_FOUND", "disk 'vol-boot' does not exist")
     for node in ("i-1", "i-2", ""):
         assert driver.unpublish("vol-boot", node).ok
     assert (driver.operator.attachments("i-1"), driver.node_info()) == before

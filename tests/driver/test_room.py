@@ -97,7 +97,7 @@ def test_a_zone_is_filled_to_the_last_gib() -> None:
         of(driver.create(f"pvc-{number}", accessibility_requirements=in_zone(ZONE)))
     answer = driver.create("pvc-10", accessibility_requirements=in_zone(ZONE))
     assert answer.code == "RESOURCE_EXHAUSTED"
-    assert answer.message == f"zone '{ZONE}' has 0 GiB left, too little for 10 GiB"
+    assert answer.message == f"zone '{ZONE}' has 0 GiB free, but 10 GiB is needed"
 
 
 def test_a_full_preferred_zone_gives_way_to_the_next() -> None:

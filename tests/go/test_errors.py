@@ -44,9 +44,9 @@ PUBLISH_ERRORS: list[tuple[dict[str, Any], int, str]] = [
         3,
         "volume_capability.access_type: is required, set either mount or block",
     ),
-    (publish("vol-1", "i-none"), 5, "no instance has the id 'i-none'"),
+    (publish("vol-1", "i-none"), 5, "instance 'i-none' does not exist"),
     (publish("vol-there", "i-1"), 9, "disk 'vol-there' is attached to instance 'i-2'"),
-    (publish("vol-1", "i-full"), 8, "instance 'i-full' has 1 slots and 1 slot users"),
+    (publish("vol-1", "i-full"), 8, "instance 'i-full' has no free slot (1 of 1 in use)"),
 ]
 
 

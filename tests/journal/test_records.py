@@ -27,7 +27,7 @@ def a_call() -> Entry:
     entry.notes = ("the volume is staged elsewhere",)
     small.runtime.advance(0.5)
     entry.cloud_calls.append(CloudCall("describe_disks", ("v",), 0.5, "DiskNotFound"))
-    small.end(entry, "NOT_FOUND", number=5, message="no disk has the id 'v'")
+    small.end(entry, "NOT_FOUND", number=5, message="disk 'v' does not exist")
     return entry
 
 
@@ -44,7 +44,7 @@ def test_a_record_has_all_that_is_known_of_a_call() -> None:
         "response": {},
         "code": "NOT_FOUND",
         "code_number": 5,
-        "message": "no disk has the id 'v'",
+        "message": "disk 'v' does not exist",
         "faults": ["slow", "flaky"],
         "calls_in_flight": 1,
         "cloud_calls": [

@@ -62,7 +62,7 @@ def test_text_has_one_line_a_call_with_time_rpc_and_code(serve: Serve) -> None:
     assert '{"node_id":"i-1"} -> {"accessible_topology"' in lines[1]
     assert r'{"node_id":"i-\n\r\u2028none"}' in lines[2]
     assert "message=" in lines[2]
-    assert "no instance has the id" in lines[2]
+    assert "does not exist" in lines[2]
     assert 'node="i-1"' in lines[4]
     assert "INFO SIGTERM" in signal
     assert stopped.endswith(" INFO stopped")
@@ -77,7 +77,7 @@ def test_json_has_one_object_a_line_also_for_remarks(serve: Serve) -> None:
     assert [item["call"] for item in calls] == [1, 2, 3, 4, 5]
     assert all(item["duration_ms"] >= 0 for item in calls)
     assert calls[2]["request"] == {"node_id": "i-\n\r\u2028none"}
-    assert "no instance has the id" in calls[2]["message"]
+    assert "does not exist" in calls[2]["message"]
     assert calls[3]["response"]["volume"]["volume_id"].startswith("vol-")
     assert calls[4]["node_id"] == "i-1"
     remarks = [item for item in parsed if "rpc" not in item]

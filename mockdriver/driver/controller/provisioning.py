@@ -112,7 +112,7 @@ class ProvisioningRpcs(ControllerBase):
         )
         candidates = list(self._zones_for(request, source))
         if count > 1:
-            candidates, count = placement.with_replicas(candidates, context.cloud.zones(), count)
+            candidates, count = placement.with_replicas(context, candidates, count)
         default_gib = DEFAULT_SIZE_GIB if source is None else source.size_gib
         size_gib = choose_size_gib(
             request.capacity_range, default_gib, context.config.size_unit_bytes
