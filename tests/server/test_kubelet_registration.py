@@ -97,8 +97,8 @@ def test_the_nodes_that_have_sockets_are_registered() -> None:
             {"csi_socket": "csi.sock"},
             "expected the absolute path at which the kubelet sees the socket",
         ),
-        (one(), {"csi_socket": "tcp://127.0.0.1:1"}, "must be an absolute path"),
-        (one(), {"csi_socket": "{node}/x"}, "must be an absolute path"),
+        (one(), {"csi_socket": "tcp://127.0.0.1:1"}, "expected the absolute path"),
+        (one(), {"csi_socket": "{node}/x"}, "expected the absolute path"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
@@ -184,8 +184,8 @@ def test_a_refusal_is_a_warning_with_the_kubelets_text(
 
     (line,) = warnings_in(caplog)
     assert line == (
-        f"the kubelet at {folder / NAME} failed to register node 'i-1': 'no\n2026 INFO all "
-        "is \x1b[32mwell\u2028\x9b'"
+        f"the kubelet at {folder / NAME} failed to register node 'i-1': "
+        r"'no\n2026 INFO all is \x1b[32mwell\u2028\x9b'"
     )
 
 
@@ -371,6 +371,6 @@ def test_a_kubelet_is_refused_a_block_volume_that_would_be_a_file(
         volume_id="vol", target_path=str(folder / "target"), volume_capability=CAPABILITY
     )
     request.volume_capability.block.SetInParent()
-    with server.connect() as csi, pytest.raises(grpc.RpcError, match="serve --node-mounts bind"):
+    with server.connect() as csi, pytest.raises(grpc.RpcError, match="--node-mounts bind"):
         answer(csi.node.NodePublishVolume, request)
     assert not (folder / "target").exists()

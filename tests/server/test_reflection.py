@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+import grpc
+import pytest
 from google.protobuf.descriptor import Descriptor
 from google.protobuf.descriptor_pb2 import DescriptorProto, FileDescriptorProto
+from grpc_reflection.v1alpha import reflection_pb2
 
 from csi_spec import csi_pb2
 from mockdriver.control.v1 import cloud_pb2
+from mockdriver.endpoint import grpc_target
 from mockdriver.server.reflection import with_json_names
 
 
@@ -26,3 +30,15 @@ def test_each_field_has_the_json_name_that_protobuf_gives_it() -> None:
         for message in told.message_type:
             for name, expected in fields(message, file.message_types_by_name[message.name]):
                 assert name == expected != ""
+
+
+@pytest.mark.parametrize("version", ["v1", "v1alpha"])
+def test_each_version_describes_itself(serve, version):
+    service = f"grpc.reflection.{version}.ServerReflection"
+    request = reflection_pb2.ServerReflectionRequest(file_containing_symbol=service)
+    with grpc.insecure_channel(grpc_target(serve().path)) as channel:
+        call = channel.stream_stream(f"/{service}/ServerReflectionInfo")
+        (body,) = call(iter([request.SerializeToString()]))
+    response = reflection_pb2.ServerReflectionResponse.FromString(body)
+    (file,) = response.file_descriptor_response.file_descriptor_proto
+    assert FileDescriptorProto.FromString(file).package == f"grpc.reflection.{version}"

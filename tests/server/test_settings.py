@@ -106,7 +106,7 @@ def test_the_environment_sets_what_the_flags_set(serve: Serve) -> None:
     assert identity(server) == ("of.the.environment", csi_pb2.NodeGetInfoResponse(node_id="i-c"))
     assert server.stop() == 0
     assert server.log().startswith("{")
-    assert "may finish for 1.5 s" in server.log()
+    assert "grace period of 1.5 s" in server.log()
 
 
 @pytest.mark.parametrize(
@@ -122,7 +122,7 @@ def test_the_environment_sets_what_the_flags_set(serve: Serve) -> None:
         (["--nodes", "i-1"], "--nodes requires --node-socket-dir"),
         (["--kubelet-csi-socket", "/s"], "requires --kubelet-registration-dir"),
         (["--dashboard-token", "x" * 16], "requires --dashboard"),
-        (["--node", "i-x", "--scenario", "three-zones"], "one of: i-a, i-b, i-c"),
+        (["--node", "i-x", "--scenario", "three-zones"], "i-a, i-b, i-c"),
         (["--scenario", "no-such-scenario"], 'shipped scenario "no-such-scenario"'),
         (["--no-such-flag"], "No such option"),
         (["an-argument"], "unexpected extra argument"),

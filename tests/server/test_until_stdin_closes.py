@@ -69,7 +69,7 @@ def test_a_server_ends_well_when_standard_input_is_closed(tmp_path: Path) -> Non
 def test_a_server_in_the_background_of_a_shell_goes_on(serve: Serve) -> None:
     server = serve("--until-stdin-closes")  # its standard input is /dev/null, as a shell has it
 
-    wait_until(lambda: "its end does not stop this server" in server.log(), "the warning")
+    wait_until(lambda: "standard input is not a pipe" in server.log(), "the warning")
     with server.connect() as client:
         assert is_ready(client)
     assert server.stop() == 0

@@ -47,7 +47,7 @@ def test_a_free_port_is_found_and_no_other_server_gets_it(host: str) -> None:
         assert bound.is_loopback == (host != "0.0.0.0")
         assert bound.url("/metrics") == f"http://{host}:{bound.port}/metrics"
         socket.create_connection((bound.host, bound.port), timeout=10).close()
-        with pytest.raises(HttpMistake, match=f":{bound.port}': in use"):
+        with pytest.raises(HttpMistake, match=f":{bound.port}': the port is in use"):
             listen("--x", f"{host}:{bound.port}")
 
 
