@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import resource
 import secrets
 import socket
@@ -10,20 +11,22 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import AsyncExitStack, contextmanager
 from pathlib import Path
 from statistics import median
 from typing import Any
 
+import grpc
+
 from csi_spec import csi_pb2
-from mockdriver.agent.controller_client import ControllerClient
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.endpoint import TcpAddress
 from mockdriver.relay import relay_pb2
+from mockdriver.relay.protocol import NODE_KEY
+from mockdriver.relay.relay_pb2_grpc import AgentsStub
 
 AGENTS = 1_000
-ROUNDS = 500
+ROUNDS = 200
 
 
 def main() -> None:
@@ -44,7 +47,7 @@ def main() -> None:
         with _running(serve, directory) as controller_pid, _running(agent, directory) as agent_pid:
             _print_latency(directory)
             print(f"agent: peak {_peak_mib(agent_pid):.0f} MiB (target: under 80)")
-            seconds = _join_seconds(address, directory / "token")
+            seconds = asyncio.run(_join_seconds(address, (directory / "token").read_text()))
             print(f"{AGENTS:,} agents joined in {seconds:.1f} s (target: within 30)")
             print(f"controller: peak {_peak_mib(controller_pid):.0f} MiB (target: under 400)")
 
@@ -68,21 +71,24 @@ def _peak_mib(pid: int) -> float:
     return int(Path(f"/proc/{pid}/status").read_text().partition("VmHWM:")[2].split()[0]) / 1024
 
 
-def _join_seconds(address: TcpAddress, token: Path) -> float:
+async def _join_seconds(address: TcpAddress, token: str) -> float:
     """Join and relay NodeGetInfo on one connection per agent, all at once."""
+    options = [("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0)]
+    message = relay_pb2.AgentMessage(call=relay_pb2.Call(rpc="NodeGetInfo"))
 
-    def join(client: ControllerClient) -> None:
-        client.join(relay_pb2.JoinRequest(starting=True))
-        message = relay_pb2.AgentMessage(call=relay_pb2.Call(rpc="NodeGetInfo"))
-        list(client.relay(iter([message]), 60))
+    async def join(node: bytes) -> None:
+        channel = await stack.enter_async_context(grpc.aio.insecure_channel(str(address), options))
+        stub: Any = AgentsStub(channel)
+        metadata = [(NODE_KEY, node), ("authorization", f"Bearer {token}")]
+        await stub.Join(
+            relay_pb2.JoinRequest(starting=True), metadata=metadata, wait_for_ready=True
+        )
+        async for reply in stub.Relay([message], metadata=metadata):
+            assert node in reply.response
 
-    with ExitStack() as stack, ThreadPoolExecutor(AGENTS) as pool:
-        clients = [
-            stack.enter_context(closing(ControllerClient(address, f"node-{n}", token)))
-            for n in range(AGENTS)
-        ]
+    async with AsyncExitStack() as stack:
         start = time.perf_counter()
-        list(pool.map(join, clients))
+        await asyncio.gather(*(join(b"node-%d" % n) for n in range(AGENTS)))
         return time.perf_counter() - start
 
 
