@@ -3,12 +3,8 @@
 from __future__ import annotations
 
 import json
-import os
-import signal
 import subprocess
 from collections.abc import Iterator
-from contextlib import suppress
-from pathlib import Path
 
 import pytest
 
@@ -127,21 +123,6 @@ def test_a_driver_that_is_killed_while_a_pod_writes_comes_back_and_nothing_is_lo
     namespace.wait_until_nothing_is_attached()
 
 
-def kill(program: str, bench: Bench) -> None:
-    """Kill a program of the bench's one real node, as soon as it runs."""
-
-    def killed() -> bool:
-        for line in Path("/proc").glob("[0-9]*/cmdline"):
-            with suppress(OSError):  # it has ended since
-                first, *others = line.read_bytes().decode("utf-8", "replace").split("\0")
-                if Path(first).name == program and str(bench.folder) in " ".join(others):
-                    os.kill(int(line.parent.name), signal.SIGKILL)
-                    return True
-        return False
-
-    wait_until(killed, f"{program} runs, and is killed")
-
-
 @pytest.mark.scenario(SCENARIO)
 @pytest.mark.real("i-1")
 def test_containers_outlive_their_kubelet_and_containerd_and_both_come_back(
@@ -152,7 +133,7 @@ def test_containers_outlive_their_kubelet_and_containerd_and_both_come_back(
     namespace.wait_until_ready("writer")
 
     for program in ("kubelet", "containerd") * 3:  # no kubelet starts until containerd is ready
-        kill(program, bench)
+        bench.real.kill_service(bench.nodes[0], program)
 
     namespace.start_pod("reader", claims=["vol-1"], script=KEEPS_COUNTING)
     wait_until_succeeded(namespace, "reader")

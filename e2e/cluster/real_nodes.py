@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import json
+import os
 import shutil
+import signal
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import asdict, replace
 from functools import cached_property
 from ipaddress import ip_interface
@@ -21,6 +23,7 @@ from e2e.cluster.processes import Processes
 from e2e.cluster.programs import Programs, gate_flags
 from e2e.cluster.router import Router
 from e2e.cluster.run_folder import RunFolder
+from e2e.cluster.waiting import wait_until
 from e2e.objects.kinds import Json
 from tools.node_images import DEBIAN, UNPACKED
 
@@ -100,6 +103,25 @@ class RealNodes:
         task = container_id.removeprefix("containerd://")
         subprocess.run([*ctr, "task", "kill", "--signal=SIGKILL", task], check=True)  # noqa: S603
 
+    def kill_service(self, node: Node, program: str) -> None:
+        """Kill a node's kubelet or containerd as soon as it runs. The node restarts it."""
+        config = f"--config={self._machine_folder(node)}/"
+
+        def killed() -> bool:
+            for line in Path("/proc").glob("[0-9]*/cmdline"):
+                with suppress(OSError):  # The process has exited.
+                    first, *others = line.read_bytes().decode("utf-8", "replace").split("\0")
+                    if Path(first).name == program and config in " ".join(others):
+                        os.kill(int(line.parent.name), signal.SIGKILL)
+                        return True
+            return False
+
+        wait_until(killed, f"{program} is running and can be killed")
+
+    def data_directory(self, node: Node) -> Path:
+        """Return the host directory that a node sees as /var/lib/mockdriver."""
+        return self._machine_folder(node) / "data"
+
     def clean_up(self) -> None:
         """Remove the mounts of nodes that have stopped."""
         if self._addresses:
@@ -116,7 +138,7 @@ class RealNodes:
         places = {
             _KUBELET_DIRECTORY: node.folder,
             "/var/log": self._processes.logs / node.name,
-            "/var/lib/mockdriver": folder / "data",
+            "/var/lib/mockdriver": self.data_directory(node),
             "/var/lib/mockdriver-shared": self._folder / "shared" / "data",
         }
         for directory in places.values():

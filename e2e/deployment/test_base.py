@@ -1,0 +1,256 @@
+"""deploy/base on two real nodes. The tests share one installation."""
+
+import re
+import subprocess
+from contextlib import closing, contextmanager, suppress
+from http.client import HTTPConnection
+
+import grpc
+import pytest
+
+from e2e.cluster.installation import AGENT, AGENT_PORT, CONTROLLER, DRIVER_NAME, Installation
+from e2e.cluster.snapshots import create_snapshot_kinds
+from e2e.cluster.waiting import wait_until
+from e2e.objects.kinds import CLAIM, POD, VOLUME
+from e2e.objects.pods import pod
+from e2e.objects.volumes import claim_of_class
+from mockdriver.agent.controller_client import ControllerClient
+from mockdriver.client import ControlClient
+from mockdriver.endpoint import TcpAddress
+from mockdriver.relay import relay_pb2
+from tools.bare_machine import ROOT
+
+CONTROL_PORT, DASHBOARD_PORT, METRICS_PORT = 9000, 8080, 9808
+
+
+class Workloads:
+    """Pods that each have a claim of the same name."""
+
+    def __init__(self, cluster, namespace):
+        self.cluster, self.namespace = cluster, namespace
+
+    def create(self, name, node, storage_class="mock", block=False):
+        claim = claim_of_class(name, storage_class)
+        manifest = pod(name, claims=[name], node_selector={"kubernetes.io/hostname": node.name})
+        if block:
+            claim["spec"]["volumeMode"] = "Block"
+            device = {"name": name, "devicePath": "/device"}
+            manifest["spec"]["containers"][0] |= {"volumeMounts": [], "volumeDevices": [device]}
+        if self.namespace.find(CLAIM, name) is None:
+            self.namespace.create(claim)
+        self.namespace.create(manifest)
+
+    def shell(self, name, script):
+        self.namespace.wait_until_ready(name)
+        return self.cluster.kubectl(
+            "exec", "-n", self.namespace.name, name, "--", "sh", "-ec", script
+        )
+
+    def assert_writable(self, name):
+        script = f"cd /volumes/{name}; echo line >>file; head -1 file"
+        assert self.shell(name, script) == "line\n"
+
+    def volume_id(self, name):
+        volume = self.namespace.get(CLAIM, name)["spec"]["volumeName"]
+        return self.namespace.get(VOLUME, volume)["spec"]["csi"]["volumeHandle"]
+
+
+@pytest.fixture(scope="module")
+def base(cluster, bench):
+    installation = Installation(cluster, bench)
+    installation.apply()
+    return installation
+
+
+@pytest.fixture(scope="module")
+def near(base, bench):
+    """The node that runs the controller."""
+    (controller,) = base.pods(CONTROLLER)
+    return next(node for node in bench.nodes if node.name == controller["spec"]["nodeName"])
+
+
+@pytest.fixture(scope="module")
+def far(bench, near):
+    return next(node for node in bench.nodes if node is not near)
+
+
+@pytest.fixture(scope="module")
+def workloads(cluster, bench, far):
+    """Starts with the pod `bystander`, which must keep its volume through every failure."""
+    workloads = Workloads(cluster, bench.namespace)
+    workloads.create("bystander", far)
+    workloads.assert_writable("bystander")
+    return workloads
+
+
+@contextmanager
+def port_forward(cluster, port):
+    command = cluster.kubectl_command(
+        "-n",
+        "mockdriver",
+        "port-forward",
+        "--address=127.0.0.1",
+        f"deployment/{CONTROLLER}",
+        f":{port}",
+    )
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+        try:
+            yield TcpAddress("127.0.0.1", int(re.search(r":(\d+)", process.stdout.readline())[1]))
+        finally:
+            process.kill()
+
+
+@pytest.fixture
+def control(cluster, base):
+    with (
+        port_forward(cluster, CONTROL_PORT) as address,
+        ControlClient(f"tcp://{address}") as client,
+    ):
+        client.state.Reset(parts=["faults", "journal"])
+        yield client
+
+
+def pod_on(installation, app, node):
+    return next(item for item in installation.pods(app) if item["spec"]["nodeName"] == node.name)
+
+
+def container_id(pod, name):
+    return next(
+        it["containerID"] for it in pod["status"]["containerStatuses"] if it["name"] == name
+    )
+
+
+def hold_publish(control, workloads, name, node):
+    """Start a pod, and return when its volume is mounted but the kubelet has no response yet."""
+    held = control.faults.hold("NodePublishVolume", when="after", times=1)
+    workloads.create(name, node)
+    held.wait_for(timeout_seconds=120)
+
+
+def test_nodes_register_without_the_controller_side_flow(base, bench):
+    for node in bench.nodes:
+        assert node.allocatable_count(DRIVER_NAME) == 23
+
+
+def test_dashboard_and_metrics_are_reachable(cluster, base):
+    for port, path in ((DASHBOARD_PORT, "/"), (METRICS_PORT, "/metrics")):
+        with port_forward(cluster, port) as address, closing(HTTPConnection(*address)) as http:
+            http.request("GET", path)
+            response = http.getresponse()
+            assert (response.status, b"mockdriver" in response.read()) == (200, True)
+
+
+def test_agent_port_accepts_only_node_calls_with_that_nodes_token(
+    cluster, base, near, far, tmp_path
+):
+    def token(account, *flags):
+        return base.kubectl("create", "token", account, *flags)
+
+    def code(token, node=far, rpc="NodeGetInfo"):
+        (tmp_path / "token").write_text(token)
+        file = tmp_path / "token" if token else None
+        with closing(ControllerClient(address, node.name, file)) as client:
+            call = client.relay(iter([relay_pb2.AgentMessage(call={"rpc": rpc})]), 60)
+            with suppress(grpc.RpcError):
+                list(call)
+            return call.code().name
+
+    agent = pod_on(base, AGENT, far)["metadata"]["name"]
+    own = token(
+        AGENT, "--audience=mockdriver", "--bound-object-kind=Pod", f"--bound-object-name={agent}"
+    )
+    with port_forward(cluster, AGENT_PORT) as address:
+        assert code(own) == "OK"
+        assert code(own, rpc="ListVolumes") == "PERMISSION_DENIED"
+        assert code(own, node=near) == "PERMISSION_DENIED"
+        assert code(token("default", "--audience=mockdriver")) == "PERMISSION_DENIED"
+        assert code(token(AGENT)) == "UNAUTHENTICATED"
+        assert code("") == "UNAUTHENTICATED"
+
+
+def test_data_stays_on_its_node_until_the_volume_is_deleted(bench, workloads, control, near, far):
+    namespace, paths = bench.namespace, {"files": "/volumes/files/file", "block": "/device"}
+    for script in ("printf hello | tee {0}; sync {0}", "head -c5 {0}"):
+        for name in paths:
+            workloads.create(name, far, block=name == "block")
+        for name, path in paths.items():
+            assert workloads.shell(name, script.format(path)) == "hello"
+            namespace.delete_and_wait(POD, name)
+        wait_until(lambda: len(namespace.attachments()) == 1, "only the bystander is attached")
+
+    workloads.create("files", near)
+    assert workloads.shell("files", "ls /volumes/files") == ""
+    (warning,) = (text for call in control.journal.ListCalls().calls for text in call.warnings)
+    assert f"last used on node {far.name!r}" in warning
+
+    directories = [
+        bench.real.data_directory(node) / DRIVER_NAME / "volumes" / workloads.volume_id(name)
+        for node, name in ((far, "block"), (far, "files"), (near, "files"))
+    ]
+    assert all(directory.exists() for directory in directories)
+    namespace.delete(POD, "files")
+    for name in paths:
+        namespace.delete(CLAIM, name)
+    wait_until(lambda: not any(item.exists() for item in directories), "the space is reclaimed")
+
+
+def test_partitioned_node_delays_no_other_and_recovers(bench, workloads, control, near, far):
+    hold_publish(control, workloads, "cut-off", far)
+
+    with bench.real.partitioned(far):
+        workloads.create("unaffected", near)
+        workloads.assert_writable("unaffected")
+        workloads.assert_writable("bystander")
+        wait_until(
+            lambda: re.search("Pod cut-off: .*Unavailable", "\n".join(bench.namespace.events())),
+            "the kubelet reports UNAVAILABLE",
+        )
+
+    workloads.assert_writable("cut-off")
+
+
+@pytest.mark.parametrize("victim", ["agent", "kubelet", "controller"])
+def test_publish_completes_after_a_kill(bench, base, workloads, control, near, far, victim):
+    hold_publish(control, workloads, victim, far)
+
+    if victim == "agent":
+        bench.real.kill_container(far, container_id(pod_on(base, AGENT, far), "agent"))
+    elif victim == "kubelet":
+        bench.real.kill_service(far, "kubelet")
+    else:
+        bench.real.kill_container(near, container_id(pod_on(base, CONTROLLER, near), "mockdriver"))
+
+    workloads.assert_writable(victim)
+    workloads.assert_writable("bystander")
+
+
+def test_new_controller_pod_returns_to_its_state(bench, base, workloads, near):
+    affinity = bench.namespace.get(VOLUME, "mockdriver-state")["spec"]["nodeAffinity"]
+    (term,) = affinity["required"]["nodeSelectorTerms"]
+    assert term["matchExpressions"][0]["values"] == [near.name]
+
+    base.kubectl("delete", "pod", pod_on(base, CONTROLLER, near)["metadata"]["name"])
+    base.apply()
+
+    assert workloads.volume_id("bystander") in base.ctl("volumes").stdout
+
+
+def test_second_driver_has_its_own_cloud(cluster, bench, base, workloads, far):
+    second = Installation(cluster, bench, ["second-driver"])
+    second.apply()
+
+    workloads.create("second", far, storage_class="mock-2")
+
+    workloads.assert_writable("second")
+    volume = workloads.volume_id("second")
+    assert [volume in it.ctl("volumes").stdout for it in (base, second)] == [False, True]
+
+
+def test_overlays_pass_strict_server_side_validation(cluster, base):
+    create_snapshot_kinds(cluster.api)
+    for overlay in sorted((ROOT / "deploy/overlays").iterdir()):
+        if overlay.name != "second-driver":  # Its own test applies it with strict validation.
+            flags = ("--server-side", "--force-conflicts", "--dry-run=server", "--validate=strict")
+            assert f"deployment.apps/{CONTROLLER}" in cluster.kubectl(
+                "apply", *flags, "-k", overlay
+            )
