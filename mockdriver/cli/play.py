@@ -18,7 +18,7 @@ from mockdriver.play import play as play_story
 from mockdriver.play.outcome import described
 from mockdriver.play.targets import RemoteTarget
 from mockdriver.story.load import PlayableScenario, load
-from mockdriver.validation.mistakes import ScenarioMistakes, printable
+from mockdriver.validation.mistakes import ScenarioMistakes, plural, printable
 
 
 @click.command()
@@ -28,29 +28,29 @@ from mockdriver.validation.mistakes import ScenarioMistakes, printable
     type=click.Choice(["text", "json"]),
     default="text",
     envvar="MOCKDRIVER_OUTPUT",
-    help="Lines for people, or one JSON object a line for programs.",
+    help="Output format. json prints one object per step.",
 )
 @click.option(
     "--endpoint",
     envvar="MOCKDRIVER_PLAY_ENDPOINT",
-    help="Play on the server whose control API is at this Unix socket; its clock is its own, and "
-    "pauses are real.  [default: a private server for each file, on a virtual clock]",
+    help="Run against the server whose control API is at this endpoint, in real time."
+    "  [default: a private server for each file, on a virtual clock]",
 )
 @click.option(
     "--keep-state",
     is_flag=True,
     envvar="MOCKDRIVER_KEEP_STATE",
-    help="With --endpoint: do not load the file's scenario into the server first.",
+    help="With --endpoint, keep the server's state instead of loading the scenario.",
 )
 def play(files: tuple[str, ...], output: str, endpoint: str | None, keep_state: bool) -> None:
-    """Play the stories of scenario files, each in a private server on a virtual clock.
+    """Run the stories in scenario files.
 
-    Prints a line a step: verdict, step, answer, what was expected, file and line. Exits with 0 if
-    everything was as expected, with 1 at a mismatch, with 2 if a file has mistakes, with 3 if
-    nobody answers at the endpoint.
+    Each argument is a file, a built-in scenario, or - for standard input. Prints one line per step.
+    Exits with 0 if all steps pass, 1 if a step fails, 2 if a file is invalid, and 3 if the server
+    is unreachable.
     """
     if keep_state and endpoint is None:
-        raise click.UsageError("--keep-state is for --endpoint, which is missing")
+        raise click.UsageError("--keep-state requires --endpoint")
     scenarios = _loaded(files)
     passed = failed = 0
     with _signals_end_the_story():
@@ -58,12 +58,12 @@ def play(files: tuple[str, ...], output: str, endpoint: str | None, keep_state: 
             for warning in loaded.warnings:
                 click.echo(f"warning: {warning}", err=True)
             if not loaded.story:
-                click.echo(f"{loaded.file}: has no story", err=True)
+                click.echo(f"{loaded.file}: the scenario has no story", err=True)
             for result in _played(loaded, endpoint, keep_state=keep_state):
                 passed, failed = passed + result.passed, failed + (not result.passed)
                 click.echo(_json_line(result) if output == "json" else _text_line(result))
     if output == "text":
-        click.echo(f"{passed} steps as expected, {failed} not")
+        click.echo(f"{plural(passed, 'step')} passed, {failed} failed")
     sys.exit(1 if failed else 0)
 
 

@@ -10,17 +10,17 @@ import click
 from mockdriver.scenario.shipped import shipped
 from mockdriver.story.load import load
 from mockdriver.story.schema import json_schema
-from mockdriver.validation.mistakes import ScenarioMistakes
+from mockdriver.validation.mistakes import ScenarioMistakes, plural
 
 
 @click.command()
 @click.argument("files", nargs=-1, required=True, metavar="FILE|NAME...")
 def check(files: tuple[str, ...]) -> None:
-    """Tell whether scenario files are right; list all mistakes of those that are not.
+    """Validate scenario files.
 
-    Warnings are about what is allowed but perhaps not meant.
-
-    Exits with 0 if all are right, else with 1.
+    Each argument is a file, a built-in scenario, or - for standard input. Cross-references are
+    checked once all keys and values are valid. Exits with 1 if a file has errors. Warnings do not
+    affect the exit status.
     """
     wrong = False
     for name in files:
@@ -32,13 +32,13 @@ def check(files: tuple[str, ...]) -> None:
         else:
             for warning in loaded.warnings:
                 click.echo(f"warning: {warning}", err=True)
-            click.echo(f"{loaded.file}: ok, {len(loaded.story)} steps")
+            click.echo(f"{loaded.file}: ok, {plural(len(loaded.story), 'step')}")
     sys.exit(1 if wrong else 0)
 
 
 @click.command()
 def scenarios() -> None:
-    """List the scenarios that come with mockdriver, by the names that --scenario takes."""
+    """List the built-in scenarios."""
     found = shipped()
     width = max(map(len, found))
     for name, about in found.items():

@@ -18,7 +18,7 @@ class FaultsError(Exception):
 
 class FaultExists(FaultsError):
     def __init__(self, name: str) -> None:
-        super().__init__(f"fault {quoted(name)} exists already; delete or update it")
+        super().__init__(f"fault {quoted(name)} already exists; delete or update it")
 
 
 class FaultNotFound(FaultsError):
@@ -29,7 +29,7 @@ class FaultNotFound(FaultsError):
         shown = ", ".join(names[:_SHOWN_NAMES]) or "none"
         more = len(names) - _SHOWN_NAMES
         shown += f" and {more} more" if more > 0 else ""
-        super().__init__(f"no {self.kind} {quoted(name)}, there are: {shown}")
+        super().__init__(f"{self.kind} {quoted(name)} not found; existing: {shown}")
 
 
 class BarrierNotFound(FaultNotFound):
@@ -38,7 +38,7 @@ class BarrierNotFound(FaultNotFound):
 
 class TooManyFaults(FaultsError):
     def __init__(self, most: int) -> None:
-        super().__init__(f"there are {most} faults already, which is the most")
+        super().__init__(f"the limit of {most} faults has been reached")
 
 
 class NotHeldInTime(FaultsError):
@@ -64,7 +64,7 @@ class StateReplaced(InjectedFailure):
     """The state was set back while the call waited: it must not act on the new one."""
 
     def __init__(self, fault: str) -> None:
-        text = f"the faults were set back while fault {quoted(fault)} let this call wait"
+        text = f"the faults were reset while fault {quoted(fault)} was blocking this call"
         super().__init__("UNAVAILABLE", text)
 
 

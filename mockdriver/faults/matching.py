@@ -49,7 +49,7 @@ def too_large(**given: str | Mapping[str, str] | None) -> list[Problem]:
     for key, value in given.items():
         fields = value if isinstance(value, Mapping) else {}
         if len(fields) > MAX_FIELDS:
-            words = f"{len(fields)} fields are given, allowed: at most {MAX_FIELDS}"
+            words = f"{len(fields)} fields exceed the limit of {MAX_FIELDS}"
             problems.append(((key,), words))
         texts: dict[Path, str] = {(key, path): text for path, text in fields.items()}
         for place, text in texts.items() if fields else (((key,), value or ""),):
@@ -155,8 +155,7 @@ def examine(fault: FaultModel) -> tuple[Matcher, list[Problem]]:
         reply=dict.fromkeys(fault.reply, ""),
     )
     if bool(fault.rpc) == bool(fault.cloud_api):
-        given = "both are given" if fault.rpc else "neither is given"
-        problems.append(((), f"{given}, exactly one of rpc and cloud_api is needed"))
+        problems.append(((), "exactly one of rpc and cloud_api is required"))
     if too_much or bool(fault.rpc) == bool(fault.cloud_api):
         return Matcher(), [*too_much, *problems]
     key, kind = ("rpc", "RPC") if fault.rpc else ("cloud_api", "cloud API")
@@ -169,7 +168,7 @@ def examine(fault: FaultModel) -> tuple[Matcher, list[Problem]]:
             problems.append((place, words))
         fitting.intersection_update(able)
     if not fitting and not problems:
-        problems.append(((key,), f"no {kind} has all that the fault names"))
+        problems.append(((key,), f"no {kind} has all the fields that the fault uses"))
     return Matcher(tuple(filter(fitting.__contains__, found)), tuple(conditions)), problems
 
 
@@ -188,7 +187,7 @@ def _needs(
             Condition("node_id", node.text, node.matches, lambda call: [call.node_id or None])
         )
         target = fault.rpc or fault.cloud_api
-        yield ("node_id",), able, f"a call of {target} is about no node; leave node_id out"
+        yield ("node_id",), able, f"{target} calls have no node; remove node_id"
     for path, wanted in fault.request.items():
         paths, pattern, words = field_paths.wanted(path, wanted, requests)
         conditions.append(_of_field("request", path, pattern, paths))
@@ -200,7 +199,7 @@ def _needs(
     if fault.error and fault.cloud_api:
         able = [name for name in found if fault.error in CLOUD_ERRORS[name]]
         known = [error for name in found for error in CLOUD_ERRORS[name]]
-        yield ("error",), able, not_among(f"error of {fault.cloud_api}", fault.error, known)
+        yield ("error",), able, not_among(f"{fault.cloud_api} error", fault.error, known)
 
 
 def _is_about_a_node(name: str) -> bool:
@@ -214,19 +213,20 @@ def _of_actions(fault: FaultModel) -> Iterator[Problem]:
     answers = fault.given(Does.ANSWER)
     allowed = ", ".join(fault.that(Does.ANSWER))
     if len(answers) > 1:
-        words = f"{' and '.join(answers)} are given, at most one of {allowed} is allowed"
+        words = f"{' and '.join(answers)} conflict; set at most one of {allowed}"
         yield (answers[1],), words
     if not answers and not fault.given(Does.WAIT):
-        yield (), f"it does nothing, needed is one of {allowed}, {', '.join(fault.that(Does.WAIT))}"
+        waits = ", ".join(fault.that(Does.WAIT))
+        yield (), f"the fault has no action; set one of {allowed}, {waits}"
     if fault.error and fault.rpc:
-        yield ("error",), "is what a cloud API refuses with; an RPC answers with a code"
+        yield ("error",), "error requires cloud_api; use code with rpc"
     if fault.cloud_api and (fault.reply or fault.code == OK):
         key = "reply" if fault.reply else "code"
-        yield (key,), "a cloud API has no answer but that of its work, allowed: an error or a code"
+        yield (key,), "a cloud API's response cannot be replaced; use error or an error code"
     if fault.code in (None, OK):
         for key in ("message", "details"):
             if getattr(fault, key):
-                yield (key,), "goes with a code other than OK only"
+                yield (key,), "this key requires a code other than OK"
     else:
         yield from _of_failure(fault)
 
@@ -240,7 +240,7 @@ def _of_failure(fault: FaultModel) -> Iterator[Problem]:
     size = len(quote(error.message)) + -(-len(error.details) // 3) * 4  # percent-encoded, base64
     if size > MAX_HEADER_BYTES:
         key = "details" if fault.details else "message"
-        yield (key,), f"would be headers of {size} bytes, allowed are {MAX_HEADER_BYTES}"
+        yield (key,), f"the error needs {size} bytes of headers; the limit is {MAX_HEADER_BYTES}"
 
 
 def failure(fault: FaultModel) -> InjectedFailure:

@@ -22,6 +22,7 @@ from mockdriver.story.model import (
     Publish,
     Unpublish,
 )
+from mockdriver.validation.mistakes import plural
 from mockdriver.validation.proto_json import fill
 
 _GIB = 1024**3
@@ -136,8 +137,8 @@ def unpublish(session: StorySession, step: Unpublish) -> Outcome:
         volume_ids = session.records.on_node(node_id)[: step.count]
         if len(volume_ids) != step.count:
             return Outcome(
-                problem=f"the CO has a record of {len(volume_ids)} volumes on {node_id}, "
-                f"cannot unpublish {step.count}"
+                problem=f"cannot unpublish {plural(step.count or 0, 'volume')}: the CO knows of "
+                f"{len(volume_ids)} on {node_id}"
             )
     requests = [
         csi_pb2.ControllerUnpublishVolumeRequest(

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from mockdriver.story.model import Expect
+from mockdriver.validation.mistakes import plural
 
 _SHOWN_ITEMS = 3
 _QUIET = frozenset({"node_id", "accessible_topology", "publish_context"})
@@ -70,21 +71,22 @@ def mismatches(expect: Expect, outcome: Outcome, cloud_calls: Mapping[str, int])
         wanted_codes = {"OK": sum(codes.values())} if codes else {}
     found = []
     if codes != wanted_codes:
-        found.append(f"codes are {_counts(codes)}, want {_counts(wanted_codes)}{because}")
+        found.append(f"codes are {_counts(codes)}, expected {_counts(wanted_codes)}{because}")
     by_code_alone = outcome.cloud_code is not None and names_codes and expect.error is None
     if outcome.error != expect.error and not by_code_alone:
         error, wanted_error = outcome.error or "none", expect.error or "none"
-        found.append(f"the cloud's error is {error}, want {wanted_error}{because}")
+        found.append(f"the cloud error is {error}, expected {wanted_error}{because}")
     if outcome.unmade and not names_codes:
         reasons = "; ".join(dict.fromkeys(outcome.unmade))
-        found.append(f"{len(outcome.unmade)} volumes could not be made: {reasons}")
+        found.append(f"{plural(len(outcome.unmade), 'volume')} could not be created: {reasons}")
     for name in _compared_fields(expect):
         found += _field_mismatches(name, getattr(expect, name), outcome)
     if expect.count is not None and not expect.count.holds(outcome.fields["count"]):
-        found.append(f"{outcome.fields['count']} calls match, want {expect.count}{because}")
+        matching = plural(outcome.fields["count"], "matching call")
+        found.append(f"found {matching}, expected {expect.count}{because}")
     for api, comparison in expect.cloud_calls.items():
         if not comparison.holds(cloud_calls[api]):
-            found.append(f"{cloud_calls[api]} calls of {api}, want {comparison}")
+            found.append(f"{plural(cloud_calls[api], 'call')} to {api}, expected {comparison}")
     return found
 
 
@@ -93,7 +95,7 @@ def described(expect: Expect) -> str:
     parts += [f"{name}: {it}" for name in ("code", "error") if (it := getattr(expect, name))]
     parts += [f"{name}: {shortened(getattr(expect, name))}" for name in _compared_fields(expect)]
     parts += [f"count {expect.count}"] if expect.count else []
-    return ", ".join([*parts, *(f"{api} {want}" for api, want in expect.cloud_calls.items())])
+    return ", ".join([*parts, *(f"{api} {expected}" for api, expected in expect.cloud_calls.items())])
 
 
 def _compared_fields(expect: Expect) -> list[str]:
@@ -111,16 +113,18 @@ def _counts(codes: Mapping[str, int]) -> str:
 
 def _field_mismatches(name: str, wanted: Any, outcome: Outcome) -> list[str]:
     if name not in outcome.fields:
-        return [f"the answer has no {name}, want {shortened(wanted)}"]
+        return [f"the response has no {name}, expected {shortened(wanted)}"]
     got = outcome.fields[name]
     if name != "published_volumes":
-        return [] if got == wanted else [f"{name} is {shortened(got)}, want {shortened(wanted)}"]
+        return (
+            [] if got == wanted else [f"{name} is {shortened(got)}, expected {shortened(wanted)}"]
+        )
     ids = got or ()
     if isinstance(wanted, int):
-        return [] if len(ids) == wanted else [f"{name} are {shortened(ids)}, want {wanted}"]
+        return [] if len(ids) == wanted else [f"{name} is {shortened(ids)}, expected {wanted}"]
     missing, extra = set(wanted) - set(ids), set(ids) - set(wanted)
-    found = [f"{name} lack {shortened(missing)}"] if missing else []
-    return [*found, f"{name} have besides {shortened(extra)}"] if extra else found
+    found = [f"{name} is missing {shortened(missing)}"] if missing else []
+    return [*found, f"{name} also contains {shortened(extra)}"] if extra else found
 
 
 def shortened(value: Any) -> str:

@@ -18,6 +18,7 @@ from mockdriver.scenario.load import LoadedScenario
 from mockdriver.story.load import PlayableScenario, loads
 from mockdriver.story.model import Step
 from mockdriver.story.shorthands import count_of
+from mockdriver.validation.mistakes import plural
 
 _CLOUD_ERRORS = frozenset(kind.__name__ for kind in CloudError.__subclasses__())
 
@@ -85,7 +86,7 @@ def _prepared(session: StorySession, step: Step) -> Callable[[], Outcome]:
 
     def leave_under_way() -> Outcome:
         session.begin(step.under_way, lambda: _refusable(run))
-        return Outcome(note="under way")
+        return Outcome(note="started")
 
     return leave_under_way
 
@@ -136,8 +137,8 @@ def _move_disks(session: StorySession, step: Step) -> Outcome:
     disks = [request.disk] if count is None else find(session, request.instance, count)
     if count is not None and len(disks) < count:
         return Outcome(
-            problem=f"{len(disks)} disks are attached to {request.instance} out of band, "
-            f"cannot detach {count}"
+            problem=f"cannot detach {plural(count, 'disk')}: {request.instance} has "
+            f"{len(disks)} attached out of band"
         )
     waits = request.wait
     # What does not end by itself would keep the step for ever.
@@ -149,10 +150,10 @@ def _move_disks(session: StorySession, step: Step) -> Outcome:
         answer = session.ask(verb, request)
         attachment = answer if verb == "attach" else answer.attachment
         if waits and attachment.waits_for:
-            needed = "a release" if attachment.waits_for == "held" else "reads"
+            needed = "it is released" if attachment.waits_for == "held" else "it is read"
             return Outcome(
-                problem=f"disk {disk} stays {attachment.state} until {needed}, which cannot come "
-                "while this step waits; say wait: false"
+                problem=f"disk {disk} stays {attachment.state} until {needed}, which cannot "
+                "happen while this step waits; set wait: false"
             )
     return Outcome(cloud_code="OK")
 

@@ -168,7 +168,7 @@ class RemoteTarget(_Target):
 
     def controller(self) -> CsiClient:
         if not self._server.endpoint:
-            raise NotServed(f"the server at {self._endpoint} has no controller's socket")
+            raise NotServed(f"the server at {self._endpoint} has no controller endpoint")
         return CsiClient(parse_address(self._server.endpoint))
 
     def node(self, node_id: str) -> CsiClient:
@@ -178,7 +178,7 @@ class RemoteTarget(_Target):
             return CsiClient(parse_address(server.node_endpoints[node_id]))
         others = [server.endpoint] if server.node_id else list(server.node_endpoints.values())
         if not others:
-            raise NotServed(f"the server at {self._endpoint} serves no node")
+            raise NotServed(f"the server at {self._endpoint} has no node endpoint")
         return _NamedNode(parse_address(others[0]), node_id)
 
     def settle(self, in_flight: Callable[[], int]) -> None:

@@ -1,4 +1,4 @@
-"""The scenarios that come with the program, by name: the file's name without .yaml."""
+"""The built-in scenarios, named after their files."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from mockdriver.scenario.document.source import STDIN, read_text
 from mockdriver.validation.mistakes import refusal, unknown_name
 
 DEFAULT = "kep-6011-example"
-"""The scenario of a server that is told none."""
+"""The scenario that a server uses by default."""
 
 
 def folder() -> Path:
@@ -24,7 +24,7 @@ def names() -> list[str]:
 
 
 def shipped() -> dict[str, str]:
-    """Return what each shipped scenario says about itself, by its name."""
+    """Return the description of each built-in scenario, by name."""
     return {
         name: read_document(read_text(path, file), file).data.get("about", "")
         for name in names()
@@ -33,21 +33,21 @@ def shipped() -> dict[str, str]:
 
 
 def shipped_file(name: str) -> tuple[str, str]:
-    """Return the path of a shipped scenario that there is, and its name for messages."""
+    """Return a built-in scenario's path and its name in messages."""
     return str(folder() / f"{name}.yaml"), f"scenarios/{name}.yaml"
 
 
 def resolve(file_or_name: str) -> tuple[str, str]:
-    """Return the path of the file that is meant, and its name for messages.
+    """Return the path for a command-line argument, and its name in messages.
 
-    What is there as a file, or looks like one (a slash, .yaml, .yml, .json), is a file. Raises
-    ScenarioMistakes if it is neither that nor the name of a shipped scenario.
+    The argument is a path if it exists or looks like one. Otherwise it must name a built-in
+    scenario, or this raises ScenarioMistakes.
     """
     if file_or_name == STDIN:
         return STDIN, "<stdin>"
     try:
         is_file = file_or_name != "" and Path(file_or_name).exists()
-    except (OSError, ValueError):  # too long, or with a NUL byte: no name of a file
+    except (OSError, ValueError):  # too long, or with a NUL byte
         is_file = False
     if is_file or "/" in file_or_name or file_or_name.endswith((".yaml", ".yml", ".json")):
         return file_or_name, file_or_name
@@ -55,4 +55,4 @@ def resolve(file_or_name: str) -> tuple[str, str]:
     if file_or_name in known:
         return shipped_file(file_or_name)
     problem = unknown_name("shipped scenario", file_or_name, known)
-    raise refusal(file_or_name, f"there is no such file, and {problem}")
+    raise refusal(file_or_name, f"no such file; {problem}")

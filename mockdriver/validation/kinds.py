@@ -30,6 +30,7 @@ from mockdriver.validation.mistakes import (
     InvalidInput,
     not_allowed,
     not_among,
+    plural,
     quoted,
     unknown_code,
 )
@@ -211,7 +212,7 @@ def wait_text(transition: Transition) -> str:
     if transition.held:
         return "held"
     if transition.after_reads:
-        return f"{transition.after_reads} read{'s' if transition.after_reads > 1 else ''}"
+        return plural(transition.after_reads, "read")
     if transition.after_seconds:
         return durations.format_duration(transition.after_seconds)
     return _IMMEDIATELY

@@ -1,26 +1,28 @@
-"""What is wrong with input, and how it is said: one line a mistake, with its position."""
+"""Validation errors and their messages. `ctl` imports this module, so it must not need pydantic."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
+from difflib import get_close_matches
 from itertools import islice
 from typing import NamedTuple
 
+from mockdriver.validation.scalars import Unquoted
 from mockdriver.validation.status_codes import STATUS_CODES
 
 MAX_MISTAKES = 100
-"""Nobody goes on looking for mistakes in a file that has so many."""
+"""Validation stops after this many errors."""
 
 SHOWN_CHARACTERS = 100
 SHOWN_NAMES = 8
 COMPARED_NAMES = 200
 COMPARED_CHARACTERS = 48
-"""Comparing takes quadratic time, and nobody misspells what he cannot survey."""
+"""Bounds the search for a suggestion, which takes quadratic time."""
 
 Path = tuple[str | int, ...]
-"""Where in a file something is: keys of mappings, and indexes of lists from 0."""
+"""A location in the input: mapping keys and zero-based list indexes."""
 
 Position = tuple[int, int]
 """Line and column, both from 1."""
@@ -30,11 +32,7 @@ _PLAIN_KEY = re.compile(r"[A-Za-z0-9_-]+")
 
 @dataclass(frozen=True, slots=True)
 class UnknownName:
-    """The text of a mistake about a name that is not one of those `known`.
-
-    As a str it tells the nearest of them, or else what there is. Finding that takes time, so it
-    waits until then.
-    """
+    """An error message about an unknown name. The suggestion is computed only when it is shown."""
 
     text: str
     name: str
@@ -46,22 +44,21 @@ class UnknownName:
             return f"{self.text}, did you mean {quoted(near)}?"
         more = " …" if len(self.known) > SHOWN_NAMES else ""
         shown = ", ".join(printable(item) for item in self.known[:SHOWN_NAMES])
-        return f"{self.text}, allowed: {shown or 'none'}{more}"
+        return f"{self.text}; expected one of: {shown}{more}" if shown else self.text
 
 
 Problem = tuple[Path, str | UnknownName]
-"""Where something is wrong, and what."""
+"""A location and its error message."""
 
 
 class InvalidInput(ValueError):
-    """Input that is not allowed: all that is wrong with it, each with its place in it."""
+    """One or more validation errors, each with its location in the input."""
 
     def __init__(self, path: Path, message: str | UnknownName, *more: Problem) -> None:
         self.problems = ((path, message), *more)
         super().__init__(*self.problems)
 
     def __str__(self) -> str:
-        """Tell the first ones."""
         lines = [
             f"{path_text(path)}: {message}" if path else str(message)
             for path, message in self.problems[:_SHOWN_PROBLEMS]
@@ -70,7 +67,7 @@ class InvalidInput(ValueError):
         return "; ".join(lines) + (f"; and {more} more" if more > 0 else "")
 
     def inside(self, *place: str | int) -> InvalidInput:
-        """Return the same for input that has this one at a place in it."""
+        """Return the same errors with `place` prepended to their paths."""
         first, *others = [((*place, *path), message) for path, message in self.problems]
         return InvalidInput(*first, *others)
 
@@ -79,14 +76,14 @@ _SHOWN_PROBLEMS = 5
 
 
 def refuse(problems: Iterable[Problem], *place: str | int) -> None:
-    """Raise InvalidInput if there are problems; they are in what stands at a place."""
+    """Raise InvalidInput below `place` if there are any problems."""
     found = list(problems)
     if found:
         raise InvalidInput(*found[0], *found[1:]).inside(*place)
 
 
 class Mistake(NamedTuple):
-    """One mistake of a file."""
+    """An error or warning at a position in a file."""
 
     file: str
     position: Position
@@ -99,7 +96,7 @@ class Mistake(NamedTuple):
 
 
 class ScenarioMistakes(Exception):
-    """All mistakes of one file, in the order of their positions. As text: one line each."""
+    """The errors in one file, sorted by position and printed one per line."""
 
     def __init__(self, mistakes: Iterable[Mistake]) -> None:
         found = dict.fromkeys(mistakes)
@@ -107,18 +104,19 @@ class ScenarioMistakes(Exception):
         super().__init__(self.mistakes)
 
     def __str__(self) -> str:
-        more = len(self.mistakes) >= MAX_MISTAKES
-        lines = [*self.mistakes, *[f"{self.mistakes[0].file}: and perhaps more"][:more]]
-        return "\n".join(map(str, lines))
+        lines = [str(mistake) for mistake in self.mistakes]
+        if len(lines) >= MAX_MISTAKES:
+            lines.append(f"{self.mistakes[0].file}: too many errors; validation stopped")
+        return "\n".join(lines)
 
 
 def refusal(file: str, text: str, position: Position = (1, 1), path: Path = ()) -> ScenarioMistakes:
-    """Return the one mistake of a file that is read no further."""
+    """Return a single error that prevents further reading."""
     return ScenarioMistakes([Mistake(printable(file), position, path_text(path), text)])
 
 
 def path_text(path: Path) -> str:
-    """Return a path as people write it: `cloud.instances[0].id`; that of the whole is `file`."""
+    """Format a path as `cloud.instances[0].id`. The empty path is `file`."""
     text = ""
     for element in path:
         if isinstance(element, int):
@@ -131,7 +129,7 @@ def path_text(path: Path) -> str:
 
 
 def printable(text: str) -> str:
-    """Return `text` on one line: what cannot be printed, or would break the line, is escaped."""
+    """Escape line breaks and other unprintable characters."""
     return "".join(
         character if character.isprintable() else _escaped(character) for character in text
     )
@@ -150,24 +148,29 @@ def quoted(text: str) -> str:
 
 
 def shown(value: object) -> str:
-    """Return any value out of a YAML file in the words of a message."""
+    """Describe an input value for an error message."""
     match value:
         case None:
-            return "nothing"
+            return "null"
         case bool():
             return "true" if value else "false"
+        case Unquoted() | int() | float():
+            return str(value)
         case str():
             return quoted(value)
-        case int() | float():
-            return str(value)
         case list() | tuple():
             return "a list"
         case _:
             return "a mapping"
 
 
+def plural(count: int, noun: str) -> str:
+    """Return "1 step" or "2 steps"."""
+    return f"{count} {noun}{'' if count == 1 else 's'}"
+
+
 def not_allowed(value: object, allowed: str) -> str:
-    return f"{shown(value)} is not allowed, allowed: {allowed}"
+    return f"{shown(value)} is not allowed; expected {allowed}"
 
 
 def not_among(kind: str, name: str, known: Iterable[str]) -> UnknownName:
@@ -175,20 +178,17 @@ def not_among(kind: str, name: str, known: Iterable[str]) -> UnknownName:
 
 
 def unknown_name(kind: str, name: str, known: Iterable[str]) -> str:
-    """Say the same as `not_among`, at once."""
+    """Return the message of `not_among` as a string."""
     return str(not_among(kind, name, known))
 
 
 def unknown_code(value: object, *others: str) -> UnknownName:
-    """Say that a value is no status code; `others` are allowed besides."""
-    return UnknownName(f"{shown(value)} is no status code", str(value), (*STATUS_CODES, *others))
+    """Return the error for an invalid status code. `others` are additional valid names."""
+    return UnknownName(f"{shown(value)} is not a status code", str(value), (*STATUS_CODES, *others))
 
 
 def nearest(name: str, known: Iterable[str]) -> str | None:
-    """Return the known name that is most like `name`, if one is like it at all.
-
-    Upper and lower case, and `-` for `_`, count as the same.
-    """
+    """Return the most similar known name, if any, ignoring case and `-` versus `_`."""
     if len(name) > COMPARED_CHARACTERS:
         return None
     compared = {
@@ -196,8 +196,6 @@ def nearest(name: str, known: Iterable[str]) -> str | None:
         for item in islice(known, COMPARED_NAMES)
         if len(item) <= COMPARED_CHARACTERS
     }
-    from difflib import get_close_matches  # noqa: PLC0415 - most input has no mistake
-
     found = get_close_matches(_folded(name), compared, n=1)
     return compared[found[0]] if found else None
 

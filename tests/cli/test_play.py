@@ -70,7 +70,7 @@ def test_a_step_is_one_line_with_verdict_step_answer_expectation_and_position(
             "ok    detach instance=i-1 disk=vol-boot  -> error: BootDiskInUse  "
             "(expected error: BootDiskInUse)  right.yaml:11"
         ),
-        "4 steps as expected, 0 not",
+        "4 steps passed, 0 failed",
     ]
 
 
@@ -81,7 +81,7 @@ def test_a_mismatch_is_marked_and_the_story_goes_on(folder: Path) -> None:
     assert out[0].startswith("FAIL  register node=i-1  -> OK: 1, ")
     assert "  MISMATCH: effective_limit is 3, want 7  wrong.yaml:6" in out[0]
     assert [line[:4] for line in out[1:4]] == ["ok  "] * 3
-    assert out[4] == "3 steps as expected, 1 not"
+    assert out[4] == "3 steps passed, 1 failed"
 
 
 def test_several_files_are_played_one_after_the_other_each_on_a_server_of_its_own(
@@ -94,7 +94,7 @@ def test_several_files_are_played_one_after_the_other_each_on_a_server_of_its_ow
     positions = [re.search(r"\S+\.yaml:\d+$", line) for line in out[:-1]]
     files = [match.group().partition(":")[0] for match in positions if match]
     assert files == ["right.yaml"] * 4 + ["wrong.yaml"] * 4 + ["right.yaml"] * 4
-    assert out[-1] == "11 steps as expected, 1 not"
+    assert out[-1] == "11 steps passed, 1 failed"
 
 
 def test_json_is_one_object_a_step_and_nothing_else(folder: Path) -> None:
@@ -146,7 +146,7 @@ def test_a_scenario_without_a_story_passes_and_says_so(folder: Path) -> None:
 
     assert play("empty.yaml") == (
         0,
-        ["0 steps as expected, 0 not"],
+        ["0 steps passed, 0 failed"],
         ["empty.yaml: has no story"],
     )
 
@@ -223,7 +223,7 @@ def test_a_story_is_played_at_an_endpoint(folder: Path) -> None:
         code, out, err = play("--endpoint", f"unix://{server.path}", "right.yaml")
 
     assert (code, err) == (0, [])
-    assert out[-1] == "4 steps as expected, 0 not"
+    assert out[-1] == "4 steps passed, 0 failed"
 
 
 def test_nobody_at_the_endpoint_has_an_exit_code_of_its_own(folder: Path) -> None:

@@ -41,7 +41,7 @@ def test_every_file_is_checked_and_one_wrong_one_is_enough(
     code, out, (warning, *mistakes) = run("check", "odd.yaml", "wrong.yaml", "right.yaml", "no")
 
     assert code == 1
-    assert out == ["odd.yaml: ok, 0 steps", "right.yaml: ok, 1 steps"]
+    assert out == ["odd.yaml: ok, 0 steps", "right.yaml: ok, 1 step"]
     assert warning.startswith('warning: odd.yaml:1:17: cloud: "a b" is no value of a ')
     places = [line.split(": ")[0] for line in mistakes[:-1]]
     assert places == ["wrong.yaml:2:1", "wrong.yaml:3:34", "wrong.yaml:6:14"]

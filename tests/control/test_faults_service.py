@@ -123,12 +123,12 @@ HUGE = "x" * 1_000_000
         ({"message": HUGE, "code": "ABORTED"}, "message: would be headers of 1000000 bytes"),
         (
             {"delay": "5"},
-            'delay: "5" is not allowed, allowed: a duration with a unit, such as 50ms',
+            'delay: "5" is not allowed; expected a duration with a unit, such as 50ms',
         ),
         ({"reply": {"publish_context": "nope"}}, "allowed: JSON, in which a string needs"),
         ({"reply": {"publish_context": "[" * 200_000}}, "allowed: JSON"),
         ({"reply": {"publish_context": "[]"}}, "reply.publish_context: a list is not allowed"),
-        ({"details": ["x"], "code": "ABORTED"}, 'details[0]: "x" is not allowed, allowed: JSON'),
+        ({"details": ["x"], "code": "ABORTED"}, 'details[0]: "x" is not allowed; expected JSON'),
         ({"details": ["[]"], "code": "ABORTED"}, "details[0]: a list is not allowed"),
     ],
     ids=lambda item: str(item)[:40],
@@ -151,8 +151,8 @@ def test_explain_takes_an_rpc_with_its_request_as_json() -> None:
     answer = api.explain(rpc=RPC, request=request)
     assert answer.acts == "b"
     assert [(item.fault, item.acts, item.reason) for item in answer.verdicts] == [
-        ("a", False, "node_id is 'i-1', it wants 'i-2'"),
-        ("b", True, "the call is as it says"),
+        ("a", False, "node_id is 'i-1', expected 'i-2'"),
+        ("b", True, "the call matches"),
     ]
     assert api.explain(rpc=RPC).acts == ""
 
@@ -170,7 +170,7 @@ def test_explain_takes_a_call_of_the_cloud() -> None:
     [
         ({}, "rpc: exactly one of rpc and cloud_api"),
         ({"rpc": "Prob"}, 'did you mean "Probe"?'),
-        ({"rpc": RPC, "request": "{"}, 'request: "{" is not allowed, allowed: JSON'),
+        ({"rpc": RPC, "request": "{"}, 'request: "{" is not allowed; expected JSON'),
         ({"rpc": RPC, "request": '{"volume": 5}'}, 'no field named "volume"'),
         ({"rpc": RPC, "request": "[]"}, "request: "),
         ({"rpc": RPC, "request": "5"}, "request: "),

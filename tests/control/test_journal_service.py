@@ -154,12 +154,12 @@ MISTAKES: list[tuple[dict[str, Any], str]] = [
     ({}, "expectation: exactly one of exactly, at_least, at_most, never, in_this"),
     ({"exactly": 1, "never": True}, "expectation: .* is required, got exactly and never"),
     ({"at_least": 0, "at_most": 0}, "expectation: .* is required, got at_least and at_most"),
-    ({"exactly": -1}, "exactly: -1 is not allowed, allowed: at least 0"),
+    ({"exactly": -1}, "exactly: -1 is not allowed; expected at least 0"),
     ({"at_most": -7}, "at_most: -7 is not allowed"),
     ({"filter": Filter(rpc="Prob"), "never": True}, 'filter.rpc: unknown RPC "Prob"'),
     (
         {"in_this_order": [Filter(), Filter(code="OKAY")]},
-        r'in_this_order\[1\]\.code: "OKAY" is no status code',
+        r'in_this_order\[1\]\.code: "OKAY" is not a status code',
     ),
 ]
 

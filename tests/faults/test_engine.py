@@ -191,19 +191,19 @@ def test_explain_says_of_each_fault_what_it_would_do() -> None:
     )
     who_acts(faults, publish())
     assert [(item.fault, item.acts, item.reason) for item in faults.explain(publish())] == [
-        ("off", False, "it is switched off"),
+        ("off", False, "the fault is disabled"),
         ("other rpc", False, "it is about Node*"),
         (
             "lacking",
             False,
             "a call of ControllerPublishVolume has not all the fields that it is about",
         ),
-        ("node", False, "node_id is 'i-1', it wants 'i-2'"),
-        ("field", False, "volume_id is 'vol-1', it wants 'x*'"),
-        ("empty", False, "volume_context.a is not there, it wants 'b'"),
+        ("node", False, "node_id is 'i-1', expected 'i-2'"),
+        ("field", False, "volume_id is 'vol-1', expected 'x*'"),
+        ("empty", False, "volume_context.a is not there, expected 'b'"),
         ("third", False, "it is call 2 that matches, it acts on calls 3"),
         ("done", False, "it has acted on 1 call, which is the most"),
         ("never", False, f"chance: call 1 draws {draw(0, 1):.3f}, it acts below 1e-12"),
-        ("acts", True, "the call is as it says"),
+        ("acts", True, "the call matches"),
         ("later", False, "fault acts comes first"),
     ]

@@ -79,8 +79,8 @@ GET_INFO = {"rpc": "ControllerGetNodeInfo"}
             "delete_disk is about no node",
         ),
         (
-            {"rpc": "Node*", "request": {"volume_capability.mount.fstype": "x"}, "hold": "b"},
-            'request["volume_capability.mount.fstype"]: unknown field of MountVolume',
+            {"rpc": "Node*", "request": {"volume_capability.mount.type": "x"}, "hold": "b"},
+            'request["volume_capability.mount.type"]: unknown MountVolume field',
         ),
         ({"cloud_api": "attach", "request": {"instanc": "i"}, "hold": "b"}, 'mean "instance"?'),
         (
@@ -98,14 +98,14 @@ GET_INFO = {"rpc": "ControllerGetNodeInfo"}
         ({"rpc": "Probe", "error": "Throttled"}, "error: is what a cloud API refuses with"),
         ({"cloud_api": "attach", "reply": {"a": 1}}, "reply: a cloud API has no answer but"),
         ({"cloud_api": "attach", "code": "OK"}, "code: a cloud API has no answer but"),
-        ({"rpc": "Probe", "code": "ABORTED", "details": ({},)}, 'a mapping with "@type"'),
+        ({"rpc": "Probe", "code": "ABORTED", "details": ({},)}, '"@type" is required'),
         (
             {"rpc": "Probe", "code": "ABORTED", "details": (DETAIL, {"@type": "google.rpc.Hel"})},
-            'details[1]: unknown type of detail "google.rpc.Hel"',
+            'details[1]: unknown detail type "google.rpc.Hel"',
         ),
         (
             {"rpc": "Probe", "code": "ABORTED", "details": ({**DETAIL, "reasn": "r"},)},
-            'no field named "reasn"',
+            'unknown field "reasn"',
         ),
         (
             {"rpc": "Probe", "code": "ABORTED", "message": "é" * (MAX_HEADER_BYTES // 6 + 1)},
@@ -172,9 +172,9 @@ def test_no_pattern_of_a_fault_or_a_filter_can_guess_a_secret() -> None:
             tried += 1
             for any_of in (rpc, "*"):
                 asked: dict[str, Any] = {"rpc": any_of, side: {path: wanted}}
-                with pytest.raises(InvalidInput, match="is secret"):
+                with pytest.raises(InvalidInput, match="secret fields"):
                     CallFilter(**asked)
             if side == "request":
                 (line,) = problems(rpc=rpc, request={path: wanted}, code="ABORTED")
-                assert "is secret" in line
+                assert "secret fields" in line
     assert tried > 100

@@ -162,7 +162,7 @@ def test_clearing_the_record_takes_nothing_from_a_wait(seed: int) -> None:
 @pytest.mark.parametrize("count", [0, -1, 101])
 def test_a_count_that_the_record_cannot_hold_is_a_mistake(count: int) -> None:
     small = SmallJournal(capacity=100)
-    with pytest.raises(InvalidInput, match=f"count: {count} is not allowed, allowed: 1 to 100"):
+    with pytest.raises(InvalidInput, match=f"count: {count} is not allowed; expected 1 to 100"):
         wait_for_calls(small.journal, PROBE, Caller(small.runtime), VirtualRuntime(), count=count)
 
 

@@ -127,7 +127,9 @@ def test_publish_says_why_there_is_no_volume_to_publish() -> None:
     found = mismatches(steps, driver=driver)
 
     assert list(found) == [1]
-    assert found[1][0].startswith("codes are none, want OK: 2 (UNIMPLEMENTED: CreateVolume needs")
+    assert found[1][0].startswith(
+        "codes are none, expected OK: 2 (UNIMPLEMENTED: CreateVolume needs"
+    )
 
 
 SHARED = """

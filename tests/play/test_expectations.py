@@ -9,20 +9,20 @@ from tests.play.stories import mismatches
 BOOT_DISK_ONLY = "register: {node: i-1}"
 
 WRONG = {
-    "max_volumes_per_node: 5": "max_volumes_per_node is 4, want 5",
-    "effective_limit: null": "effective_limit is 3, want unset",
-    "published_volumes: 0": "published_volumes are 1 [vol-boot], want 0",
+    "max_volumes_per_node: 5": "max_volumes_per_node is 4, expected 5",
+    "effective_limit: null": "effective_limit is 3, expected unset",
+    "published_volumes: 0": "published_volumes are 1 [vol-boot], expected 0",
     "published_volumes: []": "published_volumes have besides 1 [vol-boot]",
     "published_volumes: [vol-boot, vol-2]": "published_volumes lack 1 [vol-2]",
     "accessible_topology: {a: b}": (
         "accessible_topology is {topology.mock.csi.example.com/region: region-1, "
-        "topology.mock.csi.example.com/zone: a}, want {a: b}"
+        "topology.mock.csi.example.com/zone: a}, expected {a: b}"
     ),
-    "code: NOT_FOUND": "codes are OK: 1, want NOT_FOUND: 1",
-    "OK: 0": "codes are OK: 1, want none",
-    "OK: 2": "codes are OK: 1, want OK: 2",
-    "cloud_calls: {describe_instances: 2}": "1 calls of describe_instances, want == 2",
-    'cloud_calls: {attach: "> 0"}': "0 calls of attach, want > 0",
+    "code: NOT_FOUND": "codes are OK: 1, expected NOT_FOUND: 1",
+    "OK: 0": "codes are OK: 1, expected none",
+    "OK: 2": "codes are OK: 1, expected OK: 2",
+    "cloud_calls: {describe_instances: 2}": "1 calls of describe_instances, expected == 2",
+    'cloud_calls: {attach: "> 0"}': "0 calls of attach, expected > 0",
 }
 
 
@@ -36,32 +36,32 @@ REFUSED = [
     (
         "refresh: {node: i-none}",
         "{}",
-        "codes are NOT_FOUND: 1, want OK: 1 (no instance has the id 'i-none')",
+        "codes are NOT_FOUND: 1, expected OK: 1 (no instance has the id 'i-none')",
     ),
     (
         "publish: {node: i-1, count: 4}",
         "{OK: 3}",
-        f"codes are OK: 3, RESOURCE_EXHAUSTED: 1, want OK: 3 {FULL}",
+        f"codes are OK: 3, RESOURCE_EXHAUSTED: 1, expected OK: 3 {FULL}",
     ),
     (
         "create_volume: {name: data}",
         "{volume_id: vol-7}",
-        "volume_id is vol-00000001, want vol-7",
+        "volume_id is vol-00000001, expected vol-7",
     ),
     (
         "attach: {instance: i-1, count: 1}",
         "{error: SlotsExhausted}",
-        "the cloud's error is none, want SlotsExhausted",
+        "the cloud error is none, expected SlotsExhausted",
     ),
     (
         "attach: {instance: i-1, count: 4}",
         "{error: AlreadyAttached}",
-        f"the cloud's error is SlotsExhausted, want AlreadyAttached {FULL}",
+        f"the cloud error is SlotsExhausted, expected AlreadyAttached {FULL}",
     ),
     (
         "attach: {instance: i-1, count: 4}",
         "{OK: 1}",
-        f"codes are RESOURCE_EXHAUSTED: 1, want OK: 1 {FULL}",
+        f"codes are RESOURCE_EXHAUSTED: 1, expected OK: 1 {FULL}",
     ),
 ]
 
@@ -79,10 +79,10 @@ def test_all_mismatches_of_a_step_are_told() -> None:
 
     assert mismatches(steps) == {
         1: [
-            "max_volumes_per_node is 4, want 1",
+            "max_volumes_per_node is 4, expected 1",
             "published_volumes lack 1 [x]",
             "published_volumes have besides 1 [vol-boot]",
-            "effective_limit is 3, want 1",
+            "effective_limit is 3, expected 1",
         ]
     }
 
@@ -95,8 +95,8 @@ def test_an_answer_that_failed_has_no_fields() -> None:
 
     assert mismatches(steps) == {
         1: [
-            "the answer has no max_volumes_per_node, want 0",
-            "the answer has no effective_limit, want unset",
+            "the response has no max_volumes_per_node, expected 0",
+            "the response has no effective_limit, expected unset",
         ]
     }
 
@@ -121,7 +121,7 @@ def test_long_lists_are_cut_in_a_mismatch() -> None:
         1: [
             (
                 "published_volumes are 500 "
-                "[i-1-attached-1, i-1-attached-10, i-1-attached-100, …], want 1"
+                "[i-1-attached-1, i-1-attached-10, i-1-attached-100, …], expected 1"
             )
         ]
     }

@@ -42,12 +42,12 @@ def test_each_mistake_is_told_where_it_is(name: str) -> None:
         ("", "1:1: scenario: this key is required"),
         ("about: x\n", "1:1: scenario: this key is required"),
         ("scenario:\n", "1:1: scenario: this key is required"),
-        ("- a\n", "1:1: file: a list is not allowed, allowed: a mapping"),
-        ("1.5", "1:1: file: 1.5 is not allowed, allowed: a mapping"),
+        ("- a\n", "1:1: file: a list is not allowed; expected a mapping"),
+        ("1.5", "1:1: file: 1.5 is not allowed; expected a mapping"),
         ("scenario: x\ncloud: {instances: {count: 3, id: i}}\n", "2:9: cloud.instances: "),
         (
             "scenario: x\ncloud: {instance_types: [a], instances: [{type: a}]}\n",
-            "2:9: cloud.instance_types: a list is not allowed, allowed: a mapping",
+            "2:9: cloud.instance_types: a list is not allowed; expected a mapping",
         ),
         (
             "scenario: x\ncloud: {instances: [{id: 5}]}\nstory: [{register: {node: '5'}}]\n",
@@ -63,7 +63,7 @@ def test_a_mistake_makes_no_others(text: str, line: str) -> None:
 def test_many_mistakes_are_given_up_at_a_hundred() -> None:
     lines = mistakes_of("scenario: x\nstory: [" + "5," * 5000 + "]\n")
     assert len(lines) == 101
-    assert lines[-1] == " and perhaps more"
+    assert lines[-1] == " too many errors; validation stopped"
 
 
 def test_a_hundred_slips_have_a_suggestion_each() -> None:

@@ -78,7 +78,7 @@ def test_a_duration_is_written_as_it_is_read(seconds: float) -> None:
 def test_a_field_that_there_is_not_is_told_at_its_key_with_the_nearest_one() -> None:
     assert mistakes("{rpc: DeleteVolume, request: {volume: v}, code: ABORTED}") == [
         (
-            '3:35: faults[0].request.volume: unknown field of DeleteVolumeRequest "volume", '
+            '3:35: faults[0].request.volume: unknown DeleteVolumeRequest field "volume", '
             'did you mean "volume_id"?'
         )
     ]

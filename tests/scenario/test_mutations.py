@@ -22,7 +22,7 @@ from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE
 
 TEXTS = (WORKED_EXAMPLE, EVERY_VERB)
 LINE = re.compile(r"f:[1-9][0-9]*:[1-9][0-9]*: \S.*: \S.*")
-REST = re.compile(r"f: and perhaps more")
+REST = re.compile(r"f: too many errors; validation stopped")
 JARGON = re.compile(r"dict\b|NoneType|Traceback|valid string|Field required")
 
 # what stands for a value: scalars, tags, anchors, aliases, collections, and pieces of syntax

@@ -103,11 +103,12 @@ class _Reader:
     def read(self) -> Any:
         data = None
         for event in self._events:
-            if isinstance(event, yaml.DocumentStartEvent):
-                if (value := self._node(self._next())) not in (None, {}):
-                    if data is not None:
-                        raise InvalidInput((), "found a second document; a file holds one scenario")
-                    data = value
+            if not isinstance(event, yaml.DocumentStartEvent):
+                continue
+            if (value := self._node(self._next())) not in (None, {}):
+                if data is not None:
+                    raise InvalidInput((), "found a second document; a file holds one scenario")
+                data = value
         return data
 
     def _next(self) -> Any:

@@ -12,7 +12,7 @@ story:
   - {refresh: {node: a}, release: {}}
 #> 5: story[2]: a step needs exactly one verb; found refresh, release
   - refresh
-#> 5: story[3]: "refresh" is not allowed, allowed: a mapping with a verb
+#> 5: story[3]: "refresh" is not allowed; expected a mapping with a verb
   - publsh: {node: a}
 #> 5: story[4].publsh: unknown verb "publsh", did you mean "publish"?
   # verbs of the CO
@@ -25,16 +25,17 @@ story:
   - publish: {node: i-a}
 #> 5: story[8].publish: exactly one of volume and count is required
   - publish: {node: i-b, count: 0}
-#> 26: story[9].publish.count: "0" is not allowed, allowed: at least 1
+#> 26: story[9].publish.count: 0 is not allowed; expected at least 1
   - unpublish: {count: 1}
 #> 5: story[10].unpublish: count requires node
   - publish: {node: 5, volume: a, access_mode: MULTI_NODE, readonly: no}
 #> 35: story[11].publish.access_mode: unknown access mode "MULTI_NODE", did you mean "MULTI_NODE_READER_ONLY"?
   - create_volume: {size_gib: 1, required_bytes: 5}
 #> 5: story[12].create_volume: size_gib and required_bytes are mutually exclusive
-  - create_volume: {required_bytes: 1GiB}
+  - create_volume: {required_bytes: 1gig}
+#> 21: story[13].create_volume.required_bytes: "1gig" is not allowed; expected one of the units k, M, G, T, P, E, Ki, Mi, Gi, Ti, Pi, Ei
   - unpublish: {volume: a, reason: GONE}
-#> 28: story[14].unpublish.reason: unknown reason "GONE", allowed: UNKNOWN, NODE_CLEANUP_SUCCEEDED, NODE_CLEANUP_TIMEOUT, NODE_OUT_OF_SERVICE
+#> 28: story[14].unpublish.reason: unknown reason "GONE"; expected one of: UNKNOWN, NODE_CLEANUP_SUCCEEDED, NODE_CLEANUP_TIMEOUT, NODE_OUT_OF_SERVICE
   - refresh: {node: i-a, as: it}
 #> 5: story[15].refresh: "as" requires "wait: false"
   - call: {rpc: CreateSnapsht}
@@ -46,82 +47,82 @@ story:
   - call: {rpc: CreateSnapshot, request: {nam: x}}
 #> 43: story[19].call.request.nam: unknown field "nam", did you mean "name"?
   - call: {rpc: CreateSnapshot, request: {name: [x]}}
-#> 43: story[20].call.request.name: a list is not allowed, allowed: a string
+#> 43: story[20].call.request.name: a list is not allowed; expected a string
   # verbs of the control API
   - terminate_instance: {instance: i-b}
 #> 26: story[21].terminate_instance.instance: unknown instance "i-b", did you mean "i-a"?
   - terminate_instance: i-a
   - terminate_instance: {instance: i-a, zone: z}
-#> 41: story[23].terminate_instance.zone: unknown argument "zone", allowed: instance
+#> 41: story[23].terminate_instance.zone: unknown argument "zone"; expected one of: instance
   - detach: {instance: i-a}
 #> 5: story[24].detach: exactly one of disk and count is required
   - attach: {instance: i-a, disk: d, wait: 5, force: 1}
-#> 38: story[25].attach.wait: "5" is not allowed, allowed: true or false
+#> 38: story[25].attach.wait: 5 is not allowed; expected true or false
   - advance: 30
-#> 5: story[26].advance.by: "30" is not allowed, allowed: a duration with a unit, such as 50ms, 2s, 1m30s or 1h, up to 8760h
+#> 5: story[26].advance.by: 30 is not allowed; expected a duration with a unit, such as 50ms, 2s, 1m30s or 1h, up to 8760h
   - restart_driver: {state: forget}
-#> 22: story[27].restart_driver.state: unknown value "forget", allowed: keep, lose
+#> 22: story[27].restart_driver.state: unknown value "forget"; expected one of: keep, lose
   - edit_instance_type: {type: smal, slots: 1.5}
 #> 26: story[28].edit_instance_type.type: unknown instance type "smal", did you mean "small"?
-#> 38: story[28].edit_instance_type.slots: "1.5" is not allowed, allowed: an integer
+#> 38: story[28].edit_instance_type.slots: 1.5 is not allowed; expected an integer
   - edit_instance_type: {type: small, instance: i-a, slots: 5}
 #> 39: story[29].edit_instance_type.instance: instance cannot be combined with the other arguments
   - set_quota: {attach: {brst: 5, delay: x}, detatch: {}}
 #> 26: story[30].set_quota.attach.brst: unknown key, did you mean "burst"?
-#> 35: story[30].set_quota.attach.delay: "x" is not allowed, allowed: a duration with a unit, such as 50ms, 2s, 1m30s or 1h, up to 8760h
+#> 35: story[30].set_quota.attach.delay: "x" is not allowed; expected a duration with a unit, such as 50ms, 2s, 1m30s or 1h, up to 8760h
 #> 46: story[30].set_quota.detatch: unknown cloud API "detatch", did you mean "detach"?
   - add_instance: {id: i-b, type: smal, zone: y, image: debian}
 #> 29: story[31].add_instance.type: unknown instance type "smal", did you mean "small"?
-#> 41: story[31].add_instance.zone: unknown zone "y", allowed: z
-#> 50: story[31].add_instance.image: unknown argument "image", allowed: id, type, zone, network_interfaces, boot_disk, network_interface_count, attached, published …
+#> 41: story[31].add_instance.zone: unknown zone "y"; expected one of: z
+#> 50: story[31].add_instance.image: unknown argument "image"; expected one of: id, type, zone, network_interfaces, boot_disk, network_interface_count, attached, published …
   - register: {node: i-b}
   - add_disk: {id: d, tags: [a], size_gib: big}
-#> 23: story[33].add_disk.tags: a list is not allowed, allowed: a mapping
-#> 34: story[33].add_disk.size_gib: "big" is not allowed, allowed: an integer
+#> 23: story[33].add_disk.tags: a list is not allowed; expected a mapping
+#> 34: story[33].add_disk.size_gib: "big" is not allowed; expected an integer
   - add_zone: {name: y}
   - add_disk: {id: d, zone: y}
   # faults and calls
   - add_fault: {rpc: ControllerGetNodeInf, code: NOPE}
-#> 44: story[36].add_fault.code: "NOPE" is no status code, allowed: OK, CANCELLED, UNKNOWN, INVALID_ARGUMENT, DEADLINE_EXCEEDED, NOT_FOUND, ALREADY_EXISTS, PERMISSION_DENIED …
+#> 44: story[36].add_fault.code: "NOPE" is not a status code; expected one of: OK, CANCELLED, UNKNOWN, INVALID_ARGUMENT, DEADLINE_EXCEEDED, NOT_FOUND, ALREADY_EXISTS, PERMISSION_DENIED …
   - add_fault: {rpc: DeleteVolume, request: {volume: v}, code: ABORTED}
 #> 46: story[37].add_fault.request.volume: unknown DeleteVolumeRequest field "volume", did you mean "volume_id"?
   - hold: {barrier: a}
-#> 5: story[38].hold: neither is given, exactly one of rpc and cloud_api is needed
+#> 5: story[38].hold: exactly one of rpc and cloud_api is required
   - release: {barrier: a, disk: b}
 #> 15: story[39].release.barrier: barrier cannot be combined with the other arguments
   - wait_for_calls: {barrier: a, rpc: Probe}
 #> 22: story[40].wait_for_calls.barrier: barrier cannot be combined with the other arguments
   - wait_for_calls: {count: many, timeout: 5}
-#> 22: story[41].wait_for_calls.count: "many" is not allowed, allowed: an integer
-#> 35: story[41].wait_for_calls.timeout: "5" is not allowed, allowed: a duration with a unit, such as 50ms, 2s, 1m30s or 1h, up to 8760h
+#> 22: story[41].wait_for_calls.count: "many" is not allowed; expected an integer
+#> 35: story[41].wait_for_calls.timeout: 5 is not allowed; expected a duration with a unit, such as 50ms, 2s, 1m30s or 1h, up to 8760h
   - calls: {service: Nod, code: "!NOTFOUND"}
 #> 13: story[42].calls.service: unknown service "Nod", did you mean "Node"?
-#> 27: story[42].calls.code: "NOTFOUND" is no status code, did you mean "NOT_FOUND"?
+#> 27: story[42].calls.code: "NOTFOUND" is not a status code, did you mean "NOT_FOUND"?
   - calls: {in_this_order: [{rpc: DeleteVolume, response: {volume_id: a}}, 5]}
-#> 76: story[43].calls.in_this_order[1]: "5" is not allowed, allowed: a mapping
+#> 76: story[43].calls.in_this_order[1]: 5 is not allowed; expected a mapping
   # what they answer
   - refresh: {node: a}
     expect:
       OK: -1
-#> 7: story[44].expect.OK: "-1" is not allowed, allowed: at least 0
+#> 7: story[44].expect.OK: -1 is not allowed; expected at least 0
       resource_exhaust: 1
 #> 7: story[44].expect.resource_exhaust: unknown key, did you mean "RESOURCE_EXHAUSTED"?
       code: NOTFOUND
-#> 7: story[44].expect.code: "NOTFOUND" is no status code, did you mean "NOT_FOUND"?
+#> 7: story[44].expect.code: "NOTFOUND" is not a status code, did you mean "NOT_FOUND"?
       max_volumes_per_node: lots
-#> 7: story[44].expect.max_volumes_per_node: "lots" is not allowed, allowed: an integer
+#> 7: story[44].expect.max_volumes_per_node: "lots" is not allowed; expected an integer
       published_volumes: [a, a]
 #> 30: story[44].expect.published_volumes[1]: "a" is listed twice
       effective_limit: 1.5
-#> 7: story[44].expect.effective_limit: "1.5" is not allowed, allowed: an integer
+#> 7: story[44].expect.effective_limit: 1.5 is not allowed; expected an integer
       accessible_topology: {zone: 5}
       cloud_calls: {describe_instances: '=> 5', attach: -1, detatch: 1}
-#> 21: story[44].expect.cloud_calls.describe_instances: "=> 5" is not allowed, allowed: a count, or a comparison such as "<= 5" using ==, <, <=, > or >=
-#> 49: story[44].expect.cloud_calls.attach: "-1" is not allowed, allowed: a count, or a comparison such as "<= 5" using ==, <, <=, > or >=
+#> 21: story[44].expect.cloud_calls.describe_instances: "=> 5" is not allowed; expected a count, or a comparison such as "<= 5" using ==, <, <=, > or >=
+#> 49: story[44].expect.cloud_calls.attach: -1 is not allowed; expected a count, or a comparison such as "<= 5" using ==, <, <=, > or >=
 #> 61: story[44].expect.cloud_calls.detatch: unknown cloud API "detatch", did you mean "detach"?
   - refresh: {node: a}
     expect: 5
-#> 5: story[45].expect: "5" is not allowed, allowed: a mapping
+#> 5: story[45].expect: 5 is not allowed; expected a mapping
   - refresh: {node: a}
     expect: {code: OK, OK: 1, ABORTED: 0}
 #> 5: story[46].expect: code cannot be combined with counts (OK, ABORTED)
@@ -157,6 +158,3 @@ story:
 #> 14: story[57].expect.max_volumes_per_node: unpublish has no such result; expected one of: cloud_calls, code
   - refresh: {node: i-a, wait: false}
 #> 26: story[58].refresh.wait: no later step collects this background step
-  # the word of the KEP's text, which CSI has replaced
-  - refresh: {node: i-a}
-    expect: {published_volume_ids: 3}
