@@ -51,13 +51,12 @@ _Item = TypeVar("_Item")
 _IntOrQuantity = int | Annotated[str, Field(pattern=quantities.QUANTITY_PATTERN)]
 
 ANY_NOTATION = BeforeValidator(quantities.parse_integer)
+IN_BYTES = BeforeValidator(quantities.parse_bytes, json_schema_input_type=_IntOrQuantity)
 IN_GIB = BeforeValidator(quantities.parse_gib, json_schema_input_type=_IntOrQuantity)
 
 Int64 = Annotated[int, Field(ge=INT64_MIN, le=INT64_MAX), ANY_NOTATION]
 Count = Annotated[int, Field(ge=0, le=INT64_MAX), ANY_NOTATION]
-Bytes = Annotated[
-    Int64, BeforeValidator(quantities.parse_bytes, json_schema_input_type=_IntOrQuantity)
-]
+Bytes = Annotated[Int64, IN_BYTES]
 
 
 # ----------------------------------------------------------------------------------------- strings

@@ -135,7 +135,7 @@ def test_json_is_one_object_a_step_and_nothing_else(folder: Path) -> None:
     }
     assert steps[1]["arguments"] == {"by": "1m30s"}
     assert steps[2]["answer"]["codes"] == {"OK": 3, "RESOURCE_EXHAUSTED": 1}
-    assert steps[2]["answer"]["messages"] == ["instance 'i-1' has 4 slots and 4 slot users"]
+    assert steps[2]["answer"]["messages"] == ["instance 'i-1' has no free slot (4 of 4 in use)"]
     assert steps[2]["expected"]["cloud_calls"] == {"attach": "<= 4"}
     assert steps[3]["answer"]["error"] == "BootDiskInUse"
     assert steps[3]["expected"] == {"error": "BootDiskInUse"}

@@ -49,6 +49,13 @@ def test_disk_type_cannot_be_removed_while_in_use():
         driver.control("ChangeDisk", id="d", type="ssd")
 
 
+def test_export_writes_a_provider_fleet_as_one_entry():
+    driver = ScenarioDriver(provider="aws", instances={"count": 50, "type": "m5.large"})
+    exported = driver.control("State.ExportScenario").yaml
+    assert exported.count("m5.large") == 1
+    assert ScenarioDriver(text=exported).world.loaded.instances == driver.world.loaded.instances
+
+
 def everything(mock):
     lists = ("Zones", "InstanceTypes", "DiskTypes", "Instances", "DiskSnapshots")
     responses = [getattr(mock.cloud, f"List{name}")() for name in lists]

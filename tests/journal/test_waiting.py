@@ -142,7 +142,7 @@ def test_whoever_leaves_does_not_wait_on(seed: int) -> None:
         racing.pause(1)
         racing.caller.leave()
 
-    assert racing.run(racing.wait(), leave) == "CallerGone: the caller has left"
+    assert racing.run(racing.wait(), leave) == "CallerGone: the request was canceled or timed out"
     assert racing.ended_at == 1
 
 

@@ -31,12 +31,12 @@ def test_a_wrong_expectation_is_a_mismatch_that_tells_both_sides() -> None:
     assert mismatches(steps) == {number: [text] for number, text in enumerate(WRONG.values(), 1)}
 
 
-FULL = "(instance 'i-1' has 4 slots and 4 slot users)"
+FULL = "(instance 'i-1' has no free slot (4 of 4 in use))"
 REFUSED = [
     (
         "refresh: {node: i-none}",
         "{}",
-        "codes are NOT_FOUND: 1, expected OK: 1 (no instance has the id 'i-none')",
+        "codes are NOT_FOUND: 1, expected OK: 1 (instance 'i-none' does not exist)",
     ),
     (
         "publish: {node: i-1, count: 4}",

@@ -11,26 +11,26 @@ cloud:
     - {id: i-2, zone: zone-9}
 #> 17: cloud.instances[1].zone: unknown zone "zone-9", did you mean "zone-2"?
     - {id: i-3, zone: zone-1, type: small, boot_disk: b, attached: 1, published: 1}
-#> 7: cloud.instances[2]: instance 'i-3' has 2 slots and 2 slot users
+#> 7: cloud.instances[2]: instance 'i-3' has no free slot (2 of 2 in use)
     - {id: i-4, zone: zone-1, attached: [a], published: [a]}
-#> 7: cloud.instances[3]: disk 'a' is attached to instance 'i-4' already
+#> 7: cloud.instances[3]: disk 'a' is already attached to instance 'i-4'
     - {id: i-5, zone: zone-1, attached: [d]}
     - {id: i-6, zone: zone-1, published: [d]}
-#> 7: cloud.instances[5]: disk 'd' can have 1 attachments at once and has them, to 'i-5'
+#> 7: cloud.instances[5]: disk 'd' has reached max_attachments (1); it is attached to 'i-5'
     - {id: i-7, zone: zone-2, attached: [e]}
-#> 7: cloud.instances[6]: disk 'e' is in zone 'zone-1', instance 'i-7' in zone 'zone-2'
+#> 7: cloud.instances[6]: disk 'e' is in zone 'zone-1', but instance 'i-7' is in zone 'zone-2'
     - {id: i-5, zone: zone-1}
-#> 7: cloud.instances[7]: instance 'i-5' exists already
+#> 7: cloud.instances[7]: instance 'i-5' already exists
     - {id: same, zone: zone-1, count: 3}
-#> 7: cloud.instances[8]: instance 'same' exists already; with count, IDs must contain {n}
+#> 7: cloud.instances[8]: instance 'same' already exists; with count, IDs must contain {n}
     - {id: "j-{n}", zone: zone-1, count: 500, attached: [f]}
-#> 7: cloud.instances[9]: disk 'f' can have 1 attachments at once and has them, to 'j-1'
+#> 7: cloud.instances[9]: disk 'f' has reached max_attachments (1); it is attached to 'j-1'
     - {id: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa, zone: zone-1, published: 1}
 #> 7: cloud.instances[10]: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"… (130 characters) is not allowed; expected at most 128 bytes
   disks:
     - {id: e, zone: zone-1}
     - {id: e}
-#> 7: cloud.disks[1]: disk 'e' exists already
+#> 7: cloud.disks[1]: disk 'e' already exists
     - {id: g, zone: zone-8}
 #> 15: cloud.disks[2].zone: unknown zone "zone-8", did you mean "zone-2"?
   attachments:
