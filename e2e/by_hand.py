@@ -24,7 +24,8 @@ from e2e.cluster.waiting import NotSeen
 from e2e.objects.volumes import csi_driver, storage_class
 from mockdriver import testing
 from mockdriver.scenario import shipped
-from mockdriver.scenario.load import LoadedScenario, load
+from mockdriver.scenario.loader import load
+from mockdriver.scenario.model import LoadedScenario
 from mockdriver.validation.mistakes import ScenarioMistakes
 from tools.go_programs import BINARIES
 from tools.node_images import DEBIAN

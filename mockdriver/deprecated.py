@@ -36,6 +36,7 @@ MODULES: Mapping[str, tuple[str, ...]] = {
     "scenario.control_verbs": ("story.control_verbs",),
     "scenario.fault_model": ("faults.fault_model",),
     "scenario.kinds": ("validation.kinds",),
+    "scenario.load": ("story.load",),
     "scenario.mistakes": ("validation.mistakes",),
     "scenario.models": ("validation.models",),
     "scenario.schema": ("story.schema",),

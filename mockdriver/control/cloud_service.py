@@ -50,7 +50,7 @@ from mockdriver.scenario.cloud_model import (
     TransitionsModel,
 )
 from mockdriver.scenario.codec import data, record, short_data
-from mockdriver.scenario.providers.profile import provider
+from mockdriver.scenario.provider_model import provider
 from mockdriver.state.world import World
 from mockdriver.validation.kinds import DiskId, Id, Tags, wait_text
 from mockdriver.validation.mistakes import InvalidInput

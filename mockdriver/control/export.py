@@ -16,7 +16,8 @@ from mockdriver.scenario.codec import short_data
 from mockdriver.scenario.document.source import decode
 from mockdriver.scenario.document.writer import file_text
 from mockdriver.scenario.driver_model import DriverModel, TopologyKeysModel
-from mockdriver.scenario.load import LoadedScenario, loads
+from mockdriver.scenario.loader import loads
+from mockdriver.scenario.model import LoadedScenario
 from mockdriver.state.world import WorldSnapshot
 from mockdriver.validation.mistakes import InvalidInput, ScenarioMistakes
 

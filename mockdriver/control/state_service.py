@@ -18,7 +18,8 @@ from mockdriver.control.v1 import state_pb2 as pb
 from mockdriver.runtime.utc import LAST_SECOND
 from mockdriver.scenario import shipped
 from mockdriver.scenario.document.source import decode, read_text
-from mockdriver.scenario.load import LoadedScenario, loads
+from mockdriver.scenario.loader import loads
+from mockdriver.scenario.model import LoadedScenario
 from mockdriver.state.world import World, WorldSnapshot
 from mockdriver.validation.kinds import Id, Seconds
 from mockdriver.validation.mistakes import InvalidInput, ScenarioMistakes, not_allowed, unknown_name

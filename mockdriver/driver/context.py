@@ -26,7 +26,7 @@ from mockdriver.faults.engine import FaultEngine
 from mockdriver.runtime import Runtime
 from mockdriver.scenario.codec import record
 from mockdriver.scenario.driver_model import DEFAULT_MUTABLE_PARAMETERS, DEFAULT_NAME
-from mockdriver.scenario.providers.profile import provider
+from mockdriver.scenario.provider_model import provider
 from mockdriver.validation.kinds import MAX_CSI_BYTES
 
 

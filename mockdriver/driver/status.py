@@ -14,7 +14,7 @@ import grpc
 from mockdriver.cloud import errors as cloud
 from mockdriver.driver import errors as driver
 from mockdriver.faults.errors import InjectedFailure
-from mockdriver.scenario.providers.profile import provider
+from mockdriver.scenario.provider_model import provider
 
 Code = grpc.StatusCode
 

@@ -14,8 +14,7 @@ from mockdriver.play import co_verbs
 from mockdriver.play.outcome import Outcome, mismatches
 from mockdriver.play.session import StorySession
 from mockdriver.play.targets import NotServed, PrivateTarget, StoryTarget
-from mockdriver.scenario.load import LoadedScenario
-from mockdriver.story.load import PlayableScenario, loads
+from mockdriver.story.load import PlayableScenario
 from mockdriver.story.model import Step
 from mockdriver.story.shorthands import count_of
 from mockdriver.validation.mistakes import plural
@@ -41,15 +40,13 @@ class StepResult:
         return not self.mismatches
 
 
-def play(loaded: LoadedScenario, target: StoryTarget | None = None) -> Iterator[StepResult]:
+def play(loaded: PlayableScenario, target: StoryTarget | None = None) -> Iterator[StepResult]:
     """Play the story of a scenario, yielding each step's result.
 
     It is played in a private server, or at another target. A step that fails does not end the
     story: what follows may tell why. Raises ControlError if nobody answers at the target, or the
     scenario cannot be loaded there.
     """
-    if not isinstance(loaded, PlayableScenario):
-        loaded = loads(loaded.text, loaded.file)
     with StorySession(target or PrivateTarget(loaded)) as session:
         for step in loaded.story:
             outcome, cloud_calls = _play_step(session, step)

@@ -20,7 +20,7 @@ from mockdriver.endpoint import (
 from mockdriver.journal.entry import RUNNING
 from mockdriver.runtime import Runtime, VirtualRuntime, WallRuntime
 from mockdriver.scenario.build import build
-from mockdriver.scenario.load import LoadedScenario
+from mockdriver.scenario.model import LoadedScenario
 from mockdriver.server.mock_server import make_server
 from mockdriver.server.own_files import THERE
 from mockdriver.server.router import NODE_KEY

@@ -10,7 +10,6 @@ from pydantic import Field
 from mockdriver.cloud import CloudSnapshot
 from mockdriver.faults.fault_model import MAX_FAULTS, FaultModel
 from mockdriver.scenario.cloud_model import CloudModel, InstanceTemplate
-from mockdriver.scenario.deprecated import with_story
 from mockdriver.scenario.driver_model import DriverModel
 from mockdriver.validation.mistakes import Mistake
 from mockdriver.validation.models import Model
@@ -35,7 +34,6 @@ class ScenarioModel(Model):
     """The location of the JSON Schema, for editors. mockdriver ignores it."""
 
 
-@with_story
 @dataclass(frozen=True)
 class LoadedScenario:
     """A valid scenario.

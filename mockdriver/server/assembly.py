@@ -29,7 +29,8 @@ from mockdriver.scenario.build import build
 from mockdriver.scenario.cloud_model import InstanceTemplate
 from mockdriver.scenario.driver_model import plugin_name_problems
 from mockdriver.scenario.joining import CannotJoin
-from mockdriver.scenario.load import LoadedScenario, load
+from mockdriver.scenario.loader import load
+from mockdriver.scenario.model import LoadedScenario
 from mockdriver.server.agent_port import AgentPort
 from mockdriver.server.config import BIND, DIRECTORY, ServerConfig, option_errors
 from mockdriver.server.http_servers import http_servers

@@ -24,7 +24,7 @@ from mockdriver.journal.journal import DEFAULT_CAPACITY
 from mockdriver.runtime import Runtime
 from mockdriver.scenario.codec import record
 from mockdriver.scenario.driver_model import DriverModel
-from mockdriver.scenario.load import LoadedScenario
+from mockdriver.scenario.model import LoadedScenario
 from mockdriver.server.plugin_server import PluginServer
 from mockdriver.server.router import CsiRouter, Router
 from mockdriver.state.agent_registry import AgentRegistry

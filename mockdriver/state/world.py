@@ -22,7 +22,7 @@ from mockdriver.faults.engine import Snapshot as FaultsSnapshot
 from mockdriver.journal import Journal
 from mockdriver.runtime import Runtime
 from mockdriver.scenario.joining import CannotJoin, ensure_instance
-from mockdriver.scenario.load import LoadedScenario
+from mockdriver.scenario.model import LoadedScenario
 from mockdriver.state.agent_registry import AgentRegistry
 from mockdriver.validation.mistakes import InvalidInput, not_among
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from mockdriver.scenario.load import LoadedScenario, read_scenario, read_source
+from mockdriver.scenario.loader import read_scenario, read_source
+from mockdriver.scenario.model import LoadedScenario
 from mockdriver.scenario.report import Report
 from mockdriver.story.model import Step
 from mockdriver.story.reader import StoryReader
@@ -16,16 +17,17 @@ class PlayableScenario(LoadedScenario):
     story: tuple[Step, ...]
 
 
-def load(file_or_name: str) -> PlayableScenario:
+def load(file_or_name: str, *, story: bool = True) -> PlayableScenario:
     """Load a file, a built-in scenario, or standard input for `-`. Raises ScenarioMistakes."""
-    return loads(*read_source(file_or_name))
+    return loads(*read_source(file_or_name), story=story)
 
 
-def loads(text: str, file: str = "scenario") -> PlayableScenario:
-    """Load a scenario from text. Raises ScenarioMistakes with the errors of all sections."""
+def loads(text: str, file: str = "scenario", *, story: bool = True) -> PlayableScenario:
+    """Load a scenario from text, without steps if `story` is false. Raises ScenarioMistakes."""
     report = Report(text, file)
     scenario = read_scenario(report)
-    story = StoryReader(report, scenario.start.store if scenario else None).steps()
+    store = scenario.start.store if scenario else None
+    steps = StoryReader(report, store).steps() if story else ()
     if scenario is None or report.mistakes:
         raise ScenarioMistakes(report.mistakes)
-    return PlayableScenario(**vars(scenario) | {"warnings": report.warnings(), "story": story})
+    return PlayableScenario(**vars(scenario) | {"warnings": report.warnings(), "story": steps})

@@ -107,7 +107,6 @@ _EXPECTED = {
     "list_type": "a list",
     "model_type": "a mapping",
     "string_type": "a string",
-    "too_long": "at most {max_length} items",
     "tuple_type": "a list",
 }
 """YAML terms for pydantic's error types. Other types keep pydantic's message."""
@@ -127,6 +126,8 @@ def _problems(error: ErrorDetails) -> Iterator[Problem]:
         yield path, str(cause)
     elif kind == "missing":
         yield path, "this key is required"
+    elif kind == "too_long":
+        yield path, f"the list has more than {context['max_length']} items, which is the limit"
     elif kind in ("literal_error", "enum"):
         yield path, not_among("value", str(value), re.findall("'(.*?)'", context["expected"]))
     elif kind in _EXPECTED:

@@ -8,7 +8,7 @@ from mockdriver.client import ControlClient
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import build
 from mockdriver.scenario.joining import CannotJoin, ensure_instance
-from mockdriver.scenario.load import loads
+from mockdriver.scenario.loader import loads
 from mockdriver.validation.mistakes import ScenarioMistakes
 from tests.agent.cluster import SCENARIO, failure
 from tests.requests import answer, publish, published_ids

@@ -79,7 +79,7 @@ def test_a_mismatch_is_marked_and_the_story_goes_on(folder: Path) -> None:
 
     assert code == 1
     assert out[0].startswith("FAIL  register node=i-1  -> OK: 1, ")
-    assert "  MISMATCH: effective_limit is 3, want 7  wrong.yaml:6" in out[0]
+    assert "  MISMATCH: effective_limit is 3, expected 7  wrong.yaml:6" in out[0]
     assert [line[:4] for line in out[1:4]] == ["ok  "] * 3
     assert out[4] == "3 steps passed, 1 failed"
 
@@ -131,7 +131,7 @@ def test_json_is_one_object_a_step_and_nothing_else(folder: Path) -> None:
             "effective_limit": 7,
         },
         "verdict": "mismatch",
-        "mismatches": ["effective_limit is 3, want 7"],
+        "mismatches": ["effective_limit is 3, expected 7"],
     }
     assert steps[1]["arguments"] == {"by": "1m30s"}
     assert steps[2]["answer"]["codes"] == {"OK": 3, "RESOURCE_EXHAUSTED": 1}
@@ -147,7 +147,7 @@ def test_a_scenario_without_a_story_passes_and_says_so(folder: Path) -> None:
     assert play("empty.yaml") == (
         0,
         ["0 steps passed, 0 failed"],
-        ["empty.yaml: has no story"],
+        ["empty.yaml: the scenario has no story"],
     )
 
 

@@ -11,7 +11,6 @@ from pkgutil import resolve_name
 import pytest
 
 from mockdriver.deprecated import MODULES, NAMES, REMOVED
-from mockdriver.scenario.load import load
 
 HERE = Path(__file__).parent
 
@@ -59,11 +58,6 @@ def test_method_warning_points_at_the_caller(mockdriver):
         mockdriver.cloud.add_zone("z")
 
     assert caught[0].filename == __file__
-
-
-def test_scenario_load_still_provides_the_story():
-    with pytest.warns(DeprecationWarning, match=r"mockdriver\.story\.load"):
-        assert len(load("three-zones").story) == len(load("three-zones", story=True).story) > 0
 
 
 def test_removed_attribute_fails_with_its_replacement(mockdriver):

@@ -15,7 +15,7 @@ from mockdriver.control.services import DESCRIPTORS
 from mockdriver.endpoint import grpc_target
 from mockdriver.runtime import Runtime, WallRuntime
 from mockdriver.scenario.build import build
-from mockdriver.scenario.load import loads
+from mockdriver.scenario.loader import loads
 from mockdriver.server.mock_server import NO_OVERRIDES, DriverOverrides, MockServer, make_server
 from tests.control.small_world import SCENARIO, request_of
 from tests.waiting import wait_until

@@ -11,7 +11,7 @@ from mockdriver.cloud import Caller, Cloud
 from mockdriver.control.services import DESCRIPTORS
 from mockdriver.runtime import Runtime, VirtualRuntime
 from mockdriver.scenario.build import build
-from mockdriver.scenario.load import loads
+from mockdriver.scenario.loader import loads
 from mockdriver.server.mock_server import DriverOverrides, make_server
 
 SCENARIO = """\

@@ -230,6 +230,7 @@ def test_disks_come_change_and_go(world: SmallWorld) -> None:
     added = world.data("Cloud.AddDisk", id="vol", zone="zone-b", size_gib=5, tags={"a": "b"})
     assert added == {
         "id": "vol", "zone": "zone-b", "size_gib": "5", "max_attachments": "1", "tags": {"a": "b"},
+        "boot": False,
     }  # fmt: skip
     changed = world.data(
         "Cloud.ChangeDisk",

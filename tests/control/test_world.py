@@ -361,10 +361,10 @@ def test_the_command_line_keeps_beating_the_scenario(tmp_path: Path) -> None:
         ({"name": "/etc/passwd"}, "InvalidInput", 'name: unknown shipped scenario "/etc/passwd"'),
         ({"name": "../scenarios/three-zones.yaml"}, "InvalidInput", "name: unknown shipped"),
         ({"name": "three-zone"}, "InvalidInput", 'did you mean "three-zones"?'),
-        ({"yaml": "a: 1"}, "ScenarioRefused", "scenario:1:1: scenario: this key is missing"),
+        ({"yaml": "a: 1"}, "ScenarioRefused", "scenario:1:1: scenario: this key is required"),
         ({"yaml": "scenario: x\ncloud: 7"}, "ScenarioRefused", "scenario:2:1: cloud: 7 is not"),
         ({"yaml": "{" * 1000}, "ScenarioRefused", "scenario:1:"),
-        ({"yaml": "a" * 2_000_000}, "ScenarioRefused", "has more than 1048576 bytes"),
+        ({"yaml": "a" * 34_000_000}, "ScenarioRefused", "the limit of 32 MiB"),
     ],
 )
 def test_a_scenario_with_mistakes_changes_nothing(

@@ -250,5 +250,5 @@ def test_a_new_kind_of_fault_is_its_key_and_the_place_where_it_acts(
     assert last(driver).faults == ("f",)
     # What holds for all of them holds for it: it is written as it is read, and answers alone.
     assert data_of(driver.faults.get("f").fault) == data
-    with pytest.raises(InvalidInput, match=r"at most one of .*, shout is allowed"):
+    with pytest.raises(InvalidInput, match=r"at most one of .*, shout$"):
         driver.faults.update(Shouting.model_validate({**data, "code": "ABORTED"}))

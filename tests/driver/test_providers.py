@@ -4,8 +4,8 @@ import re
 
 import pytest
 
+from mockdriver.scenario.provider_model import provider
 from mockdriver.scenario.providers import FILES
-from mockdriver.scenario.providers.profile import provider
 from mockdriver.validation.mistakes import ScenarioMistakes
 from tests.driver.scenario_driver import ScenarioDriver
 from tests.driver.small_driver import of

@@ -112,7 +112,7 @@ def test_the_longest_held_go_first(seed: int) -> None:
 
 def test_an_unknown_barrier_is_told_with_those_that_there_are() -> None:
     race = Held(0, GATE)
-    with pytest.raises(BarrierNotFound, match="no barrier 'x', there are: 'b'"):
+    with pytest.raises(BarrierNotFound, match="barrier 'x' not found; existing: 'b'"):
         race.faults.release("x")
     with pytest.raises(BarrierNotFound):
         race.faults.wait_until_held("x", 1, 10, Caller(race.runtime))

@@ -138,7 +138,7 @@ def test_a_fault_with_flaws_changes_nothing() -> None:
 def test_an_unknown_name_is_told_with_those_that_there_are() -> None:
     faults = engine(fault("a"), fault("b"))
     for ask in (faults.get, faults.delete, lambda name: faults.enable(name, True)):
-        with pytest.raises(FaultNotFound, match="no fault 'x', there are: 'a', 'b'"):
+        with pytest.raises(FaultNotFound, match="fault 'x' not found; existing: 'a', 'b'"):
             ask("x")
     with pytest.raises(FaultNotFound):
         faults.update(fault("x"))
@@ -149,7 +149,7 @@ def test_an_unknown_name_is_told_with_those_that_there_are() -> None:
 
 def test_there_is_a_most_of_faults() -> None:
     faults = engine(*[fault() for _ in range(MAX_FAULTS)])
-    with pytest.raises(TooManyFaults, match=f"there are {MAX_FAULTS} faults already"):
+    with pytest.raises(TooManyFaults, match=f"limit of {MAX_FAULTS} faults"):
         faults.create(fault())
     faults.delete("fault-1")
     faults.create(fault())
@@ -192,18 +192,18 @@ def test_explain_says_of_each_fault_what_it_would_do() -> None:
     who_acts(faults, publish())
     assert [(item.fault, item.acts, item.reason) for item in faults.explain(publish())] == [
         ("off", False, "the fault is disabled"),
-        ("other rpc", False, "it is about Node*"),
+        ("other rpc", False, "the fault matches only Node*"),
         (
             "lacking",
             False,
-            "a call of ControllerPublishVolume has not all the fields that it is about",
+            "ControllerPublishVolume lacks a field that the fault uses",
         ),
         ("node", False, "node_id is 'i-1', expected 'i-2'"),
         ("field", False, "volume_id is 'vol-1', expected 'x*'"),
-        ("empty", False, "volume_context.a is not there, expected 'b'"),
-        ("third", False, "it is call 2 that matches, it acts on calls 3"),
-        ("done", False, "it has acted on 1 call, which is the most"),
-        ("never", False, f"chance: call 1 draws {draw(0, 1):.3f}, it acts below 1e-12"),
+        ("empty", False, "volume_context.a is not set, expected 'b'"),
+        ("third", False, "this is matching call 2; the fault has calls: 3"),
+        ("done", False, "the fault has reached its limit of 1 call"),
+        ("never", False, f"call 1 drew {draw(0, 1):.3f}; the fault triggers below 1e-12"),
         ("acts", True, "the call matches"),
         ("later", False, "fault acts comes first"),
     ]

@@ -68,15 +68,15 @@ GET_INFO = {"rpc": "ControllerGetNodeInfo"}
 @pytest.mark.parametrize(
     ("keys", "problem"),
     [
-        ({"code": "ABORTED"}, "fault: neither is given, exactly one of rpc and cloud_api"),
-        ({"code": "ABORTED", "rpc": "Probe", "cloud_api": "attach"}, "fault: both are given"),
+        ({"code": "ABORTED"}, "fault: exactly one of rpc and cloud_api"),
+        ({"code": "ABORTED", "rpc": "Probe", "cloud_api": "attach"}, "fault: exactly one"),
         ({"rpc": "GetNodeInfo", "code": "ABORTED"}, 'rpc: unknown RPC "GetNodeInfo", did you '),
         ({"rpc": "GetMetadata", "code": "ABORTED"}, "rpc: unknown RPC"),
         ({"cloud_api": "attach_disk", "code": "ABORTED"}, 'did you mean "attach"?'),
-        ({"rpc": "DeleteVolume", "node_id": "i", "code": "ABORTED"}, "node_id: a call of DeleteVo"),
+        ({"rpc": "DeleteVolume", "node_id": "i", "code": "ABORTED"}, "node_id: DeleteVolume calls"),
         (
             {"cloud_api": "delete_disk", "node_id": "i", "code": "ABORTED"},
-            "delete_disk is about no node",
+            "delete_disk calls have no node",
         ),
         (
             {"rpc": "Node*", "request": {"volume_capability.mount.type": "x"}, "hold": "b"},
@@ -88,16 +88,22 @@ GET_INFO = {"rpc": "ControllerGetNodeInfo"}
             "rpc: no RPC has",
         ),
         ({**GET_INFO, "reply": {"max_volume_per_node": 1}}, 'mean "max_volumes_per_node"?'),
-        ({"rpc": "Probe"}, "fault: it does nothing, needed is one of code, error, no_answer, "),
+        ({"rpc": "Probe"}, "fault: the fault has no action; set one of code, error, no_answer, "),
         (
             {**GET_INFO, "exit": 0, "no_answer": True},
-            "at most one of code, error, no_answer, reply, exit is allowed",
+            "at most one of code, error, no_answer, reply, exit",
         ),
-        ({"rpc": "Probe", "no_answer": True, "message": "m"}, "message: goes with a code other"),
-        ({"rpc": "Probe", "code": "OK", "details": (DETAIL,)}, "details: goes with a code other"),
-        ({"rpc": "Probe", "error": "Throttled"}, "error: is what a cloud API refuses with"),
-        ({"cloud_api": "attach", "reply": {"a": 1}}, "reply: a cloud API has no answer but"),
-        ({"cloud_api": "attach", "code": "OK"}, "code: a cloud API has no answer but"),
+        (
+            {"rpc": "Probe", "no_answer": True, "message": "m"},
+            "message: this key requires a code other",
+        ),
+        (
+            {"rpc": "Probe", "code": "OK", "details": (DETAIL,)},
+            "details: this key requires a code other",
+        ),
+        ({"rpc": "Probe", "error": "Throttled"}, "error: error requires cloud_api"),
+        ({"cloud_api": "attach", "reply": {"a": 1}}, "reply: a cloud API's response cannot"),
+        ({"cloud_api": "attach", "code": "OK"}, "code: a cloud API's response cannot"),
         ({"rpc": "Probe", "code": "ABORTED", "details": ({},)}, '"@type" is required'),
         (
             {"rpc": "Probe", "code": "ABORTED", "details": (DETAIL, {"@type": "google.rpc.Hel"})},
@@ -109,7 +115,7 @@ GET_INFO = {"rpc": "ControllerGetNodeInfo"}
         ),
         (
             {"rpc": "Probe", "code": "ABORTED", "message": "é" * (MAX_HEADER_BYTES // 6 + 1)},
-            "message: would be headers of 7002 bytes",
+            "message: the error needs 7002 bytes",
         ),
         (
             {
@@ -117,7 +123,7 @@ GET_INFO = {"rpc": "ControllerGetNodeInfo"}
                 "code": "ABORTED",
                 "details": ({**DETAIL, "reason": "r" * MAX_HEADER_BYTES},),
             },
-            "details: would be headers of",
+            "details: the error needs",
         ),
         ({"rpc": "*" * (MAX_PATTERN_CHARACTERS + 1), "code": "ABORTED"}, "rpc: "),
         (
@@ -126,7 +132,7 @@ GET_INFO = {"rpc": "ControllerGetNodeInfo"}
                 "request": {f"parameters.{n}": "*" for n in range(MAX_FIELDS + 1)},
                 "code": "ABORTED",
             },
-            "request: 101 fields are given",
+            "request: 101 fields exceed",
         ),
     ],
     ids=lambda item: str(item)[:50],

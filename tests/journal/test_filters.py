@@ -112,19 +112,19 @@ MISTAKES: list[tuple[dict[str, Any], str]] = [
     ({"rpc": "NodeGetInfo", "service": "Controller"}, 'rpc: unknown RPC "NodeGetInfo"'),
     ({"service": "node"}, 'service: unknown service "node", did you mean "Node"\\?'),
     ({"code": "OKAY"}, 'code: "OKAY" is not a status code, did you mean "OK"\\?'),
-    ({"code": "!17"}, 'code: "17" is not a status code, allowed: OK, '),
+    ({"code": "!17"}, 'code: "17" is not a status code; expected one of: OK, '),
     ({"after": -1}, "after: -1 is not allowed; expected 0 or more"),
     (
         {"rpc": "DeleteVolume", "request": {"volume_idd": "x"}},
         r'request\.volume_idd: unknown DeleteVolumeRequest field "volume_idd", did you mean',
     ),
-    ({"response": {"volume_id": "x"}}, r"response\.volume_id: unknown field of"),
+    ({"response": {"volume_id": "x"}}, r"response\.volume_id: unknown .* field"),
     ({"request": {"": "x"}}, r'request\[""\]: '),
-    ({"rpc": "x" * 5_000}, "rpc: .* allowed: at most 4096 characters"),
-    ({"request": {"name": "x" * 5_000}}, "request.name: .* allowed: at most 4096 characters"),
+    ({"rpc": "x" * 5_000}, "rpc: .* expected at most 4096 characters"),
+    ({"request": {"name": "x" * 5_000}}, "request.name: .* expected at most 4096 characters"),
     (
         {"request": {f"parameters.{n}": "x" for n in range(101)}},
-        "request: 101 fields are given, allowed: at most 100",
+        "request: 101 fields exceed the limit of 100",
     ),
 ]
 

@@ -7,7 +7,8 @@ from textwrap import dedent, indent
 import pytest
 
 from mockdriver.play import StepResult, play, session
-from mockdriver.scenario.load import LoadedScenario, loads
+from mockdriver.scenario.model import LoadedScenario
+from mockdriver.story.load import loads
 
 SMALL = """
     zones: [a, b]

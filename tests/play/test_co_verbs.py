@@ -200,7 +200,7 @@ def test_unpublish_of_more_than_there_are_is_no_pass() -> None:
         - unpublish: {node: i-2, count: 2}
     """
 
-    assert mismatches(steps) == {2: ["the CO has a record of 1 volumes on i-2, cannot unpublish 2"]}
+    assert mismatches(steps) == {2: ["cannot unpublish 2 volumes: the CO knows of 1 on i-2"]}
 
 
 def test_a_volume_has_the_size_and_the_zone_that_are_asked_for() -> None:
@@ -234,7 +234,7 @@ def test_a_volume_that_cannot_be_made_does_not_keep_the_others_back() -> None:
         "instances: [{id: i-1}]",
     )
     assert list(found) == [3]
-    assert found[3][0].startswith("1 volumes could not be made: UNAVAILABLE: ")
+    assert found[3][0].startswith("1 volume could not be created: UNAVAILABLE: ")
 
 
 def test_a_server_without_a_controller_is_a_mismatch(monkeypatch: pytest.MonkeyPatch) -> None:

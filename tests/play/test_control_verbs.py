@@ -66,7 +66,7 @@ def test_attach_and_detach_take_a_count() -> None:
         cloud(),
     )
     assert mismatches("- detach: {instance: i-1, count: 2}", cloud()) == {
-        1: ["1 disks are attached to i-1 out of band, cannot detach 2"]
+        1: ["cannot detach 2 disks: i-1 has 1 attached out of band"]
     }
 
 
@@ -104,13 +104,15 @@ def test_attach_and_detach_end_with_their_transition_or_are_left_under_way() -> 
     )
 
 
-@pytest.mark.parametrize(("how", "needed"), [("held", "a release"), ("after 3 reads", "reads")])
+@pytest.mark.parametrize(
+    ("how", "needed"), [("held", "it is released"), ("after 3 reads", "it is read")]
+)
 def test_a_step_that_would_wait_for_ever_says_so(how: str, needed: str) -> None:
     steps = """
         - attach: {instance: i-2, disk: vol-spare}
         - detach: {instance: i-1, disk: vol-manual}
     """
-    rest = f"until {needed}, which cannot come while this step waits; say wait: false"
+    rest = f"until {needed}, which cannot happen while this step waits; set wait: false"
 
     assert mismatches(steps, cloud(how, how)) == {
         1: [f"disk vol-spare stays attaching {rest}"],
@@ -264,9 +266,9 @@ def test_what_cannot_be_done_is_told_in_the_words_of_the_control_api() -> None:
         """
     )
     assert found == {
-        2: ["fault 'a' exists already; delete or update it"],
-        3: ["no fault 'x', there are: 'a'"],
-        4: ["no barrier 'x', there are: none"],
+        2: ["fault 'a' already exists; delete or update it"],
+        3: ["fault 'x' not found; existing: 'a'"],
+        4: ["barrier 'x' not found; existing: none"],
         5: ["id: is required"],
     }
 
@@ -316,8 +318,8 @@ def test_calls_are_counted_by_what_they_were_and_looked_at_in_their_order() -> N
     (order,) = found.pop(10)
     assert order.startswith("expected, in place 2 of 2, a call with rpc=")
     assert found == {
-        8: ["1 calls match, expected > 1"],
-        9: ["1 calls match, expected == 0 (reason: must not be set without node_id)"],
+        8: ["found 1 matching call, expected > 1"],
+        9: ["found 1 matching call, expected == 0 (reason: must not be set without node_id)"],
     }
 
 

@@ -11,9 +11,9 @@ BOOT_DISK_ONLY = "register: {node: i-1}"
 WRONG = {
     "max_volumes_per_node: 5": "max_volumes_per_node is 4, expected 5",
     "effective_limit: null": "effective_limit is 3, expected unset",
-    "published_volumes: 0": "published_volumes are 1 [vol-boot], expected 0",
-    "published_volumes: []": "published_volumes have besides 1 [vol-boot]",
-    "published_volumes: [vol-boot, vol-2]": "published_volumes lack 1 [vol-2]",
+    "published_volumes: 0": "published_volumes is 1 [vol-boot], expected 0",
+    "published_volumes: []": "published_volumes also contains 1 [vol-boot]",
+    "published_volumes: [vol-boot, vol-2]": "published_volumes is missing 1 [vol-2]",
     "accessible_topology: {a: b}": (
         "accessible_topology is {topology.mock.csi.example.com/region: region-1, "
         "topology.mock.csi.example.com/zone: a}, expected {a: b}"
@@ -21,8 +21,8 @@ WRONG = {
     "code: NOT_FOUND": "codes are OK: 1, expected NOT_FOUND: 1",
     "OK: 0": "codes are OK: 1, expected none",
     "OK: 2": "codes are OK: 1, expected OK: 2",
-    "cloud_calls: {describe_instances: 2}": "1 calls of describe_instances, expected == 2",
-    'cloud_calls: {attach: "> 0"}': "0 calls of attach, expected > 0",
+    "cloud_calls: {describe_instances: 2}": "1 call to describe_instances, expected == 2",
+    'cloud_calls: {attach: "> 0"}': "0 calls to attach, expected > 0",
 }
 
 
@@ -80,8 +80,8 @@ def test_all_mismatches_of_a_step_are_told() -> None:
     assert mismatches(steps) == {
         1: [
             "max_volumes_per_node is 4, expected 1",
-            "published_volumes lack 1 [x]",
-            "published_volumes have besides 1 [vol-boot]",
+            "published_volumes is missing 1 [x]",
+            "published_volumes also contains 1 [vol-boot]",
             "effective_limit is 3, expected 1",
         ]
     }
@@ -120,7 +120,7 @@ def test_long_lists_are_cut_in_a_mismatch() -> None:
     assert found == {
         1: [
             (
-                "published_volumes are 500 "
+                "published_volumes is 500 "
                 "[i-1-attached-1, i-1-attached-10, i-1-attached-100, …], expected 1"
             )
         ]

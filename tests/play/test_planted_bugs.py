@@ -19,7 +19,7 @@ from mockdriver.driver.topology import TopologyKeys
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.play import play
-from mockdriver.scenario.load import load
+from mockdriver.story.load import load
 from tests.planting import Plant, replaced
 
 

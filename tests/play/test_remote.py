@@ -11,7 +11,8 @@ from mockdriver.client import ControlClient, ControlError
 from mockdriver.play import StepResult, play
 from mockdriver.play.targets import RemoteTarget
 from mockdriver.scenario import shipped
-from mockdriver.scenario.load import LoadedScenario, load
+from mockdriver.scenario.model import LoadedScenario
+from mockdriver.story.load import load
 from tests.play.stories import told
 from tests.serving import Serving, serving
 
@@ -163,7 +164,7 @@ def test_without_any_node_service_the_story_says_so(tmp_path: Path) -> None:
         results = played_at(server, story)
 
     [problem] = results[0].mismatches
-    assert problem.endswith("serves no node")
+    assert problem.endswith("has no node endpoint")
     assert results[1].passed
 
 

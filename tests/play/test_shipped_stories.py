@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from mockdriver.play import play
-from mockdriver.scenario.load import load
+from mockdriver.story.load import load
 from tests.play.stories import goes_well
 
 FILES = sorted((Path(__file__).resolve().parent.parent.parent / "scenarios").iterdir())

@@ -200,5 +200,5 @@ def test_a_call_that_is_held_ends_at_its_deadline_while_others_are_under_way() -
 def test_a_step_under_way_prints_that_it_is() -> None:
     [begun, _] = played("- refresh: {node: i-1, wait: false}\n- collect:")
 
-    assert begun.outcome.summary(set()) == "under way"
+    assert begun.outcome.summary(set()) == "started"
     assert begun.passed

@@ -9,7 +9,7 @@ from mockdriver.cloud import Cloud
 from mockdriver.cloud.errors import ZoneNotFound
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import build
-from mockdriver.scenario.load import loads
+from mockdriver.scenario.loader import loads
 from tests.cloud.small_region import CO_TAGS, Console
 from tests.scenario.samples import mistakes_of
 

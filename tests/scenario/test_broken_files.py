@@ -50,8 +50,8 @@ def test_each_mistake_is_told_where_it_is(name: str) -> None:
             "2:9: cloud.instance_types: a list is not allowed; expected a mapping",
         ),
         (
-            "scenario: x\ncloud: {instances: [{id: 5}]}\nstory: [{register: {node: '5'}}]\n",
-            "2:22: cloud.instances[0].id: 5 is not allowed, ",
+            "scenario: x\ncloud: {instances: [{id: [5]}]}\nstory: [{register: {node: '5'}}]\n",
+            "2:22: cloud.instances[0].id: a list is not allowed; ",
         ),
     ],
 )

@@ -11,7 +11,7 @@ from mockdriver.driver.access import publish_tags
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import PUBLISHED_TAGS, add_instance, build, plan_instance
 from mockdriver.scenario.cloud_model import NewInstance
-from mockdriver.scenario.load import loads
+from mockdriver.scenario.loader import loads
 from tests.cloud.small_region import Console
 from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE, mistakes_of
 from tests.seeded_runtime import SeededRuntime
@@ -69,7 +69,7 @@ def test_interfaces_beyond_the_slots_are_made_and_warned_about() -> None:
     )
     assert Console(cloud_of(lines).core).slot_users("a") == 5
     (line,) = warnings_of(lines)
-    assert line.startswith('f:2:92: cloud.instances[0]: instance "a" of type "t" has 5 users of 2')
+    assert line.startswith('f:2:92: cloud.instances[0]: instance "a" of type "t" uses 5 of 2')
     assert warnings_of(lines.replace("slots: 2", "slots: 5")) == []
 
 
@@ -158,8 +158,8 @@ def test_what_names_no_zone_has_one(cloud: str, zones: str, instances: str, disk
 @pytest.mark.parametrize(
     ("instances", "count"),
     [
-        ("{count: 50000, published: 100000}", "5000100000 resources, allowed: at most 200000"),
-        ("[{count: 50000}, {}]", "50001 instances, allowed: at most 50000"),
+        ("{count: 50000, published: 100000}", "5000100000 resources; the limit is 200000"),
+        ("[{count: 50000}, {}]", "50001 instances; the limit is 50000"),
         ("{count: 50000, attached: [a, b, c], boot_disk: d}", "300000 resources"),
     ],
 )
@@ -167,7 +167,7 @@ def test_a_cloud_of_many_resources_is_refused_before_they_are_made(
     instances: str, count: str
 ) -> None:
     (line,) = mistakes_of(f"scenario: x\ncloud: {{instances: {instances}}}")
-    assert line.startswith(f"2:1: cloud: the cloud begins with {count}")
+    assert line.startswith(f"2:1: cloud: the cloud has {count}")
 
 
 def test_as_many_resources_as_are_allowed_are_made() -> None:

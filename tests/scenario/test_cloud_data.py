@@ -15,7 +15,7 @@ from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import build
 from mockdriver.scenario.cloud_data import cloud_data
 from mockdriver.scenario.document.writer import file_text
-from mockdriver.scenario.load import loads
+from mockdriver.scenario.loader import loads
 from tests.cloud.operator_machine import OperatorMachine
 from tests.cloud.small_region import CO_TAGS, Console
 from tests.scenario.said import said
@@ -200,8 +200,8 @@ def test_what_was_removed_while_in_use_is_noted() -> None:
     notes: list[str] = []
     second = loaded(written(cloud, notes))
     assert notes == [
-        "that instance i-1 had the type t, now removed",
-        "that zone a was removed while something was in it",
+        "the removed type t of instance i-1",
+        "the removal of zone a, which still has resources",
     ]
     assert second.zones() == ["b", "a"]
     assert Console(second.core).instance("i-1").type is None

@@ -6,7 +6,7 @@ import pytest
 
 from mockdriver.scenario import shipped
 from mockdriver.scenario.driver_model import plugin_name_problems
-from mockdriver.scenario.load import load, loads
+from mockdriver.scenario.loader import load, loads
 
 KUBERNETES_KEYS = "{zone: topology.kubernetes.io/zone, region: topology.kubernetes.io/region}"
 
@@ -14,7 +14,7 @@ KUBERNETES_KEYS = "{zone: topology.kubernetes.io/zone, region: topology.kubernet
 def warnings(text: str) -> list[str]:
     """Return place and first words of each warning about a scenario."""
     found = loads(f"scenario: x\n{text}\n").warnings
-    return [f"{item.path}: {str(item.text).split(':')[0]}" for item in found]
+    return [f"{item.path}: {str(item.text).split(';')[0]}" for item in found]
 
 
 @pytest.mark.parametrize("name", shipped.names())
@@ -40,7 +40,7 @@ def test_valid_names_are_nothing_to_warn_about(text: str) -> None:
 @pytest.mark.parametrize("zone", ["a b", "-a", "a.", "é", "z" * 64])
 def test_a_zone_that_is_no_value_of_a_topology_is_told_once(zone: str) -> None:
     text = f"cloud:\n  instances: [{{zone: {zone}}}, {{zone: {zone}}}]\n  disks: [{{id: v}}]"
-    assert warnings(text) == [f'cloud: "{zone}" is no value of a topology']
+    assert warnings(text) == [f'cloud: "{zone}" is not a valid topology value']
 
 
 @pytest.mark.parametrize(
@@ -48,17 +48,17 @@ def test_a_zone_that_is_no_value_of_a_topology_is_told_once(zone: str) -> None:
 )
 def test_a_key_that_is_none_of_a_topology_is_told(key: str) -> None:
     assert warnings(f'driver: {{topology_keys: {{zone: "{key}"}}}}') == [
-        f'driver.topology_keys.zone: "{key}" is no key of a topology'
+        f'driver.topology_keys.zone: "{key}" is not a valid topology key'
     ]
 
 
 def test_the_name_of_the_driver_is_a_domain_name_and_part_of_its_keys() -> None:
     assert warnings("driver: {name: my_driver}") == [
-        'driver.name: "my_driver" is no domain name',
-        'driver.name: "topology.my_driver/zone" is no key of a topology',
+        'driver.name: "my_driver" is not a domain name',
+        'driver.name: "topology.my_driver/zone" is not a valid topology key',
     ]
     assert warnings("driver: {name: My.Driver}") == [
-        'driver.name: "topology.My.Driver/zone" is no key of a topology',
+        'driver.name: "topology.My.Driver/zone" is not a valid topology key',
     ]
     keys = loads(f"scenario: x\ndriver: {{topology_keys: {KUBERNETES_KEYS}}}").driver.topology_keys
     assert list(plugin_name_problems("My.Driver", keys)) == []

@@ -14,7 +14,7 @@ from mockdriver.control import messages
 from mockdriver.durations import format_duration, parse_duration
 from mockdriver.faults.fault_model import FaultModel, data_of
 from mockdriver.faults.matching import examine
-from mockdriver.scenario.load import loads
+from mockdriver.scenario.loader import loads
 from mockdriver.validation.mistakes import InvalidInput, refuse
 from tests.faults.calls import a_fault
 from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE, mistakes_of
@@ -85,21 +85,21 @@ def test_a_field_that_there_is_not_is_told_at_its_key_with_the_nearest_one() -> 
 
 
 def test_a_value_that_cannot_be_is_told_at_its_field() -> None:
-    assert mistakes("{rpc: NodePublishVolume, request: {readonly: yes}, code: ABORTED}") == [
-        '3:40: faults[0].request.readonly: unknown value "yes", allowed: true, false'
+    assert mistakes("{rpc: NodePublishVolume, request: {readonly: maybe}, code: ABORTED}") == [
+        '3:40: faults[0].request.readonly: "maybe" is not allowed; expected true or false'
     ]
 
 
 def test_a_name_is_given_once() -> None:
     assert mistakes(
         "{name: a, rpc: Probe, code: ABORTED}", "{name: a, rpc: Probe, code: ABORTED}"
-    ) == ['4:6: faults[1].name: fault "a" is there already; names are given once']
+    ) == ['4:6: faults[1].name: another fault is already named "a"']
 
 
 def test_there_is_a_most_of_faults() -> None:
     many = ", ".join(["{rpc: Probe, code: ABORTED}"] * 1_001)
     assert mistakes_of(f"scenario: x\nfaults: [{many}]\n") == [
-        "2:1: faults: 1001 faults, allowed: at most 1000"
+        "2:1: faults: the list has more than 1000 items, which is the limit"
     ]
 
 

@@ -57,10 +57,10 @@ def test_the_samples_are_understood() -> None:
 
 def test_a_file_is_named_in_messages_as_it_was_given(tmp_path: Path) -> None:
     path = tmp_path / "a.yaml"
-    path.write_text("scenario: 5\n")
+    path.write_text("scenario: []\n")
     with pytest.raises(ScenarioMistakes) as caught:
         load(str(path))
-    assert str(caught.value).startswith(f"{path}:1:1: scenario: 5 is not allowed")
+    assert str(caught.value).startswith(f"{path}:1:1: scenario: a list is not allowed")
 
 
 def test_the_name_of_a_file_cannot_break_the_line() -> None:
@@ -69,7 +69,7 @@ def test_the_name_of_a_file_cannot_break_the_line() -> None:
     assert str(caught.value).startswith("a\\x0ab\\x1b[2J:1:1: scenario: this key is required")
     with pytest.raises(ScenarioMistakes) as caught:
         loads("scenario: !x y", "a\nb")
-    assert str(caught.value).startswith("a\\x0ab:1:11: scenario: the tag")
+    assert str(caught.value).startswith("a\\x0ab:1:11: scenario: unsupported tag")
 
 
 def test_aliases_can_save_words_and_numbers_be_names() -> None:

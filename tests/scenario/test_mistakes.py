@@ -52,7 +52,7 @@ def test_quoted_text_is_printable_and_short(text: str, in_quotes: str) -> None:
 def test_any_value_can_be_shown() -> None:
     values = [None, True, False, "x", 5, 1.5, [1], {"a": 1}]
     assert [shown(value) for value in values] == [
-        "nothing", "true", "false", '"x"', "5", "1.5", "a list", "a mapping",
+        "null", "true", "false", '"x"', "5", "1.5", "a list", "a mapping",
     ]  # fmt: skip
 
 
@@ -65,7 +65,7 @@ def test_any_value_can_be_shown() -> None:
         ("xyz", ["register", "refresh"], None),
         ("a", [], None),
         ("a" * 49, ["a" * 49], None),  # comparing takes quadratic time
-        ("i-x", [*(f"j{n}" for n in range(100)), "i-x-"], None),
+        ("i-x", [*(f"j{n}" for n in range(200)), "i-x-"], None),
     ],
 )
 def test_the_nearest_known_name_is_found(name: str, known: list[str], near: str | None) -> None:
@@ -77,5 +77,7 @@ def test_an_unknown_name_has_the_nearest_one_or_the_first_ones() -> None:
     assert unknown_name("thing", "name7x", names) == (
         'unknown thing "name7x", did you mean "name7"?'
     )
-    assert unknown_name("thing", "xyz", names).endswith(", allowed: " + ", ".join(names[:8]) + " …")
-    assert unknown_name("thing", "xyz", []) == 'unknown thing "xyz", allowed: none'
+    assert unknown_name("thing", "xyz", names).endswith(
+        "; expected one of: " + ", ".join(names[:8]) + " …"
+    )
+    assert unknown_name("thing", "xyz", []) == 'unknown thing "xyz"'

@@ -42,7 +42,7 @@ def test_every_shipped_scenario_is_named_after_its_file_and_has_a_story() -> Non
 def test_what_looks_like_a_file_is_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     for name in ("kep-6011-example.yaml", "./kep-6011-example", "x.yml"):
-        with pytest.raises(ScenarioMistakes, match=r"there is no such file$"):
+        with pytest.raises(ScenarioMistakes, match=r"No such file or directory$"):
             load(name)
 
 
@@ -59,14 +59,14 @@ def test_an_unknown_name_has_the_nearest_known_one() -> None:
         load("kep-6011-exampel")
     (line,) = str(caught.value).splitlines()
     assert line == (
-        "kep-6011-exampel:1:1: file: there is no such file, and unknown shipped scenario "
+        "kep-6011-exampel:1:1: file: no such file; unknown shipped scenario "
         '"kep-6011-exampel", did you mean "kep-6011-example"?'
     )
 
 
-@pytest.mark.parametrize("name", ["", "a" * 5000, "a\0b", "-"])
+@pytest.mark.parametrize("name", ["", "a" * 5000, "a\0b"])
 def test_a_name_that_no_file_can_have_is_refused_in_one_line(name: str) -> None:
     with pytest.raises(ScenarioMistakes) as caught:
         load(name)
     (line,) = str(caught.value).splitlines()
-    assert ":1:1: file: there is no such file" in line
+    assert ":1:1: file: no such file" in line

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from mockdriver.scenario.document.limits import MAX_BYTES
-from mockdriver.scenario.load import load
+from mockdriver.scenario.loader import load
 from mockdriver.validation.mistakes import ScenarioMistakes
 
 TOO_LARGE = "1:1: file: the document exceeds the limit of 32 MiB"

@@ -10,7 +10,7 @@ from typing import Any
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.runtime import Runtime, WallRuntime
 from mockdriver.scenario.build import build
-from mockdriver.scenario.load import loads
+from mockdriver.scenario.loader import loads
 from mockdriver.server.mock_server import MockServer, make_server
 
 SCENARIO = "{scenario: small, cloud: {instances: [{id: i-1}]}}"

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from mockdriver.scenario.load import loads
+from mockdriver.scenario.loader import loads
 from mockdriver.testing.options import scenario_source
 
 

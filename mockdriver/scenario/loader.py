@@ -8,7 +8,6 @@ from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.matching import examine
 from mockdriver.faults.node_references import node_references
 from mockdriver.scenario.build import described
-from mockdriver.scenario.deprecated import accepts_story
 from mockdriver.scenario.document.source import read_text
 from mockdriver.scenario.driver_model import name_warnings
 from mockdriver.scenario.joining import check_template
@@ -17,16 +16,12 @@ from mockdriver.scenario.report import Report
 from mockdriver.scenario.shipped import resolve
 from mockdriver.validation.mistakes import ScenarioMistakes, quoted
 
-__all__ = ["LoadedScenario", "load", "loads", "read_scenario", "read_source"]
 
-
-@accepts_story
 def load(file_or_name: str) -> LoadedScenario:
     """Load a file, a built-in scenario, or standard input for `-`. Raises ScenarioMistakes."""
     return loads(*read_source(file_or_name))
 
 
-@accepts_story
 def loads(text: str, file: str = "scenario") -> LoadedScenario:
     """Load a scenario from text. Raises ScenarioMistakes."""
     report = Report(text, file)

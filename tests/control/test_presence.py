@@ -1,0 +1,32 @@
+"""Without presence, a request that sets a field to 0 or false looks like one that omits it."""
+
+import pytest
+
+from mockdriver.control.services import DESCRIPTORS
+from mockdriver.control.v1 import is_asked
+from mockdriver.descriptors import is_repeated
+from tests.control.live_world import live_world
+
+UPDATES = [m for m in DESCRIPTORS["Cloud"].methods if m.name.startswith(("Change", "Set"))]
+
+
+def scalars_without_presence(message):
+    for field in message.fields:
+        if is_repeated(field) or not is_asked(field):
+            continue
+        if field.message_type is not None:
+            yield from scalars_without_presence(field.message_type)
+        elif field.type != field.TYPE_STRING and not field.has_presence:
+            yield field.full_name
+
+
+@pytest.mark.parametrize("method", UPDATES, ids=lambda method: method.name)
+def test_changeable_numbers_and_booleans_are_optional(method):
+    assert list(scalars_without_presence(method.input_type)) == []
+
+
+def test_a_boolean_can_be_changed_to_false(tmp_path):
+    with live_world(tmp_path) as world:
+        world.call("Cloud.AddDisk", id="d", boot=True)
+        assert world.call("Cloud.ChangeDisk", id="d", size_gib=20).boot
+        assert not world.call("Cloud.ChangeDisk", id="d", boot=False).boot
