@@ -13,8 +13,10 @@ from pathlib import Path
 from typing import Any
 
 from csi_spec import csi_pb2
+from mockdriver import durations
 from mockdriver.driver.rpcs import BY_NAME
 from mockdriver.story.schema import json_schema
+from mockdriver.validation.quantities import QUANTITY_PATTERN
 from mockdriver.validation.status_codes import STATUS_CODES
 
 DOCS = Path(__file__).resolve().parent.parent / "docs"
@@ -22,6 +24,7 @@ SCHEMA = json_schema()
 
 _TABLE = re.compile(r"<!-- (keys|RPCs) of (\w+) -->\n\n(?:\|.*\n)*\n*")
 _LONG = 2**40
+_PATTERNS = {durations.PATTERN: "duration", QUANTITY_PATTERN: "quantity"}
 _KINDS = {
     "integer": "integer",
     "number": "number",
@@ -55,7 +58,7 @@ def _rpcs(service: str) -> Iterable[tuple[str, ...]]:
 def _keys(model: str) -> Iterable[tuple[str, ...]]:
     """Yield the keys of a model, without those that the page explains beside the table."""
     definition = SCHEMA if model == "Scenario" else SCHEMA["$defs"][model]
-    yield "key", "value", "meaning"
+    yield "Key", "Value", "Description"
     for key, part in definition["properties"].items():
         if key in (*STATUS_CODES, "wait", "as"):
             continue
@@ -71,6 +74,8 @@ def _keys(model: str) -> Iterable[tuple[str, ...]]:
 
 def _value(part: dict[str, Any]) -> str:
     """Return in a few words what a key can have."""
+    if name := _PATTERNS.get(part.get("pattern", "")):
+        return name
     if "$ref" in part:
         return _value(SCHEMA["$defs"][part["$ref"].rpartition("/")[2]])
     if union := part.get("anyOf", part.get("oneOf")):
