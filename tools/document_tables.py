@@ -68,7 +68,9 @@ def _keys(model: str) -> Iterable[tuple[str, ...]]:
         elif isinstance(default := part.get("default", ""), bool | int | float) or default:
             plain = default if isinstance(default, str) else json.dumps(default).removesuffix(".0")
             value += f", default `{plain}`"
-        meaning = re.sub(r"(`[^`]*`)|<", lambda found: found[1] or "&lt;", part["description"])
+        meaning = re.sub(
+            r"(`[^`]*`)|<", lambda found: found[1] or "&lt;", part.get("description", "")
+        )
         yield f"`{key}`", value, " ".join(meaning.split()).rstrip(".")
 
 

@@ -23,7 +23,7 @@ class ScenarioModel(Model):
     about: str = ""
     """A description of the scenario."""
     driver: DriverModel = Field(default_factory=DriverModel)
-    """The driver's configuration."""
+    """The driver's name, capabilities and behavior."""
     cloud: CloudModel = Field(default_factory=CloudModel)
     """The initial state of the simulated cloud."""
     faults: tuple[FaultModel, ...] = Field(default=(), max_length=MAX_FAULTS)
