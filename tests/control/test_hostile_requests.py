@@ -105,7 +105,8 @@ def hostile(request: Message) -> Iterator[tuple[str, Message]]:
 def _values(field: FieldDescriptor) -> tuple[Any, ...]:
     if field.message_type is not None:
         if field.message_type.GetOptions().map_entry:
-            return tuple({text: text} for text in TEXTS)
+            values = _values(field.message_type.fields_by_name["value"])
+            return (*({text: values[0]} for text in TEXTS), *({"key": value} for value in values))
         return ()
     return BY_TYPE.get(field.type, ())
 

@@ -1,4 +1,4 @@
-"""Cloud providers. Each YAML file in this directory defines one; `profile.py` has the format."""
+"""Cloud providers. Each YAML file here defines one; `provider_model.py` has the format."""
 
 from pathlib import Path
 
