@@ -58,13 +58,20 @@ class VolumeClaim:
         raise ForeignVolumes(f"{self.directory.path} {problem}")
 
     def take(self) -> None:
-        """Become the owner. Only --reset-state deletes volumes that a state file has owned."""
+        """Become the owner. In a directory that the user chose, only --reset-state deletes."""
         self.directory.remove_partial_copies()
-        if not self.resumes:
-            self.directory.keep_only(self.ids if self.owner == TEMPORARY else ())
+        if self.resets:
+            self.directory.keep_only(())
         elif unknown := self.directory.others(self.ids):
-            message = "keeping %d directories that the state file does not list, such as %s"
-            _log.warning(message, len(unknown), unknown[0])
+            if self.resumes:
+                message = "keeping %d volumes that the state file does not list, such as %s"
+                _log.warning(message, len(unknown), unknown[0])
+            elif self.is_default:
+                _log.info("deleting %d volumes of an earlier server without --state", len(unknown))
+                self.directory.keep_only(self.ids)
+            else:  # With --seed, new volumes would get the same IDs and inherit the data.
+                message = "moved %d volumes of an earlier server without --state to %s"
+                _log.warning(message, len(unknown), self.directory.set_aside(unknown))
         self.directory.set_owner(self.owner)
 
     def _previous_owner(self) -> str:

@@ -228,6 +228,20 @@ def test_file_is_complete_without_its_log(world):
         assert KeptWorld(copy).seen() == world.seen(), rpc
 
 
+def test_interrupted_checkpoint_recovers_from_the_log_or_is_refused(world):
+    before = world.path.read_bytes()
+    world.call("Cloud.AddInstance", id="i-9", attached=[f"disk-{n}" for n in range(50)])
+    after = world.path.read_bytes()
+    assert len(after) > len(before)
+    for written in range(4096, len(after), 4096):
+        with_log, without_log = world.crash(), world.path.with_name("copy")
+        for path in (with_log, without_log):
+            path.write_bytes(after[:written] + before[written:])
+        assert KeptWorld(with_log).seen() == world.seen()
+        with pytest.raises(StateFileMistake, match="is damaged"):
+            KeptWorld(without_log)
+
+
 def test_record_with_an_unknown_field_is_refused(world):
     world.state._file.write({("zone", 1): '{"name":"zone-a","future":1}'})
     with pytest.raises(StateFileMistake, match=r"(?s)cannot read.*future"):

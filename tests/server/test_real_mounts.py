@@ -76,13 +76,12 @@ def test_a_killed_server_is_followed_by_one_that_has_its_volumes(kind: str, tmp_
         ("a.db", "--state b.db", False, True),
         ("a.db", "--state new.db", False, True),
         ("a.db", "--state b.db --reset-state", False, True),
-        ("a.db", "--state a.db --reset-state --node unknown", False, True),
+        ("a.db", "--state a.db --reset-state --metrics invalid", False, True),
         ("deleted.db", "--state deleted.db", False, True),
         ("", "", False, True),
         ("", "--state a.db", True, True),
         ("a.db", "--state a.db", True, True),
         ("a.db", "--state a.db --reset-state", True, False),
-        ("temporary", "", True, False),
     ],
 )
 def test_start_deletes_volumes_only_on_request(tmp_path, owner, flags, starts, keeps):
@@ -105,8 +104,20 @@ def test_start_deletes_volumes_only_on_request(tmp_path, owner, flags, starts, k
     assert (volumes / ".mockdriver").read_text() == resolved(expected_owner)
 
 
+@pytest.mark.parametrize("state", [(), ("--state", "new.db")])
+def test_volumes_of_a_server_without_state_are_set_aside(tmp_path, state):
+    flags = ("--node-mounts", "bind", "--volumes-dir", tmp_path)
+    with serving(*flags):
+        for name in ("vol-1/files", "vol-manual/files"):
+            (tmp_path / name).mkdir(parents=True)
+    with serving(*flags, *state):
+        (moved,) = tmp_path.glob("orphaned.*/*/files")
+        assert moved.parent.name == "vol-1"
+        assert (tmp_path / "vol-manual/files").exists(), "the scenario has this disk"
+
+
 def test_refused_start_leaves_no_volumes_directory(tmp_path):
-    flags = ("--node-mounts", "bind", "--volumes-dir", tmp_path / "a/b", "--node", "unknown")
+    flags = ("--node-mounts", "bind", "--volumes-dir", tmp_path / "a/b", "--metrics", "invalid")
     with serving(*flags, ready=False) as server:
         assert server.exit_code() == 2
     assert list(tmp_path.iterdir()) == []

@@ -45,7 +45,8 @@ def options() -> list[Any]:
 def test_every_flag_can_be_given_by_environment(command: str, option: click.Option) -> None:
     names = [option.envvar] if isinstance(option.envvar, str) else option.envvar
 
-    flag = max(option.opts, key=len).removeprefix("--").replace("-", "_").upper()
+    flag = next(name[2:] for name in option.opts if name.startswith("--"))
+    flag = flag.replace("-", "_").upper()
     # With the command's name where another command gives the same variable another meaning.
     allowed = {f"MOCKDRIVER_{flag}", f"MOCKDRIVER_{command.upper()}_{flag}"}
     assert allowed & set(names or ())

@@ -76,7 +76,7 @@ def test_what_clients_were_told_is_there_after_each_of_20_kills() -> None:
 @pytest.mark.parametrize(
     "flags",
     [
-        ("--node", "unknown"),
+        ("--nodes", "unknown"),
         ("--endpoint", "missing/csi.sock"),
         ("--control-endpoint", "stdout"),
         ("--metrics", "127.0.0.1"),

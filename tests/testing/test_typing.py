@@ -15,18 +15,10 @@ follow_imports = skip
 follow_imports_for_stubs = true
 """
 
-TYPO = """
-from mockdriver.testing import Driver
-def fail(driver: Driver) -> None:
-    driver.fail("Probe", code="INTERNAL")
-    driver.fail("Probe", code="INTRENAL")  # type: ignore[arg-type]
-"""
-
 
 @pytest.mark.slow
 def test_mistakes_are_found_without_grpc_stubs(tmp_path, request):
     (tmp_path / "mypy.ini").write_text(CONFIG)
-    (tmp_path / "typo.py").write_text(TYPO)
-    command = [sys.executable, "-m", "mypy", "typo.py", request.path.with_name("typing_facts.py")]
+    command = [sys.executable, "-m", "mypy", request.path.with_name("typing_facts.py")]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout

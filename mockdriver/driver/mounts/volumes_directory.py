@@ -6,6 +6,7 @@ import fcntl
 import logging
 import os
 import stat
+import tempfile
 from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 
@@ -89,6 +90,14 @@ class VolumesDirectory(Contents):
         names = set(map(name_of, ids))
         found = volume_directories(self.path)
         return [folder for folder in found if folder.name not in names and _is_volume(folder)]
+
+    def set_aside(self, folders: Collection[Path]) -> Path:
+        """Unmount volumes and move them to a new subdirectory that only the user removes."""
+        destination = Path(tempfile.mkdtemp(prefix="orphaned.", dir=self.path))
+        for folder in folders:
+            self.mounts.unmount_all(folder)
+            folder.rename(destination / folder.name)
+        return destination
 
     def remove_partial_copies(self) -> None:
         for folder in self.others(()):
