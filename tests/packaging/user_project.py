@@ -3,7 +3,6 @@
 import json
 import subprocess
 import sys
-from pathlib import Path
 from urllib.request import Request, urlopen
 
 import pytest
@@ -20,9 +19,9 @@ def run(*arguments):
 
 
 def test_shipped_scenarios_play():
-    files = sorted(Path(sys.prefix).glob("lib/*/site-packages/mockdriver/scenarios/*.yaml"))
+    names = ["kep-6011-example", "attach-fails-twice", "race-attach-during-lookup"]
 
-    assert "effective_limit: 21" in run("play", *files)
+    assert "effective_limit: 21" in run("play", *names)
 
 
 def test_schema():
