@@ -1,1 +1,1 @@
-"""Measurements of the server beside a bare one; `make bench` runs them. No test asserts a time."""
+"""Speed and memory measurements. docs/performance.md describes the method."""

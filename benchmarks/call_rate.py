@@ -1,99 +1,112 @@
-"""Calls per second at 16 clients, with journal and log on."""
+"""Throughput, latency and memory under load from the Go client in tools/go/csi-load."""
 
 from __future__ import annotations
 
-import threading
-import time
-from collections.abc import Callable
-from itertools import count
-from pathlib import Path
-from typing import Any
+import json
+import subprocess
+from collections.abc import Mapping
+from contextlib import AbstractContextManager, ExitStack
+from statistics import median
+from typing import NamedTuple
 
-import grpc
+from benchmarks.processes import FLEET, NODES, Server, running
+from mockdriver.client import ControlClient
+from tools.go_programs import program
 
-from benchmarks.processes import NODE_ID, UNLIMITED, channel
-from csi_spec import csi_pb2, csi_pb2_grpc
-
-_MODES = csi_pb2.VolumeCapability.AccessMode
-WANTED = csi_pb2.VolumeCapability(
-    mount=csi_pb2.VolumeCapability.MountVolume(),
-    access_mode=_MODES(mode=_MODES.SINGLE_NODE_WRITER),
-)
-
-CLIENTS = 16
-SECONDS = 3.0
+CALLERS = 16
+ROUNDS = 3
+OPERATIONS = {"lookups": 2 * NODES, "cycle": 2_000}
 
 
-def get_node_info(connection: grpc.Channel) -> Callable[[], Any]:
-    """Return what asks for a node."""
-    get = csi_pb2_grpc.ControllerStub(connection).ControllerGetNodeInfo
-    return lambda: get(csi_pb2.ControllerGetNodeInfoRequest(node_id=NODE_ID))
+class Result(NamedTuple):
+    rpcs: int
+    failed: int
+    last_error: str
+    seconds: float
+    p99_seconds: float
+    cpu_seconds: float
 
 
-def list_volumes(connection: grpc.Channel) -> Callable[[], Any]:
-    """Return what asks for a hundred volumes."""
-    get = csi_pb2_grpc.ControllerStub(connection).ListVolumes
-    return lambda: get(csi_pb2.ListVolumesRequest(max_entries=100))
+def lookups() -> None:
+    """ControllerGetNodeInfo for 5,000 distinct nodes, with and without --state."""
+    _against_bare("lookups")
 
 
-def create_and_publish(connection: grpc.Channel) -> Callable[[], Any]:
-    """Return what makes a volume, and publishes it on a node without a limit."""
-    controller, client = csi_pb2_grpc.ControllerStub(connection), next(_clients)
-    numbers = count()
-
-    def make() -> None:
-        name = f"{client}-{next(numbers)}"
-        create = csi_pb2.CreateVolumeRequest(name=name, volume_capabilities=[WANTED])
-        publish = csi_pb2.ControllerPublishVolumeRequest(
-            volume_id=controller.CreateVolume(create).volume.volume_id,
-            node_id=UNLIMITED,
-            volume_capability=WANTED,
-        )
-        controller.ControllerPublishVolume(publish)
-
-    return make
+def cycle() -> None:
+    """Create, publish, unpublish and delete, with and without --state."""
+    _against_bare("cycle")
 
 
-_clients = count()
-
-RPCS = {
-    "ControllerGetNodeInfo": get_node_info,
-    "ListVolumes of 100 entries": list_volumes,
-    "CreateVolume and ControllerPublishVolume": create_and_publish,
-}
-
-
-def fill(path: Path) -> None:
-    """Create more volumes than a page has."""
-    with channel(path) as connection:
-        create = csi_pb2_grpc.ControllerStub(connection).CreateVolume
-        for number in range(200):
-            create(csi_pb2.CreateVolumeRequest(name=f"{number}", volume_capabilities=[WANTED]))
+def faults() -> None:
+    """Lookups while 1,000 faults on the same RPC do not match."""
+    servers = {"no faults": running(scenario={"cloud": FLEET})}
+    for name, node_id in ("exact faults", "other-{}"), ("wildcard faults", "other-{}-*"):
+        unmatched = [
+            {"rpc": "ControllerGetNodeInfo", "node_id": node_id.format(n), "code": "INTERNAL"}
+            for n in range(1_000)
+        ]
+        servers[name] = running(scenario={"cloud": FLEET, "faults": unmatched})
+    _compare(servers, "lookups", NODES)
 
 
-def measure(path: Path, rpc: str) -> float:
-    """Return how many calls of an RPC a server on this socket answers in a second."""
-    counts = [0] * CLIENTS
-    barrier = threading.Barrier(CLIENTS + 1)
-    stop = threading.Event()
+def burst() -> None:
+    """5,000 simultaneous lookups against a fast, a throttled and a slow cloud."""
+    quotas: dict[str, dict[str, object]] = {
+        "unlimited": {},
+        "20 calls/s": {"burst": 100, "per_second": 20},
+        "200 ms delay": {"delay": "200ms"},
+    }
+    print(f"{'':16}{'seconds':>9}{'failed':>9}{'cloud calls':>13}{'peak MiB':>10}")
+    for name, quota in quotas.items():
+        cloud = {**FLEET, "api": {"describe_instances": {"max_ids": 1_000, **quota}}}
+        with running(scenario={"cloud": cloud}) as server, ControlClient(server.socket) as control:
+            control.cloud.GetCloud()  # Waits until the server responds.
+            result = _load(server, "lookups", NODES, callers=NODES)
+            calls = sum(api.calls for api in control.cloud.ListApis().apis)
+            print(
+                f"{name:16}{result.seconds:9.2f}{result.failed:9}{calls:13}"
+                f"{server.peak_mib():10.0f}"
+            )
+    print("targets: no failures; throttled within 1.5x of unlimited; at most 50 slow cloud calls")
 
-    def client(number: int) -> None:
-        with channel(path) as connection:
-            call = RPCS[rpc](connection)
-            call()
-            barrier.wait()
-            while not stop.is_set():
-                call()
-                counts[number] += 1
 
-    threads = [threading.Thread(target=client, args=(n,)) for n in range(CLIENTS)]
-    for thread in threads:
-        thread.start()
-    barrier.wait()
-    began_at = time.perf_counter()
-    time.sleep(SECONDS)
-    total, seconds = sum(counts), time.perf_counter() - began_at
-    stop.set()
-    for thread in threads:
-        thread.join()
-    return total / seconds
+def _against_bare(workload: str) -> None:
+    servers = {
+        "bare": running(bare=True),
+        "in memory": running(scenario={"cloud": FLEET}),
+        "--state": running("--state", "state.db", scenario={"cloud": FLEET}),
+    }
+    bare, in_memory, persistent = _compare(servers, workload, OPERATIONS[workload])
+    print(f"in memory / bare: {in_memory / bare:.2f} (target: at least 0.6)")
+    print(f"--state / in memory: {persistent / in_memory:.2f} (target: at least 0.8)")
+
+
+def _compare(
+    starters: Mapping[str, AbstractContextManager[Server]], workload: str, operations: int
+) -> list[float]:
+    """Load the servers in turn, print their medians, and return their RPC rates."""
+    with ExitStack() as stack:
+        servers = {name: stack.enter_context(start) for name, start in starters.items()}
+        results: dict[str, list[Result]] = {name: [] for name in servers}
+        for _ in range(ROUNDS):
+            for name, server in servers.items():
+                result = _load(server, workload, operations)
+                if result.failed:
+                    raise SystemExit(f"{name}: {result.failed} RPCs failed: {result.last_error}")
+                results[name].append(result)
+        print(f"{'':16}{'RPCs/s':>9}{'p99 ms':>9}{'CPU µs/RPC':>13}{'peak MiB':>10}")
+        rates = []
+        for name, runs in results.items():
+            rates.append(median(run.rpcs / run.seconds for run in runs))
+            p99 = median(run.p99_seconds for run in runs) * 1e3
+            cpu = median(run.cpu_seconds / run.rpcs for run in runs) * 1e6
+            print(f"{name:16}{rates[-1]:9.0f}{p99:9.1f}{cpu:13.0f}{servers[name].peak_mib():10.0f}")
+        return rates
+
+
+def _load(server: Server, workload: str, operations: int, callers: int = CALLERS) -> Result:
+    command = [str(program("csi-load")), f"-workload={workload}", f"-callers={callers}"]
+    command += [f"-operations={operations}", f"-nodes={NODES}", str(server.socket)]
+    cpu_before = server.cpu_seconds()
+    report = json.loads(subprocess.check_output(command))
+    return Result(**report, cpu_seconds=server.cpu_seconds() - cpu_before)

@@ -1,9 +1,10 @@
-"""What a test pays for a mock: its start, and making it as new again."""
+"""The time that the pytest fixture adds to a test."""
 
 from __future__ import annotations
 
 import time
 from contextlib import closing
+from statistics import median
 from typing import Any
 
 from mockdriver.testing.driver import Driver, start
@@ -19,6 +20,18 @@ LARGE = {
     },
 }
 """A scenario that is larger than most tests want: 1,000 nodes with 3 volumes each."""
+
+
+def main() -> None:
+    """Start, reuse and reset the pytest fixture."""
+    rows = {
+        "start": [start_seconds() for _ in range(5)],
+        "reuse in the next test": lend_seconds(),
+        "reset": reset_seconds("kep-6011-example"),
+        "reset 1,000 nodes with 3,000 volumes": reset_seconds(LARGE),
+    }
+    for name, seconds in rows.items():
+        print(f"{median(seconds) * 1000:8.1f} ms  {name}")
 
 
 def start_seconds() -> float:

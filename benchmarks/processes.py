@@ -1,66 +1,67 @@
-"""The two servers as processes, and the moment at which they answer."""
+"""Starts the servers under test and reads their resource usage from /proc."""
 
 from __future__ import annotations
 
+import json
+import os
 import socket
 import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
+from typing import NamedTuple
 
-import grpc
+from benchmarks import bare_server
 
-from csi_spec import csi_pb2, csi_pb2_grpc
+START_TIMEOUT_SECONDS = 120.0
+_POLL_SECONDS = 0.002
 
-NODE_ID = "i-worker-1"
-UNLIMITED = "i-unlimited"
-START_TIMEOUT_SECONDS = 60.0
-_POLL_SECONDS = 0.001
+NODES = 5_000
+FLEET = {
+    "instance_types": {"t": {"slots": 25}},
+    "instances": [
+        {"count": NODES, "id": "i-{n}", "type": "t", "boot_disk": "boot-{n}", "published": 9}
+    ],
+}
+"""A cloud of 5,000 instances with 50,000 attached disks."""
 
-SERVERS = ("bare", "mockdriver")
-"""What is compared; ratios are mockdriver's number over bare's."""
 
+class Server(NamedTuple):
+    socket: Path
+    pid: int
 
-def command(server: str, path: Path, *options: str) -> list[str]:
-    """Return the command that starts a server on a socket."""
-    if server == "bare":
-        return [sys.executable, "-m", "benchmarks.bare_server", str(path)]
-    return [sys.executable, "-m", "mockdriver", "serve", "--endpoint", str(path), *options]
+    def cpu_seconds(self) -> float:
+        fields = Path(f"/proc/{self.pid}/stat").read_text("utf-8").rpartition(")")[2].split()
+        user, system = fields[11:13]
+        return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
+
+    def peak_mib(self) -> float:
+        status = Path(f"/proc/{self.pid}/status").read_text("utf-8")
+        return int(status.partition("VmHWM:")[2].split()[0]) / 1024
 
 
 @contextmanager
-def running(server: str, *options: str) -> Iterator[tuple[Path, float]]:
-    """Run a server; yield its socket and the seconds from exec to the first answered call."""
-    with tempfile.TemporaryDirectory() as folder:
-        path = Path(folder) / "csi.sock"
-        with (Path(folder) / "log").open("wb") as log:
-            started_at = time.perf_counter()
-            process = subprocess.Popen(
-                command(server, path, *options), cwd=folder, stdout=log, stderr=log
-            )
+def running(
+    *options: str, scenario: Mapping[str, object] | None = None, bare: bool = False
+) -> Iterator[Server]:
+    """Run mockdriver or the bare server in a temporary directory, logging to a file there."""
+    with tempfile.TemporaryDirectory() as directory, Path(directory, "log").open("wb") as log:
+        path = Path(directory, "csi.sock")
+        program = [bare_server.__file__] if bare else ["-m", "mockdriver", "serve", "--endpoint"]
+        command = [sys.executable, *program, str(path), *options]
+        if scenario is not None:
+            file = Path(directory, "scenario.yaml")
+            file.write_text(json.dumps({"scenario": "benchmark", **scenario}), "utf-8")
+            command += ["--scenario", str(file)]
+        with subprocess.Popen(command, cwd=directory, stdout=log, stderr=log) as process:
             try:
                 _wait_until_connectable(path, process)
-                with channel(path) as first:
-                    call(first)
-                yield path, time.perf_counter() - started_at
+                yield Server(path, process.pid)
             finally:
                 process.terminate()
-                process.wait()
-
-
-def channel(path: Path) -> grpc.Channel:
-    """Return a connection of its own to a socket."""
-    return grpc.insecure_channel(f"unix:{path}", options=[("grpc.use_local_subchannel_pool", 1)])
-
-
-def call(connection: grpc.Channel) -> None:
-    """Make the one call that is measured."""
-    csi_pb2_grpc.ControllerStub(connection).ControllerGetNodeInfo(
-        csi_pb2.ControllerGetNodeInfoRequest(node_id=NODE_ID)
-    )
 
 
 def _wait_until_connectable(path: Path, process: subprocess.Popen[bytes]) -> None:
