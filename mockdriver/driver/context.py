@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from enum import StrEnum
-from functools import cache
+from functools import cache, lru_cache
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import Cloud, DiskDescription, Instance, InstanceState, InstanceType
@@ -28,6 +28,9 @@ from mockdriver.scenario.codec import record
 from mockdriver.scenario.driver_model import DEFAULT_MUTABLE_PARAMETERS, DEFAULT_NAME
 from mockdriver.scenario.provider_model import provider
 from mockdriver.validation.kinds import MAX_CSI_BYTES
+
+_zone_topology = lru_cache(maxsize=256)(TopologyKeys.of_zone)
+"""Protobuf maps are slow to build and zones are few. Callers must not modify the result."""
 
 
 class NodeInfoReply(StrEnum):
@@ -89,7 +92,7 @@ class DriverContext:
 
     def topology(self, zone: str, extra: Mapping[str, str] = NO_TAGS) -> csi_pb2.Topology:
         """Return a zone's topology with extra segments, which never replace zone or region."""
-        topology = self.topology_keys.of_zone(zone, self.cloud.region)
+        topology = _zone_topology(self.topology_keys, zone, self.cloud.region)
         return csi_pb2.Topology(segments={**extra, **topology.segments}) if extra else topology
 
     def node_topology(self, instance: Instance, type_: InstanceType) -> csi_pb2.Topology | None:

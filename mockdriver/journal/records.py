@@ -12,6 +12,8 @@ from mockdriver.runtime.utc import timestamp
 _UNSAFE = re.compile("[\x7f-\x9f\u2028\u2029]")
 """What JSON leaves as it is, but readers take for a line's end, or terminals for a command."""
 
+_encode = json.JSONEncoder(ensure_ascii=False, check_circular=False, separators=(",", ":")).encode
+
 
 def record(call: Entry, epoch_seconds: float) -> dict[str, Any]:
     """Return all fields of `Call` in journal.proto. `start` is UTC, as RFC 3339 writes it.
@@ -48,5 +50,7 @@ def json_line(value: Any, unsafe: re.Pattern[str] | None = None) -> str:
 
     What `unsafe` matches is escaped besides; without it what could end a line or command terminals.
     """
-    text = json.dumps(value, ensure_ascii=False, separators=(",", ":"))
+    text = _encode(value)
+    if unsafe is None and text.isascii() and "\x7f" not in text:
+        return text
     return (unsafe or _UNSAFE).sub(lambda found: f"\\u{ord(found[0]):04x}", text)

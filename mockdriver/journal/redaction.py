@@ -21,7 +21,7 @@ from mockdriver.faults.field_paths import (
 
 def plain(message: Message) -> dict[str, Any]:
     """Return the message's set fields by name: enums by name, secrets stripped."""
-    return _set_fields(message, plain)
+    return _converter(message.DESCRIPTOR, plain)(message)
 
 
 def go_json(message: Message) -> dict[str, Any]:
@@ -32,7 +32,7 @@ def go_json(message: Message) -> dict[str, Any]:
     object with the one key that is set, both under their names in Go; null if none is set.
     Kubernetes' e2e suite reads what its mock driver logs in this form.
     """
-    there = _set_fields(message, go_json)
+    there = _converter(message.DESCRIPTOR, go_json)(message)
     data: dict[str, Any] = {}
     for field in message.DESCRIPTOR.fields:
         oneof = field.containing_oneof
@@ -53,19 +53,23 @@ def _go_name(name: str) -> str:
 _Convert = Callable[[Any], Any]
 
 
-def _set_fields(message: Message, convert: _Convert) -> dict[str, Any]:
-    """Return the set fields by name; `convert` is for the messages in it."""
-    writers, data = _writers(message.DESCRIPTOR, convert), {}
-    for field, value in message.ListFields():
-        name, write = writers[field.number]
-        data[name] = write(value)
-    return data
-
-
 @cache
-def _writers(descriptor: Any, convert: _Convert) -> dict[int, tuple[str, _Convert]]:
-    """Return name and writer of each field. Asking a descriptor takes longer than writing."""
-    return {field.number: (field.name, _writer(field, convert)) for field in descriptor.fields}
+def _converter(descriptor: Any, convert: _Convert) -> Callable[[Message], dict[str, Any]]:
+    """Return a function that maps a message's set fields by name.
+
+    It is built once per type, because descriptors are slow to query. `convert` handles nested
+    messages.
+    """
+    writers = {field: (field.name, _writer(field, convert)) for field in descriptor.fields}
+
+    def set_fields(message: Message) -> dict[str, Any]:
+        data = {}
+        for field, value in message.ListFields():
+            name, write = writers[field]
+            data[name] = write(value)
+        return data
+
+    return set_fields
 
 
 def _writer(field: FieldDescriptor, convert: _Convert) -> _Convert:
@@ -86,4 +90,6 @@ def _writer(field: FieldDescriptor, convert: _Convert) -> _Convert:
         one = lambda value: base64.b64encode(value).decode()  # noqa: E731 - as above
     elif field.message_type is None:
         return list if is_repeated(field) else lambda value: value
+    elif convert is plain:
+        one = _converter(field.message_type, plain)
     return (lambda values: [one(value) for value in values]) if is_repeated(field) else one

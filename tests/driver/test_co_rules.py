@@ -1,5 +1,7 @@
 """Each CO rule is reported when it is broken, and only then."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 
 from mockdriver.cloud import Disk
@@ -225,3 +227,18 @@ def test_violations_outlive_their_journal_entries(node):
     assert (violation.sequence, violation.rpc, calls) == (3, "NodePublishVolume", 4)
     journal.clear()
     assert broken(node) == {}
+
+
+def test_inline_volume_needs_no_attach_or_stage(node):
+    of(node.publish("csi-" + "a" * 64, staging=""))
+    assert broken(node) == {}
+
+
+def test_checks_do_not_wait_for_a_node_that_is_stuck_in_a_file_operation(node):
+    def other_calls():
+        answers = [node.stage(node="i-2"), detach(node, ""), node.driver.delete("vol-1")]
+        return [answer.code for answer in answers]
+
+    with ThreadPoolExecutor() as pool, node.use().driver.driver.mounts.of_node("i-1").lock:
+        pool.submit(node.unpublish)
+        assert pool.submit(other_calls).result(timeout=60) == [PRECONDITION, "OK", PRECONDITION]

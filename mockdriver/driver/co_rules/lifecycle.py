@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from csi_spec import csi_pb2
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver import capabilities as can
+from mockdriver.driver import inline_volumes
 from mockdriver.driver.access import is_out_of_band
 from mockdriver.driver.co_rules.call import Call, Findings
 from mockdriver.driver.co_rules.history import ATTACHED, PUBLISHED, STAGED, History, Step, step_of
@@ -57,7 +58,7 @@ def _difference(field: str, sent: Mapping[str, str], rpc: str, returned: Mapping
 
 def _setup_order(call: Call, history: History, driver: DriverContext) -> Findings:
     request, capabilities = call.request, driver.config.capabilities
-    if request.volume_context.get(f"{KUBERNETES_PREFIX}ephemeral") == "true":
+    if call.rpc == "NodePublishVolume" and inline_volumes.is_requested(request):
         return  # Inline volumes are neither attached nor staged.
     if can.PUBLISH_UNPUBLISH_VOLUME in capabilities and not history.is_done(
         request.volume_id, Step(ATTACHED, call.node_id)

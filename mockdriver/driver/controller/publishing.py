@@ -37,14 +37,14 @@ class PublishingRpcs(ControllerBase):
         description = self._client.describe_instance(request.node_id, caller, batch=batch)
         type_ = self._client.type_of(description.instance, caller, batch=batch)
         info = node_info.controller_flow(recent_writes.apply(writes, description), type_)
-        return csi_pb2.ControllerGetNodeInfoResponse(
+        response = csi_pb2.ControllerGetNodeInfoResponse(
             max_volumes_per_node=info.max_volumes_per_node,
             accessible_topology=self._context.node_topology(description.instance, type_),
-            published_volumes=[
-                csi_pb2.ControllerGetNodeInfoResponse.PublishedVolume(volume_id=volume_id)
-                for volume_id in info.published_volumes
-            ],
         )
+        published = response.published_volumes
+        for volume_id in info.published_volumes:
+            published.add(volume_id=volume_id)
+        return response
 
     def ControllerPublishVolume(
         self, request: csi_pb2.ControllerPublishVolumeRequest, caller: RpcCaller

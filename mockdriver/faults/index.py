@@ -1,0 +1,58 @@
+"""Finds the few faults that might match a call, without evaluating all of them."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from mockdriver.faults.matching import Condition, Matcher
+from mockdriver.faults.targets import Call
+
+_PATTERN_SYNTAX = re.compile(r"[*?\\]")
+
+
+class _Field(NamedTuple):
+    """Fault positions by the value, or the part of a value, that one field must have."""
+
+    reader: Condition
+    by_value: dict[str, list[int]]
+    by_substring: dict[str, list[int]]
+
+
+class FaultIndex:
+    """Files each fault of one RPC under the literal text of its rarest condition."""
+
+    def __init__(self, matchers: Sequence[Matcher]) -> None:
+        self._fields: dict[str, _Field] = {}
+        self._unindexed: list[int] = []
+        literals = [_literals(matcher) for matcher in matchers]
+        uses = Counter(text for found in literals for text in found)
+        for position, found in enumerate(literals):
+            if not found:
+                self._unindexed.append(position)
+                continue
+            text = min(found, key=uses.__getitem__)
+            condition = found[text]
+            field = self._fields.setdefault(condition.name, _Field(condition, {}, {}))
+            table = field.by_value if text == condition.wanted else field.by_substring
+            table.setdefault(text, []).append(position)
+
+    def candidates(self, call: Call) -> list[int]:
+        """Return positions in ascending order. They include every fault that matches."""
+        positions = set(self._unindexed)
+        for reader, by_value, by_substring in self._fields.values():
+            for value in filter(None, reader.found(call)):
+                positions.update(by_value.get(value, ()))
+                positions.update(*[by_substring[text] for text in by_substring if text in value])
+        return sorted(positions)
+
+
+def _literals(matcher: Matcher) -> dict[str, Condition]:
+    return {
+        text: condition
+        for condition in matcher.conditions
+        for text in _PATTERN_SYNTAX.split(condition.wanted)
+        if text
+    }

@@ -1,0 +1,33 @@
+"""The fault index skips faults that cannot match, and never one that does."""
+
+from itertools import product
+
+from mockdriver.faults.fault_model import FaultModel
+from mockdriver.faults.index import FaultIndex
+from mockdriver.faults.matching import examine
+from mockdriver.faults.targets import cloud_call
+
+
+def matcher(disk):
+    fault = FaultModel(cloud_api="attach", node_id="i-1", request={"disk": disk}, code="INTERNAL")
+    return examine(fault)[0]
+
+
+def attach(disk):
+    return cloud_call("attach", {"instance": "i-1", "disk": disk})
+
+
+def test_candidates_include_every_match():
+    words = ["".join(word) for size in range(4) for word in product("ab*?\\", repeat=size)]
+    matchers = list(map(matcher, words))
+    index = FaultIndex(matchers)
+    for call in map(attach, words):
+        matches = [
+            at for at, it in enumerate(matchers) if all(c.is_met(call) for c in it.conditions)
+        ]
+        assert [at for at in index.candidates(call) if at in matches] == matches
+
+
+def test_faults_are_filed_under_their_rarest_text():
+    index = FaultIndex(list(map(matcher, ["vol-1", "vol-2", "vol*-2", "vol*-3", "*"])))
+    assert index.candidates(attach("vol-2")) == [1, 2, 4]
