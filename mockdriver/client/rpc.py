@@ -25,6 +25,10 @@ from mockdriver.endpoint import (
 TRANSITION_SECONDS = 60.0
 """How long a call may take that waits for the end of a transition."""
 
+# Loading or exporting a large scenario takes longer than the default deadline.
+_EXPORT_SECONDS = 300.0
+_LOADED_BYTES_PER_SECOND = 50_000
+
 _TIMEOUT_SECONDS = 10.0
 """How long the control API waits where a request does not say it."""
 
@@ -244,9 +248,13 @@ class Answers(Generic[_Response]):
 
 
 def _waits_seconds(request: Any) -> float:
-    """Return how long the server may wait, by what it is asked, before it answers."""
+    """Return the time that a request may take in addition to the default deadline."""
     if getattr(request, "wait", False):
         return TRANSITION_SECONDS
+    if request.DESCRIPTOR.name == "ExportScenarioRequest":
+        return _EXPORT_SECONDS
+    if scenario := getattr(request, "yaml", ""):
+        return len(scenario) // _LOADED_BYTES_PER_SECOND
     timeout = getattr(request, "timeout", None)
     if timeout is None:
         return 0.0

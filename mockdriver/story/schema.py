@@ -32,7 +32,7 @@ _TYPES = {
 
 def json_schema() -> dict[str, Any]:
     """Return the schema. It covers keys and types, but not cross-references."""
-    models = dict.fromkeys((ScenarioModel, Expect, StoryFault, *CO_VERBS.values()))
+    models: list[type[Model]] = [ScenarioModel, Expect, StoryFault, *CO_VERBS.values()]
     _, schema = models_json_schema([(model, "validation") for model in models])
     definitions = schema["$defs"] | {"Step": _step()}
     for definition in definitions.values():

@@ -42,7 +42,7 @@ def test_every_file_is_checked_and_one_wrong_one_is_enough(
 
     assert code == 1
     assert out == ["odd.yaml: ok, 0 steps", "right.yaml: ok, 1 step"]
-    assert warning.startswith('warning: odd.yaml:1:17: cloud: "a b" is no value of a ')
+    assert warning.startswith('warning: odd.yaml:1:17: cloud: "a b" is not a valid ')
     places = [line.split(": ")[0] for line in mistakes[:-1]]
     assert places == ["wrong.yaml:2:1", "wrong.yaml:3:34", "wrong.yaml:6:14"]
     assert 'did you mean "cloud"?' in mistakes[0]

@@ -243,6 +243,7 @@ def test_disks_come_change_and_go(world: SmallWorld) -> None:
     )
     assert changed == {
         "id": "vol", "zone": "zone-a", "size_gib": "6", "max_attachments": "3", "tags": {"c": "d"},
+        "boot": False,
     }  # fmt: skip
     assert world.data("Cloud.GetDisk", id="vol") == changed
     world.call("Cloud.RemoveDisk", id="vol")

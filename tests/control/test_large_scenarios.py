@@ -17,7 +17,7 @@ def scenario(disks, tag):
 @pytest.mark.slow
 def test_an_export_larger_than_a_default_grpc_message_is_complete():
     with start(scenario(4_000, "x" * 1_200)) as driver:
-        exported = driver.control.state.ExportScenario.within(60)().yaml
+        exported = driver.control.state.ExportScenario().yaml
     assert len(exported) > 4 * 2**20
     assert len(loads(exported).start.store.disks) == 4_000
 

@@ -1,6 +1,6 @@
 """A new field of a resource is written in three places, and everything has it.
 
-The sources are copied, the field `gpus` is added to an instance there, and a program in the copy
+The sources are copied, the field `fans` is added to an instance there, and a program in the copy
 looks for it in a file, in the control API, in the export, and in a story.
 """
 
@@ -18,15 +18,15 @@ ROOT = Path(__file__).parents[2]
 PLACES = {
     "mockdriver/cloud/resources.py": (
         "    zone: str\n    type: str | None = None\n",
-        "    gpus: int = 0\n",
+        "    fans: int = 0\n",
     ),
     "mockdriver/control/v1/cloud.proto": (
         "message Instance {\n  string id = 1;\n",
-        "  optional int32 gpus = 100;\n",
+        "  optional int32 fans = 100;\n",
     ),
     "mockdriver/scenario/cloud_model.py": (
         'class NewInstance(Model):\n    """An instance and its devices."""\n',
-        "\n    gpus: int = 0\n",
+        "\n    fans: int = 0\n",
     ),
 }
 
@@ -36,21 +36,21 @@ from pathlib import Path
 from tests.control.live_world import live_world
 
 STORY = '''\\
-scenario: gpus
-cloud: {instances: [{id: i-1, gpus: 1}]}
+scenario: fans
+cloud: {instances: [{id: i-1, fans: 1}]}
 story:
-  - add_instance: {id: i-2, gpus: 2}
+  - add_instance: {id: i-2, fans: 2}
 '''
 Path("story.yaml").write_text(STORY)
 with live_world(Path(sys.argv[1])) as world:
     play = [sys.executable, "-m", "mockdriver", "play", "story.yaml"]
     subprocess.run([*play, "--endpoint", str(world.path)], check=True)
-    world.call("Cloud.AddInstance", id="i-3", gpus=3)
-    world.call("Cloud.ChangeInstance", id="i-3", gpus=0)
+    world.call("Cloud.AddInstance", id="i-3", fans=3)
+    world.call("Cloud.ChangeInstance", id="i-3", fans=0)
     exported = world.call("State.ExportScenario").yaml
     world.call("State.LoadScenario", yaml=exported)
-    gpus = {item.id: item.gpus for item in world.call("Cloud.ListInstances").instances}
-    assert gpus == {"i-1": 1, "i-2": 2, "i-3": 0}, exported
+    fans = {item.id: item.fans for item in world.call("Cloud.ListInstances").instances}
+    assert fans == {"i-1": 1, "i-2": 2, "i-3": 0}, exported
 """
 
 COMPILE = """

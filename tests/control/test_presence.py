@@ -7,7 +7,12 @@ from mockdriver.control.v1 import is_asked
 from mockdriver.descriptors import is_repeated
 from tests.control.live_world import live_world
 
-UPDATES = [m for m in DESCRIPTORS["Cloud"].methods if m.name.startswith(("Change", "Set"))]
+UPDATES = [
+    method
+    for method in DESCRIPTORS["Cloud"].methods
+    # SetQuota replaces the whole quota, so an omitted field and a zero mean the same.
+    if method.name.startswith(("Change", "Set")) and method.name != "SetQuota"
+]
 
 
 def scalars_without_presence(message):

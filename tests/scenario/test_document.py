@@ -112,8 +112,13 @@ def few_values(monkeypatch):
 
 @pytest.mark.parametrize("piece", ["a,", "[],", "{},", "&a ,", "'',"])
 def test_values_are_counted_while_composing(piece: str, few_values: str) -> None:
-    assert refusal_of("[" + piece * 150_000).endswith(f": [899]: the document {few_values}")
+    assert refusal_of("[" + piece * 900).endswith(f": [899]: the document {few_values}")
     assert len(data_of("[" + "a," * 899 + "]")) == 899
+
+
+def test_oversized_text_is_rejected_before_parsing(few_values):
+    assert refusal_of("- {a: b}\n" * 500) == f"1:1: file: the document {few_values}"
+    assert data_of(f"'{',' * 1000}' # {',' * 1000}") == "," * 1000
 
 
 def test_keys_are_counted_too(few_values: str) -> None:

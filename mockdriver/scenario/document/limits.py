@@ -1,11 +1,28 @@
 """Size limits of a scenario document."""
 
+import re
+
 from mockdriver.validation.mistakes import InvalidInput
 
 MAX_BYTES = 32 * 1024 * 1024
 MAX_VALUES = 2_000_000
 """Keys, scalars and collections. An alias counts as the values that it refers to."""
 MAX_DEPTH = 40
+
+_STRING_OR_COMMENT = re.compile(r"""#.*|"(?:[^"\\\n]++|\\.?)*+"?|'[^'\n]*+'?""")
+
+
+def check_text(text: str) -> None:
+    """Raise InvalidInput for text that is clearly too large, without taking the time to parse it."""
+    check_size(size=len(text))
+    if _estimate_values(text) > MAX_VALUES:
+        check_size(values=_estimate_values(_STRING_OR_COMMENT.sub('"', text)))
+
+
+def _estimate_values(text: str) -> int:
+    """Estimate low: each key has a value, and so does each comma or list marker."""
+    keys = max(text.count(": ") + text.count(":\n"), text.count('":'))
+    return keys + max(keys, text.count(","), text.count("- "))
 
 
 def check_size(*, values: int = 0, size: int = 0, depth: int = 0) -> None:

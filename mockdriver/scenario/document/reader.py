@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 import yaml
 
 from mockdriver.scenario.document import syntax
-from mockdriver.scenario.document.limits import check_size
+from mockdriver.scenario.document.limits import check_size, check_text
 from mockdriver.scenario.document.tags import NULLS, apply_tag
 from mockdriver.validation.keys import by_fold, fold
 from mockdriver.validation.mistakes import InvalidInput, Path, Position, quoted, refusal
@@ -75,7 +75,7 @@ def read_document(text: str, file: str) -> Document:
     """Read the only non-empty document in `text`. Raises ScenarioMistakes at the first error."""
     reader = _Reader(text, file)
     try:
-        check_size(size=len(text))
+        check_text(text)
         return Document(reader.read())
     except InvalidInput as error:
         raise refusal(file, str(error), reader.position, tuple(reader.path)) from None
