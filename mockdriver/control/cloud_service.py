@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+import logging
+from collections.abc import Callable, Iterable, Iterator
 from math import ceil
 from operator import attrgetter
 from typing import Annotated, Any
@@ -50,9 +51,10 @@ from mockdriver.scenario.cloud_model import (
     TransitionsModel,
 )
 from mockdriver.scenario.codec import data, record, short_data
+from mockdriver.scenario.driver_model import reason_problems
 from mockdriver.scenario.provider_model import provider
 from mockdriver.state.world import World
-from mockdriver.validation.kinds import DiskId, Id, Tags, wait_text
+from mockdriver.validation.kinds import Id, Tags, wait_text
 from mockdriver.validation.mistakes import InvalidInput
 from mockdriver.validation.models import checked
 
@@ -264,6 +266,7 @@ class CloudService:
     GetInstance = _get("instances", "id")
 
     def AddInstance(self, request: pb.Instance, caller: Caller) -> Any:
+        _warn_about_reasons(request.health)
         required(request, "id")
         new = _given(request)
         if "network_interface_count" in new:
@@ -276,11 +279,12 @@ class CloudService:
         zone = cloud.look(lambda store: store.region.default_zone)
         plan = plan_instance(checked(NewInstance, new), request.id, zone=zone)
         for key, id in plan.disks():
-            checked(DiskId, id, key)
+            self._world.loaded.driver.check_volume_id(id, key)
         instance = add_instance(cloud, plan, force=request.force)
         return self._show(lambda _: instance)
 
     def ChangeInstance(self, request: pb.Instance, caller: Caller) -> Any:
+        _warn_about_reasons(request.health)
         required(request, "id")
         changes = plain(request, "force")
         if "type" in changes:
@@ -354,8 +358,9 @@ class CloudService:
     GetDisk = _get("disks", "id")
 
     def AddDisk(self, request: pb.Disk, caller: Caller) -> Any:
+        _warn_about_reasons(request.health)
         required(request, "id")
-        checked(DiskId, request.id, "id")
+        self._world.loaded.driver.check_volume_id(request.id, "id")
         model = checked(DiskModel, _given(request))
         zone = model.zone or self._world.cloud.look(lambda store: store.region.default_zone)
         disk = record(Disk, model, zone=zone)
@@ -363,6 +368,7 @@ class CloudService:
         return self._show(lambda _: disk)
 
     def ChangeDisk(self, request: pb.Disk, caller: Caller) -> Any:
+        _warn_about_reasons(request.health)
         required(request, "id")
         changes = plain(request, "force", "set_tags", "remove_tags")
         if "type" in changes:
@@ -389,6 +395,7 @@ class CloudService:
 
     def AddDiskSnapshot(self, request: pb.DiskSnapshot, caller: Caller) -> Any:
         required(request, "id", "disk")
+        self._world.loaded.driver.check_volume_id(request.id, "id")
         model = checked(SnapshotModel, _given(request))
         snapshot = add_snapshot(self._world.cloud, model)
         try:
@@ -410,7 +417,7 @@ class CloudService:
 
     def Attach(self, request: pb.AttachRequest, caller: Caller) -> Any:
         required(request, "instance", "disk")
-        checked(DiskId, request.disk, "disk")
+        self._world.loaded.driver.check_volume_id(request.disk, "disk")
         made = self._operator.attach(
             request.disk,
             request.instance,
@@ -494,6 +501,11 @@ def _waits_for(store: Store, item: Attachment | DiskSnapshot) -> str | None:
     if item.pending is None:
         return None
     return wait_text(item.pending.left(store.now_seconds))
+
+
+def _warn_about_reasons(health: Iterable[str]) -> None:
+    for problem in reason_problems(health):
+        logging.getLogger("mockdriver").warning("%s", problem)
 
 
 def _given(request: Any) -> dict[str, Any]:

@@ -82,7 +82,7 @@ def refuse_past_volume(disk: Disk, volume_capability: csi_pb2.VolumeCapability) 
     if wants_many_nodes([volume_capability]) and disk.max_attachments == 1:
         raise NotUsable(
             f"volume_capability.access_mode.mode: volume {quoted(disk.id)} can be attached to "
-            "one node at a time only"
+            "only one node at a time"
         )
 
 

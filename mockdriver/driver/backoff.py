@@ -31,5 +31,5 @@ class Backoff:
 
 def gave_up(api: str) -> PatienceExhausted:
     return PatienceExhausted(
-        f"the cloud throttled {api} for {PATIENCE_SECONDS:g} s, longer than this driver waits"
+        f"the cloud throttled {api} for {PATIENCE_SECONDS:g} s, and the driver gave up"
     )

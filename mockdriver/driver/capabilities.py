@@ -93,14 +93,16 @@ def parse_switch(text: str) -> tuple[Capability, bool]:
     """
     name, _, value = text.partition("=")
     if value not in ("on", "off"):
-        raise CapabilityMistake(f"{text}: want [service.]NAME=on|off")
+        raise CapabilityMistake(f"{text}: expected [service.]NAME=on|off")
     service, dot, short = name.rpartition(".")
     matches = [item for item in ALL if item.name == short and (not dot or item.service == service)]
     if len(matches) > 1:
-        raise CapabilityMistake(f"{name}: say which: {', '.join(map(str, matches))}")
+        raise CapabilityMistake(
+            f"{name}: the name is ambiguous; use one of: {', '.join(map(str, matches))}"
+        )
     if not matches:
         known = ", ".join(map(str, ALL))
-        raise CapabilityMistake(f"{name}: no such capability, there are: {known}")
+        raise CapabilityMistake(f"{name}: unknown capability; expected one of: {known}")
     return matches[0], value == "on"
 
 
@@ -142,7 +144,7 @@ class Capabilities:
                 yield f"{one.name} is on without {needed.name}{why}"
         can_expand = EXPAND_VOLUME in self or NODE_EXPAND_VOLUME in self
         if can_expand == self._on.isdisjoint((ONLINE, OFFLINE)):
-            yield "EXPAND_VOLUME and ONLINE or OFFLINE go together (CSI spec, VolumeExpansion)"
+            yield "EXPAND_VOLUME and ONLINE or OFFLINE need each other (CSI spec, VolumeExpansion)"
         if VOLUME_ACCESSIBILITY_CONSTRAINTS not in self:
             yield (
                 "nodes report topology although VOLUME_ACCESSIBILITY_CONSTRAINTS is off "

@@ -234,7 +234,7 @@ class CloudClient:
             if present is not None and present.state is AttachmentState.ATTACHED:
                 raise AttachmentChanged(
                     f"disk {quoted(present.disk)} was kept attached to instance "
-                    f"{quoted(present.instance)} while this call waited for its end"
+                    f"{quoted(present.instance)} while this call waited for the detach"
                 )
 
     def _wait_until_settled(

@@ -44,7 +44,7 @@ def _exit(acting: ActingFault, reply: Any, caller: RpcCaller) -> Any:
 def _error(acting: ActingFault, reply: Any, caller: RpcCaller) -> Any:
     kind: type[CloudError] = getattr(errors, acting.fault.error or "")
     # Made without its fields, which only the cloud knows; nobody who is refused looks at them.
-    raise kind.__new__(kind, f"{kind.__name__}, as fault {acting.fault.name} says")
+    raise kind.__new__(kind, f"{kind.__name__} injected by fault {acting.fault.name}")
 
 
 ANSWERS: dict[str, Callable[[ActingFault, Any, RpcCaller], Any]] = {

@@ -39,10 +39,9 @@ class WaitingCalls:
                 return
             self._refused += 1
             if self._refused == 1:
-                _log.warning("%d calls wait: others that have to are refused", MAX_WAITING)
+                _log.warning("%d calls are blocked; rejecting further blocking calls", MAX_WAITING)
         raise TooManyWaiting(
-            f"{MAX_WAITING} calls wait already, for the cloud or because of faults, which is the "
-            "most, since each keeps a thread; try again"
+            f"{MAX_WAITING} calls are already blocked on the cloud or on faults; try again later"
         )
 
     def remove(self, caller: Caller) -> None:
@@ -50,7 +49,7 @@ class WaitingCalls:
             self.callers.discard(caller)
             # Not at the first free place, which the next one takes at once.
             if self._refused and len(self.callers) <= MAX_WAITING // 2:
-                _log.warning("calls refused because too many waited: %d", self._refused)
+                _log.warning("calls rejected because too many were blocked: %d", self._refused)
                 self._refused = 0
 
 

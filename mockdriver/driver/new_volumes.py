@@ -153,7 +153,7 @@ def read_max_attachments(parameters: Mapping[str, str], many_nodes: bool) -> int
         field = f"parameters[{MAX_ATTACHMENTS}]"
         lowest = 2 if many_nodes else 1
         if not (given.isascii() and given.isdecimal() and len(given) <= 7):
-            raise InvalidField(field, f"must be a whole number, got {quoted(given)}")
+            raise InvalidField(field, f"must be an integer, got {quoted(given)}")
         max_attachments = int(given)
         if not lowest <= max_attachments <= _MOST_ATTACHMENTS:
             raise InvalidField(

@@ -102,8 +102,8 @@ def status_of(error: Exception, rpc: str, codes: Codes = CODES) -> tuple[grpc.St
     code = codes.get(type(error))
     if code is not None:
         return code, cut(str(error))
-    _log.error("%s failed for a reason that has no code", rpc, exc_info=error)
-    return Code.INTERNAL, f"{rpc}: internal error of mockdriver, its log tells more"
+    _log.error("%s failed with an unexpected error", rpc, exc_info=error)
+    return Code.INTERNAL, f"{rpc}: internal error; see the mockdriver log"
 
 
 def cut(text: str) -> str:

@@ -62,7 +62,7 @@ class TopologyKeys:
             if key not in map(str.lower, known) and not is_extra(key):
                 raise InvalidField(
                     field,
-                    f"unknown topology key {quoted(key)}, allowed: {', '.join(known)}",
+                    f"unknown topology key {quoted(key)}; expected one of: {', '.join(known)}",
                     Rule.TOPOLOGY_REQUIREMENT,
                 )
         if requisite and not set(preferred) <= set(requisite):
@@ -89,7 +89,7 @@ class TopologyKeys:
         )
         if not found:
             raise NoAccessibleZone(
-                "accessibility_requirements: none of the topologies can be had, "
+                "accessibility_requirements: no zone matches the requested topologies; "
                 f"the zones are: {', '.join(offered)}"
             )
         return list(found)

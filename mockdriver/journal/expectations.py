@@ -41,7 +41,7 @@ def counted(
     elif at_most is None or (count <= at_most and not lost):
         return Verdict(True, count)
     elif count <= at_most:
-        return Verdict(False, count, f"{problem}, but that says little{_lost(lost)}")
+        return Verdict(False, count, f"{problem}, but the count may be incomplete{_lost(lost)}")
     else:
         near, words = wanted.nearest(matching)
     return Verdict(False, count, f"{problem}; {words}", near)
@@ -71,7 +71,7 @@ def in_this_order(journal: Journal, within: CallFilter, places: Sequence[CallFil
         if position is not None:
             start = position + 1
             continue
-        problem = f"expected, in place {taken + 1} of {len(places)}, a call{place}"
+        problem = f"expected, at position {taken + 1} of {len(places)}, a call{place}"
         if taken:
             before = calls[start - 1]
             problem += f", after call {before.sequence}, {before.rpc}"
@@ -87,4 +87,4 @@ def in_this_order(journal: Journal, within: CallFilter, places: Sequence[CallFil
 def _lost(number: int) -> str:
     if not number:
         return ""
-    return f" ({number} older calls are forgotten, the record is bounded: see --journal-size)"
+    return f" ({number} older calls were dropped from the journal; raise --journal-size)"

@@ -108,7 +108,7 @@ class CallFilter:
             NEAREST, (call for call in others if call.sequence not in left_out), key=likeness
         )
         lines = "; ".join(map(self._lacking, found[:_IN_WORDS]))
-        return tuple(found), f"nearest: {lines}" if found else "there are no others"
+        return tuple(found), f"nearest: {lines}" if found else "there are no other calls"
 
     def _lacking(self, call: Entry) -> str:
         lacking = [

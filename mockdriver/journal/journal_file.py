@@ -31,7 +31,7 @@ class JournalFile(LineWriter):
         self._path = path
         try:
             if path.exists() and not path.is_file():
-                raise JournalFileMistake(f"{str(path)!r} is no file")
+                raise JournalFileMistake(f"{str(path)!r} is not a regular file")
             file = path.open("a+b", buffering=0)
         except (OSError, ValueError) as error:
             reason = error.strerror if isinstance(error, OSError) else str(error)
@@ -57,7 +57,7 @@ class JournalFile(LineWriter):
         super().write(lines)
         if self.lost and not before:
             _log.error(
-                "cannot write the journal %s: %s; calls are missing there", self._path, self.reason
+                "cannot write the journal %s: %s; calls are being dropped", self._path, self.reason
             )
         if before and not self.lost:
-            _log.warning("%s calls are missing in the journal %s", f"{before:,}", self._path)
+            _log.warning("%s calls are missing from the journal %s", f"{before:,}", self._path)

@@ -110,7 +110,7 @@ class LineWriter:
             for start in range(0, len(lines), _LINES_AT_ONCE):
                 self.write([self._line(item) for item in lines[start : start + _LINES_AT_ONCE]])
             if refused:
-                self.lost, self.reason = self.lost + refused, "nobody read this log"
+                self.lost, self.reason = self.lost + refused, "the reader was too slow"
                 self.write([])
             for item in items:
                 if isinstance(item, SimpleQueue):
@@ -120,7 +120,7 @@ class LineWriter:
         try:
             return self.line_of(item) if isinstance(item, Entry) else item
         except Exception:  # a bug of ours: all other calls still have their lines
-            _log.exception("no line can be made of a call")
+            _log.exception("cannot format a call for the log")
             return ""
 
     def write(self, lines: Sequence[str]) -> None:

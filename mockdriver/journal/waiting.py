@@ -40,7 +40,7 @@ def wait_for_calls(
     CallerGone when the caller leaves, and InvalidInput for a count that the record cannot hold.
     """
     if not 1 <= count <= journal.capacity:
-        allowed = f"1 to {journal.capacity}, so many calls are kept"
+        allowed = f"1 to {journal.capacity}, the size of the journal"
         raise InvalidInput(("count",), not_allowed(count, allowed))
     at_once = arrived or wanted.code == RUNNING
     until_seconds = runtime.now() + timeout_seconds
@@ -100,8 +100,8 @@ def _follow(
             calls, missed = take()
             if missed:
                 raise TooFarBehind(
-                    f"this reader is too slow and has missed {missed} messages; the last one was "
-                    f"of call {last}: list or watch what came after it"
+                    f"this reader is too slow and has missed {missed} messages; resume with "
+                    f"after={last}"
                 )
             yield calls
             last = calls[-1].sequence if calls else last

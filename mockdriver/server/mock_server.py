@@ -123,6 +123,7 @@ def driver_config(driver: DriverModel, overrides: DriverOverrides = NO_OVERRIDES
         mutable_parameters=driver.mutable_parameters,
         node_credentials=driver.node_credentials,
         batch_lookups=driver.batch_lookups,
+        max_volume_id_bytes=driver.max_volume_id_bytes,
         topology_keys=None if keys is None else record(TopologyKeys, keys),
     )
 

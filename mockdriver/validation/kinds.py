@@ -39,6 +39,8 @@ from mockdriver.validation.status_codes import STATUS_CODES, code_name
 MAX_ID_BYTES = 256
 MAX_CSI_BYTES = 128
 """CSI's size limit for strings other than node IDs. A disk's ID is a CSI volume ID."""
+MAX_VOLUME_ID_BYTES = 1024
+"""The highest value of `driver.max_volume_id_bytes`."""
 MAX_TAG_BYTES = 32 * 1024
 MAX_COUNT = 1_000_000
 INT64_MIN, INT64_MAX = -(2**63), 2**63 - 1
@@ -111,7 +113,7 @@ def _status_code(value: object) -> str:
 
 
 Id = Annotated[str, AfterValidator(_identifier), max_bytes(MAX_ID_BYTES)]
-DiskId = Annotated[str, AfterValidator(_identifier), max_bytes(MAX_CSI_BYTES)]
+DiskId = Annotated[str, AfterValidator(_identifier), max_bytes(MAX_VOLUME_ID_BYTES)]
 Tags = dict[Id, Annotated[str, max_bytes(MAX_TAG_BYTES)]]
 StatusCode = Annotated[
     str, BeforeValidator(_status_code), WithJsonSchema({"enum": list(STATUS_CODES)})

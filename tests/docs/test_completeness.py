@@ -28,6 +28,7 @@ from mockdriver.driver.status import CODES
 from mockdriver.faults.error_details import kinds
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.targets import CLOUD_ERRORS, CLOUD_FIELDS
+from mockdriver.journal.violations import Rule
 from mockdriver.metrics.metrics import MAX_NODES, METRICS, USERS
 from mockdriver.server import listening
 from mockdriver.server.threads import CSI_THREADS
@@ -98,6 +99,7 @@ LISTS: dict[str, tuple[Iterable[str], Iterable[str]]] = {
         [capability.name for capability in ALL],
     ),
     "services of the control API": (names_under(CONTROL_API, "Control API"), DESCRIPTORS),
+    "CO rules": (names_under("docs/co-rules.md", "Rules"), [rule.value for rule in Rule]),
     "parts of a reset": (names_under(CONTROL_API, "Reset and snapshots"), PARTS),
     "options of the fixtures": (
         names_under(FIXTURES, "Options"),
@@ -225,9 +227,9 @@ def test_the_codes_that_a_page_names_are_codes_that_the_driver_answers(page: str
         (METRICS_PAGE, f"the first {MAX_NODES:,} instances"),
         (METRICS_PAGE, f"`user` is {', '.join(f'`{user}`' for user in USERS[:-1])} or"),
         (LIMITS, f"Node sockets per process | {listening.MAX_NODES} |"),
-        (CONTROLLER, f"for {MANY_ATTACHMENTS} if"),
-        (CONTROLLER, f"{DEFAULT_SIZE_GIB} GiB where nothing is required"),
-        (CONTROLLER, f"never more than {MAX_PAGE_BYTES // 1024**2} MiB"),
+        (CONTROLLER, f"or {MANY_ATTACHMENTS} with"),
+        (CONTROLLER, f"default size is {DEFAULT_SIZE_GIB} GiB"),
+        (CONTROLLER, f"entries or {MAX_PAGE_BYTES // 1024**2} MiB"),
         (NODE, f"`{MARK}`"),
     ],
 )

@@ -40,7 +40,7 @@ def test_a_switch_is_a_name_and_on_or_off(text: str) -> None:
 
 @pytest.mark.parametrize("name", ["EXPAND_VOLUME", "SINGLE_NODE_MULTI_WRITER", "GET_VOLUME_HEALTH"])
 def test_a_name_that_two_services_have_needs_its_prefix(name: str) -> None:
-    with pytest.raises(CapabilityMistake, match=f"say which: controller.{name}, node.{name}"):
+    with pytest.raises(CapabilityMistake, match=f"use one of: controller.{name}, node.{name}"):
         parse_switch(f"{name}=on")
 
 
@@ -61,7 +61,7 @@ def test_a_name_that_two_services_have_needs_its_prefix(name: str) -> None:
     ],
 )
 def test_an_unknown_name_is_told_which_there_are(name: str) -> None:
-    with pytest.raises(CapabilityMistake, match="no such capability, there are: plugin"):
+    with pytest.raises(CapabilityMistake, match="unknown capability; expected one of: plugin"):
         parse_switch(f"{name}=on")
 
 

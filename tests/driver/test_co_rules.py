@@ -55,6 +55,14 @@ def delete_group_member(node):
     return node.driver.ask("DeleteSnapshot", snapshot_id=member.snapshot_id)
 
 
+def restore_too_small(node):
+    snapshot = of(node.driver.ask("CreateSnapshot", name="s", source_volume_id="vol-1")).snapshot
+    source = {"snapshot": {"snapshot_id": snapshot.snapshot_id}}
+    return node.driver.create(
+        "v", volume_content_source=source, capacity_range={"limit_bytes": GIB}
+    )
+
+
 def drop_publish_context(node):
     inject(node, "ControllerPublishVolume", reply={"publish_context": {"device": "sdb"}})
     node.driver.publish("vol-1")
@@ -108,6 +116,7 @@ VIOLATIONS = [
     ("size-limit", INVALID, lambda n: n.driver.create("x" * 129)),
     ("field-value", INVALID, lambda n: n.driver.ask("ListVolumes", max_entries=-1)),
     ("field-value", "OK", lambda n: detach(n, "", reason=77)),
+    ("field-value", "OUT_OF_RANGE", restore_too_small),
     ("absolute-path", INVALID, lambda n: n.stage(path="relative")),
     ("directory-exists", PRECONDITION, lambda n: n.stage(path=n.pods / "missing")),
     ("directory-exists", PRECONDITION, lambda n: n.stage() and n.publish(path=n.pods / "a/b")),

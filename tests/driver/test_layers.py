@@ -65,7 +65,7 @@ def test_the_gate_is_before_the_checks() -> None:
 def test_bytes_that_are_no_request_are_an_invalid_argument(rpc: str, hostile: bytes) -> None:
     answer = small_driver().call_with_bytes(rpc, hostile)
     assert answer.code == "INVALID_ARGUMENT"
-    assert answer.message == f"request: {len(hostile)} bytes that are no csi.v1.{rpc}Request"
+    assert answer.message == f"request: cannot parse {len(hostile)} bytes as csi.v1.{rpc}Request"
 
 
 # ----------------------------------------------------------------------------------------- status

@@ -175,7 +175,7 @@ def test_a_negative_number_of_entries_is_an_invalid_argument(max_entries: int) -
 def test_a_token_that_no_page_had_is_aborted(token: str) -> None:
     answer = ask(small_driver(3), token=token)
     assert answer.code == "ABORTED"
-    assert answer.message == f"starting_token: {token!r} is no next_token of this driver"
+    assert answer.message == f"starting_token: {token!r} was not issued by this driver"
 
 
 def test_a_token_stays_good_when_the_volume_before_it_goes() -> None:

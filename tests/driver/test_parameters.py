@@ -47,9 +47,7 @@ def test_the_number_of_attachments_is_the_parameter_or_what_the_modes_need(
 def test_a_number_of_attachments_is_a_whole_number(given: str) -> None:
     with pytest.raises(InvalidField) as refused:
         read_max_attachments({"max_attachments": given}, False)
-    assert str(refused.value) == (
-        f"parameters[max_attachments]: must be a whole number, got {given!r}"
-    )
+    assert str(refused.value) == (f"parameters[max_attachments]: must be an integer, got {given!r}")
 
 
 # -------------------------------------------------------------------------------- on volumes

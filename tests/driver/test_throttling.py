@@ -49,7 +49,7 @@ def test_throttled_past_the_patience_is_unavailable(
     answer = call(driver)
     assert answer.code == "UNAVAILABLE"
     assert answer.message == (
-        f"the cloud throttled {api} for {PATIENCE_SECONDS:g} s, longer than this driver waits"
+        f"the cloud throttled {api} for {PATIENCE_SECONDS:g} s, and the driver gave up"
     )
     assert driver.region.states() == before
 

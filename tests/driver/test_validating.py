@@ -70,7 +70,7 @@ def test_a_mount_group_is_confirmed_by_who_knows_the_field(is_known: bool) -> No
 def test_a_disk_for_one_node_is_not_confirmed_for_several(mode: AccessMode) -> None:
     wanted = [capability(), capability(mode)]
     assert reason(small_driver(), volume_capabilities=wanted) == (
-        "volume_capabilities: the volume can be attached to one node at a time only"
+        "volume_capabilities: the volume can be attached to only one node at a time"
     )
 
 
@@ -82,7 +82,7 @@ def test_a_volume_is_confirmed_with_the_parameters_that_it_has() -> None:
     )
     assert not of(validate(driver, volume)).confirmed.parameters
     assert reason(driver, volume, parameters={"type": "slow"}) == (
-        "parameters: the volume was created with others"
+        "parameters: the volume was created with different values"
     )
     assert reason(driver, "vol", parameters=parameters).startswith("parameters: ")
 

@@ -197,9 +197,9 @@ def test_waits_of_all_kinds_share_their_places(
     codes = [answer.code for answer in answers if answer]
     assert codes == ["OK", "OK", "OK", "OK", "UNAVAILABLE", "OK"]
     assert answers[4] is not None
-    assert answers[4].message.startswith("4 calls wait already")
+    assert answers[4].message.startswith("4 calls are already blocked")
     assert [record.getMessage() for record in caplog.records] == [
-        "4 calls wait: others that have to are refused",
-        "calls refused because too many waited: 1",
+        "4 calls are blocked; rejecting further blocking calls",
+        "calls rejected because too many were blocked: 1",
     ]
     driver.assert_at_rest()

@@ -38,7 +38,7 @@ def asker(grpcurl: Path) -> Iterator[Asker]:
 NO_ACCESS_TYPE = {"access_mode": {"mode": "SINGLE_NODE_WRITER"}}
 
 PUBLISH_ERRORS: list[tuple[dict[str, Any], int, str]] = [
-    (publish("", "i-1"), 3, "volume_id: is required, got an empty string"),
+    (publish("", "i-1"), 3, "volume_id: is required"),
     (
         publish("vol-1", "i-1", volume_capability=NO_ACCESS_TYPE),
         3,

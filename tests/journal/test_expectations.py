@@ -89,7 +89,7 @@ def test_calls_of_before_are_not_near() -> None:
     assert shown(verdict) == [3]
     verdict = counted(small.journal, CallFilter(rpc="Probe", after=3), at_least=1)
     assert verdict.problem == (
-        'expected at least 1 call with rpc="Probe" after call 3, found 0; there are no others'
+        'expected at least 1 call with rpc="Probe" after call 3, found 0; there are no other calls'
     )
 
 
@@ -136,7 +136,7 @@ def test_the_problem_of_an_order_says_which_place_is_missing_and_after_what() ->
     small = journal_of("NodeGetInfo", "Probe", "DeleteVolume")
     verdict = order(small, "Probe", "NodeGetInfo", "DeleteVolume")
     assert verdict.problem == (
-        'expected, in place 2 of 3, a call with rpc="NodeGetInfo", after call 2, Probe: '
+        'expected, at position 2 of 3, a call with rpc="NodeGetInfo", after call 2, Probe: '
         "found none, but 1 before; nearest: call 1, NodeGetInfo OK; call 3, DeleteVolume OK; "
         "call 2, Probe OK"
     )
@@ -151,7 +151,10 @@ def test_what_must_not_be_there_cannot_be_told_where_calls_have_been_lost() -> N
     for at_most in (0, 9):
         verdict = counted(small.journal, DELETE, at_most=at_most)
         assert not verdict.met
-        assert "found 0, but that says little (2 older calls are forgotten" in verdict.problem
+        assert (
+            "found 0, but the count may be incomplete (2 older calls were dropped"
+            in verdict.problem
+        )
         assert "--journal-size" in verdict.problem
 
 

@@ -54,8 +54,8 @@ def test_the_log_says_when_calls_begin_to_be_missing_and_how_many_they_were(
     whole = [json.loads(line) for line in disk.getvalue().splitlines() if line.endswith(b"}")]
     assert [fields["request"]["volume_id"] for fields in whole] == ["vol-0", "vol-3", "vol-4"]
     assert [record.getMessage() for record in caplog.records] == [
-        f"cannot write the journal {path}: {os.strerror(errno.ENOSPC)}; calls are missing there",
-        f"2 calls are missing in the journal {path}",
+        f"cannot write the journal {path}: {os.strerror(errno.ENOSPC)}; calls are being dropped",
+        f"2 calls are missing from the journal {path}",
     ]
 
 
@@ -65,8 +65,8 @@ def test_the_log_says_when_calls_begin_to_be_missing_and_how_many_they_were(
 @pytest.mark.parametrize(
     ("path", "text"),
     [
-        (".", "'.*' is no file"),
-        ("/dev/null", "'/dev/null' is no file"),
+        (".", "'.*' is not a regular file"),
+        ("/dev/null", "'/dev/null' is not a regular file"),
         ("none/calls.jsonl", "cannot write to '.*none/calls.jsonl': No such file or directory"),
         ("file/calls.jsonl", "cannot write to '.*': Not a directory"),
         ("a\0b", "cannot write to .*: embedded null"),

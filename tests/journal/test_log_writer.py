@@ -156,4 +156,4 @@ def test_what_waits_for_a_reader_is_bounded_and_the_end_does_not_wait_for_him(
     wait_until(lambda: b"lost" in file.getvalue(), "all is written")
     first, *calls, last = lines_in(file)
     assert (first["message"], len(calls)) == ("first", 10)
-    assert last["message"] == "90 lines were lost: nobody read this log"
+    assert last["message"] == "90 lines were lost: the reader was too slow"

@@ -152,7 +152,7 @@ def test_a_reader_that_is_too_slow_is_told_where_to_go_on(monkeypatch: pytest.Mo
     stream = watch_calls(small.journal, CallFilter(), caller, small.runtime)
     with pytest.raises(TooFarBehind) as behind:
         next(stream)
-    assert "has missed 16 messages; the last one was of call 0" in str(behind.value)
+    assert "has missed 16 messages; resume with after=0" in str(behind.value)
     assert small.journal._followers == ()
 
 

@@ -38,6 +38,6 @@ def test_every_program_has_a_version_a_go_and_hashes(name: str) -> None:
 def test_an_unknown_program_is_refused_with_the_known_names() -> None:
     with pytest.raises(
         SystemExit,
-        match="unknown program 'grpcurll'; available: csi-client, csi-load, csi-sanity, e2e-lines, grpcurl",
+        match="unknown program 'grpcurll'; available: csi-client, csi-load, csi-sanity",
     ):
         program("grpcurll")

@@ -52,6 +52,11 @@ def test_a_key_that_is_none_of_a_topology_is_told(key: str) -> None:
     ]
 
 
+def test_invalid_health_reason_warns():
+    text = "cloud: {disks: [{id: v, health: {a-b: DEGRADED, Slow: DEGRADED}}]}"
+    assert warnings(text) == ['cloud: "a-b" is not a valid health reason']
+
+
 def test_the_name_of_the_driver_is_a_domain_name_and_part_of_its_keys() -> None:
     assert warnings("driver: {name: my_driver}") == [
         'driver.name: "my_driver" is not a domain name',

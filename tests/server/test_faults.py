@@ -142,7 +142,7 @@ def test_past_the_most_calls_that_can_wait_the_next_is_unavailable() -> None:
 
         refused = call(other.controller.ControllerGetNodeInfo, GET_INFO)
         assert refused.code == "UNAVAILABLE"
-        assert refused.message.startswith(f"{MAX_WAITING} calls wait already")
+        assert refused.message.startswith(f"{MAX_WAITING} calls are already blocked")
         assert is_ready(other)
 
         assert server.faults.release() == MAX_WAITING

@@ -56,9 +56,9 @@ def test_each_call_is_a_line_of_the_journal_when_the_server_has_stopped(serve: S
 @pytest.mark.parametrize(
     ("path", "text"),
     [
-        (".", "'.' is no file"),
+        (".", "'.' is not a regular file"),
         ("none/calls.jsonl", "cannot write to 'none/calls.jsonl': No such file or directory"),
-        ("/dev/null", "'/dev/null' is no file"),
+        ("/dev/null", "'/dev/null' is not a regular file"),
     ],
 )
 def test_a_journal_that_cannot_be_written_is_refused(

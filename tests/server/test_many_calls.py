@@ -79,8 +79,10 @@ def test_while_as_many_wait_as_may_others_are_answered(serve: Serve) -> None:
         assert "csi.v1.Node" in ProtoReflectionDescriptorDatabase(channel).get_services()
         assert control.cloud.GetCloud().attachments == 1_000
         refused = next(item for item in calls[::2] if item.done())
-        assert refused.details().startswith(f"{MAX_WAITING} calls wait already, for the cloud or")
+        assert refused.details().startswith(
+            f"{MAX_WAITING} calls are already blocked, for the cloud or"
+        )
         control.cloud.Release()
         assert codes_of(calls[::2]) == {"OK": MAX_WAITING, "UNAVAILABLE": 1_000 - MAX_WAITING}
-        told = f"calls refused because too many waited: {1_000 - MAX_WAITING}"
+        told = f"calls rejected because too many were blocked: {1_000 - MAX_WAITING}"
         wait_until(lambda: told in server.log(), "the log tells it")

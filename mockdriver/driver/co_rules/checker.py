@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from mockdriver.cloud.errors import DiskSnapshotElsewhere, ZoneMismatch
+from csi_spec import csi_pb2
+from mockdriver.cloud.errors import DiskSizeNotAllowed, DiskSnapshotElsewhere, ZoneMismatch
 from mockdriver.driver.co_rules import fields, lifecycle
 from mockdriver.driver.co_rules.call import Call, Findings
 from mockdriver.driver.co_rules.history import RECORDED_RPCS, History
@@ -52,9 +53,9 @@ class RuleChecker:
                 self._history.end(call)
 
     def failed(self, entry: Entry, error: Exception, code: str) -> None:
-        if rule := _rule_behind(error, injected=bool(entry.faults)):
-            self._journal.note(entry, rule, cut(str(error)))
         request = decoded(entry.request_type, entry.request_bytes)
+        if rule := _rule_behind(error, request, injected=bool(entry.faults)):
+            self._journal.note(entry, rule, cut(str(error)))
         if request is not None and not entry.omitted_bytes:
             call = _call(entry, request)
             with self._lock:
@@ -70,10 +71,18 @@ def _call(entry: Entry, request: object) -> Call:
     return Call(entry.rpc, request, getattr(request, "node_id", entry.node_id or ""))
 
 
-def _rule_behind(error: Exception, *, injected: bool) -> Rule | None:
+def _rule_behind(error: Exception, request: object, *, injected: bool) -> Rule | None:
     """Return the rule whose violation caused an error. Most errors are not the CO's fault."""
     if isinstance(error, ZoneMismatch | DiskSnapshotElsewhere) and not injected:
         return Rule.ACCESSIBILITY
+    if (
+        isinstance(error, DiskSizeNotAllowed)
+        and not injected
+        and error.size_gib < error.min_gib
+        and isinstance(request, csi_pb2.CreateVolumeRequest)
+        and request.volume_content_source.HasField("snapshot")
+    ):
+        return Rule.FIELD_VALUE
     if isinstance(error, PathInTheWay) and error.missing:
         return Rule.DIRECTORY_EXISTS
     return error.rule if isinstance(error, DriverError) else None

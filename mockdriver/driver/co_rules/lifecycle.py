@@ -99,10 +99,7 @@ def _detach_order(call: Call, history: History, driver: DriverContext) -> Findin
 
 
 def _delete_order(call: Call, history: History, driver: DriverContext) -> Findings:
-    # With attachments, ControllerUnpublishVolume is where the order is checked.
-    if can.PUBLISH_UNPUBLISH_VOLUME not in driver.config.capabilities and (
-        use := _remaining_use(call, history, driver)
-    ):
+    if use := _remaining_use(call, history, driver):
         yield Rule.TEARDOWN_ORDER, use
 
 

@@ -46,7 +46,7 @@ def requested(cloud: Cloud, request: Any, table: str) -> tuple[int, int]:
         last_place = cloud.look(lambda store: getattr(store, table).last_place)
         if 0 < place <= last_place and str(place) == token:
             return place, limit
-    raise InvalidToken(f"starting_token: {quoted(token)} is no next_token of this driver")
+    raise InvalidToken(f"starting_token: {quoted(token)} was not issued by this driver")
 
 
 def fill(

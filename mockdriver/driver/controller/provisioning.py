@@ -181,21 +181,19 @@ class ProvisioningRpcs(ControllerBase):
                 f"capacity_range: {exists} with {size_text(disk.size_gib)}, outside the range"
             )
         if request.volume_content_source != new_volumes.source_of(disk):
-            raise IncompatibleRepeat(
-                f"volume_content_source: {exists} and was made of something else"
-            )
+            raise IncompatibleRepeat(f"volume_content_source: {exists} with a different source")
         if dict(request.parameters) != new_volumes.parameters_of(disk):
-            raise IncompatibleRepeat(f"parameters: {exists} and was created with others")
+            raise IncompatibleRepeat(f"parameters: {exists} with different values")
         if not new_volumes.has_mutable(disk, request.mutable_parameters):
-            raise IncompatibleRepeat(f"mutable_parameters: {exists} and has others")
+            raise IncompatibleRepeat(f"mutable_parameters: {exists} with different values")
         if access.wants_many_nodes(request.volume_capabilities) and disk.max_attachments == 1:
             raise IncompatibleRepeat(
-                f"volume_capabilities: {exists} and can be attached to one node at a time only"
+                f"volume_capabilities: {exists} and can be attached to only one node at a time"
             )
         if self._has_requirements(request) and not self._satisfies(disk, request):
             raise IncompatibleRepeat(
-                f"accessibility_requirements: {exists} in zone {quoted(disk.zone)}, which they "
-                "do not allow"
+                f"accessibility_requirements: {exists} in zone {quoted(disk.zone)}, which does not "
+                "satisfy the requirements"
             )
 
     def _satisfies(self, disk: Disk, request: csi_pb2.CreateVolumeRequest) -> bool:
@@ -214,7 +212,7 @@ class ProvisioningRpcs(ControllerBase):
         description = self._context.describe_volume(request.volume_id, caller)
         disk = description.disk
         if access.wants_many_nodes(wanted) and disk.max_attachments == 1:
-            raise InvalidField("volume_capability.access_mode.mode", "the volume is for one node")
+            raise InvalidField("volume_capability.access_mode.mode", "the volume is single-node")
         size_gib = new_volumes.expanded_gib(
             disk.size_gib, request.capacity_range, self._context.config.size_unit_bytes
         )
@@ -247,5 +245,5 @@ class ProvisioningRpcs(ControllerBase):
             if key not in known and not key.startswith(new_volumes.KUBERNETES_PREFIX):
                 raise InvalidField(
                     "mutable_parameters",
-                    f"unknown key {quoted(key)}, allowed: {', '.join(known) or 'none'}",
+                    f"unknown key {quoted(key)}; supported keys: {', '.join(known) or 'none'}",
                 )

@@ -93,7 +93,7 @@ class PublishingRpcs(ControllerBase):
             raise IncompatibleRepeat(
                 f"volume {quoted(request.volume_id)} is published on node "
                 f"{quoted(request.node_id)} with {_readable(attachment.tags)}, "
-                f"asked for is {_readable(tags)}"
+                f"but the request has {_readable(tags)}"
             )
         self._client.wait_until_attached(attachment, caller)
         recent_writes.record(self._context.cloud, request.node_id, request.volume_id, attachment)

@@ -66,18 +66,18 @@ class QueryRpcs(ControllerBase):
         self, disk: Disk, request: csi_pb2.ValidateVolumeCapabilitiesRequest
     ) -> str | None:
         if access.wants_many_nodes(request.volume_capabilities) and disk.max_attachments == 1:
-            return "volume_capabilities: the volume can be attached to one node at a time only"
+            return "volume_capabilities: the volume can be attached to only one node at a time"
         try:
             self._refuse_unknown_modes(request.volume_capabilities)
             self._context.contents.check(request.volume_capabilities, disk.id)
         except InvalidField as error:
             return str(error)
         if request.volume_context:
-            return "volume_context: the volumes of this driver have none"
+            return "volume_context: must be empty, because the volume has no context"
         if request.parameters and dict(request.parameters) != new_volumes.parameters_of(disk):
-            return "parameters: the volume was created with others"
+            return "parameters: the volume was created with different values"
         if not new_volumes.has_mutable(disk, request.mutable_parameters):
-            return "mutable_parameters: the volume has others"
+            return "mutable_parameters: the volume has different values"
         return None
 
     def ControllerGetVolume(

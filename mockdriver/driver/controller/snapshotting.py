@@ -41,13 +41,13 @@ class SnapshotRpcs(ControllerBase):
         snapshot = found[0]
         if snapshot.disk != volume_id:
             raise IncompatibleRepeat(
-                f"source_volume_id: snapshot {quoted(request.name)} exists, of volume "
+                f"source_volume_id: snapshot {quoted(request.name)} exists for volume "
                 f"{quoted(snapshot.disk)}"
             )
         if zones and snapshot.zones and not set(zones) & set(snapshot.zones):
             raise IncompatibleRepeat(
                 f"accessibility_requirements: snapshot {quoted(request.name)} exists in "
-                f"{', '.join(snapshot.zones)}, which they do not allow"
+                f"{', '.join(snapshot.zones)}, which does not satisfy the requirements"
             )
         return csi_pb2.CreateSnapshotResponse(
             snapshot=snapshots.message_of(self._context, snapshot)
