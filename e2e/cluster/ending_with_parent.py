@@ -20,7 +20,7 @@ def main(parent: int, command: list[str]) -> None:
     """Ask the kernel, and run `command` in our place."""
     ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
     if os.getppid() == parent:  # else it ended before we asked, and nobody needs us
-        os.execv(command[0], command)  # noqa: S606  (no shell is wanted)
+        os.execvp(command[0], command)  # noqa: S606  (no shell is wanted)
 
 
 if __name__ == "__main__":
