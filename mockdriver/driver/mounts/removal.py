@@ -6,6 +6,9 @@ import os
 from collections.abc import Iterator
 from itertools import count
 
+MOVED_PREFIX = ".removed-"
+"""Starts the names of the entries that an interrupted removal leaves behind."""
+
 _OPEN = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
@@ -18,7 +21,7 @@ def remove_folder(name: bytes, *, parent_fd: int) -> None:
     """
     fd = os.open(name, _OPEN, dir_fd=parent_fd)
     try:
-        free_names = (b".removed-%d" % number for number in count())
+        free_names = (f"{MOVED_PREFIX}{number}".encode() for number in count())
         while entries := os.listdir(fd):  # noqa: PTH208 - pathlib has no open folders
             for entry in entries:
                 _remove(os.fsencode(entry), fd, free_names)

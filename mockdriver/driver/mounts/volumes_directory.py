@@ -16,6 +16,7 @@ from mockdriver.driver.errors import InvalidField, NotUsable
 from mockdriver.driver.mounts import file_systems
 from mockdriver.driver.mounts.contents import Contents
 from mockdriver.driver.mounts.copying import copy_all
+from mockdriver.driver.mounts.removal import MOVED_PREFIX
 from mockdriver.driver.mounts.volume_data import (
     BLOCK,
     FILES,
@@ -135,7 +136,10 @@ def _is_volume(folder: Path) -> bool:
     """Return whether a directory holds only what VolumeData creates, such as .ext4 or loop3."""
     kinds = (FILES, BLOCK, *file_systems.KINDS)
     return all(
-        item.name.lstrip(".") in kinds or item.is_block_device() for item in folder.iterdir()
+        item.name.lstrip(".") in kinds
+        or item.name.startswith(MOVED_PREFIX)
+        or item.is_block_device()
+        for item in folder.iterdir()
     )
 
 
