@@ -60,9 +60,9 @@ mount -t tmpfs tmpfs /run
 containerd --root="$1" --state=/run/containerd --address=/run/containerd.sock >/run/log 2>&1 &
 images() { ctr --address=/run/containerd.sock --namespace=k8s.io images "$@"; }
 until images list --quiet; do kill -0 $! || { cat /run/log; exit 1; }; sleep 0.1; done 2>/run/errors
-tar -C "$2" -c . | images import - || exit
+for archive in "$2"/*.tar; do images import "$archive" || exit; done
 shift 2
-while [ $# != 0 ]; do images tag "$1" "$2" || exit; shift 2; done
+while [ $# != 0 ]; do images tag --force "$1" "$2" || exit; shift 2; done
 kill $! && wait $!
 """
 
@@ -110,7 +110,7 @@ def _bootstrap_debian(archive: Path) -> None:
         *(f"--dpkgopt=path-exclude={pattern}" for pattern in _LEFT_OUT),
         release,
     ]
-    if _was_made_from(archive, str(options)):
+    if _made_from(archive) == str(options):
         return
     print(f"node_images: Debian {release} …", flush=True)
     unfinished = archive.with_suffix(".unfinished")
@@ -164,24 +164,28 @@ def _names_in_the_suite() -> dict[str, str]:
 
 
 def _unpack(built: dict[str, str], other_names: dict[str, str]) -> None:
-    """Have containerd unpack the images that were built, and give some of them other names."""
-    made_from = f"{built} {other_names}"
-    if _was_made_from(UNPACKED, made_from):
+    """Import new and changed images into containerd, and add their other names."""
+    made_from, previous = f"{built} {other_names}", _made_from(UNPACKED)
+    if previous == made_from:
         return
     print("node_images: unpacking …", flush=True)
-    with tempfile.TemporaryDirectory(dir=IMAGES) as layout:
-        for image in built:
-            _buildah("push", "--quiet", "--disable-compression", image, f"oci:{layout}:{image}")
-        shutil.rmtree(UNPACKED, ignore_errors=True)
+    changed = [image for image, id in built.items() if id not in previous] or list(built)
+    with tempfile.TemporaryDirectory(dir=IMAGES) as archives:
+        for number, image in enumerate(changed):
+            # Unlike an OCI layout, this format does not compress the layers.
+            _buildah("push", "--quiet", image, f"docker-archive:{archives}/{number}.tar:{image}")
+        _remember(UNPACKED, "")
+        if not previous:  # also after an interrupted import
+            shutil.rmtree(UNPACKED, ignore_errors=True)
         alone = ("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
         names = [word for name, image in other_names.items() for word in (image, name)]
-        _run(*alone, "sh", "-c", _UNPACK, "sh", str(UNPACKED), layout, *names)
+        _run(*alone, "sh", "-c", _UNPACK, "sh", str(UNPACKED), archives, *names)
     _remember(UNPACKED, made_from)
 
 
-def _was_made_from(target: Path, what: str) -> bool:
+def _made_from(target: Path) -> str:
     stamp = target.with_suffix(".built-from")
-    return target.exists() and stamp.exists() and stamp.read_text(encoding="utf-8") == what
+    return stamp.read_text(encoding="utf-8") if target.exists() and stamp.exists() else ""
 
 
 def _remember(target: Path, made_from: str) -> None:

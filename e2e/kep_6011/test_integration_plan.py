@@ -48,7 +48,7 @@ def test_changed_node_id_is_rejected_and_succeeds_on_retry(kep, bench, gate):
     bench.start_node_info()
     bench.gate = gate
     node = kep.node()
-    kep.cloud.AddInstance(instance={"id": "i-new", "type": "t", "zone": "a"})
+    kep.cloud.AddInstance(id="i-new", type="t", zone="a")
     kep.faults.add("NodeGetInfo", calls="1", reply={"node_id": "i-new"})
 
     with kep.faults.hold("NodeGetInfo", reply={"node_id": "i-new"}) as retry:
