@@ -1,5 +1,7 @@
 """KEP-6011's "external-attacher Changes" and "Race Condition Mitigation", for any attacher."""
 
+from dataclasses import replace
+
 import grpc
 import pytest
 
@@ -130,6 +132,26 @@ def test_registration_survives_a_kill_during_the_lookup(kep, bench, namespace, v
         lambda: bench.go_on() or namespace.attachment_of("vol-1")["status"]["attached"],
         "the volume is attached",
     )
+
+
+def test_new_kubelet_stays_pending_until_the_attacher_is_upgraded(set_up, cluster):
+    released = replace(cluster.programs, attacher=None)
+    with cluster.bench(programs=released) as old, cluster.bench() as new:
+        kep = set_up(old)
+        old_attacher = old.start_sidecar("csi-attacher")
+        node = kep.pending_node()
+        old.namespace.attach("vol-1", node.name)
+        attachment = old.namespace.wait_for_attachment("vol-1", "attachError")
+        assert "does not contain driver" in attachment["status"]["attachError"]["message"]
+        assert kep.zone_key not in node.labels()
+
+        old_attacher.stop()
+        new.socket = old.socket
+        new.start_node_info()
+        new.start_sidecar("csi-attacher")
+
+        old.namespace.wait_for_attachment("vol-1")
+        assert node.allocatable_count(kep.name) == 3
 
 
 def test_works_with_the_mock_driver_from_kubernetes(set_up, bench, cluster, namespace):

@@ -1,6 +1,4 @@
-"""Upgrade, rollback and version skew. These tests restart the API server of their own cluster."""
-
-from dataclasses import replace
+"""Tests that switch the feature gate of the API server. They use their own cluster."""
 
 import pytest
 
@@ -10,7 +8,7 @@ from e2e.cluster.run_folder import run_folder
 from e2e.cluster.users import NODE_INFO_SIDECAR
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
 def cluster():
     with run_folder() as folder, running_cluster(folder, Programs.from_environment()) as cluster:
         yield cluster
@@ -55,23 +53,3 @@ def test_dropped_registration_input_blocks_registration(kep, bench, cluster):
     assert (node.registration(kep.name), node.registered(kep.name)) == (None, None)
     if sidecar.name == NODE_INFO_SIDECAR:
         sidecar.process.wait_for_words("Enable the feature gate CSIControllerGetNodeInfo")
-
-
-def test_new_kubelet_stays_pending_until_the_attacher_is_upgraded(set_up, cluster):
-    released = replace(cluster.programs, attacher=None)
-    with cluster.bench(programs=released) as old, cluster.bench() as new:
-        kep = set_up(old)
-        old_attacher = old.start_sidecar("csi-attacher")
-        node = kep.pending_node()
-        old.namespace.attach("vol-1", node.name)
-        attachment = old.namespace.wait_for_attachment("vol-1", "attachError")
-        assert "does not contain driver" in attachment["status"]["attachError"]["message"]
-        assert kep.zone_key not in node.labels()
-
-        old_attacher.stop()
-        new.socket = old.socket
-        new.start_node_info()
-        new.start_sidecar("csi-attacher")
-
-        old.namespace.wait_for_attachment("vol-1")
-        assert node.allocatable_count(kep.name) == 3

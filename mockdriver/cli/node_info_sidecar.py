@@ -12,6 +12,7 @@ from typing import Any
 
 import click
 
+from mockdriver.cli.options import option
 from mockdriver.durations import ALLOWED, parse_duration
 from mockdriver.endpoint import parse_endpoint
 from mockdriver.sidecar.errors import ConfigurationError
@@ -32,49 +33,49 @@ def _host_and_port(text: str) -> tuple[str, int]:
 
 
 @click.command("node-info-sidecar")
-@click.option(
+@option(
     "--csi-address",
-    type=parse_endpoint,
+    read=parse_endpoint,
     required=True,
     metavar="SOCKET",
     help="Unix socket of the CSI controller plugin.",
 )
-@click.option(
+@option(
     "--proxy-address",
-    type=parse_endpoint,
+    read=parse_endpoint,
     metavar="SOCKET",
     help="Unix socket to create for csi-attacher's --csi-address. With it, the node's count is "
     "refreshed before the attacher sees RESOURCE_EXHAUSTED; without it, just after.",
 )
-@click.option(
+@option(
     "--kubeconfig",
     type=click.Path(exists=True, dir_okay=False),
     help="Kubeconfig file. Defaults to $KUBECONFIG, ~/.kube/config or the pod's ServiceAccount.",
 )
-@click.option(
+@option(
     "--http-endpoint",
-    type=_host_and_port,
+    read=_host_and_port,
     metavar="[HOST]:PORT",
     help="Address for /metrics and /healthz.",
 )
-@click.option(
-    "--timeout", type=_duration, default="15s", metavar="DURATION", help="Timeout of a CSI request."
+@option(
+    "--timeout", read=_duration, default="15s", metavar="DURATION", help="Timeout of a CSI request."
 )
-@click.option(
+@option(
     "--retry-interval-start",
-    type=_duration,
+    read=_duration,
     default="1s",
     metavar="DURATION",
     help="Initial backoff for a failed registration. It doubles after each failure.",
 )
-@click.option(
+@option(
     "--retry-interval-max",
-    type=_duration,
+    read=_duration,
     default="1m",
     metavar="DURATION",
     help="Maximum backoff.",
 )
-@click.option(
+@option(
     "--workers",
     type=click.IntRange(1, 5000),
     default=64,

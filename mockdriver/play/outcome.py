@@ -95,7 +95,9 @@ def described(expect: Expect) -> str:
     parts += [f"{name}: {it}" for name in ("code", "error") if (it := getattr(expect, name))]
     parts += [f"{name}: {shortened(getattr(expect, name))}" for name in _compared_fields(expect)]
     parts += [f"count {expect.count}"] if expect.count else []
-    return ", ".join([*parts, *(f"{api} {expected}" for api, expected in expect.cloud_calls.items())])
+    return ", ".join(
+        [*parts, *(f"{api} {expected}" for api, expected in expect.cloud_calls.items())]
+    )
 
 
 def _compared_fields(expect: Expect) -> list[str]:
