@@ -17,8 +17,8 @@ LINK = re.compile(
 )
 CODE = re.compile(r"`([^`]+)`")
 PATH = re.compile(r"[\w.-]+(/[\w.-]+)+(::\w+)?|[\w-]+\.(md|toml)")
-NOT_IN_THE_TREE = (".venv", ".cache")
-"""Folders that documents name although no clone has them."""
+NOT_IN_THE_TREE = (".venv", ".cache", "topology.")
+"""Prefixes of generated directories, and of topology keys, which only look like paths."""
 
 
 def _links(document: str) -> Iterator[tuple[str, str]]:
