@@ -34,7 +34,7 @@ def test_every_built_capability_can_be_switched_by_its_full_name(
     "text", ["", "GET_NODE_INFO", "GET_NODE_INFO=", "GET_NODE_INFO=ON", "GET_NODE_INFO=yes", "=on="]
 )
 def test_a_switch_is_a_name_and_on_or_off(text: str) -> None:
-    with pytest.raises(CapabilityMistake, match=r"want \[service\.\]NAME=on"):
+    with pytest.raises(CapabilityMistake, match=r"expected \[service\.\]NAME=on"):
         parse_switch(text)
 
 

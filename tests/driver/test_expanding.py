@@ -160,7 +160,7 @@ def test_a_key_that_is_not_known_changes_nothing() -> None:
     driver = driver_with()
     answer = modify(driver, iops="1", size="2")
     assert answer.code == "INVALID_ARGUMENT"
-    assert answer.message.endswith("unknown key 'size', allowed: iops, throughput")
+    assert answer.message.endswith("unknown key 'size'; supported keys: iops, throughput")
     assert not has(driver, iops="1")
 
 

@@ -64,7 +64,7 @@ def test_a_repeat_for_another_mode_or_readonly_flag_exists_already() -> None:
     ):
         assert answer.code == "ALREADY_EXISTS"
         assert "with access mode SINGLE_NODE_WRITER and readonly false" in answer.message
-    assert "asked for is access mode MULTI_NODE_MULTI_WRITER and readonly false" in answer.message
+    assert "request has access mode MULTI_NODE_MULTI_WRITER and readonly false" in answer.message
 
 
 # ------------------------------------------------------------------------- fields that are unknown

@@ -55,7 +55,7 @@ def test_the_room_of_a_zone_is_less_what_its_disks_have(zone: str) -> None:
 
 def test_the_answer_tells_the_sizes_that_disks_can_have() -> None:
     response = of(ask(two_zones()))
-    assert response.maximum_volume_size.value == 65_536 * GIB
+    assert response.maximum_volume_size.value == CAPACITY_GIB * GIB
     assert response.minimum_volume_size.value == GIB
 
 

@@ -129,7 +129,7 @@ def test_a_repeat_that_requires_another_zone_is_refused() -> None:
         ),
         (
             csi_pb2.TopologyRequirement(requisite=[csi_pb2.Topology(segments={"foo": ZONE})]),
-            "accessibility_requirements: unknown topology key 'foo', allowed: topology.mock.csi.",
+            "accessibility_requirements: unknown topology key 'foo'; expected one of: topology.",
         ),
     ],
 )

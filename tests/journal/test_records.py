@@ -53,9 +53,11 @@ def test_a_record_has_all_that_is_known_of_a_call() -> None:
                 "ids": ["v"],
                 "duration_seconds": 0.5,
                 "error": "DiskNotFound",
+                "sent_by": 0,
             }
         ],
         "notes": ["the volume is staged elsewhere"],
+        "warnings": [],
     }
 
 
