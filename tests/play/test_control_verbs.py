@@ -319,7 +319,9 @@ def test_calls_are_counted_by_what_they_were_and_looked_at_in_their_order() -> N
     assert order.startswith("expected, at position 2 of 2, a call with rpc=")
     assert found == {
         8: ["found 1 matching call, expected > 1"],
-        9: ["found 1 matching call, expected == 0 (reason: must not be set without node_id)"],
+        9: [
+            "found 1 matching call, expected == 0 (field-value: reason must not be set without node_id)"
+        ],
     }
 
 

@@ -13,7 +13,7 @@ _STRING_OR_COMMENT = re.compile(r"""#.*|"(?:[^"\\\n]++|\\.?)*+"?|'[^'\n]*+'?""")
 
 
 def check_text(text: str) -> None:
-    """Raise InvalidInput for text that is clearly too large, without taking the time to parse it."""
+    """Raise InvalidInput for text that is clearly too large, without parsing it."""
     check_size(size=len(text))
     if _estimate_values(text) > MAX_VALUES:
         check_size(values=_estimate_values(_STRING_OR_COMMENT.sub('"', text)))
