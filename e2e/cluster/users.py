@@ -109,7 +109,7 @@ SIDECAR_RULES: dict[str, list[Json]] = {
         _rule(_SNAPSHOTS, "volumesnapshots", "get list watch update"),
         _rule(_SNAPSHOTS, "volumesnapshotcontents", "get list"),
         # For --enable-capacity.
-        _rule("storage.k8s.io", "csistoragecapacities", "get list watch create patch delete"),
+        _rule("storage.k8s.io", "csistoragecapacities", _ALL),
     ],
     "csi-resizer": [
         _rule("", "persistentvolumes", "get list watch patch"),

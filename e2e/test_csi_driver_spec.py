@@ -1,0 +1,141 @@
+"""CSIDriverSpec fields on one shared real node.
+
+test_csi_driver_object.py covers attachRequired, podInfoOnMount and fsGroupPolicy. seLinuxMount
+needs an SELinux host, so tests/driver/mounts/test_publishing.py sends the kubelet's request.
+"""
+
+import pytest
+
+from e2e.cluster.namespace import BENCH_LABEL
+from e2e.cluster.waiting import wait_until
+from e2e.objects.kinds import CSI_DRIVER, POD, Kind
+from e2e.objects.pods import pod
+from e2e.objects.volumes import claim_of_class, csi_driver, storage_class
+from tools.real_node import what_is_missing
+
+SCENARIO = """
+scenario: full-zone
+cloud:
+  capacity_gib: 4
+  instance_types: {t: {slots: 8}}  # The scheduler retries a pod at once only if a limit increases.
+  instances: [{id: i-1, type: t}]
+  disks:
+    - {id: volume-context, size_gib: 1}
+    - {id: secrets, size_gib: 1}
+    - {id: early, size_gib: 1}
+    - {id: filler, size_gib: 1}
+"""
+TOKENS = "csi.storage.k8s.io/serviceAccount.tokens"
+JWT_PREFIX = "eyJhbGci"
+CAPACITY = Kind("CSIStorageCapacity", "storage.k8s.io/v1", "csistoragecapacities", namespaced=True)
+
+
+@pytest.fixture(scope="module")
+def shared(cluster):
+    if missing := what_is_missing():
+        pytest.skip(f"no real node: {missing}")
+    with cluster.bench() as bench:
+        bench.namespace.create(
+            csi_driver(
+                bench.driver_name,
+                volumeLifecycleModes=["Persistent", "Ephemeral"],
+                # Together, these tokens exceed CSI's limit of 4 KiB for a map.
+                tokenRequests=[{"audience": f"audience-{n}"} for n in range(6)],
+                requiresRepublish=True,
+                storageCapacity=True,
+                seLinuxMount=True,
+                preventPodSchedulingIfMissing=True,
+            )
+        )
+        scenario = bench.folder / "scenario.yaml"
+        scenario.write_text(SCENARIO, encoding="utf-8")
+        bench.start_real_nodes(["i-1"])
+        bench.start_driver(scenario)
+        bench.start_sidecar("csi-attacher")
+        yield bench
+
+
+def configure(bench, **spec):
+    bench.namespace.api.change(CSI_DRIVER, bench.driver_name, {"spec": spec})
+
+
+def wait_until_unschedulable(namespace, name, reason):
+    wait_until(
+        lambda: reason in namespace.pod_conditions(name).get("PodScheduled", {}).get("message", ""),
+        f"the scheduler reports: {reason}",
+    )
+
+
+@pytest.mark.parametrize("pod_info", [False, True])
+def test_inline_volume_lives_as_long_as_its_pod(shared, pod_info):
+    configure(shared, podInfoOnMount=pod_info)
+    shared.namespace.create(
+        pod(
+            "inline",
+            claims=["scratch"],
+            node_selector={BENCH_LABEL: shared.name},
+            script="touch /volumes/scratch/hello && exec sleep infinity",
+            volumes=[{"name": "scratch", "csi": {"driver": shared.driver_name}}],
+        )
+    )
+    (file,) = wait_until(
+        lambda: list(shared.folder.glob("*.volumes/*.inline/files/hello")), "the pod has written"
+    )
+    data = file.parent.parent
+
+    shared.namespace.delete_and_wait(POD, "inline")
+
+    calls = shared.driver.calls.order(data.stem, until="NodeUnpublishVolume")
+    assert [rpc for rpc in calls if "Get" not in rpc] == [
+        "NodePublishVolume",
+        "NodeUnpublishVolume",
+    ]
+    assert not data.exists()
+
+
+@pytest.mark.parametrize("field", ["volume_context", "secrets"])
+def test_tokens_are_republished_and_never_logged(shared, field):
+    configure(shared, serviceAccountTokenInSecrets=field == "secrets")
+    name, namespace, calls = field.replace("_", "-"), shared.namespace, shared.driver.calls
+    namespace.claim_disk(name)
+    namespace.start_pod(name, claims=[name])
+    namespace.wait_until_ready(name)
+
+    published = calls.wait_for("NodePublishVolume", volume_id=name, more_than=1)
+
+    assert all(TOKENS in call.request[field] for call in published)
+    assert {call.code for call in calls.of("NodePublishVolume", volume_id=name)} == {"OK"}
+    for log in (calls.journal, shared.driver.process.log):
+        assert JWT_PREFIX not in log.read_text(encoding="utf-8")
+
+
+def test_storage_capacity_keeps_a_pod_out_of_a_full_zone(shared, monkeypatch):
+    namespace = shared.namespace
+    namespace.create(storage_class(shared.name, driver=shared.driver_name))
+    monkeypatch.setenv("NAMESPACE", shared.name)
+    shared.start_sidecar(
+        "csi-provisioner",
+        ["--enable-capacity", "--capacity-ownerref-level=-1", "--capacity-poll-interval=1s"],
+    )
+    wait_until(lambda: namespace.api.all(CAPACITY, shared.name), "the capacity is published")
+    namespace.create(claim_of_class("new", shared.name))
+    namespace.start_pod("new", claims=["new"])
+
+    wait_until_unschedulable(namespace, "new", "did not have enough free storage")
+    assert shared.driver.calls.of("CreateVolume") == []
+
+    shared.driver.control.cloud.RemoveDisk(id="filler")
+    namespace.wait_until_ready("new")
+
+
+def test_pod_is_not_scheduled_while_the_driver_is_missing(shared):
+    namespace, (node,) = shared.namespace, shared.nodes
+    shared.driver.stop()
+    wait_until(lambda: node.registered(shared.driver_name) is None, "the driver is unregistered")
+    namespace.claim_disk("early")
+    namespace.start_pod("early", claims=["early"])
+
+    wait_until_unschedulable(namespace, "early", "CSI driver is not installed on the node")
+
+    shared.driver.start()
+    assert wait_until(lambda: namespace.node_of("early"), "the pod is scheduled") == node.name
