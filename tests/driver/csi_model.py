@@ -121,9 +121,7 @@ class CsiModel:
         ]
 
     def DeleteVolume(self, asked: Any, _: Any) -> Any:
-        volume = self.volumes.get(asked.volume_id)
-        mounted = {id for id, _ in (*self.staged, *self.published.values())}
-        if volume is not None and (volume.node or asked.volume_id in mounted):
+        if asked.volume_id in self.volumes and self.volumes[asked.volume_id].node:
             refuse("FAILED_PRECONDITION")
         self.volumes.pop(asked.volume_id, None)
         return csi_pb2.DeleteVolumeResponse()

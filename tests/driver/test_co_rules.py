@@ -196,6 +196,7 @@ def test_correct_lifecycle_with_retries_is_clean(node):
 @pytest.mark.parametrize("reason", ["NODE_CLEANUP_TIMEOUT", "NODE_OUT_OF_SERVICE", 77])
 def test_forced_detach_with_a_reason_is_allowed(node, reason):
     of(detach(node.use(), reason=reason))
+    of(node.driver.delete("vol-1"))
     assert broken(node) == {}
 
 
@@ -250,4 +251,4 @@ def test_checks_do_not_wait_for_a_node_that_is_stuck_in_a_file_operation(node):
 
     with ThreadPoolExecutor() as pool, node.use().driver.driver.mounts.of_node("i-1").lock:
         pool.submit(node.unpublish)
-        assert pool.submit(other_calls).result(timeout=60) == [PRECONDITION, "OK", PRECONDITION]
+        assert pool.submit(other_calls).result(timeout=60) == [PRECONDITION, "OK", "OK"]

@@ -68,9 +68,16 @@ def test_publishing_again_with_another_access_type_fails(driver, first, second):
         assert answer.code == code
 
 
-@pytest.mark.parametrize("attaches", [False, True])
-def test_mounted_volume_is_not_deleted_or_expanded_offline(tmp_path, attaches):
-    node = SmallNode(tmp_path, switches={PUBLISH_UNPUBLISH_VOLUME: attaches, ONLINE: False}).use()
+def test_force_detached_volume_can_be_expanded_and_deleted(tmp_path):
+    driver = SmallNode(tmp_path, switches={ONLINE: False}).use().driver
+    of(driver.unpublish("vol-1"))
+    size = {"required_bytes": 9 * GIB}
+    of(driver.ask("ControllerExpandVolume", volume_id="vol-1", capacity_range=size))
+    of(driver.delete("vol-1"))
+
+
+def test_mounted_volume_is_not_deleted_or_expanded_offline(tmp_path):
+    node = SmallNode(tmp_path, switches={PUBLISH_UNPUBLISH_VOLUME: False, ONLINE: False}).use()
     node.driver.operator.detach("vol-1", "i-1")
     grow = {"volume_id": "vol-1", "capacity_range": {"required_bytes": 9 * GIB}}
     for tear_down in node.unpublish, node.unstage:

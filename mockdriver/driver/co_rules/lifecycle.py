@@ -99,7 +99,9 @@ def _detach_order(call: Call, history: History, driver: DriverContext) -> Findin
 
 
 def _delete_order(call: Call, history: History, driver: DriverContext) -> Findings:
-    if use := _remaining_use(call, history, driver):
+    # With attachments, ControllerUnpublishVolume is where the order is checked.
+    attaches = can.PUBLISH_UNPUBLISH_VOLUME in driver.config.capabilities
+    if not attaches and (use := _remaining_use(call, history, driver)):
         yield Rule.TEARDOWN_ORDER, use
 
 

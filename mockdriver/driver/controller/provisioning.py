@@ -25,6 +25,7 @@ from mockdriver.driver.capabilities import (
     MODIFY_VOLUME,
     NODE_EXPAND_VOLUME,
     ONLINE,
+    PUBLISH_UNPUBLISH_VOLUME,
 )
 from mockdriver.driver.controller.base import ControllerBase
 from mockdriver.driver.errors import (
@@ -64,8 +65,8 @@ class ProvisioningRpcs(ControllerBase):
     def DeleteVolume(
         self, request: csi_pb2.DeleteVolumeRequest, caller: RpcCaller
     ) -> csi_pb2.DeleteVolumeResponse:
-        """Delete a disk unless it is attached or mounted. A missing disk counts as deleted."""
-        nodes = self._context.mounts.nodes_using(request.volume_id)
+        """Delete a disk unless it is in use. A missing disk counts as deleted."""
+        nodes = self._mounted_on(request.volume_id)
         if nodes and self._context.cloud.look(lambda store: request.volume_id in store.disks):
             raise NotUsable(
                 f"volume {quoted(request.volume_id)} is still staged or published on node "
@@ -76,6 +77,15 @@ class ProvisioningRpcs(ControllerBase):
                 token, self._api.delete_disk, request.volume_id, caller=caller
             )
         return csi_pb2.DeleteVolumeResponse()
+
+    def _mounted_on(self, volume_id: str) -> list[str]:
+        """Return the nodes that use a volume, for a driver that does not attach.
+
+        Otherwise the attachments decide: a dead node never unmounts after a forced detach.
+        """
+        if PUBLISH_UNPUBLISH_VOLUME in self._capabilities:
+            return []
+        return self._context.mounts.nodes_using(volume_id)
 
     def _check_new(self, request: csi_pb2.CreateVolumeRequest) -> None:
         source = request.volume_content_source.WhichOneof("type")
@@ -217,7 +227,7 @@ class ProvisioningRpcs(ControllerBase):
             disk.size_gib, request.capacity_range, self._context.config.size_unit_bytes
         )
         if size_gib > disk.size_gib:
-            in_use = description.attachments or self._context.mounts.nodes_using(disk.id)
+            in_use = description.attachments or self._mounted_on(disk.id)
             if in_use and ONLINE not in self._capabilities:
                 raise NotUsable(
                     f"volume {quoted(disk.id)} is in use, and the capability {ONLINE} is off",
