@@ -94,7 +94,7 @@ def test_a_refusal_has_its_name_in_message_and_metadata(operator: Operator) -> N
     assert "Code: FailedPrecondition" in shown
     operator.ask("Cloud/Detach", instance="i-worker-1", disk="vol-boot", force=True)
     shown = operator.refused("Cloud/AddNetworkInterface", instance="i-worker-1", count=-1)
-    assert "InvalidInput: count: -1 is not allowed; expected a whole number" in shown
+    assert "InvalidInput: count: -1 is not allowed; expected at least 0" in shown
 
 
 def test_a_state_is_exported_and_loaded_again(operator: Operator) -> None:

@@ -320,7 +320,10 @@ def test_calls_are_counted_by_what_they_were_and_looked_at_in_their_order() -> N
     assert found == {
         8: ["found 1 matching call, expected > 1"],
         9: [
-            "found 1 matching call, expected == 0 (field-value: reason must not be set without node_id)"
+            (
+                "found 1 matching call, expected == 0 "
+                "(field-value: reason must not be set without node_id)"
+            )
         ],
     }
 

@@ -100,8 +100,8 @@ cloud:
     warnings = [line for line in server.log().splitlines() if " WARNING " in line]
     expected = [
         "scenario.yaml:6:7: cloud.instances[0]: ",
-        '--driver-name: "my_driver" is no domain name',
-        '--driver-name: "topology.my_driver/zone" is no key',
+        '--driver-name: "my_driver" is not a domain name',
+        '--driver-name: "topology.my_driver/zone" is not a valid topology key',
         "NODE_INFO_FROM_CONTROLLER is on without GET_NODE_INFO",
     ]
     assert len(warnings) == len(expected)

@@ -124,7 +124,7 @@ def test_a_command_asks_one_rpc(
 @pytest.mark.parametrize(
     ("words", "problem"),
     [
-        ("frob", 'unknown command "frob", allowed: instances, volumes'),
+        ("frob", 'unknown command "frob"; expected one of: instances, volumes'),
         ("call Atach", 'did you mean "Attach"?'),
         ("call Cloud.Atach", 'did you mean "Cloud.Attach"?'),
         ("call ListSnapshots", "State.ListSnapshots or Controller.ListSnapshots"),
