@@ -39,6 +39,8 @@ class Router:
         via_router = f"via {_ROUTER_ADDRESS} dev uplink onlink src {address}"
         _ip(
             pid,
+            # ARP requests would otherwise come from the API address, which the router owns too.
+            f"address add {address}/32 dev uplink",
             "link set uplink up",
             f"route add {_POD_NETWORK} {via_router}",
             f"route add {_SERVICE_NETWORK} {via_router}",
