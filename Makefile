@@ -10,7 +10,8 @@ environment = python=$$(tools/find-python) && "$$python" -m tools.environment
 venv := .venv/bin
 
 # Overrides for the local cluster; see docs/real-kubernetes.md.
-programs := env $(foreach name,PROGRAMS ATTACHER GATE,$(if $($(name)),MOCKDRIVER_E2E_$(name)='$($(name))'))
+setting = $(if $(2),MOCKDRIVER_E2E_$(1)='$(2)')
+programs := env $(call setting,PROGRAMS,$(PROGRAMS)) $(call setting,ATTACHER,$(ATTACHER)) $(call setting,GATE,$(GATE))
 
 # On all cores. A test that takes ten minutes ends with what all threads did (pyproject.toml).
 pytest := $(venv)/pytest -n auto --dist worksteal
@@ -23,7 +24,7 @@ help:
 	@echo "make check          Run the linters, the type checker and the fast tests."
 	@echo "make test           Run make check plus the slow, browser, Go and packaging tests."
 	@echo "make soak           Run the soak test. Options: MINUTES=10 SEED=number ATTACKS='names'"
-	@echo "make e2e            Run the tests against a real Kubernetes cluster. Options: ARGS='pytest options' PROGRAMS=dir"
+	@echo "make e2e            Run the tests against a real Kubernetes cluster. Options: ARGS='pytest options' PROGRAMS=dir ATTACHER=file GATE=off"
 	@echo "make storage-suite  Run the Kubernetes external storage tests. For options, pass ARGS=--help"
 	@echo "make cluster        Start a local Kubernetes cluster. Options: SCENARIO=name|file PROGRAMS=dir HOLLOW=1"
 	@echo "make format         Format the code and apply lint fixes."
@@ -75,7 +76,7 @@ lock: environment-dev
 	$(venv)/python -m tools.lock $(if $(UPGRADE),--upgrade)
 
 clean:
-	rm -rf .venv .cache build dist csi_spec/csi_pb2* kubelet_spec/*_pb2* mockdriver/control/v1/*_pb2* mockdriver/client/*_rpcs.py .mypy_cache .pytest_cache .ruff_cache .import_linter_cache .hypothesis
+	rm -rf .venv .cache build dist csi_spec/csi_pb2* kubelet_spec/*_pb2* mockdriver/control/v1/*_pb2* mockdriver/relay/*_pb2* mockdriver/client/*_rpcs.py .mypy_cache .pytest_cache .ruff_cache .import_linter_cache .hypothesis
 
 environment-run:
 	@$(environment) run
