@@ -133,11 +133,13 @@ def test_nodes_register_without_the_controller_side_flow(base, bench):
 
 
 def test_dashboard_and_metrics_are_reachable(cluster, base):
-    for port, path in ((DASHBOARD_PORT, "/"), (METRICS_PORT, "/metrics")):
+    for port, path, text in (
+        (DASHBOARD_PORT, "/", "<title>mockdriver"),
+        (METRICS_PORT, "/metrics", "csi_mock_nodes 2"),
+    ):
         with port_forward(cluster, port) as address, closing(HTTPConnection(*address)) as http:
             http.request("GET", path)
-            response = http.getresponse()
-            assert (response.status, b"mockdriver" in response.read()) == (200, True)
+            assert text in http.getresponse().read().decode()
 
 
 def test_agent_port_accepts_only_node_calls_with_that_nodes_token(

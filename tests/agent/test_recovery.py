@@ -1,12 +1,14 @@
 """The controller or an agent is killed or hangs."""
 
 import signal
+from concurrent.futures import ThreadPoolExecutor
+from threading import Event
 
 import grpc
 import pytest
 
 from mockdriver.relay.service import BUSY_CALLS
-from tests.agent.cluster import failure, kill
+from tests.agent.cluster import Node, failure, kill
 from tests.requests import is_ready
 from tests.waiting import wait_until
 
@@ -46,6 +48,48 @@ def test_calls_resume_after_the_controller_is_killed(cluster, tmp_path):
     assert file.read_text() == "kept"
     node.unmount(first)
     assert not file.exists()
+
+
+@pytest.mark.slow
+def test_kills_under_load_leave_no_mounts_behind(cluster, tmp_path):
+    cluster.start("--state", tmp_path / "state.db")
+    node, cycles, stop = cluster.agent("a"), [], Event()
+
+    def succeeds(step, volume):
+        try:
+            step(node, volume)
+        except grpc.RpcError as error:
+            if error.code() not in (UNAVAILABLE, grpc.StatusCode.ABORTED):
+                raise
+            return False
+        return True
+
+    def churn(volume):
+        while not stop.is_set():
+            wait_until(lambda: succeeds(Node.mount, volume), "a mount")
+            assert node.target(volume).is_dir()
+            wait_until(lambda: succeeds(Node.unmount, volume), "an unmount")
+            assert not node.target(volume).exists()
+            cycles.append(volume)
+
+    def wait_for_progress():
+        cycles.clear()
+        wait_until(lambda: len(cycles) > 3, "more mount cycles")
+
+    with ThreadPoolExecutor() as pool:
+        results = pool.map(churn, [cluster.create(name) for name in "123"])
+        try:
+            for _ in range(2):
+                wait_for_progress()
+                kill(cluster.server)
+                cluster.start("--state", tmp_path / "state.db")
+                wait_for_progress()
+                kill(node.server)
+                node = cluster.agent("a")
+        finally:
+            stop.set()
+        list(results)
+    cluster.control.state.Reset()  # This fails if a mount table still has an entry.
 
 
 def publish_on_frozen_agent(cluster, node, fields):
