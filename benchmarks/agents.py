@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from contextlib import AsyncExitStack, contextmanager
 from pathlib import Path
 from statistics import median
-from typing import Any
+from typing import Any, cast
 
 import grpc
 
@@ -78,7 +78,7 @@ async def _join_seconds(address: TcpAddress, token: str) -> float:
 
     async def join(node: bytes) -> None:
         channel = await stack.enter_async_context(grpc.aio.insecure_channel(str(address), options))
-        stub: Any = AgentsStub(channel)
+        stub: Any = AgentsStub(cast(Any, channel))
         metadata = [(NODE_KEY, node), ("authorization", f"Bearer {token}")]
         await stub.Join(
             relay_pb2.JoinRequest(starting=True), metadata=metadata, wait_for_ready=True
