@@ -48,7 +48,7 @@ def rewritten(text: str) -> str:
 
 
 def _rpcs(service: str) -> Iterable[tuple[str, ...]]:
-    yield "RPC", "needs", "required fields"
+    yield "RPC", "Required capability", "Required fields"
     for method in csi_pb2.DESCRIPTOR.services_by_name[service].methods:
         if rpc := BY_NAME.get((service, method.name)):
             required = ", ".join(f"`{name}`" for name in rpc.required)

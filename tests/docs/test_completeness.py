@@ -134,7 +134,7 @@ def test_keys_of_faults_and_verbs_are_explained() -> None:
     prose = "\n".join(line for _, line in prose_of(FAULTS))
     keys = list(FaultModel.model_json_schema()["properties"])
     assert {*keys, *(kind.rpartition(".")[2] for kind in kinds())} <= {*codes_in(prose)}
-    verbs = names_under(SCENARIOS, "Verbs of the CO", "Verbs of the control API")
+    verbs = names_under(SCENARIOS, "CO verbs", "Control API verbs")
     assert {*CO_VERBS, *FORMS, *EXTRA_ARGUMENTS} <= {*verbs}
 
 
