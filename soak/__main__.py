@@ -91,10 +91,10 @@ class Run:
             raise Violation(f"round {self.attacks.total()} ({name}): {violation}") from None
 
     def __str__(self) -> str:
-        """Tell what was reached."""
+        stops = ", ".join(f"{name} {seconds:.1f} s" for name, seconds in self.stops.items())
         return (
             f"calls: {_listed(self.outcomes)}\nattacks: {_listed(self.attacks)}\n"
-            f"slowest shutdowns: {', '.join(f'{name} {s:.1f} s' for name, s in self.stops.items())}\n"
+            f"slowest shutdowns: {stops}\n"
             f"peak memory: {self.peak_mib} MiB\n"
             f"median {', '.join(Level._fields)} per series: {list(map(tuple, self.levels))}"
         )

@@ -41,10 +41,17 @@ def test_rejection_of_a_long_id_names_the_setting(mock):
     for attempt in (
         lambda: attach(mock, LONG_ID),
         lambda: mock.cloud.AddDisk(id=LONG_ID),
-        lambda: load(mock, {"disks": [{"id": LONG_ID}]}),
     ):
         with pytest.raises((CsiError, ControlError), match=r"driver\.max_volume_id_bytes"):
             attempt()
+
+
+@pytest.mark.parametrize("cloud", ["disks: [{id: ID}]", "instances: [{id: ID, published: 1}]"])
+def test_scenario_with_a_long_id_loads_with_a_warning(cloud):
+    scenario = loads(f"scenario: ae3c9b1\ncloud:\n  {cloud.replace('ID', 'a' * 200)}")
+    (warning,) = scenario.warnings
+    assert "exceeds 128 bytes" in str(warning)
+    assert "driver.max_volume_id_bytes" in str(warning)
 
 
 def test_long_id_works_with_the_setting(mock, tmp_path):

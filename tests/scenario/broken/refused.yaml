@@ -25,8 +25,6 @@ cloud:
 #> 7: cloud.instances[8]: instance 'same' already exists; with count, IDs must contain {n}
     - {id: "j-{n}", zone: zone-1, count: 500, attached: [f]}
 #> 7: cloud.instances[9]: disk 'f' has reached max_attachments (1); it is attached to 'j-1'
-    - {id: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa, zone: zone-1, published: 1}
-#> 7: cloud.instances[10]: "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"… (130 characters) is not allowed; expected at most 128 bytes (driver.max_volume_id_bytes)
   disks:
     - {id: e, zone: zone-1}
     - {id: e}
