@@ -144,9 +144,7 @@ class Capabilities:
                 yield f"{one.name} is on without {needed.name}{why}"
         can_expand = EXPAND_VOLUME in self or NODE_EXPAND_VOLUME in self
         if can_expand == self._on.isdisjoint((ONLINE, OFFLINE)):
-            yield "EXPAND_VOLUME and ONLINE or OFFLINE need each other (CSI spec, VolumeExpansion)"
-        if VOLUME_ACCESSIBILITY_CONSTRAINTS not in self:
             yield (
-                "nodes report topology although VOLUME_ACCESSIBILITY_CONSTRAINTS is off "
-                "(CSI spec, NodeGetInfo)"
+                "EXPAND_VOLUME requires ONLINE or OFFLINE, and vice versa "
+                "(CSI spec, VolumeExpansion)"
             )

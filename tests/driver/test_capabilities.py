@@ -92,10 +92,10 @@ def test_an_unknown_name_is_told_which_there_are(name: str) -> None:
         ),
         ([LIST_VOLUMES], []),
         ([CREATE_DELETE_VOLUME], []),
-        ([VOLUME_ACCESSIBILITY_CONSTRAINTS], ["topology although VOLUME_ACCESSIBILITY"]),
+        ([VOLUME_ACCESSIBILITY_CONSTRAINTS], []),
         (
             [GET_NODE_INFO, VOLUME_ACCESSIBILITY_CONSTRAINTS],
-            ["NODE_INFO_FROM_CONTROLLER is on without", "VOLUME_ACCESSIBILITY_CONSTRAINTS is off"],
+            ["NODE_INFO_FROM_CONTROLLER is on without"],
         ),
     ],
 )
