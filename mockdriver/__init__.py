@@ -1,4 +1,4 @@
-"""mockdriver: the reference mock CSI driver for KEP-6011, in front of a simulated cloud."""
+"""mockdriver: the reference mock CSI driver for KEP-6011, backed by a simulated cloud."""
 
 import sys
 

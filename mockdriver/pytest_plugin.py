@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 MARKER = "mockdriver"
 _MARKER_HELP = (
     "mockdriver(scenario, capabilities=..., driver_name=..., nodes=..., ...): configure the "
-    "`mockdriver` fixture. The scenario is a shipped name, a path relative to the test, a YAML "
+    "`mockdriver` fixture. The scenario is a built-in name, a path relative to the test, a YAML "
     "string or a dict. See mockdriver.testing.start for the options."
 )
 

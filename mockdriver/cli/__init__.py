@@ -71,4 +71,4 @@ _SETTINGS = {"help_option_names": ["-h", "--help"], "show_default": True}
 @click.command(cls=_LazyCommands, context_settings=_SETTINGS)
 @click.version_option(mockdriver.__version__, message="mockdriver %(version)s")
 def main() -> None:
-    """Mock CSI driver for KEP-6011, in front of a simulated cloud."""
+    """Mock CSI driver for KEP-6011, backed by a simulated cloud."""

@@ -70,7 +70,7 @@ def register(
     request = csi_pb2.NodeGetInfoRequest(controller_get_node_info=from_controller)
     answer = ask_node(node.node.NodeGetInfo, request)
     if answer.ok and not answer.response.node_id:
-        return Lookup(Answer("INVALID_ARGUMENT", message="NodeGetInfo gave an empty node_id"))
+        return Lookup(Answer("INVALID_ARGUMENT", message="NodeGetInfo returned an empty node_id"))
     if not answer.ok or not from_controller:
         return _as_told(answer)
 
@@ -83,7 +83,7 @@ def register(
     if not answer.ok:
         return Lookup(answer)
     if not _has(answer, _GET_NODE_INFO):
-        message = "the node has NODE_INFO_FROM_CONTROLLER, the controller lacks GET_NODE_INFO"
+        message = "the node has NODE_INFO_FROM_CONTROLLER, but the controller lacks GET_NODE_INFO"
         return Lookup(Answer("UNIMPLEMENTED", message=message))
     return refresh(node_id, controller, records, ask_controller)
 

@@ -167,7 +167,7 @@ def _loaded(request: pb.LoadScenarioRequest) -> LoadedScenario:
             text = decode(request.yaml.encode(), "scenario")
             return loads(text, "scenario")
         if request.name not in (known := shipped.names()):
-            raise InvalidInput(("name",), unknown_name("shipped scenario", request.name, known))
+            raise InvalidInput(("name",), unknown_name("built-in scenario", request.name, known))
         path, file = shipped.shipped_file(request.name)
         return loads(read_text(path, file), file)
     except ScenarioMistakes as mistakes:

@@ -68,16 +68,15 @@ def make_page(
     """Return a page that listens; raises HttpMistake."""
     if token is not None and len(token) < MIN_TOKEN_CHARACTERS:
         raise HttpMistake(
-            f"{TOKEN_OPTION}: has {len(token)} characters, want {MIN_TOKEN_CHARACTERS} or more, as "
-            "`openssl rand -hex 16` makes them"
+            f"{TOKEN_OPTION}: must have at least {MIN_TOKEN_CHARACTERS} characters, "
+            f"got {len(token)}; generate one with `openssl rand -hex 16`"
         )
     bound = listen(OPTION, address)
     if not bound.is_loopback and token is None:
         bound.socket.close()
         raise HttpMistake(
-            f"{OPTION} {address!r}: others can reach this address, and whoever does can change the "
-            f"cloud: give a token by {TOKEN_OPTION} or by MOCKDRIVER_DASHBOARD_TOKEN, or choose "
-            "127.0.0.1"
+            f"{OPTION} {address!r}: a non-loopback address requires authentication; "
+            f"set {TOKEN_OPTION} or MOCKDRIVER_DASHBOARD_TOKEN, or choose 127.0.0.1"
         )
     known = Token(token, bound.port)
     page = Page(Gateway(control), runtime, known)
@@ -126,13 +125,13 @@ class Page:
     async def call(self, request: Request) -> Response:
         call = self._read(request, await _read_json(request))
         if call.is_stream:
-            raise Refusal(Code.INVALID_ARGUMENT, "IsStream", "IsStream: GET it, it is a stream")
+            raise Refusal(Code.INVALID_ARGUMENT, "IsStream", "IsStream: streaming RPCs require GET")
         return JSONResponse(await self._make(request, call), headers=NO_STORE)
 
     async def batch(self, request: Request) -> Response:
         wanted = await _read_json(request)
         if not isinstance(wanted, list) or len(wanted) > MAX_BATCH:
-            raise not_allowed(f"want a list of at most {MAX_BATCH} calls")
+            raise not_allowed(f"the body must be a list of at most {MAX_BATCH} calls")
         answers = [await self._answer(request, item) for item in wanted]
         return JSONResponse(answers, headers=NO_STORE)
 
@@ -140,7 +139,7 @@ class Page:
         try:
             body = json.loads(request.query_params.get("request", "{}"))
         except (ValueError, RecursionError):
-            raise not_allowed("the parameter request must be JSON") from None
+            raise not_allowed("the request query parameter must be valid JSON") from None
         call = self._read(request, body)
         if not call.is_stream:
             raise HTTPException(405, "POST it")
@@ -184,11 +183,11 @@ class Page:
     async def _answer(self, request: Request, item: object) -> dict[str, Any]:
         try:
             if not isinstance(item, dict) or not isinstance(item.get("call"), str):
-                raise not_allowed('want objects as {"call": "service/rpc", "request": {}}')
+                raise not_allowed('each item must look like {"call": "service/rpc", "request": {}}')
             service, _, rpc = item["call"].partition("/")
             call = self._gateway.read(service, rpc, item.get("request", {}))
             if call.is_stream:
-                raise not_allowed("a stream cannot be one of several calls")
+                raise not_allowed("a batch cannot contain a streaming RPC")
             return {"answer": await self._make(request, call)}
         except Refusal as refusal:
             return {"error": refusal.plain()}
@@ -213,7 +212,9 @@ def _on_thread(work: Callable[[], _Answer]) -> asyncio.Future[_Answer]:
     try:
         working = asyncio.get_running_loop().run_in_executor(None, work)
     except RuntimeError:
-        raise Refusal(Code.UNAVAILABLE, "NoThread", "NoThread: no thread is left") from None
+        raise Refusal(
+            Code.UNAVAILABLE, "NoThread", "NoThread: the server has no free thread"
+        ) from None
     # Whoever hung up does not ask how it ended.
     working.add_done_callback(lambda done: done.cancelled() or done.exception())
     return working
@@ -229,7 +230,7 @@ async def _read_body(request: Request) -> bytes:
     async for chunk in request.stream():
         body += chunk
         if len(body) > MAX_BODY_BYTES:
-            raise HTTPException(413, f"a body has at most {MAX_BODY_BYTES} bytes")
+            raise HTTPException(413, f"the body exceeds the limit of {MAX_BODY_BYTES} bytes")
     return body
 
 
@@ -237,11 +238,11 @@ async def _read_json(request: Request) -> object:
     content_type = request.headers.get("content-type", "").partition(";")[0].strip().lower()
     if content_type != "application/json":
         # What forms of other sites can send is not JSON.
-        raise HTTPException(415, "want Content-Type: application/json")
+        raise HTTPException(415, "Content-Type must be application/json")
     try:
         return json.loads(await _read_body(request) or b"{}")
     except (ValueError, RecursionError):
-        raise not_allowed("the body is no JSON") from None
+        raise not_allowed("the body is not valid JSON") from None
 
 
 async def _answer_refusal(request: Request, error: Exception) -> Response:

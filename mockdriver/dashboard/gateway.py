@@ -75,9 +75,9 @@ class Gateway:
         method = None if known is None else known.methods_by_name.get(rpc)
         if method is None:
             name = quoted(f"{service}/{rpc}")
-            raise Refusal(Code.UNIMPLEMENTED, "NoSuchRpc", f"NoSuchRpc: there is no {name}")
+            raise Refusal(Code.UNIMPLEMENTED, "NoSuchRpc", f"NoSuchRpc: unknown RPC {name}")
         if not isinstance(body, dict):
-            raise not_allowed("the body must be a JSON object, as {}")
+            raise not_allowed("the body must be a JSON object, such as {}")
         request = message_factory.GetMessageClass(method.input_type)()
         try:
             json_format.ParseDict(body, request)

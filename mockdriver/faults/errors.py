@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from mockdriver.cloud.errors import quoted
+from mockdriver.validation.mistakes import plural
 
 _SHOWN_NAMES = 20
 
@@ -44,7 +45,7 @@ class TooManyFaults(FaultsError):
 class NotHeldInTime(FaultsError):
     def __init__(self, barrier: str, wanted: int, held: int, timeout_seconds: float) -> None:
         super().__init__(
-            f"{held} of {wanted} calls are held at barrier {quoted(barrier)} after "
+            f"{held} of {plural(wanted, 'call')} held at barrier {quoted(barrier)} after "
             f"{timeout_seconds:g} s"
         )
 

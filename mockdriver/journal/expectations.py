@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from mockdriver.journal.entry import Entry
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.journal import Journal
+from mockdriver.validation.mistakes import plural
 
 
 @dataclass(frozen=True)
@@ -87,4 +88,4 @@ def in_this_order(journal: Journal, within: CallFilter, places: Sequence[CallFil
 def _lost(number: int) -> str:
     if not number:
         return ""
-    return f" ({number} older calls were dropped from the journal; raise --journal-size)"
+    return f" (the journal dropped {plural(number, 'older call')}; raise --journal-size)"

@@ -11,7 +11,7 @@ from mockdriver.journal.entry import RUNNING, Entry
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.journal import Journal
 from mockdriver.runtime import Runtime
-from mockdriver.validation.mistakes import InvalidInput, not_allowed
+from mockdriver.validation.mistakes import InvalidInput, not_allowed, plural
 
 
 class CallsNotSeen(Exception):
@@ -58,7 +58,8 @@ def wait_for_calls(
             continue  # the record has what was missed, or has lost it
         _, words = wanted.nearest(journal.calls(), without=found.values())
         raise CallsNotSeen(
-            f"{timeout_seconds:g} s passed, and {len(found)} of {count} calls{wanted} were seen; "
+            f"timed out after {timeout_seconds:g} s: "
+            f"found {len(found)} of {plural(count, 'call')}{wanted}; "
             f"{words}"
         )
 

@@ -54,5 +54,5 @@ def resolve(file_or_name: str) -> tuple[str, str]:
     known = names()
     if file_or_name in known:
         return shipped_file(file_or_name)
-    problem = unknown_name("shipped scenario", file_or_name, known)
+    problem = unknown_name("built-in scenario", file_or_name, known)
     raise refusal(file_or_name, f"no such file; {problem}")

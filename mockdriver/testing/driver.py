@@ -50,7 +50,7 @@ Part = Literal["cloud", "driver", "faults", "journal", "clock"]
 def start(scenario: Scenario = DEFAULT_SCENARIO, **options: Unpack[ServeOptions]) -> Driver:
     """Start a driver and wait until it is ready. Use a `with` block or call `stop()`.
 
-    `scenario` is the name of a shipped scenario, a path, a YAML string or a dict. The driver also
+    `scenario` is the name of a built-in scenario, a path, a YAML string or a dict. The driver also
     stops when this process exits or is killed. Raises StartFailed with the server's log if startup
     fails, OSError for an unreadable file, and TypeError for an unknown option.
     """

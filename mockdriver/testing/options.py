@@ -15,14 +15,14 @@ CONTROL_SOCKET = "control.sock"
 """Names in the folder of the process."""
 
 Scenario = str | Path | Mapping[str, object]
-"""The name of a shipped scenario, a path, a YAML string or a dict."""
+"""The name of a built-in scenario, a path, a YAML string or a dict."""
 
 DEFAULT_SCENARIO = "kep-6011-example"
 """That of `mockdriver serve` too."""
 
 
 class ScenarioSource(NamedTuple):
-    """The name of a shipped scenario, or a text, perhaps that of a file."""
+    """The name of a built-in scenario, or a text, perhaps that of a file."""
 
     name: str = ""
     yaml: str = ""

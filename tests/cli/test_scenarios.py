@@ -46,7 +46,7 @@ def test_every_file_is_checked_and_one_wrong_one_is_enough(
     places = [line.split(": ")[0] for line in mistakes[:-1]]
     assert places == ["wrong.yaml:2:1", "wrong.yaml:3:34", "wrong.yaml:6:14"]
     assert 'did you mean "cloud"?' in mistakes[0]
-    assert 'shipped scenario "no"' in mistakes[-1]
+    assert 'built-in scenario "no"' in mistakes[-1]
 
 
 def test_a_shipped_scenario_is_checked_by_its_name() -> None:

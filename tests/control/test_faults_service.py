@@ -227,7 +227,7 @@ def test_waiting_has_an_end() -> None:
         with api.runtime.working():
             api.service.WaitForHeld(request, api.caller)
 
-    with pytest.raises(NotHeldInTime, match="0 of 1 calls are held at barrier 'gate' after 10 s"):
+    with pytest.raises(NotHeldInTime, match="0 of 1 call held at barrier 'gate' after 10 s"):
         wait()
     assert api.runtime.now() == 10
     with pytest.raises(NotHeldInTime, match=r"after 0\.5 s"):

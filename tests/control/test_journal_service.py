@@ -175,7 +175,7 @@ def test_an_expectation_that_makes_no_sense_is_a_mistake(fields: dict[str, Any],
 
 def test_one_call_within_ten_seconds_is_waited_for_by_default() -> None:
     service = Service()
-    with pytest.raises(CallsNotSeen, match=r"^10 s passed, and 0 of 1 calls were seen"):
+    with pytest.raises(CallsNotSeen, match=r"^timed out after 10 s: found 0 of 1 call"):
         service.wait()
     assert service.small.runtime.now() == 10
     service.small.call()
@@ -186,7 +186,7 @@ def test_a_wait_takes_count_timeout_and_arrived() -> None:
     service = Service()
     service.small.begin()
     assert sequences(service.wait(arrived=True).calls) == [1]
-    with pytest.raises(CallsNotSeen, match=re.escape("1.5 s passed, and 1 of 2 calls were seen")):
+    with pytest.raises(CallsNotSeen, match=re.escape("timed out after 1.5 s: found 1 of 2 calls")):
         service.wait(arrived=True, count=2, timeout="1500ms")
     with pytest.raises(CallsNotSeen, match=r"^0 s passed"):
         service.wait(timeout="0s")

@@ -24,8 +24,8 @@ def test_an_address_that_others_can_reach_needs_a_token(serve: Serve) -> None:
 
     assert server.exit_code() == 1
     assert server.log() == (
-        "Error: --dashboard '0.0.0.0:0': others can reach this address, and whoever does can "
-        "change the cloud: give a token by --dashboard-token or by MOCKDRIVER_DASHBOARD_TOKEN, or "
+        "Error: --dashboard '0.0.0.0:0': a non-loopback address requires authentication; "
+        "set --dashboard-token or MOCKDRIVER_DASHBOARD_TOKEN, or "
         "choose 127.0.0.1\n"
     )
     assert not server.path.exists()
@@ -37,7 +37,7 @@ def test_an_address_that_others_can_reach_needs_a_token(serve: Serve) -> None:
         (["--dashboard", "8080"], "--dashboard '8080': expected HOST:PORT"),
         (
             ["--dashboard", "127.0.0.1:0", "--dashboard-token", "Sesame"],
-            "--dashboard-token: has 6 characters, want 16 or more",
+            "--dashboard-token: must have at least 16 characters, got 6",
         ),
     ],
 )

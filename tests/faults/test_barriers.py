@@ -126,7 +126,7 @@ def test_who_waits_is_told_how_many_calls_came_or_at_once_that_the_fault_is_gone
     race = Held(seed, GATE)
 
     def steer() -> None:
-        with pytest.raises(NotHeldInTime, match="2 of 3 calls are held at barrier 'b' after 5 s"):
+        with pytest.raises(NotHeldInTime, match="2 of 3 calls held at barrier 'b' after 5 s"):
             race.wait(3, 5)
         assert race.runtime.now() == 5
         with pytest.raises(BarrierNotFound):

@@ -152,7 +152,7 @@ def test_what_must_not_be_there_cannot_be_told_where_calls_have_been_lost() -> N
         verdict = counted(small.journal, DELETE, at_most=at_most)
         assert not verdict.met
         assert (
-            "found 0, but the count may be incomplete (2 older calls were dropped"
+            "found 0, but the count may be incomplete (the journal dropped 2 older calls"
             in verdict.problem
         )
         assert "--journal-size" in verdict.problem

@@ -121,7 +121,7 @@ def test_when_the_time_is_over_the_wait_says_what_was_seen(seed: int) -> None:
         racing.wait(count=3, timeout_seconds=2.5), racing.calls("Probe", "DeleteVolume", "Probe")
     )
     assert outcome == (
-        'CallsNotSeen: 2.5 s passed, and 2 of 3 calls with rpc="Probe" were seen; '
+        'CallsNotSeen: timed out after 2.5 s: found 2 of 3 calls with rpc="Probe"; '
         "nearest: call 2, DeleteVolume OK"
     )
     assert racing.ended_at == 2.5

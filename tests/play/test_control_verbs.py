@@ -339,8 +339,8 @@ def test_waiting_for_calls_ends_when_they_are_there_and_at_the_timeout_else() ->
         """
     )
     assert set(found) == {3, 5}
-    assert found[3][0].startswith("3600 s passed, and 1 of 2 calls with rpc=")
-    assert found[5] == ["0 of 1 calls are held at barrier 'gate' after 3600 s"]
+    assert found[3][0].startswith("timed out after 3600 s: found 1 of 2 calls with rpc=")
+    assert found[5] == ["0 of 1 call held at barrier 'gate' after 3600 s"]
 
 
 def test_a_count_is_told_in_the_line_of_the_step() -> None:

@@ -59,7 +59,7 @@ def test_an_unknown_name_has_the_nearest_known_one() -> None:
         load("kep-6011-exampel")
     (line,) = str(caught.value).splitlines()
     assert line == (
-        "kep-6011-exampel:1:1: file: no such file; unknown shipped scenario "
+        "kep-6011-exampel:1:1: file: no such file; unknown built-in scenario "
         '"kep-6011-exampel", did you mean "kep-6011-example"?'
     )
 

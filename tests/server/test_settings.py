@@ -124,7 +124,7 @@ def test_the_environment_sets_what_the_flags_set(serve: Serve) -> None:
         (["--kubelet-csi-socket", "/s"], "requires --kubelet-registration-dir"),
         (["--dashboard-token", "x" * 16], "requires --dashboard"),
         (["--node", "i-x", "--scenario", "three-zones"], "i-a, i-b, i-c"),
-        (["--scenario", "no-such-scenario"], 'shipped scenario "no-such-scenario"'),
+        (["--scenario", "no-such-scenario"], 'built-in scenario "no-such-scenario"'),
         (["--no-such-flag"], "No such option"),
         (["an-argument"], "unexpected extra argument"),
     ],

@@ -367,7 +367,7 @@ def expect(session: Session, words: Words) -> None:
     rpc="VerifyRules",
 )
 def verify(session: Session, words: Words) -> None:
-    """Assert that the CO has broken no rule of CSI.
+    """Assert that the CO has not violated the CSI spec.
 
     Prints the first violation of each rule, and exits with 1 if there is any.
     """
@@ -396,11 +396,11 @@ def _scenarios(ctx: click.Context, words: Words, incomplete: str) -> Iterable[st
 def load(session: Session, words: Words) -> None:
     """Load a scenario, replacing all state.
 
-    FILE is a path, `-` for standard input, or the name of a shipped scenario. It is treated as a
+    FILE is a path, `-` for standard input, or the name of a built-in scenario. It is treated as a
     path if that file exists, or if it contains a slash or ends in .yaml, .yml or .json.
     """
     if len(words) != 1:
-        raise click.UsageError("expected one argument: a file or the name of a shipped scenario")
+        raise click.UsageError("expected one argument: a file or the name of a built-in scenario")
     [name] = words
     data = {"name": name}
     if name == "-" or "/" in name or name.endswith((".yaml", ".yml", ".json")) or isfile(name):  # noqa: PTH113 - Path raises for long names
