@@ -135,7 +135,7 @@ def test_nodes_register_without_the_controller_side_flow(base, bench):
 def test_dashboard_and_metrics_are_reachable(cluster, base):
     for port, path, text in (
         (DASHBOARD_PORT, "/", "<title>mockdriver"),
-        (METRICS_PORT, "/metrics", "csi_mock_nodes 2"),
+        (METRICS_PORT, "/metrics", f'csi_mock_nodes{{driver_name="{DRIVER_NAME}"}} 2'),
     ):
         with port_forward(cluster, port) as address, closing(HTTPConnection(*address)) as http:
             http.request("GET", path)
