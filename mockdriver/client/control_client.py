@@ -137,7 +137,7 @@ class ControlClient:
         return Calls(self.journal, CallFilter(rpc=rpc, **filter))
 
     def verify_rules(self, *, ignore: Sequence[str] = ()) -> None:
-        """Raise CallsNotAsExpected, an AssertionError, if the CO has broken a rule of CSI.
+        """Raise CallsNotAsExpected, an AssertionError, if the CO has violated the CSI spec.
 
         `ignore` lists rules to tolerate, such as "unchanged-retry".
         """

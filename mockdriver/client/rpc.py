@@ -1,4 +1,4 @@
-"""RPCs with the fields of their requests as keyword arguments, which type checkers know.
+"""RPC callables that take request fields as typed keyword arguments.
 
     control.cloud.Attach(instance="i-1", disk="vol-1").state
 
@@ -23,7 +23,7 @@ from mockdriver.endpoint import (
 )
 
 TRANSITION_SECONDS = 60.0
-"""How long a call may take that waits for the end of a transition."""
+"""The default deadline of a call that waits for a transition."""
 
 # Loading or exporting a large scenario takes longer than the default deadline.
 _EXPORT_SECONDS = 300.0

@@ -45,7 +45,7 @@ class CsiStubs:
         """The Node service at the endpoint."""
 
     def node_of(self, node_id: str) -> csi_rpcs.Node:
-        """Return the Node service of another node; raises LookupError if it is not served."""
+        """Return a node's Node service. Raises LookupError if the node has no socket."""
         path = socket_of(node_id, self._nodes())
         node: csi_rpcs.Node = self._module.Node(self._connected(node_id, path))
         return node

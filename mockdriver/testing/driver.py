@@ -171,7 +171,7 @@ class Driver(ServerProcess):
         return self.control.calls(rpc, **filter)
 
     def verify_rules(self, *, ignore: Sequence[str] = ()) -> None:
-        """Raise CallsNotAsExpected, an AssertionError, if the CO has broken a rule of CSI.
+        """Raise CallsNotAsExpected, an AssertionError, if the CO has violated the CSI spec.
 
         `ignore` lists rules to tolerate, such as "unchanged-retry".
         """

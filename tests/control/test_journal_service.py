@@ -188,7 +188,7 @@ def test_a_wait_takes_count_timeout_and_arrived() -> None:
     assert sequences(service.wait(arrived=True).calls) == [1]
     with pytest.raises(CallsNotSeen, match=re.escape("timed out after 1.5 s: found 1 of 2 calls")):
         service.wait(arrived=True, count=2, timeout="1500ms")
-    with pytest.raises(CallsNotSeen, match=r"^0 s passed"):
+    with pytest.raises(CallsNotSeen, match=r"^timed out after 0 s"):
         service.wait(timeout="0s")
 
 

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 import shlex
+import subprocess
+import sys
 from collections.abc import Iterable, Iterator
 
 import click
@@ -41,7 +43,6 @@ from mockdriver.testing import ServeOptions, start
 from mockdriver.validation.mistakes import InvalidInput
 from mockdriver.validation.status_codes import STATUS_CODES
 from tests.docs.blocks import ROOT, all_blocks, documents, prose_of, text_of
-from tools import cli_reference
 from tools.document_tables import rewritten
 
 ARCHITECTURE, SCENARIOS, SERVE = "docs/architecture.md", "docs/scenarios.md", "docs/serve.md"
@@ -90,7 +91,11 @@ def test_tables_that_follow_from_the_program_are_fresh(document: str) -> None:
 
 
 def test_cli_reference_is_current():
-    assert text_of("docs/cli.md") == cli_reference.render(), "run python -m tools.cli_reference"
+    # Use a new process, because click caches the help option from a command's first context.
+    script = "from tools.cli_reference import render; print(render(), end='')"
+    rendered = subprocess.check_output([sys.executable, "-c", script], cwd=ROOT, text=True)
+
+    assert text_of("docs/cli.md") == rendered, "run python -m tools.cli_reference"
 
 
 LISTS: dict[str, tuple[Iterable[str], Iterable[str]]] = {
@@ -174,14 +179,14 @@ def test_each_request_that_the_page_about_ctl_names_is_one(line: str) -> None:
 
 def test_options_that_the_page_about_serving_names_exist_and_have_their_variables() -> None:
     options = {
-        option.opts[0]: option.envvar
+        tuple(option.opts): option.envvar
         for name in ("serve", "wait")
         for option in (main.get_command(click.Context(main), name) or main).params
     }
     named = {code.split()[0] for code in codes_in(text_of(SERVE)) if code.startswith("--")}
 
-    assert named <= options.keys()
-    for option, variables in options.items():
+    assert named <= {name for names in options for name in names}
+    for (option, *_), variables in options.items():
         assert f"MOCKDRIVER_{option[2:].replace('-', '_').upper()}" in (variables or ())
 
 
@@ -221,7 +226,7 @@ def test_the_codes_that_a_page_names_are_codes_that_the_driver_answers(page: str
         (SCENARIOS, f"up to {MAX_RETRIES} times"),
         (SCENARIOS, f"call is {DEADLINE_SECONDS:g} s of real time"),
         (SCENARIOS, f"for {PATIENCE_SECONDS:g} s;"),
-        (LIMITS, f"running at once | {CSI_THREADS:,};"),
+        (LIMITS, f"running at once | {CSI_THREADS:,}, plus"),
         (LIMITS, f"State snapshots | {MAX_SNAPSHOTS} |"),
         (LIMITS, f"on the cloud | {MAX_WAITING};"),
         (METRICS_PAGE, f"the first {MAX_NODES:,} instances"),

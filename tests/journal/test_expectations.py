@@ -160,7 +160,10 @@ def test_what_must_not_be_there_cannot_be_told_where_calls_have_been_lost() -> N
 
 def test_too_few_calls_may_be_too_few_because_some_have_been_lost() -> None:
     small = journal_of(*["Probe"] * 5, capacity=3)
-    assert "found 3 (2 older calls" in counted(small.journal, PROBE, at_least=5).problem
+    assert (
+        "found 3 (the journal dropped 2 older calls"
+        in counted(small.journal, PROBE, at_least=5).problem
+    )
     verdict = order(small, *["Probe"] * 5)
     assert "found none (2 older calls" in verdict.problem
 

@@ -129,7 +129,9 @@ def test_when_the_time_is_over_the_wait_says_what_was_seen(seed: int) -> None:
 
 def test_a_timeout_of_nothing_looks_once() -> None:
     racing = Racing()
-    assert str(racing.run(racing.wait(timeout_seconds=0))).startswith("CallsNotSeen: 0 s passed")
+    assert str(racing.run(racing.wait(timeout_seconds=0))).startswith(
+        "CallsNotSeen: timed out after 0 s"
+    )
     racing.small.call(b"", "Probe")
     assert racing.run(racing.wait(timeout_seconds=0)) == [1]
 
@@ -209,6 +211,6 @@ def test_a_wait_that_misses_calls_does_not_count_what_it_has_seen_running_before
 def test_a_wait_on_the_virtual_clock_lets_it_jump_to_its_end() -> None:
     runtime = VirtualRuntime()
     small = SmallJournal(runtime=runtime)
-    with runtime.working(), pytest.raises(CallsNotSeen, match="3600 s passed"):
+    with runtime.working(), pytest.raises(CallsNotSeen, match="timed out after 3600 s"):
         wait_for_calls(small.journal, PROBE, Caller(runtime), runtime, timeout_seconds=3600)
     assert runtime.now() == 3600
