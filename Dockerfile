@@ -1,9 +1,9 @@
-# mockdriver as a container: small, not root, its sockets in a mounted folder.
+# A small image that runs mockdriver as a non-root user, with its sockets in a mounted directory.
 #
 #   docker build --tag mockdriver .
 #   docker run --rm --volume /run/mockdriver:/run/mockdriver mockdriver
 #
-# The folder has to belong to user 65532, or be writable for it. BASE may be any image of Debian with
+# The directory must be writable by user 65532. BASE can be any Debian-based image with
 # a `python` of version 3.11 or newer that has the module venv.
 
 ARG BASE=python:3.13-slim

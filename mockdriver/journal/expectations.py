@@ -79,7 +79,7 @@ def in_this_order(journal: Journal, within: CallFilter, places: Sequence[CallFil
         problem += f": found none{_lost(lost)}"
         earlier = len(place.matching(calls[:start]))
         if earlier:
-            problem += f", but {earlier} before"
+            problem += f"; {plural(earlier, 'matching call')} came earlier"
         near, words = place.nearest(calls)
         return Verdict(False, taken, f"{problem}; {words}", near)
     return Verdict(True, len(places))

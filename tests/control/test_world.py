@@ -359,7 +359,7 @@ def test_the_command_line_keeps_beating_the_scenario(tmp_path: Path) -> None:
             "name: exactly one of name and yaml is required, got both",
         ),
         ({"name": "/etc/passwd"}, "InvalidInput", 'name: unknown built-in scenario "/etc/passwd"'),
-        ({"name": "../scenarios/three-zones.yaml"}, "InvalidInput", "name: unknown shipped"),
+        ({"name": "../scenarios/three-zones.yaml"}, "InvalidInput", "name: unknown built-in"),
         ({"name": "three-zone"}, "InvalidInput", 'did you mean "three-zones"?'),
         ({"yaml": "a: 1"}, "ScenarioRefused", "scenario:1:1: scenario: this key is required"),
         ({"yaml": "scenario: x\ncloud: 7"}, "ScenarioRefused", "scenario:2:1: cloud: 7 is not"),

@@ -137,7 +137,8 @@ def test_the_problem_of_an_order_says_which_place_is_missing_and_after_what() ->
     verdict = order(small, "Probe", "NodeGetInfo", "DeleteVolume")
     assert verdict.problem == (
         'expected, at position 2 of 3, a call with rpc="NodeGetInfo", after call 2, Probe: '
-        "found none, but 1 before; nearest: call 1, NodeGetInfo OK; call 3, DeleteVolume OK; "
+        "found none; "
+        "1 matching call came earlier; nearest: call 1, NodeGetInfo OK; call 3, DeleteVolume OK; "
         "call 2, Probe OK"
     )
     assert shown(verdict) == [1, 3, 2]
@@ -165,7 +166,7 @@ def test_too_few_calls_may_be_too_few_because_some_have_been_lost() -> None:
         in counted(small.journal, PROBE, at_least=5).problem
     )
     verdict = order(small, *["Probe"] * 5)
-    assert "found none (2 older calls" in verdict.problem
+    assert "found none (the journal dropped 2 older calls" in verdict.problem
 
 
 def test_lost_calls_of_before_do_not_matter() -> None:
