@@ -45,7 +45,7 @@ def read_scenario(report: Report) -> LoadedScenario | None:
     model = report.checked(ScenarioModel, report.document.data, ())
     if model is None:
         return None
-    cloud = described(model.cloud, model.driver, report)
+    cloud = described(model.cloud, report)
     if cloud is not None and not report.mistakes and model.cloud.instance_template is not None:
         check_template(model.cloud.instance_template, cloud, report)
     _check_faults(report, model.faults)
