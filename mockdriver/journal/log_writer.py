@@ -168,7 +168,8 @@ class LogWriter(LineWriter, logging.Handler):
         return call_line(entry, self._format, self.runtime.epoch_seconds)
 
     def instead_of_lost(self) -> str:
-        text = f"{self.lost:,} lines were lost: {self.reason}"
+        lost = "1 line was" if self.lost == 1 else f"{self.lost:,} lines were"
+        text = f"{lost} lost: {self.reason}"
         record = logging.LogRecord(__name__, logging.WARNING, __file__, 0, text, (), None)
         return record_line(record, self._format)
 

@@ -11,6 +11,7 @@ from typing import Any
 
 from mockdriver.endpoint import EndpointMistake
 from mockdriver.runtime import Runtime, Thread
+from mockdriver.validation.mistakes import plural
 
 CSI_THREADS = 1_000
 """A CSI call occupies a thread while it is held or waits for the cloud."""
@@ -70,8 +71,8 @@ class ThreadPool(ThreadPoolExecutor):
                 self._rejected += 1
                 return False
             if self._rejected:
-                message = "the %s thread pool recovered after rejecting %d calls"
-                _log.warning(message, self._name, self._rejected)
+                message = "the %s thread pool recovered after rejecting %s"
+                _log.warning(message, self._name, plural(self._rejected, "call"))
                 self._rejected = 0
             return True
 

@@ -11,6 +11,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 
 from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
+from mockdriver.validation.mistakes import plural
 
 TEMPORARY = "temporary"
 """The owner of volumes whose cloud ends with the process."""
@@ -64,14 +65,19 @@ class VolumeClaim:
             self.directory.keep_only(())
         elif unknown := self.directory.others(self.ids):
             if self.resumes:
-                message = "keeping %d volumes that the state file does not list, such as %s"
-                _log.warning(message, len(unknown), unknown[0])
+                message = "keeping %s that the state file does not list, such as %s"
+                _log.warning(message, plural(len(unknown), "volume"), unknown[0])
             elif self.is_default:
-                _log.info("deleting %d volumes of an earlier server without --state", len(unknown))
+                _log.info(
+                    "deleting %s of an earlier server without --state",
+                    plural(len(unknown), "volume"),
+                )
                 self.directory.keep_only(self.ids)
             else:  # With --seed, new volumes would get the same IDs and inherit the data.
-                message = "moved %d volumes of an earlier server without --state to %s"
-                _log.warning(message, len(unknown), self.directory.set_aside(unknown))
+                message = "moved %s of an earlier server without --state to %s"
+                _log.warning(
+                    message, plural(len(unknown), "volume"), self.directory.set_aside(unknown)
+                )
         self.directory.set_owner(self.owner)
 
     def _previous_owner(self) -> str:

@@ -18,7 +18,7 @@ import click
 from mockdriver.control.v1 import is_answered
 from mockdriver.descriptors import is_repeated
 from mockdriver.faults import call_numbers
-from mockdriver.validation.mistakes import printable
+from mockdriver.validation.mistakes import plural, printable
 
 if TYPE_CHECKING:
     from google.protobuf.message import Message
@@ -89,10 +89,6 @@ def _item(field: Any, value: Any) -> Any:
 
 
 # ----------------------------------------------------------------------------------- any answer
-
-
-def counted(number: int, noun: str) -> str:
-    return f"{number} {noun}{'' if number == 1 else 's'}"
 
 
 def _line(text: str) -> None:
@@ -302,8 +298,8 @@ def _faults(answer: Data) -> None:
 
 
 def _released(answer: Data) -> None:
-    calls = counted(answer["calls"], "call")
-    _line(f"released: {calls}, {counted(answer['transitions'], 'transition')}")
+    calls = plural(answer["calls"], "call")
+    _line(f"released: {calls}, {plural(answer['transitions'], 'transition')}")
 
 
 def remaining_hold(fault: Data) -> None:
@@ -352,11 +348,11 @@ def _calls(answer: Data) -> None:
     if (total := answer.get("total", 0)) > len(answer["calls"]):
         _note(f"showing the newest {len(answer['calls'])} of {total} calls; use limit=N for more")
     if answer.get("forgotten"):
-        _note(f"the journal has dropped {counted(answer['forgotten'], 'older call')}")
+        _note(f"the journal has dropped {plural(answer['forgotten'], 'older call')}")
 
 
 def _expectation(answer: Data) -> None:
-    _line(answer["problem"] or f"as expected: {counted(answer['count'], 'call')}")
+    _line(answer["problem"] or f"as expected: {plural(answer['count'], 'call')}")
     if answer["nearest"]:
         table(_HEADINGS, map(_call_row, answer["nearest"]))
 
@@ -367,7 +363,7 @@ def _rules(answer: Data) -> None:
     if answer["met"]:
         ignored = sum(answer["violations"].values())
         suffix = f" ({ignored} ignored)" if ignored else ""
-        _line(f"no spec violations in {counted(answer['count'], 'call')}{suffix}")
+        _line(f"no spec violations in {plural(answer['count'], 'call')}{suffix}")
 
 
 def follow(calls: Iterable[Data], output: str) -> None:
