@@ -15,6 +15,7 @@ from tests.cloud.small_region import SmallRegion
 from tests.driver.small_driver import AccessMode, Mode, SmallDriver
 from tests.driver.small_node import SmallNode
 
+_CLONE_FS = 0x200
 _NEW_MOUNTS, _PRIVATE, _RECURSIVE = 0x00020000, 1 << 18, 1 << 14
 
 
@@ -31,9 +32,12 @@ def own_mounts() -> Iterator[None]:
             raise PermissionError("this test makes real mounts: run it as root with CAP_SYS_ADMIN")
         yield
     finally:
-        libc.setns(before, _NEW_MOUNTS)
+        # setns fails while threads started in the block share this thread's working directory.
+        libc.unshare(_CLONE_FS)
+        restored = libc.setns(before, _NEW_MOUNTS) == 0
         os.close(before)
         os.chdir(folder)
+    assert restored, os.strerror(ctypes.get_errno())
 
 
 class BoundNode(SmallNode):
