@@ -47,7 +47,9 @@ def _fill_field(message: Any, field: Any, random: Random, depth: int) -> None:
     target = getattr(message, field.name)
     if field.message_type is not None and field.message_type.GetOptions().map_entry:
         for _ in range(random.randrange(4)):
-            target[random.choice(TEXTS)] = random.choice(TEXTS)
+            target[random.choice(TEXTS)] = _scalar(
+                field.message_type.fields_by_name["value"], random
+            )
     elif field.message_type is not None and field.is_repeated:
         for _ in range(random.randrange(3)):
             fill(target.add(), random, depth - 1)

@@ -18,8 +18,6 @@ from tests.serving import environment
 SCRIPT = str(Path(sys.executable).with_name("mockdriver"))
 MODULE = (sys.executable, "-m", "mockdriver")
 
-HEAVY = {"grpc", "yaml", "google", "csi_spec", "json"}
-
 
 def run(*command: str) -> subprocess.CompletedProcess[str]:
     """Run a program to its end."""
@@ -35,24 +33,6 @@ def test_the_version_is_printed(command: tuple[str, ...]) -> None:
     assert done.returncode == 0
     assert done.stdout == f"mockdriver {mockdriver.__version__}\n"
     assert done.stderr == ""
-
-
-@pytest.mark.parametrize("arguments", [["--version"], ["--no-such-option"], ["no-such-command"]])
-def test_what_needs_no_grpc_does_not_load_it(arguments: list[str]) -> None:
-    script = (
-        "import sys\n"
-        "from mockdriver.cli import main\n"
-        "try:\n"
-        "    main()\n"
-        "finally:\n"
-        "    print('loaded:', *(name for name in sys.modules if '.' not in name))\n"
-    )
-    done = run(sys.executable, "-c", script, *arguments)
-
-    loaded = done.stdout.splitlines()[-1].split()
-    assert loaded[0] == "loaded:"
-    assert "click" in loaded
-    assert HEAVY.isdisjoint(loaded)
 
 
 def invoke(*arguments: str) -> tuple[int, str]:

@@ -143,7 +143,7 @@ def test_a_server_that_never_comes_is_told_when_the_time_is_over(
 @pytest.mark.parametrize(
     ("arguments", "reason"),
     [
-        (["--timeout", "30"], "'30' is not a duration such as"),
+        (["--timeout", "30"], "'30' is not a duration with a unit"),
         (["--endpoint", "tcp://localhost"], "expected HOST:PORT"),
     ],
 )

@@ -22,8 +22,10 @@ from tests.waiting import wait_until
 MANY = 16_000
 LONG = "x" * 200
 
-RPCS: list[tuple[str, str]] = sorted(UNARY, key=lambda item: "Re" in item[1])
-"""Those that take something away, or put it back, come last."""
+RPCS: list[tuple[str, str]] = sorted(
+    (item for item in UNARY if item[1] != "ExportScenario"), key=lambda item: "Re" in item[1]
+)
+"""RPCs that remove or restore state come last. An export is never truncated, so it has no bound."""
 
 
 @pytest.fixture(scope="module")

@@ -93,10 +93,10 @@ def test_whoever_stops_a_driver_can_leave() -> None:
     driver.driver.stop(impatient)
 
 
-def test_the_first_reason_to_leave_is_the_one_that_counts() -> None:
+def test_driver_stop_interrupts_work_whose_caller_has_left() -> None:
     caller = Caller(VirtualRuntime())
     caller.leave()
     caller.leave(DriverStopped())
-    with pytest.raises(CallerGone) as reason:
-        caller.prepare()
-    assert not isinstance(reason.value, DriverStopped)
+    caller.leave(CallerGone("a later reason"))
+    with pytest.raises(DriverStopped):
+        caller.work_until(3600)

@@ -27,7 +27,7 @@ from mockdriver.cloud.core import CloudCore
 from mockdriver.cloud.store import Store
 from mockdriver.cloud.tables import Table
 from mockdriver.co.volume_records import VolumeRecords
-from mockdriver.driver import access, controller, new_volumes, node_info, snapshots, status
+from mockdriver.driver import access, context, controller, new_volumes, node_info, snapshots, status
 from mockdriver.driver.capabilities import Capabilities
 from mockdriver.driver.cloud_client import CloudClient
 from mockdriver.driver.context import NodeInfoReply
@@ -120,7 +120,7 @@ def show_tokens(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def _forget_what_was_written(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(log_lines, "_small_text", log_lines._written)
-    monkeypatch.setattr(redaction, "_writers", redaction._writers.__wrapped__)
+    monkeypatch.setattr(redaction, "_converter", redaction._converter.__wrapped__)
 
 
 def take_throttled_for_full(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -202,7 +202,7 @@ BUGS: dict[str, tuple[Plant, Callable[[], object]]] = {
         lambda: test_node.test_without_the_capability_the_flag_is_not_known(NodeInfoReply.OMIT),
     ),
     "a topology key has an empty value": (
-        replaced(TopologyKeys, "of_zone", with_empty_values),
+        replaced(context, "_zone_topology", with_empty_values),
         test_node.test_a_zone_without_a_name_is_left_out_of_both_flows,
     ),
     "a full node is refused before an unknown zone": (

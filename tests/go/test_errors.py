@@ -42,7 +42,7 @@ PUBLISH_ERRORS: list[tuple[dict[str, Any], int, str]] = [
     (
         publish("vol-1", "i-1", volume_capability=NO_ACCESS_TYPE),
         3,
-        "volume_capability.access_type: is required, set either mount or block",
+        "volume_capability.access_type: is required; set either mount or block",
     ),
     (publish("vol-1", "i-none"), 5, "instance 'i-none' does not exist"),
     (publish("vol-there", "i-1"), 9, "disk 'vol-there' is attached to instance 'i-2'"),

@@ -42,7 +42,7 @@ def test_the_worked_example_comes_out_to_the_number(asker: Asker) -> None:
 
     refused = asker.fail("Controller/ControllerPublishVolume", publish(volumes[13], NODE))
     assert refused.code == RESOURCE_EXHAUSTED
-    assert "25 slots" in refused.message
+    assert "25 of 25 in use" in refused.message
     assert node_info(asker) == (23, 23)
 
     repeated = asker.ask("Controller/ControllerPublishVolume", publish(volumes[0], NODE))

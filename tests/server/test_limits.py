@@ -16,6 +16,7 @@ from grpc_reflection.v1alpha.proto_reflection_descriptor_database import (
     ProtoReflectionDescriptorDatabase,
 )
 
+from csi_spec import csi_pb2
 from mockdriver.client import ControlClient
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.endpoint import EndpointMistake, grpc_target
@@ -63,6 +64,7 @@ def test_where_no_thread_is_left_a_call_is_refused_and_the_server_lives_on(
 
         runtime.left = 1_000
         assert len(published_ids(client, "i-1")) == 3
+        assert client.controller.ListVolumes(csi_pb2.ListVolumesRequest()).entries
         assert [item.getMessage() for item in caplog.records] == [
             "the csi thread pool is exhausted; rejecting calls",
             "the csi thread pool recovered after rejecting 7 calls",

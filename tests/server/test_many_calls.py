@@ -77,10 +77,10 @@ def test_while_as_many_wait_as_may_others_are_answered(serve: Serve) -> None:
         assert is_ready(client)
         assert check(health) == SERVING
         assert "csi.v1.Node" in ProtoReflectionDescriptorDatabase(channel).get_services()
-        assert control.cloud.GetCloud().attachments == 1_000
+        assert control.cloud.GetCloud().attachments == MAX_WAITING
         refused = next(item for item in calls[::2] if item.done())
         assert refused.details().startswith(
-            f"{MAX_WAITING} calls are already blocked, for the cloud or"
+            f"{MAX_WAITING} calls are already blocked on the cloud or"
         )
         control.cloud.Release()
         assert codes_of(calls[::2]) == {"OK": MAX_WAITING, "UNAVAILABLE": 1_000 - MAX_WAITING}

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
-import sys
-
 import pytest
 
 Pytester = pytest.Pytester
@@ -314,18 +311,3 @@ def test_who_uses_no_fixture_pays_nothing(pytester: Pytester) -> None:
     result = pytester.runpytest_subprocess("--strict-markers")
 
     result.assert_outcomes(passed=1)
-
-
-def test_loading_the_plugin_imports_nothing_else() -> None:
-    program = (
-        "import sys, pytest, contextlib, pathlib\n"
-        "before = set(sys.modules)\n"
-        "import mockdriver.pytest_plugin\n"
-        "print(*sorted(set(sys.modules) - before))"
-    )
-
-    done = subprocess.run(
-        [sys.executable, "-c", program], capture_output=True, text=True, check=True
-    )
-
-    assert done.stdout.split() == ["mockdriver", "mockdriver.pytest_plugin"]

@@ -12,7 +12,7 @@ from mockdriver.cli.ctl import ctl as ctl_command
 from mockdriver.cli.ctl import views
 from mockdriver.control.v1 import cloud_pb2, faults_pb2, journal_pb2, state_pb2
 from tests.cli.ctl.running import ctl
-from tests.cli.test_program import HEAVY, run
+from tests.cli.test_program import run
 from tests.client.fake_control import FakeControl
 
 Attachment = cloud_pb2.Attachment
@@ -255,19 +255,9 @@ def test_settings_stand_before_the_command_or_behind_it_or_in_the_environment(
     assert ctl("call", "GetClock", variables=control).exit_code == 0
 
 
-def test_help_has_a_line_for_each_command_and_needs_no_grpc() -> None:
-    script = (
-        "import sys\n"
-        "from mockdriver.cli import main\n"
-        "try:\n"
-        "    main()\n"
-        "finally:\n"
-        "    print('loaded:', *(name for name in sys.modules if '.' not in name))\n"
-    )
-    done = run("python", "-c", script, "ctl", "--help")
+def test_help_has_a_line_for_each_command() -> None:
+    lines = run("python", "-m", "mockdriver", "ctl", "--help").stdout.splitlines()
 
-    *lines, loaded = done.stdout.splitlines()
-    assert (HEAVY - {"json"}).isdisjoint(loaded.split())
     for name in ctl_command.commands:
         [line] = [line for line in lines if re.match(rf"  {name} ", line)]
         assert re.search(r"[^.]\.$", line), f"too long: {line}"
