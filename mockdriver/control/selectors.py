@@ -31,9 +31,9 @@ def warn_of_unknown_nodes(rpc: str, request: Any, cloud: Cloud) -> None:
     references = [
         item for path, part in selectors(request) for item in node_references(part, *path)
     ]
-    if references and cloud.look(
-        lambda store: any(id not in store.instances for _, id in references)
-    ):
+    if not references:
+        return
+    if cloud.look(lambda store: any(id not in store.instances for _, id in references)):
         nodes = cloud.look(lambda store: [instance.id for instance in store.instances])
         for path, problem in unknown_nodes(references, nodes):
             _log.warning("%s: %s: %s", rpc, path_text(path), problem)

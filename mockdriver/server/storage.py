@@ -72,8 +72,9 @@ def volumes_dir(config: ServerConfig) -> Path:
 def remove_new_directories(config: ServerConfig, if_refused: ExitStack) -> None:
     """Arrange for a refused start to remove the empty directories that it created."""
     volumes = volumes_dir(config) if config.node_mounts == BIND else None
-    for given in filter(None, (config.node_socket_dir, config.registration_dir, volumes)):
-        for path in (*reversed(Path(given).parents), Path(given)):
+    options = (config.node_socket_dir, config.registration_dir, volumes)
+    for directory in (Path(option) for option in options if option):
+        for path in (*reversed(directory.parents), directory):
             if not os.path.lexists(path):
                 if_refused.callback(_remove_if_empty, path)
 

@@ -67,7 +67,9 @@ class ProvisioningRpcs(ControllerBase):
     ) -> csi_pb2.DeleteVolumeResponse:
         """Delete a disk unless it is in use. A missing disk counts as deleted."""
         nodes = self._mounted_on(request.volume_id)
-        if nodes and self._context.cloud.look(lambda store: request.volume_id in store.disks):
+        if len(nodes) > 0 and self._context.cloud.look(
+            lambda store: request.volume_id in store.disks
+        ):
             raise NotUsable(
                 f"volume {quoted(request.volume_id)} is still staged or published on node "
                 f"{quoted(nodes[0])}"
