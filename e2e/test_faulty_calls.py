@@ -62,7 +62,7 @@ def test_an_attach_that_fails_twice_works_at_the_third_time(
     driver.control.faults.add(
         name="twice", rpc="ControllerPublishVolume", times=2, code="INTERNAL", message="no luck"
     )
-    node("i-1")
+    gate = node("i-1").gate
     namespace.claim_disk("vol-1")
     namespace.start_pod("pod", claims=["vol-1"])
     error = wait_until(lambda: attach_error(namespace, "vol-1"), "the attach has failed")
@@ -77,7 +77,7 @@ def test_an_attach_that_fails_twice_works_at_the_third_time(
     assert attached_disks(driver) == []
     assert attachments_made(driver) == 1
     assert has_get_node_info(driver) is kep
-    driver.control.calls("ControllerGetNodeInfo").expect(never=True)
+    assert bool(driver.control.calls("ControllerGetNodeInfo").count) == (kep and gate)
 
 
 def test_an_attach_whose_answer_is_lost_is_not_made_twice(
