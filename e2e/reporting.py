@@ -56,16 +56,16 @@ def _of_bench(bench: Bench) -> list[tuple[str, str]]:
             f"{call.rpc} {call.volume_id or ''} {call.node_id or ''} {call.code}"
             for call in bench.driver.calls.all()[-_SHOWN_CALLS:]
         ]
-        sections.append(("the last calls that the driver answered", "\n".join(calls)))
+        sections.append(("most recent CSI calls", "\n".join(calls)))
     try:
         sections.append(("events", "\n".join(bench.namespace.events())))
     except (ApiError, OSError) as error:
-        sections.append(("events", f"none to be had: {error}"))
+        sections.append(("events", f"cannot list events: {error}"))
     return sections + _of_dead(bench.processes.ended_by_themselves())
 
 
 def _of_dead(processes: list[Process]) -> list[tuple[str, str]]:
     return [
-        (f"{process.name} has ended by itself; the end of its log", process.last_words())
+        (f"{process.name} exited unexpectedly; end of its log", process.last_words())
         for process in processes
     ]

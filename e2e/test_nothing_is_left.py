@@ -188,7 +188,7 @@ def test_a_program_that_does_not_start_is_named_with_its_last_words(
     assert run.process.wait(3 * PATIENCE_SECONDS) == 1
 
     output = run.printed()
-    assert "ended with 3" in output
+    assert "exited with code 3" in output
     assert "no such flag" in output
     (logs,) = (place / "cache" / "kubernetes" / "logs").iterdir()
     assert f"logs of all programs: {logs}" in output

@@ -58,7 +58,7 @@ class Process:
         """Raise EndedEarly, with its last words, if it ended by itself."""
         if self.ended_by_itself:
             raise EndedEarly(
-                f"{self.name} ended with {self._popen.returncode}; "
+                f"{self.name} exited with code {self._popen.returncode}; "
                 f"the end of {self.log}:\n{self.last_words()}"
             )
 

@@ -27,7 +27,7 @@ def wait_until(
     interval = _FIRST_POLL_SECONDS
     while not (found := look()):
         if time.monotonic() > give_up_at:
-            raise NotSeen(f"not within {seconds:g} s: {what}")
+            raise NotSeen(f"timed out after {seconds:g} s waiting for: {what}")
         time.sleep(interval)
         interval = min(1.1 * interval, _MAX_POLL_SECONDS)
     return found
