@@ -85,7 +85,12 @@ def measure_scale(cluster: Cluster, nodes: int) -> None:
                 CSI_NODE.manifest(name, spec={"driverRegistrations": [registration]})
             )
 
+        last = cluster.api.all(CSI_NODE)[-1]["metadata"]["name"]
+
         def all_registered() -> bool:
+            # Listing all nodes on every poll would compete with the sidecar for the API server.
+            if not cluster.api.get(CSI_NODE, last)["spec"]["drivers"]:
+                return False
             specs = [csinode["spec"] for csinode in cluster.api.all(CSI_NODE)]
             counts = [entry["allocatable"]["count"] for s in specs for entry in s["drivers"] or []]
             return counts == [_SLOTS - 1] * nodes
@@ -109,7 +114,7 @@ def _start_driver(bench: Bench, instances: int, disks: list[str]) -> None:
     }
     scenario = bench.folder / "scenario.yaml"
     scenario.write_text(json.dumps({"scenario": "benchmark", "cloud": cloud}), encoding="utf-8")
-    bench.start_driver(scenario, node_info=False)
+    bench.start_driver(scenario, ["--nodes=i-1"], node_info=False)
 
 
 def _cloud_calls(bench: Bench) -> int:

@@ -18,6 +18,7 @@ from mockdriver.endpoint import grpc_target
 from mockdriver.sidecar.attachments import Attachments
 from mockdriver.sidecar.csi_plugin import CsiPlugin, open_channel
 from mockdriver.sidecar.errors import ConfigurationError
+from mockdriver.sidecar.events import Events
 from mockdriver.sidecar.kubernetes import Kubernetes, connect
 from mockdriver.sidecar.proxy import Proxy
 from mockdriver.sidecar.reconciler import Reconciler
@@ -47,15 +48,17 @@ class Controller:
     def __init__(self, kubernetes: Kubernetes, plugin: CsiPlugin, settings: Settings) -> None:
         self._settings = settings
         self._attachments = Attachments(kubernetes, plugin.name, settings.timeout)
+        self._events = Events(kubernetes, plugin.name)
+        reconciler = Reconciler(kubernetes, plugin, self._attachments, self._events)
         self._queue = WorkQueue(
-            Reconciler(kubernetes, plugin, self._attachments).reconcile,
+            reconciler.reconcile,
             settings.retry_interval_start,
             settings.retry_interval_max,
             Random(),
         )
         self._triggers = (
             CsiDrivers(kubernetes, plugin.name, self._queue),
-            CsiNodes(kubernetes, plugin.name, self._queue),
+            CsiNodes(kubernetes, plugin.name, self._queue, reconciler.snapshots),
         )
         self._refreshes: set[asyncio.Task[None]] = set()
         if settings.proxy_address is None:
@@ -63,6 +66,7 @@ class Controller:
 
     async def run(self) -> None:
         async with asyncio.TaskGroup() as tasks:
+            tasks.create_task(self._events.run())
             for informer in (self._attachments, *self._triggers):
                 tasks.create_task(informer.run())
             for _ in range(self._settings.workers):

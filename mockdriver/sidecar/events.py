@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import time
 from datetime import UTC, datetime
@@ -13,30 +14,34 @@ log = logging.getLogger(__name__)
 
 _MAX_MESSAGE_LENGTH = 1024
 _DEDUPLICATION_SECONDS = 300
+_MAX_QUEUED = 10_000
 
 
 class Events:
+    """Sends Events in the background, so that they never delay a registration or a refresh."""
+
     def __init__(self, kubernetes: Kubernetes, driver_name: str) -> None:
         self._kubernetes = kubernetes
         self._driver_name = driver_name
+        self._queue: asyncio.Queue[Json] = asyncio.Queue(_MAX_QUEUED)
         self._recent_failures: dict[str, str] = {}
         self._window_start = time.monotonic()
 
-    async def updated(self, csinode: Json, message: str) -> None:
+    def updated(self, csinode: Json, message: str) -> None:
         log.info("Node %s: %s", csinode["metadata"]["name"], message)
         self._recent_failures.pop(csinode["metadata"]["uid"], None)
-        await self._emit(csinode, "Normal", "CSINodeInfoUpdated", message)
+        self._emit(csinode, "Normal", "CSINodeInfoUpdated", message)
 
-    async def failed(self, csinode: Json, message: str) -> None:
+    def failed(self, csinode: Json, message: str) -> None:
         """Emit a warning. A failure that keeps recurring gets one Event every five minutes."""
         if time.monotonic() - self._window_start > _DEDUPLICATION_SECONDS:
             self._recent_failures.clear()
             self._window_start = time.monotonic()
         if self._recent_failures.get(csinode["metadata"]["uid"]) != message:
             self._recent_failures[csinode["metadata"]["uid"]] = message
-            await self._emit(csinode, "Warning", "CSINodeInfoUpdateFailed", message)
+            self._emit(csinode, "Warning", "CSINodeInfoUpdateFailed", message)
 
-    async def _emit(self, csinode: Json, event_type: str, reason: str, message: str) -> None:
+    def _emit(self, csinode: Json, event_type: str, reason: str, message: str) -> None:
         name, uid = csinode["metadata"]["name"], csinode["metadata"]["uid"]
         now = datetime.now(UTC).isoformat(timespec="seconds")
         event = {
@@ -56,6 +61,15 @@ class Events:
             "count": 1,
         }
         try:
-            await self._kubernetes.create(EVENTS, event)
-        except ApiError as error:
-            log.warning("Node %s: cannot create the Event %s: %s", name, reason, error)
+            self._queue.put_nowait(event)
+        except asyncio.QueueFull:
+            log.warning("Node %s: dropping the Event %s because the queue is full", name, reason)
+
+    async def run(self) -> None:
+        while True:
+            event = await self._queue.get()
+            try:
+                await self._kubernetes.create(EVENTS, event)
+            except ApiError as error:
+                node = event["involvedObject"]["name"]
+                log.warning("Node %s: cannot create the Event %s: %s", node, event["reason"], error)

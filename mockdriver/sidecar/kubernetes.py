@@ -25,7 +25,7 @@ Json = dict[str, Any]
 _REQUEST_TIMEOUT_SECONDS = 30
 _WATCH_SECONDS = 60
 _PAGE_SIZE = 500
-_CONCURRENT_REQUESTS = 8
+_CONCURRENT_REQUESTS = 4  # httpx scans its whole connection pool for each request
 _CONNECTION_ERRORS = (httpx.HTTPError, kr8s.APITimeoutError, kr8s.ServerError, OSError)
 
 

@@ -24,18 +24,22 @@ def find_entry(csinode: Json, field: str, driver_name: str) -> Json | None:
 
 
 class Reconciler:
-    def __init__(self, kubernetes: Kubernetes, plugin: CsiPlugin, attachments: Attachments) -> None:
+    def __init__(
+        self, kubernetes: Kubernetes, plugin: CsiPlugin, attachments: Attachments, events: Events
+    ) -> None:
         self._kubernetes = kubernetes
         self._plugin = plugin
         self._attachments = attachments
-        self._events = Events(kubernetes, plugin.name)
+        self._events = events
+        self.snapshots: dict[str, Json] = {}
+        """Pending CSINodes from the watch. Each serves one attempt; a retry reads a new one."""
 
     async def reconcile(self, node: str, *, refresh: bool) -> None:
         """Complete a pending registration or, with `refresh`, update a completed one.
 
         Raises LookupFailed or StaleSnapshot, and then leaves the CSINode unchanged.
         """
-        csinode = await self._kubernetes.get(CSI_NODES, node)
+        csinode = self.snapshots.pop(node, None) or await self._kubernetes.get(CSI_NODES, node)
         if csinode is None:
             return
         registration = find_entry(csinode, "driverRegistrations", self._plugin.name)
@@ -45,7 +49,7 @@ class Reconciler:
         try:
             await self._look_up(csinode, registration["nodeID"], entry)
         except LookupFailed as error:
-            await self._events.failed(csinode, str(error))
+            self._events.failed(csinode, str(error))
             raise
 
     async def _look_up(self, csinode: Json, node_id: str, entry: Json | None) -> None:
@@ -70,7 +74,7 @@ class Reconciler:
                 f"allocatable count is {allocatable['count']} (reported limit: "
                 f"{info.max_volumes_per_node}, non-CSI attachments: {len(published - managed)})"
             )
-        await self._events.updated(csinode, message)
+        self._events.updated(csinode, message)
 
     async def _label_node(self, name: str, topology: dict[str, str]) -> None:
         for attempts_left in reversed(range(_LABEL_ATTEMPTS)):

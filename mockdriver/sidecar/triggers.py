@@ -14,8 +14,11 @@ log = logging.getLogger(__name__)
 
 
 class CsiNodes(Informer):
-    def __init__(self, kubernetes: Kubernetes, driver_name: str, queue: WorkQueue) -> None:
+    def __init__(
+        self, kubernetes: Kubernetes, driver_name: str, queue: WorkQueue, snapshots: dict[str, Json]
+    ) -> None:
         super().__init__(kubernetes, CSI_NODES)
+        self._snapshots = snapshots
         self._driver_name = driver_name
         self._queue = queue
         self._gate_checked = False
@@ -25,8 +28,11 @@ class CsiNodes(Informer):
         return await super().relist()
 
     async def updated(self, name: str, item: Json) -> None:
+        self._snapshots.pop(name, None)
         entry = find_entry(item, "drivers", self._driver_name)
         if registration := find_entry(item, "driverRegistrations", self._driver_name):
+            if entry is None:
+                self._snapshots[name] = item
             self._queue.track(name, registration["nodeID"], pending=entry is None)
             return
         self._queue.forget(name)
@@ -41,6 +47,7 @@ class CsiNodes(Informer):
             await self._check_gate(item)
 
     def deleted(self, name: str) -> None:
+        self._snapshots.pop(name, None)
         self._queue.forget(name)
 
     async def _check_gate(self, csinode: Json) -> None:
