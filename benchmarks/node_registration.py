@@ -28,7 +28,7 @@ _NO_PERIODIC_REFRESH = 10_000_000
 
 
 def measure_flow(cluster: Cluster, *, controller_side: bool) -> None:
-    """Register a node, fill it out of band, and then create pods that each need a volume."""
+    """Register a node, nearly fill it out of band, then create pods that each need a volume."""
     disks = [f"vol-{number}" for number in range(_PODS)]
     with cluster.bench() as bench:
         bench.gate = controller_side
@@ -47,7 +47,7 @@ def measure_flow(cluster: Cluster, *, controller_side: bool) -> None:
 
         for disk in disks:
             namespace.claim_disk(disk)
-        for number in range(_SLOTS - 1):
+        for number in range(_SLOTS - 2):  # one slot stays free: NodeGetInfo cannot report zero
             driver.control.cloud.attach("i-1", f"manual-{number}")
 
         def create_pods() -> None:
@@ -59,7 +59,7 @@ def measure_flow(cluster: Cluster, *, controller_side: bool) -> None:
             workload = pool.submit(create_pods)
             driver.control.calls(code="RESOURCE_EXHAUSTED").wait(timeout_seconds=60)
             started = time.monotonic()
-            wait_until(lambda: node.allocatable_count(driver.name) == 0, "a corrected count", 300)
+            wait_until(lambda: node.allocatable_count(driver.name) == 1, "a corrected count", 300)
             correction = time.monotonic() - started
             calls = _cloud_calls(bench) - registration_calls
             workload.result()
@@ -68,7 +68,7 @@ def measure_flow(cluster: Cluster, *, controller_side: bool) -> None:
     print(f"{'controller-side' if controller_side else 'traditional'} flow")
     print(f"  kubelet start to Ready and registered: {registration:.1f} s (SLO: 30 s)")
     print(f"  RESOURCE_EXHAUSTED to corrected count: {correction:.2f} s (SLO: 10 s)")
-    print(f"  overcommitted pods: {scheduled} of {_PODS}")
+    print(f"  overcommitted pods: {scheduled - 1} of {_PODS}")
     print(f"  cloud calls: {registration_calls} to register, {calls} until the correction")
 
 
