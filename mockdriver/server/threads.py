@@ -152,6 +152,9 @@ class ServerThreads:
         """Start one thread per pool, in case none can be started later."""
         for pool in self._pools:
             pool.start_thread()
+        # A thread stays busy briefly after its response, so back-to-back calls need a second one.
+        for pool in (self.control, self.identity, self.health):
+            pool.start_thread()
 
     def pause(self) -> None:
         """Queue all RPCs until `resume`. Call this before the first listener opens."""

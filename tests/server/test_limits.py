@@ -48,6 +48,21 @@ class Sparse(WallRuntime):
         return super().start(target, name)
 
 
+def test_control_api_has_a_spare_thread_when_none_can_be_started(tmp_path):
+    runtime = Sparse()
+    server = make(HELD, runtime=runtime)
+    server.listen(tmp_path / "s", "i-1")
+    runtime.left = 0
+    previous_call = threading.Event()
+    server.threads.control.submit(previous_call.wait)
+    try:
+        with ControlClient(tmp_path / "s") as control:
+            assert control.cloud.GetCloud().attachments == 0
+    finally:
+        previous_call.set()
+        server.stop(0)
+
+
 def test_where_no_thread_is_left_a_call_is_refused_and_the_server_lives_on(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
