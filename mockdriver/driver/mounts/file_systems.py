@@ -48,8 +48,9 @@ def detect(image: Path) -> str | None:
 
 
 def make(kind: str, image: Path) -> None:
-    """Fill an image, whatever its name yet, with a new file system; raises OSError."""
-    _run(f"mkfs.{kind}", "-q", *KINDS[kind], str(image))
+    """Format an image. Raises OSError."""
+    with closing(os.open(image, os.O_RDWR)) as file:
+        _run(f"mkfs.{kind}", "-q", *KINDS[kind], f"/proc/self/fd/{file}", target=file)
 
 
 @contextmanager
@@ -128,15 +129,22 @@ def grow(image: Path) -> None:
             fcntl.ioctl(root, _XFS_GROW, struct.pack("QI4x", wanted, inodes_percent))
     if image.name == "ext4":
         with closing(loop_devices.opened(image)) as device:
-            _run("resize2fs", "-f", loop_devices.name_of(device))
+            _run("resize2fs", "-f", loop_devices.name_of(device), target=device)
 
 
-def _run(program: str, *arguments: str) -> None:
+def _run(program: str, *arguments: str, target: int) -> None:
+    """Run a program that modifies the open image or loop device `target`.
+
+    The program inherits the descriptor because it can outlive a killed driver. A path or loop
+    device number alone could refer to other data by the time the program opens it.
+    """
     path = shutil.which(program, path=_PROGRAMS)
     if path is None:
         raise OSError(errno.ENOENT, f"{program} is not installed")
     command = [path, *arguments]  # of names that are this driver's own
-    done = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603
+    done = subprocess.run(  # noqa: S603
+        command, pass_fds=[target], capture_output=True, text=True, check=False
+    )
     if done.returncode:
         said = done.stderr.strip().splitlines() or [f"exit code {done.returncode}"]
         code = errno.ENOSPC if os.strerror(errno.ENOSPC) in done.stderr else errno.EIO
