@@ -36,8 +36,8 @@ from mockdriver.server.sockets import SocketServer
 FOLDER_OPTION = "--kubelet-registration-dir"
 SOCKET_OPTION = "--kubelet-csi-socket"
 
-NODE = "{node}"
-"""Stands for the node's id in both options."""
+NODE, INDEX = "{node}", "{index}"
+"""Placeholders in both options, for the node's ID and its position among the served nodes."""
 
 SERVICE = pluginregistration_pb2.DESCRIPTOR.services_by_name["Registration"]
 
@@ -77,11 +77,11 @@ def plan_registrations(
     """
     planned = tuple(
         Registration(
-            path=_registration_path(folder, node_id, driver_name),
+            path=_registration_path(_expand(folder, node_id, index), driver_name),
             node_id=node_id,
-            endpoint=_as_the_kubelet_sees_it(path, csi_socket, node_id),
+            endpoint=_as_the_kubelet_sees_it(path, csi_socket, node_id, index),
         )
-        for node_id, path in _csi_sockets(plan).items()
+        for index, (node_id, path) in enumerate(_csi_sockets(plan).items())
     )
     if len({registration.path for registration in planned}) < len(planned):
         raise EndpointMistake(
@@ -102,6 +102,10 @@ def path_component(node_id: str) -> str:
     return f"~2E{encoded[1:]}" if encoded.startswith(".") else encoded
 
 
+def _expand(template: str, node_id: str, index: int) -> str:
+    return template.replace(INDEX, str(index)).replace(NODE, path_component(node_id))
+
+
 def _csi_sockets(plan: ListeningPlan) -> Mapping[str, Path]:
     """Return the CSI socket of each node to register; raises EndpointMistake if there is none."""
     sockets = plan.node_sockets
@@ -119,13 +123,13 @@ def _csi_sockets(plan: ListeningPlan) -> Mapping[str, Path]:
     return sockets
 
 
-def _registration_path(folder: str, node_id: str, driver_name: str) -> Path:
+def _registration_path(folder: str, driver_name: str) -> Path:
     if not folder:
         raise EndpointMistake(
             f"{FOLDER_OPTION}: the value is empty; expected the plugins_registry directory of a "
             "kubelet"
         )
-    absolute = os.path.abspath(folder.replace(NODE, path_component(node_id)))  # noqa: PTH100 - Path.absolute() keeps `..`
+    absolute = os.path.abspath(folder)  # noqa: PTH100 - Path.absolute() keeps `..`
     path = Path(absolute) / f"{driver_name}-reg.sock"
     try:
         require_short(path)
@@ -134,7 +138,7 @@ def _registration_path(folder: str, node_id: str, driver_name: str) -> Path:
     return path
 
 
-def _as_the_kubelet_sees_it(path: Path, csi_socket: str | None, node_id: str) -> str:
+def _as_the_kubelet_sees_it(path: Path, csi_socket: str | None, node_id: str, index: int) -> str:
     if csi_socket is not None:
         if not csi_socket.removeprefix("unix:").startswith("/"):
             raise EndpointMistake(
@@ -142,7 +146,7 @@ def _as_the_kubelet_sees_it(path: Path, csi_socket: str | None, node_id: str) ->
                 "kubelet sees the socket"
             )
         try:
-            path = parse_endpoint(csi_socket.replace(NODE, path_component(node_id)))
+            path = parse_endpoint(_expand(csi_socket, node_id, index))
         except EndpointMistake as mistake:
             raise EndpointMistake(f"{SOCKET_OPTION}: {mistake}") from None
     try:

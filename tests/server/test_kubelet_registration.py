@@ -70,6 +70,14 @@ def planned(
     return plan_registrations(plan, folder=folder, csi_socket=csi_socket, driver_name=DRIVER)
 
 
+def test_index_placeholder_supports_ids_that_exceed_the_socket_path_limit():
+    long_id = "projects/" + "p" * 120
+    assert planned(many(long_id, "i-2"), "/kubelet-{index}", "/csi/{index}.sock") == (
+        Registration(Path("/kubelet-0") / NAME, long_id, "/csi/0.sock"),
+        Registration(Path("/kubelet-1") / NAME, "i-2", "/csi/1.sock"),
+    )
+
+
 def test_the_nodes_that_have_sockets_are_registered() -> None:
     assert planned(one(Role.NODE)) == (Registration(Path("/reg") / NAME, "i-1", "/run/csi.sock"),)
     assert planned(many("i-1", "a/b"), "/kubelet-{node}", "/csi/{node}.sock") == (
