@@ -7,9 +7,12 @@ from the manifests in deploy/. All files are removed when the cluster stops.
 from __future__ import annotations
 
 import argparse
+import json
 import shlex
 import sys
 import time
+from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from e2e.cluster.bench import Bench
@@ -20,7 +23,7 @@ from e2e.cluster.programs import NoSuchProgram, Programs
 from e2e.cluster.published_volumes import create_published_volumes, is_dns_label
 from e2e.cluster.run_folder import RunFolder, run_folder
 from e2e.cluster.signals import interrupt_at_ending_signals
-from e2e.cluster.waiting import NotSeen
+from e2e.cluster.waiting import NotSeen, wait_until
 from e2e.objects.volumes import csi_driver, storage_class
 from mockdriver import testing
 from mockdriver.scenario import shipped
@@ -39,6 +42,9 @@ PERIOD_SECONDS = 10
 """The refresh period of the allocatable count. The API server allows no less."""
 
 _LOOK_EVERY_SECONDS = 1
+_REGISTRATION_SECONDS = 60
+_MAX_CONFIG_MAP_BYTES = 250_000
+"""`kubectl apply` copies the ConfigMap into an annotation, which is limited to 256 KiB."""
 
 
 def main(arguments: list[str]) -> int:
@@ -50,6 +56,11 @@ def main(arguments: list[str]) -> int:
     interrupt_at_ending_signals()
     try:
         scenario = load(given.scenario)
+        if not scenario.instances and scenario.instance_template is None:
+            parser.error(
+                f"SCENARIO {given.scenario!r} has no nodes; "
+                "add cloud.instances or cloud.instance_template"
+            )
         missing = "HOLLOW=1 is set" if given.hollow else what_is_missing()
         programs = Programs.from_environment()
         with run_folder() as folder:
@@ -71,32 +82,28 @@ def _run(
     scenario: LoadedScenario, programs: Programs, folder: RunFolder, missing: str | None
 ) -> None:
     """Run the cluster. `missing` is the reason to use hollow nodes, if there is one."""
-    instances = list(scenario.instances[:NODES])
+    names = node_names(scenario.instances[:NODES])
     with (
         running_cluster(folder, programs) as cluster,
         cluster.bench(BENCH, driver_name=scenario.driver.name) as bench,
     ):
         file = bench.folder / "scenario.yaml"
         file.write_text(scenario.text, encoding="utf-8")
-        names = {id: id if is_dns_label(id) else bench.node_name(id) for id in instances}
         with testing.start(file) as initial_state:
             create_published_volumes(cluster.api, initial_state.control, bench.driver_name, names)
 
-        # The manifests fix the driver's name, and an agent finds its instance by node name.
         installation = None
-        if (
-            missing is None
-            and bench.driver_name == DRIVER_NAME
-            and all(map(is_dns_label, instances))
-        ):
-            bench.start_standard_nodes(instances or ["node-1", "node-2"])
+        if missing is None and _fits_manifests(scenario):
+            bench.node_names = names or node_names(["node-1", "node-2"])
+            bench.start_standard_nodes(list(bench.node_names))
             installation = Installation(
                 cluster, bench, ["kep-6011", "shared-data"], scenario.text, control_on_socket=True
             )
-            installation.apply()
+            installation.apply(registered=False)
         else:
-            bench.node_names = names
-            _start_on_host(bench, file, instances, hollow=missing is not None)
+            bench.node_names = names or node_names(["node-1"])
+            _start_on_host(bench, file, hollow=missing is not None)
+        _wait_for_registration(bench)
         socket = bench.socket if installation is None else installation.socket
         print(_what_to_try(cluster, bench, scenario, socket, missing), flush=True)
         while True:
@@ -107,17 +114,43 @@ def _run(
             time.sleep(_LOOK_EVERY_SECONDS)
 
 
-def _start_on_host(bench: Bench, scenario: Path, instances: list[str], *, hollow: bool) -> None:
-    name = bench.driver_name
+def node_names(instances: Sequence[str]) -> dict[str, str]:
+    """Name the nodes after their instances, or number them if any id is not a valid name."""
+    if all(map(is_dns_label, instances)):
+        return {id: id for id in instances}
+    return {id: f"node-{number}" for number, id in enumerate(instances, start=1)}
+
+
+def _fits_manifests(scenario: LoadedScenario) -> bool:
+    # The manifests fix the driver's name, and an agent finds its instance by node name.
+    return (
+        scenario.driver.name == DRIVER_NAME
+        and all(map(is_dns_label, scenario.instances[:NODES]))
+        and len(json.dumps(scenario.text)) <= _MAX_CONFIG_MAP_BYTES
+    )
+
+
+def _wait_for_registration(bench: Bench) -> None:
+    def all_registered() -> bool:
+        bench.go_on()
+        return all(node.registered(bench.driver_name) for node in bench.nodes)
+
+    with suppress(NotSeen):  # a fault or a stopped instance can prevent it intentionally
+        wait_until(all_registered, "all nodes are registered", _REGISTRATION_SECONDS)
+
+
+def _start_on_host(bench: Bench, scenario: Path, *, hollow: bool) -> None:
+    name, instances = bench.driver_name, list(bench.node_names)
     bench.namespace.create(csi_driver(name, nodeAllocatableUpdatePeriodSeconds=PERIOD_SECONDS))
     bench.namespace.create(storage_class(BENCH, driver=name))
     if not hollow:
         bench.start_real_nodes(instances)
-    bench.start_driver(scenario, ["--seed=0"])
+    # --node creates the instance if the scenario has only a template.
+    bench.start_driver(scenario, ["--seed=0", f"--node={instances[0]}"], registered=False)
     for sidecar in ("csi-attacher", "csi-provisioner", "csi-resizer"):
         bench.start_sidecar(sidecar)
     if hollow:
-        bench.start_nodes(instances)
+        bench.start_nodes(instances, registered=False)
 
 
 def _what_to_try(
@@ -127,6 +160,8 @@ def _what_to_try(
     kubectl = Path(cluster.programs.command("kubectl")[0])
     path = ":".join(map(str, (kubectl.parent, BINARIES, Path(sys.executable).parent)))
     lines = [f"  {node.name} (instance {node.instance})" for node in nodes]
+    if pending := [node.name for node in nodes if not node.registered(bench.driver_name)]:
+        lines.append(f"  Not registered yet: {', '.join(pending)}. Check `mockdriver ctl calls`.")
     if len(scenario.instances) > len(nodes):
         lines.append(f"  Instances without a node: {len(scenario.instances) - len(nodes)}")
     if missing is not None:
@@ -147,7 +182,7 @@ export MOCKDRIVER_ENDPOINT=$SOCKET
 
 kubectl get csinode -o 'custom-columns=NODE:.metadata.name,COUNT:.spec.drivers[0].allocatable.count'
 # Attach a disk out of band. The count drops within about {PERIOD_SECONDS} seconds.
-mockdriver ctl attach {shlex.quote(nodes[0].instance) if nodes else "INSTANCE"} by-hand
+mockdriver ctl attach {shlex.quote(nodes[0].instance)} by-hand
 # Make the next two attach requests fail.
 mockdriver ctl fail ControllerPublishVolume code=UNAVAILABLE times=2
 kubectl apply -f - <<'END'

@@ -134,7 +134,7 @@ class Run:
             assert self.process.poll() is None, self.printed()
             return look()
 
-        wait_until(look_while_running, what)
+        wait_until(look_while_running, what, 3 * PATIENCE_SECONDS)
 
 
 def _descendants(pid: int) -> Iterator[tuple[int, list[str]]]:
@@ -156,7 +156,12 @@ def _loop_devices() -> set[Path]:
     """Return those upon volumes of any run: what is left of one does not tell whose it was."""
     files = Path("/sys/block").glob("loop*/loop/backing_file")
     ours = re.compile(r"/cloud\.db\.volumes/|\.csi\.example\.com/volumes/")
-    return {file for file in files if ours.search(file.read_text(encoding="utf-8"))}
+    found = set()
+    for file in files:
+        with suppress(OSError):  # the device was just freed
+            if ours.search(file.read_text(encoding="utf-8")):
+                found.add(file)
+    return found
 
 
 class Starter(Protocol):

@@ -19,7 +19,7 @@ from e2e.cluster.real_nodes import RealNodes
 from e2e.cluster.run_folder import RunFolder
 from e2e.cluster.sidecars import Sidecar
 from e2e.cluster.users import NODE_INFO_SIDECAR
-from mockdriver.server.kubelet_registration import path_component
+from mockdriver.server.kubelet_registration import INDEX, NODE, path_component
 
 DOMAIN = "csi.example.com"
 
@@ -62,7 +62,7 @@ class Bench:
         self.socket = self.folder / "csi.sock"
         """The controller socket that sidecars connect to."""
         self.node_names: dict[str, str] = {}
-        """Overrides `node_name` for these instance ids."""
+        """Node names by instance id, in scenario order. If set, the driver serves only these."""
         self.gate = programs.gate
         """Whether new kubelets get the CSIControllerGetNodeInfo feature gate."""
 
@@ -78,24 +78,30 @@ class Bench:
         return self._driver
 
     def start_driver(
-        self, scenario: Path | str, flags: Sequence[str] = (), *, node_info: bool = True
+        self,
+        scenario: Path | str,
+        flags: Sequence[str] = (),
+        *,
+        node_info: bool = True,
+        registered: bool = True,
     ) -> MockDriver:
-        """Start mockdriver with a scenario file or name, and wait for existing nodes to register.
+        """Start mockdriver with a scenario file or name, and wait until nodes are `registered`.
 
         With the feature gate on, this also calls `start_node_info` unless `node_info` is false.
         """
+        flags = [*(f"--nodes={id}" for id in self.node_names), *flags]
         self._driver = MockDriver(
             name=self.driver_name,
             scenario=scenario,
             flags=["--node-mounts=bind", *flags] if self.real.started else flags,
             folder=self.folder,
-            kubelets=self.kubelets,
+            kubelet_directory=self.kubelets / (INDEX if self.node_names else NODE),
             processes=self.processes,
         )
         self._driver.start()
         if self.gate and node_info:
             self.start_node_info()
-        for node in self.nodes:
+        for node in self.nodes if registered else ():
             node.wait_until_registered(self.driver_name)
         return self._driver
 
@@ -164,13 +170,18 @@ class Bench:
         self.processes.stop()
         self.real.clean_up()
 
+    def _kubelet_directory(self, instance: str) -> Path:
+        if self.node_names:  # ids from a user's scenario can be too long for a socket path
+            return self.kubelets / str(list(self.node_names).index(instance))
+        return self.kubelets / path_component(instance)
+
     def _start(self, names: Mapping[str, str], kind: NodeKind) -> list[Node]:
         nodes = [
             Node(
                 name,
                 instance,
                 kind,
-                folder=self.kubelets / path_component(instance),
+                folder=self._kubelet_directory(instance),
                 labels={BENCH_LABEL: self.name},
                 api=self._api,
                 processes=self.processes,

@@ -49,12 +49,12 @@ class Installation:
         self._write_kustomization(components, scenario)
         bench.real.serve_service(self.address, AGENT_PORT, self._endpoint)
 
-    def apply(self) -> None:
-        """Install the driver, and wait until it is registered on all nodes."""
+    def apply(self, *, registered: bool = True) -> None:
+        """Install the driver, and wait until it is Ready and `registered` on all nodes."""
         self.kubectl("apply", "--validate=strict", "-k", str(self.directory))
         wait_until(self._is_ready, f"the pods in {self.namespace} are Ready", _START_SECONDS)
         self.link_socket()
-        for node in self._bench.nodes:
+        for node in self._bench.nodes if registered else ():
             node.wait_until_registered(self.driver_name)
 
     def kubectl(self, *arguments: str) -> str:

@@ -23,14 +23,14 @@ class MockDriver:
         scenario: Path | str,
         flags: Sequence[str],
         folder: Path,
-        kubelets: Path,
+        kubelet_directory: Path,
         processes: Processes,
     ) -> None:
         self.name = name
         self.socket = folder / "csi.sock"
         self._folder = folder
         self._flags = ["--scenario", str(scenario), *flags]
-        self._kubelets = kubelets
+        self._kubelet_directory = kubelet_directory
         self._processes = processes
         self._process: Process | None = None
         self._ready = folder / "ready.json"
@@ -93,7 +93,7 @@ class MockDriver:
             *("--endpoint", str(self.socket), "--role", "controller"),
             *("--node-socket-dir", str(self._folder / "nodes")),
             "--kubelet-registration-dir",
-            str(self._kubelets / "{node}" / "plugins_registry"),
+            str(self._kubelet_directory / "plugins_registry"),
             *("--state", str(self._folder / "cloud.db")),
             *("--ready-file", str(self._ready)),
             *("--journal", str(self.calls.journal)),

@@ -118,15 +118,6 @@ SIDECAR_RULES: dict[str, list[Json]] = {
         _rule("", "events", "list watch create update patch"),
         _rule("storage.k8s.io", "volumeattributesclasses"),
     ],
-    "csi-snapshotter": [
-        _rule("", "events", "list watch create update patch"),
-        _rule(_SNAPSHOTS, "volumesnapshotclasses"),
-        _rule(_SNAPSHOTS, "volumesnapshotcontents", "get list watch update patch"),
-        _rule(_SNAPSHOTS, "volumesnapshotcontents/status", "update patch"),
-        _rule(_GROUPS, "volumegroupsnapshotclasses"),
-        _rule(_GROUPS, "volumegroupsnapshotcontents", "get list watch update patch"),
-        _rule(_GROUPS, "volumegroupsnapshotcontents/status", "update patch"),
-    ],
     # One for all drivers.
     "snapshot-controller": [
         _rule("", "persistentvolumes"),
