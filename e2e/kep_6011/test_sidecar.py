@@ -1,5 +1,6 @@
 """Behavior of `mockdriver node-info-sidecar` beyond the KEP. These tests ignore ATTACHER."""
 
+import asyncio
 import re
 from dataclasses import replace
 from urllib.request import urlopen
@@ -7,7 +8,10 @@ from urllib.request import urlopen
 import pytest
 
 from e2e.cluster.users import NODE_INFO_SIDECAR, SIDECAR_RULES
-from e2e.objects.kinds import CLUSTER_ROLE
+from e2e.objects.kinds import CLUSTER_ROLE, CSI_DRIVER
+from e2e.objects.volumes import csi_driver
+from mockdriver.sidecar.informer import Informer
+from mockdriver.sidecar.kubernetes import CSI_DRIVERS, connect
 
 RULES = SIDECAR_RULES[NODE_INFO_SIDECAR]
 
@@ -51,6 +55,36 @@ def test_rotated_token_is_reloaded(kep, bench, cluster):
     cluster.create_account(f"{bench.name}-new", RULES).replace(kubeconfig)
 
     node.wait_for_count(kep.name, 3)
+
+
+def test_expired_watch_is_recovered_with_the_changes_that_it_missed(bench, cluster):
+    bench.namespace.create(csi_driver(bench.driver_name))
+    deletions = asyncio.Queue()
+
+    class ExpiredInformer(Informer):
+        async def updated(self, name, item):
+            pass
+
+        def deleted(self, name):
+            deletions.put_nowait(name)
+
+        async def relist(self):
+            version = await super().relist()
+            if self.interruptions:
+                return version
+            cluster.api.delete(CSI_DRIVER, bench.driver_name)
+            return "1"  # older than the API server's watch history
+
+    async def watch():
+        informer = ExpiredInformer(await connect(str(cluster.kubeconfig)), CSI_DRIVERS)
+        async with asyncio.timeout(240), asyncio.TaskGroup() as tasks:
+            task = tasks.create_task(informer.run())
+            assert await deletions.get() == bench.driver_name
+            await informer.synced.wait()
+            task.cancel()
+        return informer.last_error
+
+    assert "too old resource version" in asyncio.run(watch())
 
 
 def test_invalid_response_is_reported_and_publishes_no_count(kep, bench):
