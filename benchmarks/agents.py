@@ -18,6 +18,7 @@ from typing import Any, cast
 
 import grpc
 
+from benchmarks.processes import peak_mib
 from csi_spec import csi_pb2
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.endpoint import TcpAddress
@@ -46,10 +47,10 @@ def main() -> None:
         (directory / "token").write_text(secrets.token_hex())
         with _running(serve, directory) as controller_pid, _running(agent, directory) as agent_pid:
             _print_latency(directory)
-            print(f"agent: peak {_peak_mib(agent_pid):.0f} MiB (target: under 80)")
+            print(f"agent: peak {peak_mib(agent_pid):.0f} MiB (target: under 80)")
             seconds = asyncio.run(_join_seconds(address, (directory / "token").read_text()))
             print(f"{AGENTS:,} agents joined in {seconds:.1f} s (target: within 30)")
-            print(f"controller: peak {_peak_mib(controller_pid):.0f} MiB (target: under 400)")
+            print(f"controller: peak {peak_mib(controller_pid):.0f} MiB (target: under 400)")
 
 
 @contextmanager
@@ -65,10 +66,6 @@ def _running(arguments: str, directory: Path) -> Iterator[int]:
             yield process.pid
         finally:
             process.terminate()
-
-
-def _peak_mib(pid: int) -> float:
-    return int(Path(f"/proc/{pid}/status").read_text().partition("VmHWM:")[2].split()[0]) / 1024
 
 
 async def _join_seconds(address: TcpAddress, token: str) -> float:

@@ -7,11 +7,10 @@ from __future__ import annotations
 
 import argparse
 import json
-import re
 import time
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
+from benchmarks.processes import peak_mib
 from e2e.cluster.bench import Bench
 from e2e.cluster.cluster import Cluster, running_cluster
 from e2e.cluster.namespace import BENCH_LABEL
@@ -99,11 +98,9 @@ def measure_scale(cluster: Cluster, nodes: int) -> None:
         sidecar = bench.start_node_info()
         wait_until(all_registered, "all nodes are registered", 600)
         seconds = time.monotonic() - started
-        status = Path(f"/proc/{sidecar.process.pid}/status").read_text(encoding="utf-8")
-        (peak_kib,) = re.findall(r"VmHWM:\s*(\d+)", status)
         print(f"{nodes} pending nodes")
         print(f"  sidecar start to last registration: {seconds:.1f} s (target: 30 s)")
-        print(f"  peak sidecar memory: {int(peak_kib) / 1024:.0f} MiB (target: 200 MiB)")
+        print(f"  peak sidecar memory: {peak_mib(sidecar.process.pid):.0f} MiB (target: 200 MiB)")
 
 
 def _start_driver(bench: Bench, instances: int, disks: list[str]) -> None:

@@ -14,7 +14,7 @@ import click
 
 from mockdriver.cli.options import option
 from mockdriver.durations import ALLOWED, parse_duration
-from mockdriver.endpoint import parse_endpoint
+from mockdriver.endpoint import EndpointMistake, TcpAddress, parse_endpoint, parse_host_port
 from mockdriver.sidecar.errors import ConfigurationError
 
 
@@ -25,11 +25,14 @@ def _duration(text: str) -> float:
     return seconds
 
 
-def _host_and_port(text: str) -> tuple[str, int]:
-    host, colon, port = text.rpartition(":")
-    if not (colon and port.isdecimal() and int(port) <= 65535):
-        raise ValueError(f"{text[:100]!r} must be [HOST]:PORT, such as :8080 or 127.0.0.1:8080")
-    return host.strip("[]") or "0.0.0.0", int(port)  # noqa: S104 - as in the CSI sidecars
+def _host_and_port(text: str) -> TcpAddress:
+    """As in the CSI sidecars, an empty host means all interfaces."""
+    try:
+        return parse_host_port(f"0.0.0.0{text}" if text.startswith(":") else text)  # noqa: S104
+    except EndpointMistake:
+        raise ValueError(
+            f"{text[:100]!r} must be [HOST]:PORT, such as :8080 or 127.0.0.1:8080"
+        ) from None
 
 
 @click.command("node-info-sidecar")

@@ -12,6 +12,8 @@ from mockdriver.cli import main
     [
         ("--timeout", "0s", "greater than zero"),
         ("--http-endpoint", "8080", "[HOST]:PORT"),
+        ("--http-endpoint", ":65536", "[HOST]:PORT"),
+        ("--http-endpoint", "http://localhost:8080", "[HOST]:PORT"),
         ("--proxy-address", "unix://relative", "absolute"),
     ],
 )
