@@ -1,11 +1,11 @@
-# The three commands: `make serve`, `make test` and `make e2e`. All else is in tools/ and e2e/.
+# Run `make help` for the targets. They are implemented in tools/ and e2e/.
 .DEFAULT_GOAL := help
 .PHONY: help serve check test soak e2e storage-suite cluster kubernetes lock format clean environment-run environment-dev lint go-programs chromium
 
-# `make serve` has the live page on a free port, unless this says where.
+# The dashboard address for `make serve`. Port 0 selects a free port.
 DASHBOARD ?= 127.0.0.1:0
 
-# Recipes see `python`: the one that makes the virtual environment.
+# Creates or updates .venv with the first suitable Python.
 environment = python=$$(tools/find-python) && "$$python" -m tools.environment
 venv := .venv/bin
 
@@ -13,10 +13,10 @@ venv := .venv/bin
 setting = $(if $(2),MOCKDRIVER_E2E_$(1)='$(2)')
 programs := env $(call setting,PROGRAMS,$(PROGRAMS)) $(call setting,ATTACHER,$(ATTACHER)) $(call setting,GATE,$(GATE))
 
-# On all cores. A test that takes ten minutes ends with what all threads did (pyproject.toml).
+# pyproject.toml sets the timeout for each test.
 pytest := $(venv)/pytest -n auto --dist worksteal
 
-# What `make check` leaves to `make test`.
+# The tests that `make check` runs.
 quick := not browser and not go and not mounts and not packaging and not slow
 
 help:
@@ -53,7 +53,7 @@ storage-suite: kubernetes
 cluster: kubernetes
 	@exec $(programs) $(venv)/python -m e2e.by_hand $(if $(HOLLOW),--hollow) $(if $(SCENARIO),'$(SCENARIO)')
 
-# Where no container can run, real_node says why, and all else goes on.
+# If containers cannot run, real_node prints the reason and no images are built.
 kubernetes: environment-dev
 	@$(venv)/python -m tools.kubernetes_programs
 	@$(venv)/python -m tools.go_programs grpcurl >/dev/null
@@ -69,8 +69,9 @@ go-programs chromium: environment-dev
 	$(venv)/python -m tools.$(subst -,_,$@)
 
 format: environment-dev
-	$(venv)/ruff check --fix
+	$(venv)/ruff check --fix-only
 	$(venv)/ruff format
+	$(venv)/ruff check
 
 lock: environment-dev
 	$(venv)/python -m tools.lock $(if $(UPGRADE),--upgrade)
