@@ -30,7 +30,7 @@ from tests.docs.transcripts import (
 )
 
 ATTRIBUTES = {
-    "yaml": {"file", "mistakes", "mismatches", "kubernetes", "untested", "tested-by"},
+    "yaml": {"file", "invalid", "mismatches", "kubernetes", "untested", "tested-by"},
     "console": {"server", "cluster"},
     "sh": {"tested-by", "untested"},
     "python": {"file"},
@@ -45,8 +45,8 @@ SCENARIOS = [
     for block in all_blocks()
     if block.language == "yaml" and "kubernetes" not in block.attributes
 ]
-RIGHT = [block for block in SCENARIOS if "mistakes" not in block.attributes]
-WRONG = [block for block in SCENARIOS if "mistakes" in block.attributes]
+RIGHT = [block for block in SCENARIOS if "invalid" not in block.attributes]
+WRONG = [block for block in SCENARIOS if "invalid" in block.attributes]
 SHELL_BLOCKS = [block for block in all_blocks() if block.language == "sh"]
 SESSIONS = [
     pytest.param(name, marks=[pytest.mark.go] if programs_needed(session_of(name)) else [])
