@@ -158,7 +158,7 @@ def _names_in_the_suite() -> dict[str, str]:
     listed = _run(str(BINARIES / "storage.test"), "--list-images").split()
     return {
         name: _IN_THE_SUITE[short]
-        for name in listed
+        for name in sorted(listed)  # the order is random, and the result is part of a cache key
         if (short := name.rpartition("/")[2].partition(":")[0]) in _IN_THE_SUITE
     }
 
