@@ -73,7 +73,9 @@ def test_expired_watch_is_recovered_with_the_changes_that_it_missed(bench, clust
             if self.interruptions:
                 return version
             cluster.api.delete(CSI_DRIVER, bench.driver_name)
-            return "1"  # older than the API server's watch history
+            cluster.restart_api_server(gate=cluster.programs.gate)  # discards the watch history
+            cluster.kubectl("get", "csidrivers", "--chunk-size=0")  # waits for the watch cache
+            return version
 
     async def watch():
         informer = ExpiredInformer(await connect(str(cluster.kubeconfig)), CSI_DRIVERS)
