@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import re
 import signal
@@ -71,9 +72,9 @@ class Run:
         """Return when a program of this run is there; fails if the run ends before."""
         self._wait(lambda: program in self.programs(), f"{program} runs")
 
-    def wait_for_words(self, words: str) -> None:
+    def wait_for_words(self, words: str, seconds: float = PATIENCE_SECONDS) -> None:
         """Return when it has printed these words; fails if it ends before."""
-        self._wait(lambda: words in self.printed(), f"{words!r} is printed")
+        self._wait(lambda: words in self.printed(), f"{words!r} is printed", seconds)
 
     def programs(self) -> list[str]:
         """Return the names of the programs of this run that are there, its own process excepted."""
@@ -129,12 +130,12 @@ class Run:
             *Path("/sys/class/net").glob(BRIDGE),
         ]
 
-    def _wait(self, look: Callable[[], bool], what: str) -> None:
+    def _wait(self, look: Callable[[], bool], what: str, seconds: float = PATIENCE_SECONDS) -> None:
         def look_while_running() -> bool:
             assert self.process.poll() is None, self.printed()
             return look()
 
-        wait_until(look_while_running, what, 3 * PATIENCE_SECONDS)
+        wait_until(look_while_running, what, seconds)
 
 
 def _descendants(pid: int) -> Iterator[tuple[int, list[str]]]:
@@ -158,9 +159,12 @@ def _loop_devices() -> set[Path]:
     ours = re.compile(r"/cloud\.db\.volumes/|\.csi\.example\.com/volumes/")
     found = set()
     for file in files:
-        with suppress(OSError):  # the device was just freed
+        try:
             if ours.search(file.read_text(encoding="utf-8")):
                 found.add(file)
+        except OSError as error:
+            if error.errno not in {errno.ENOENT, errno.ENODEV}:  # the device was just freed
+                raise
     return found
 
 

@@ -16,7 +16,7 @@ def start_cluster(start, tmp_path):
         file = tmp_path / "scenario.yaml"
         file.write_text(f"scenario: test\n{text}")
         run = start(by_hand(str(file), "--hollow"))
-        run.wait_for_words("Ctrl-C here")
+        run.wait_for_words("Ctrl-C here", seconds=240)  # includes a minute for pending nodes
         return run
 
     return start_cluster
