@@ -1,4 +1,4 @@
-"""Lists the public surface: commands, flags, Python names, RPCs, routes and metrics.
+"""Lists the public surface: commands, flags, Python names, RPCs, routes, metrics and manifests.
 
 To freeze a release, save the output of `python -m tests.compat.surface` as its surface.json.
 """
@@ -29,9 +29,12 @@ from grpc_reflection.v1alpha.proto_reflection_descriptor_database import (
 )
 
 from mockdriver.descriptors import is_repeated
+from mockdriver.relay import relay_pb2
+from tests.compat.manifests import manifest_facts
 from tests.serving import serving
 from tests.waiting import PATIENCE_SECONDS, wait_until
 
+DEPLOY = Path(__file__).parents[2] / "deploy"
 ROUTES = [
     ("GET", "/", None),
     ("GET", "/login", None),
@@ -53,20 +56,27 @@ class Server:
         self.reflection = ProtoReflectionDescriptorDatabase(channel)
         self.pool = descriptor_pool.DescriptorPool(self.reflection)
 
-    def call(self, path: str, request: dict[str, Any]) -> dict[str, Any]:
-        """Return the response, or the status code of an error."""
-        service, name = path.split("/")
-        try:
-            method = self.pool.FindServiceByName(service).methods_by_name[name]
-            message = message_factory.GetMessageClass(method.input_type)()
-            sent = json_format.ParseDict(request, message).SerializeToString()
-            got = self.channel.unary_unary(f"/{path}")(sent, timeout=PATIENCE_SECONDS)
-        except grpc.RpcError as error:
-            return {"refused": error.code().name}
-        except (KeyError, json_format.ParseError) as error:
-            return {"refused": f"unknown: {error}"}
-        answer = message_factory.GetMessageClass(method.output_type).FromString(got)
-        return json_format.MessageToDict(answer, preserving_proto_field_name=True)
+    def call(self, path: str, request: dict[str, Any], node: str = "") -> dict[str, Any]:
+        metadata = [("mockdriver-node", node)] if node else []
+        return call(self.channel, self.pool, path, request, metadata)
+
+
+def call(
+    channel: grpc.Channel, pool: Any, path: str, request: Any, metadata: Any
+) -> dict[str, Any]:
+    """Return the response, or the status code of an error."""
+    service, name = path.split("/")
+    try:
+        method = pool.FindServiceByName(service).methods_by_name[name]
+        message = message_factory.GetMessageClass(method.input_type)()
+        sent = json_format.ParseDict(request, message).SerializeToString()
+        got = channel.unary_unary(f"/{path}")(sent, timeout=PATIENCE_SECONDS, metadata=metadata)
+    except grpc.RpcError as error:
+        return {"refused": error.code().name}
+    except (KeyError, json_format.ParseError) as error:
+        return {"refused": f"unknown: {error}"}
+    response = message_factory.GetMessageClass(method.output_type).FromString(got)
+    return json_format.MessageToDict(response, preserving_proto_field_name=True)
 
 
 @contextmanager
@@ -180,6 +190,17 @@ def grpc_facts(server: Server) -> Facts:
             yield from field_facts(method.output_type, seen)
 
 
+def relay_facts() -> Facts:
+    seen: set[str] = set()
+    for service in relay_pb2.DESCRIPTOR.services_by_name.values():
+        for method in service.methods:
+            request = "stream " * method.client_streaming + method.input_type.name
+            response = "stream " * method.server_streaming + method.output_type.name
+            yield "relay", f"{service.full_name}/{method.name}({request}) {response}"
+            for message in (method.input_type, method.output_type):
+                yield from (("relay", line) for _, line in field_facts(message, seen))
+
+
 @contextmanager
 def http_response(url: str, method: str, path: str, body: str | None = None) -> Iterator[Any]:
     with closing(HTTPConnection(urlsplit(url).netloc, timeout=PATIENCE_SECONDS)) as connection:
@@ -209,6 +230,7 @@ def surface() -> dict[str, list[str]]:
     facts |= set(command_facts(program.load(), "mockdriver"))
     listed = CliRunner().invoke(program.load(), ["scenarios"]).stdout
     facts |= {("shipped", name) for name in re.findall(r"(?m)^[a-z]\S+", listed)}
+    facts |= {*relay_facts(), *(("deploy", line) for line in manifest_facts(DEPLOY))}
     sections: dict[str, list[str]] = {}
     for section, line in sorted(facts):
         sections.setdefault(section, []).append(line)

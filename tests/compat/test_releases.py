@@ -8,38 +8,69 @@ import json
 import shutil
 from pathlib import Path
 
+import grpc
 import pytest
 from click.testing import CliRunner
 
 from mockdriver.cli import main
-from tests.compat.surface import differences, reflected_server, surface
+from mockdriver.relay import relay_pb2
+from tests.agent.cluster import free_address
+from tests.compat.surface import call, differences, reflected_server, surface
 
 HERE = Path(__file__).parent
-RELEASE = HERE / "fe80cd3"
 
 
 def test_nothing_is_missing_from_the_public_surface():
-    frozen, current = json.loads((RELEASE / "surface.json").read_text()), surface()
+    current = surface()
 
-    missing = {section: set(lines) - set(current[section]) for section, lines in frozen.items()}
+    missing = [
+        (release, section, line)
+        for release in ("fe80cd3", "fbde1f3")
+        for section, lines in json.loads((HERE / release / "surface.json").read_text()).items()
+        for line in lines
+        if line not in current[section]
+    ]
 
-    assert missing == {section: set() for section in frozen}
+    assert missing == []
 
 
-def test_state_file_gives_the_recorded_responses(tmp_path):
-    state = shutil.copyfile(RELEASE / "state.db", tmp_path / "state.db")
+def changed_responses(release, send):
+    """Replay the calls that a release recorded, and return the differences in the responses."""
     changed = []
+    for recorded in json.loads((HERE / release / "answers.json").read_text()):
+        response = send(recorded["call"], recorded["request"], recorded.get("node", ""))
+        if "apis" in response:  # Compared by name, because APIs may be added.
+            response["apis"] = {api["name"]: api for api in response["apis"]}
+        changed += differences(recorded["answer"], response, recorded["call"])
+    return changed
+
+
+def test_state_file_of_fe80cd3_gives_the_recorded_responses(tmp_path):
+    state = shutil.copyfile(HERE / "fe80cd3" / "state.db", tmp_path / "state.db")
+
     with reflected_server("--state", state) as server:
-        for recorded in json.loads((RELEASE / "answers.json").read_text()):
-            response = server.call(recorded["call"], recorded["request"])
-            if "apis" in response:  # Compared by name, because APIs may be added.
-                response["apis"] = {api["name"]: api for api in response["apis"]}
-            changed += differences(recorded["answer"], response, recorded["call"])
-
-    assert changed == []
+        assert changed_responses("fe80cd3", server.call) == []
 
 
-@pytest.mark.parametrize("release", ["ae3c9b1", "fe80cd3"])
+def test_state_file_of_fbde1f3_gives_the_recorded_responses_to_cos_and_agents(tmp_path):
+    state = shutil.copyfile(HERE / "fbde1f3" / "state.db", tmp_path / "state.db")
+    scenario, address = HERE / "fbde1f3" / "state.yaml", free_address()
+
+    with (
+        reflected_server("--state", state, "--scenario", scenario, "--agents", address) as server,
+        grpc.insecure_channel(address, [("grpc.enable_http_proxy", 0)]) as agents,
+    ):
+
+        def send(path, request, node):
+            if not path.startswith("mockdriver.relay."):
+                return server.call(path, request, node)
+            metadata = [("mockdriver-node-bin", node.encode())]
+            return call(agents, relay_pb2.DESCRIPTOR.pool, path, request, metadata)
+
+        assert changed_responses("fbde1f3", send) == []
+
+
+@pytest.mark.parametrize("release", ["ae3c9b1", "fe80cd3", "fbde1f3"])
 def test_scenarios_play_unchanged(release):
     files = sorted(map(str, (HERE / release / "scenarios").iterdir()))
 
