@@ -51,7 +51,7 @@ storage-suite: kubernetes
 	@exec $(programs) $(venv)/python -m e2e.storage_suite $(ARGS)
 
 cluster: kubernetes
-	@exec $(programs) $(venv)/python -m e2e.by_hand $(if $(HOLLOW),--hollow) $(if $(SCENARIO),'$(SCENARIO)')
+	@exec $(programs) $(venv)/python -m e2e.local_cluster $(if $(HOLLOW),--hollow) $(if $(SCENARIO),'$(SCENARIO)')
 
 # If containers cannot run, real_node prints the reason and no images are built.
 kubernetes: environment-dev

@@ -11,11 +11,11 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from benchmarks.processes import peak_mib
-from e2e.cluster.bench import Bench
 from e2e.cluster.cluster import Cluster, running_cluster
+from e2e.cluster.driver_environment import DriverEnvironment
 from e2e.cluster.namespace import BENCH_LABEL
 from e2e.cluster.programs import Programs
-from e2e.cluster.run_folder import run_folder
+from e2e.cluster.run_directory import run_folder
 from e2e.cluster.waiting import wait_until
 from e2e.objects.kinds import CSI_NODE, NODE, POD, Json
 from e2e.objects.volumes import csi_driver
@@ -103,7 +103,7 @@ def measure_scale(cluster: Cluster, nodes: int) -> None:
         print(f"  peak sidecar memory: {peak_mib(sidecar.process.pid):.0f} MiB (target: 200 MiB)")
 
 
-def _start_driver(bench: Bench, instances: int, disks: list[str]) -> None:
+def _start_driver(bench: DriverEnvironment, instances: int, disks: list[str]) -> None:
     cloud: Json = {
         "instance_types": {"t": {"slots": _SLOTS}},
         "instances": [{"id": "i-{n}", "count": instances, "type": "t", "boot_disk": "boot-{n}"}],
@@ -114,7 +114,7 @@ def _start_driver(bench: Bench, instances: int, disks: list[str]) -> None:
     bench.start_driver(scenario, ["--nodes=i-1"], node_info=False)
 
 
-def _cloud_calls(bench: Bench) -> int:
+def _cloud_calls(bench: DriverEnvironment) -> int:
     return sum(api.calls for api in bench.driver.control.cloud.ListApis().apis)
 
 

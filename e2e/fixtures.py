@@ -29,13 +29,13 @@ from typing import Protocol
 
 import pytest
 
-from e2e.cluster.bench import Bench
 from e2e.cluster.cluster import Cluster, running_cluster
+from e2e.cluster.driver_environment import DriverEnvironment
 from e2e.cluster.mock_driver import MockDriver
 from e2e.cluster.namespace import Namespace
 from e2e.cluster.node import Node
 from e2e.cluster.programs import Programs
-from e2e.cluster.run_folder import RunFolder, run_folder
+from e2e.cluster.run_directory import RunFolder, run_folder
 from e2e.cluster.sidecars import Sidecar
 from e2e.reporting import LOGS, RUN
 from tools.real_node import what_is_missing
@@ -72,7 +72,7 @@ def cluster(run: RunFolder) -> Iterator[Cluster]:
 
 
 @pytest.fixture
-def bench(cluster: Cluster, request: pytest.FixtureRequest) -> Iterator[Bench]:
+def bench(cluster: Cluster, request: pytest.FixtureRequest) -> Iterator[DriverEnvironment]:
     """What the test's driver, sidecars, nodes and objects have in common; all go with it."""
     with cluster.bench() as bench:
         if request.node.get_closest_marker("gate_off"):
@@ -81,7 +81,7 @@ def bench(cluster: Cluster, request: pytest.FixtureRequest) -> Iterator[Bench]:
 
 
 @pytest.fixture
-def driver(bench: Bench, request: pytest.FixtureRequest) -> MockDriver:
+def driver(bench: DriverEnvironment, request: pytest.FixtureRequest) -> MockDriver:
     """A mockdriver on the scenario of the test's mark, with a name of its own."""
     mark = request.node.get_closest_marker("scenario")
     if mark is None:
@@ -99,30 +99,30 @@ def driver(bench: Bench, request: pytest.FixtureRequest) -> MockDriver:
 
 
 @pytest.fixture
-def attacher(bench: Bench, driver: MockDriver) -> Sidecar:
+def attacher(bench: DriverEnvironment, driver: MockDriver) -> Sidecar:
     """csi-attacher on the driver's socket."""
     return bench.start_sidecar("csi-attacher")
 
 
 @pytest.fixture
-def provisioner(bench: Bench, driver: MockDriver) -> Sidecar:
+def provisioner(bench: DriverEnvironment, driver: MockDriver) -> Sidecar:
     """csi-provisioner on the driver's socket."""
     return bench.start_sidecar("csi-provisioner")
 
 
 @pytest.fixture
-def nodes(bench: Bench, driver: MockDriver) -> StartNodes:
+def nodes(bench: DriverEnvironment, driver: MockDriver) -> StartNodes:
     """Nodes for instances of the scenario, started at once."""
     return lambda *instances: bench.start_nodes(instances)
 
 
 @pytest.fixture
-def node(bench: Bench, driver: MockDriver) -> StartNode:
+def node(bench: DriverEnvironment, driver: MockDriver) -> StartNode:
     """A node for an instance of the scenario."""
     return lambda instance: bench.start_nodes([instance])[0]
 
 
 @pytest.fixture
-def namespace(bench: Bench) -> Namespace:
+def namespace(bench: DriverEnvironment) -> Namespace:
     """A namespace of the test's own, and what belongs to its driver."""
     return bench.namespace

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from e2e.cluster.api import ApiError
-from e2e.cluster.bench import Bench
 from e2e.cluster.cluster import Cluster
+from e2e.cluster.driver_environment import DriverEnvironment
 from e2e.cluster.processes import Process
-from e2e.cluster.run_folder import RunFolder
+from e2e.cluster.run_directory import RunFolder
 
 RUN = pytest.StashKey[RunFolder]()
 """The folder of this run."""
@@ -33,7 +33,7 @@ def pytest_runtest_makereport(
             item.config.stash[RUN].keep_logs()
         fixtures = getattr(item, "funcargs", {})
         for fixture in fixtures.values():
-            if isinstance(fixture, Bench):
+            if isinstance(fixture, DriverEnvironment):
                 report.sections += _of_bench(fixture)
         cluster = fixtures.get("cluster")
         if isinstance(cluster, Cluster):
@@ -49,7 +49,7 @@ def pytest_terminal_summary(
         terminalreporter.write_line(f"logs of all programs: {config.stash[LOGS]}")
 
 
-def _of_bench(bench: Bench) -> list[tuple[str, str]]:
+def _of_bench(bench: DriverEnvironment) -> list[tuple[str, str]]:
     sections = []
     if bench.has_driver:
         calls = [
@@ -66,6 +66,6 @@ def _of_bench(bench: Bench) -> list[tuple[str, str]]:
 
 def _of_dead(processes: list[Process]) -> list[tuple[str, str]]:
     return [
-        (f"{process.name} exited unexpectedly; end of its log", process.last_words())
+        (f"{process.name} exited unexpectedly; end of its log", process.log_tail())
         for process in processes
     ]

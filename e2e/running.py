@@ -18,7 +18,7 @@ import pytest
 
 from e2e.cluster.machine import BRIDGE
 from e2e.cluster.programs import VARIABLE
-from e2e.cluster.waiting import PATIENCE_SECONDS, wait_until
+from e2e.cluster.waiting import TIMEOUT_SECONDS, wait_until
 from tools.bare_machine import CACHE, ROOT
 from tools.kubernetes_programs import BINARIES
 from tools.real_node import what_is_missing
@@ -38,7 +38,7 @@ needs_containers = pytest.mark.skipif(_missing is not None, reason=f"no real nod
 
 def by_hand(scenario: str, *options: str) -> tuple[str, ...]:
     """Return the command that `make cluster` ends with."""
-    return (sys.executable, "-m", "e2e.by_hand", scenario, *options)
+    return (sys.executable, "-m", "e2e.local_cluster", scenario, *options)
 
 
 class Run:
@@ -72,7 +72,7 @@ class Run:
         """Return when a program of this run is there; fails if the run ends before."""
         self._wait(lambda: program in self.programs(), f"{program} runs")
 
-    def wait_for_words(self, words: str, seconds: float = PATIENCE_SECONDS) -> None:
+    def wait_for_words(self, words: str, seconds: float = TIMEOUT_SECONDS) -> None:
         """Return when it has printed these words; fails if it ends before."""
         self._wait(lambda: words in self.printed(), f"{words!r} is printed", seconds)
 
@@ -112,7 +112,7 @@ class Run:
     def end(self, number: signal.Signals) -> int:
         """Send a signal, and return the exit code."""
         self.process.send_signal(number)
-        return self.process.wait(3 * PATIENCE_SECONDS)
+        return self.process.wait(3 * TIMEOUT_SECONDS)
 
     def left(self) -> list[Path]:
         """Return the folders of runs that are there, and what the kernel has of any run."""
@@ -130,7 +130,7 @@ class Run:
             *Path("/sys/class/net").glob(BRIDGE),
         ]
 
-    def _wait(self, look: Callable[[], bool], what: str, seconds: float = PATIENCE_SECONDS) -> None:
+    def _wait(self, look: Callable[[], bool], what: str, seconds: float = TIMEOUT_SECONDS) -> None:
         def look_while_running() -> bool:
             assert self.process.poll() is None, self.printed()
             return look()

@@ -20,7 +20,7 @@ from e2e.cluster.cluster import Cluster, running_cluster
 from e2e.cluster.installation import DRIVER_NAME, Installation
 from e2e.cluster.processes import EndedEarly
 from e2e.cluster.programs import NoSuchProgram, Programs
-from e2e.cluster.run_folder import run_folder
+from e2e.cluster.run_directory import run_folder
 from e2e.cluster.signals import interrupt_at_ending_signals
 from e2e.cluster.waiting import NotSeen
 from tools.real_node import what_is_missing

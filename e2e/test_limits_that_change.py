@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from e2e.cluster.bench import Bench
 from e2e.cluster.cluster import Cluster
+from e2e.cluster.driver_environment import DriverEnvironment
 from e2e.cluster.mock_driver import MockDriver
 from e2e.cluster.namespace import Namespace
 from e2e.cluster.waiting import wait_until
@@ -69,7 +69,7 @@ class FullNode:
     The kubelet needs two minutes to find out; meanwhile other tests run.
     """
 
-    def __init__(self, bench: Bench) -> None:
+    def __init__(self, bench: DriverEnvironment) -> None:
         self.driver = bench.driver
         self.namespace = bench.namespace
         self.namespace.create(
@@ -94,7 +94,7 @@ class FullNode:
 
 
 @pytest.fixture(scope="session")
-def full_node_bench(cluster: Cluster) -> Iterator[Bench]:
+def full_node_bench(cluster: Cluster) -> Iterator[DriverEnvironment]:
     """A bench of the session, whose driver has two slots."""
     with cluster.bench() as bench:
         bench.gate = False
@@ -105,7 +105,7 @@ def full_node_bench(cluster: Cluster) -> Iterator[Bench]:
 
 
 @pytest.fixture(scope="session")
-def full_node(full_node_bench: Bench) -> FullNode:
+def full_node(full_node_bench: DriverEnvironment) -> FullNode:
     """A node that is full, for both tests of what follows; only looked at."""
     return FullNode(full_node_bench)
 

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from e2e.by_hand import FIRST_POD
 from e2e.cluster.processes import Processes
-from e2e.cluster.waiting import PATIENCE_SECONDS, wait_until
+from e2e.cluster.waiting import TIMEOUT_SECONDS, wait_until
+from e2e.local_cluster import FIRST_POD
 from e2e.running import (
     API_SERVER,
     CONTAINERD,
@@ -121,7 +121,7 @@ def test_containers_end_with_a_run_that_is_killed_and_the_next_one_removes_the_r
 
     wait_until(lambda: killed.programs() == [], "the programs have ended")
     assert killed.left()
-    assert start_broken(start, place, ETCD).process.wait(3 * PATIENCE_SECONDS) == 1
+    assert start_broken(start, place, ETCD).process.wait(3 * TIMEOUT_SECONDS) == 1
     assert killed.left() == []
 
 
@@ -165,7 +165,7 @@ def test_a_run_that_is_killed_takes_its_programs_along_and_the_next_one_removes_
 
     wait_until(lambda: killed.programs() == [], "the programs have ended")
     assert len(killed.left()) == 1
-    assert start_broken(start, place, ETCD).process.wait(3 * PATIENCE_SECONDS) == 1
+    assert start_broken(start, place, ETCD).process.wait(3 * TIMEOUT_SECONDS) == 1
     assert killed.left() == []
 
 
@@ -173,7 +173,7 @@ def test_a_run_leaves_the_files_of_another_that_lives(start: Starter, place: Pat
     living = start(BY_HAND)
     living.wait_for(API_SERVER)
 
-    assert start_broken(start, place, ETCD).process.wait(3 * PATIENCE_SECONDS) == 1
+    assert start_broken(start, place, ETCD).process.wait(3 * TIMEOUT_SECONDS) == 1
 
     assert len(living.left()) == 1
     assert API_SERVER in living.programs()
@@ -185,7 +185,7 @@ def test_a_program_that_does_not_start_is_named_with_its_last_words(
 ) -> None:
     run = start_broken(start, place, program)
 
-    assert run.process.wait(3 * PATIENCE_SECONDS) == 1
+    assert run.process.wait(3 * TIMEOUT_SECONDS) == 1
 
     output = run.printed()
     assert "exited with code 3" in output

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from e2e.cluster.bench import Bench
 from e2e.cluster.cluster import Cluster
+from e2e.cluster.driver_environment import DriverEnvironment
 from e2e.cluster.linux import network_of
 from e2e.cluster.mock_driver import MockDriver
 from e2e.cluster.namespace import BENCH_LABEL, Namespace
@@ -88,7 +88,7 @@ def test_two_pods_of_one_node_see_the_same_file_and_a_third_finds_it_later(
 @pytest.mark.real("i-1")
 @pytest.mark.usefixtures("driver")
 def test_the_network_of_a_nodes_pods_has_an_address_that_does_not_go_with_one_of_them(
-    bench: Bench,
+    bench: DriverEnvironment,
 ) -> None:
     bench.namespace.start_pod("pod", claims=[])
     bench.namespace.wait_until_ready("pod")
@@ -103,7 +103,7 @@ def test_the_network_of_a_nodes_pods_has_an_address_that_does_not_go_with_one_of
 @pytest.mark.scenario(SCENARIO)
 @pytest.mark.real("i-1")
 def test_a_driver_that_is_killed_while_a_pod_writes_comes_back_and_nothing_is_lost(
-    bench: Bench, driver: MockDriver, attacher: Sidecar, namespace: Namespace
+    bench: DriverEnvironment, driver: MockDriver, attacher: Sidecar, namespace: Namespace
 ) -> None:
     namespace.claim_disk("vol-1")
     namespace.start_pod("writer", claims=["vol-1"], script=COUNT)
@@ -126,7 +126,7 @@ def test_a_driver_that_is_killed_while_a_pod_writes_comes_back_and_nothing_is_lo
 @pytest.mark.scenario(SCENARIO)
 @pytest.mark.real("i-1")
 def test_containers_outlive_their_kubelet_and_containerd_and_both_come_back(
-    bench: Bench, driver: MockDriver, attacher: Sidecar, namespace: Namespace
+    bench: DriverEnvironment, driver: MockDriver, attacher: Sidecar, namespace: Namespace
 ) -> None:
     namespace.claim_disk("vol-1")
     namespace.start_pod("writer", claims=["vol-1"], script=COUNT)
@@ -140,7 +140,7 @@ def test_containers_outlive_their_kubelet_and_containerd_and_both_come_back(
 
 
 @pytest.fixture(scope="session")
-def full_node(cluster: Cluster) -> Iterator[Bench]:
+def full_node(cluster: Cluster) -> Iterator[DriverEnvironment]:
     """Two real nodes, of which the first is full, and a ReplicaSet whose pod prefers it."""
     missing = what_is_missing()
     if missing is not None:
@@ -161,7 +161,7 @@ def full_node(cluster: Cluster) -> Iterator[Bench]:
         yield bench
 
 
-def replica_set(bench: Bench, prefers: str) -> Json:
+def replica_set(bench: DriverEnvironment, prefers: str) -> Json:
     """Return a ReplicaSet of one pod that writes into vol-1, on a certain node if possible."""
     name = {"key": "metadata.name", "operator": "In", "values": [prefers]}
     preference = {"weight": 100, "preference": {"matchFields": [name]}}
@@ -181,7 +181,7 @@ def replica_set(bench: Bench, prefers: str) -> Json:
     )
 
 
-def pods_on(bench: Bench, instance: str) -> list[Json]:
+def pods_on(bench: DriverEnvironment, instance: str) -> list[Json]:
     """Return the status of each pod of the ReplicaSet on a node."""
     (node,) = (node.name for node in bench.nodes if node.instance == instance)
     pods = bench.namespace.api.all(POD, bench.namespace.name)
@@ -189,7 +189,9 @@ def pods_on(bench: Bench, instance: str) -> list[Json]:
 
 
 @pytest.mark.early
-def test_a_pod_waits_on_a_node_that_is_full_although_csinode_has_room(full_node: Bench) -> None:
+def test_a_pod_waits_on_a_node_that_is_full_although_csinode_has_room(
+    full_node: DriverEnvironment,
+) -> None:
     wait_until(lambda: pods_on(full_node, "i-full"), "the pod is on the full node")
 
     full_node.driver.calls.wait_for("ControllerPublishVolume", code="RESOURCE_EXHAUSTED")
@@ -197,7 +199,7 @@ def test_a_pod_waits_on_a_node_that_is_full_although_csinode_has_room(full_node:
 
 @pytest.mark.slow
 def test_a_pod_that_finds_no_slot_fails_and_its_successor_runs_on_another_node(
-    full_node: Bench,
+    full_node: DriverEnvironment,
 ) -> None:
     def has_failed() -> bool:
         return any(

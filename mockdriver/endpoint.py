@@ -15,7 +15,7 @@ MAX_PATH_BYTES = 107
 """What fits into sockaddr_un on Linux, less the closing zero byte."""
 
 
-class EndpointMistake(ValueError):
+class EndpointError(ValueError):
     """An endpoint that cannot be, or cannot be listened on, with the reason and what to do."""
 
 
@@ -31,7 +31,7 @@ Address = Path | TcpAddress
 
 
 def parse_host_port(text: str, prefix: str = "") -> TcpAddress:
-    """Parse HOST:PORT, with an IPv6 address in brackets. Raises EndpointMistake."""
+    """Parse HOST:PORT, with an IPv6 address in brackets. Raises EndpointError."""
     netloc = text.removeprefix(prefix)
     try:
         parts = urlsplit(f"//{netloc}")
@@ -39,7 +39,7 @@ def parse_host_port(text: str, prefix: str = "") -> TcpAddress:
     except ValueError:
         host = port = None
     if host is None or port is None or parts.netloc != netloc or "@" in text:
-        raise EndpointMistake(
+        raise EndpointError(
             f"{text[:100]!r}: expected HOST:PORT with a port up to 65535, such as 127.0.0.1:8080 "
             "or [::1]:8080"
         )
@@ -57,20 +57,20 @@ def is_loopback(host: str) -> bool:
 
 
 def parse_address(endpoint: str | Path) -> Address:
-    """Parse a Unix socket endpoint, or tcp://HOST:PORT on loopback. Raises EndpointMistake."""
+    """Parse a Unix socket endpoint, or tcp://HOST:PORT on loopback. Raises EndpointError."""
     if isinstance(endpoint, Path) or not endpoint.startswith("tcp://"):
         return parse_endpoint(endpoint)
     try:
         address = parse_host_port(endpoint, prefix="tcp://")
-    except EndpointMistake as error:
-        raise EndpointMistake(f"endpoint {error}") from None
+    except EndpointError as error:
+        raise EndpointError(f"endpoint {error}") from None
     if not is_loopback(address.host):
-        raise EndpointMistake(
+        raise EndpointError(
             f"endpoint {endpoint!r}: TCP endpoints have no authentication and must use a loopback "
             f"address, such as tcp://127.0.0.1:{address.port}"
         )
     if address.port == 0:
-        raise EndpointMistake(f"endpoint {endpoint!r}: the port must be between 1 and 65535")
+        raise EndpointError(f"endpoint {endpoint!r}: the port must be between 1 and 65535")
     return address
 
 
@@ -79,7 +79,7 @@ def endpoint_url(address: Address) -> str:
 
 
 def parse_endpoint(endpoint: str | Path) -> Path:
-    """Return the absolute path of a Unix socket endpoint; raises EndpointMistake.
+    """Return the absolute path of a Unix socket endpoint; raises EndpointError.
 
     Takes `unix:///path`, `unix:/path` and a plain path.
     """
@@ -88,30 +88,28 @@ def parse_endpoint(endpoint: str | Path) -> Path:
     if isinstance(endpoint, str) and colon and "/" not in scheme:
         path = rest.removeprefix("//")
         if scheme != "unix":
-            raise EndpointMistake(
+            raise EndpointError(
                 f"endpoint {text!r}: expected a Unix socket, such as unix:///run/csi.sock"
             )
         if not path.startswith("/"):
-            raise EndpointMistake(
+            raise EndpointError(
                 f"endpoint {text!r}: the path after unix: must be absolute, such as "
                 "unix:///run/csi.sock"
             )
     if not path:
-        raise EndpointMistake(
-            "the endpoint is empty; expected a path, such as unix:///run/csi.sock"
-        )
+        raise EndpointError("the endpoint is empty; expected a path, such as unix:///run/csi.sock")
     if "\0" in path:
-        raise EndpointMistake(f"endpoint {text!r}: the path must not contain a null byte")
+        raise EndpointError(f"endpoint {text!r}: the path must not contain a null byte")
     absolute = Path(os.path.abspath(path))  # noqa: PTH100 - Path.absolute() keeps `..`
-    require_short(absolute)
+    check_socket_path_length(absolute)
     return absolute
 
 
-def require_short(path: Path) -> None:
-    """Raise EndpointMistake if a socket's path cannot be that long."""
+def check_socket_path_length(path: Path) -> None:
+    """Raise EndpointError if a socket's path cannot be that long."""
     size = len(os.fsencode(path))
     if size > MAX_PATH_BYTES:
-        raise EndpointMistake(
+        raise EndpointError(
             f"endpoint {str(path)!r}: the path has {size} bytes, but the limit for a Unix "
             f"socket is {MAX_PATH_BYTES}; choose a shorter path"
         )
@@ -124,7 +122,7 @@ def grpc_target(path: Address) -> str:
     return f"unix:{quote(os.fsencode(path))}"
 
 
-def temporary_place(most_bytes: int) -> str:
+def socket_temp_root(most_bytes: int) -> str:
     """Return where to make a temporary folder for sockets: the usual place, if its name is short.
 
     Of the bytes that a socket's path has the place may take `most_bytes`; else it is /tmp.

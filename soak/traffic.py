@@ -21,7 +21,7 @@ CLIENTS = 8
 VOLUMES = 6
 """Of each client; together they have as many as fit on the nodes."""
 
-PATIENCE_SECONDS = 3.0
+TIMEOUT_SECONDS = 3.0
 PLANTED = "planted"
 """What the messages of faults say: such an answer does not tell what was done."""
 
@@ -119,7 +119,7 @@ class Client:
     def _call(self, rpc: Any, **fields: Any) -> tuple[str, Any]:
         """Return the code and the answer, or the message; some hardly wait, some leave."""
         chance, moment = self._random.random(), self._random.uniform(0.001, 0.05)
-        pending = rpc.within(moment if chance < 0.05 else PATIENCE_SECONDS).begin(**fields)
+        pending = rpc.within(moment if chance < 0.05 else TIMEOUT_SECONDS).begin(**fields)
         if chance > 0.95:
             time.sleep(moment)
             pending.cancel()

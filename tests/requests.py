@@ -7,7 +7,7 @@ from typing import Any
 
 from csi_spec import csi_pb2
 from mockdriver.co.csi_client import CsiClient
-from tests.waiting import PATIENCE_SECONDS
+from tests.waiting import TIMEOUT_SECONDS
 
 _Mode = csi_pb2.VolumeCapability.AccessMode
 _PublishedVolume = csi_pb2.ControllerGetNodeInfoResponse.PublishedVolume
@@ -30,14 +30,14 @@ def create(name: str, **fields: Any) -> csi_pb2.CreateVolumeRequest:
     return csi_pb2.CreateVolumeRequest(name=name, volume_capabilities=[CAPABILITY], **fields)
 
 
-def answer(method: Callable[..., Any], request: Any, **options: Any) -> Any:
+def call_ok(method: Callable[..., Any], request: Any, **options: Any) -> Any:
     """Make a call that succeeds; fails when patience ends, rather than never."""
-    return method(request, timeout=PATIENCE_SECONDS, **options)
+    return method(request, timeout=TIMEOUT_SECONDS, **options)
 
 
 def is_ready(client: CsiClient, **options: Any) -> bool:
     """Ask a plugin whether it is ready."""
-    return bool(answer(client.identity.Probe, csi_pb2.ProbeRequest(), **options).ready.value)
+    return bool(call_ok(client.identity.Probe, csi_pb2.ProbeRequest(), **options).ready.value)
 
 
 def volumes(*ids: str) -> list[_PublishedVolume]:
@@ -53,10 +53,10 @@ def ids_of(info: csi_pb2.ControllerGetNodeInfoResponse) -> list[str]:
 def published_ids(client: CsiClient, node_id: str) -> list[str]:
     """Ask the controller what is attached to a node."""
     request = csi_pb2.ControllerGetNodeInfoRequest(node_id=node_id)
-    return ids_of(answer(client.controller.ControllerGetNodeInfo, request))
+    return ids_of(call_ok(client.controller.ControllerGetNodeInfo, request))
 
 
 def begin_publish(client: CsiClient, volume_id: str, node_id: str) -> Any:
     """Begin to publish a volume on a node; return the call, whose end nobody has to wait for."""
     method: Any = client.controller.ControllerPublishVolume
-    return method.future(publish(volume_id, node_id), timeout=PATIENCE_SECONDS)
+    return method.future(publish(volume_id, node_id), timeout=TIMEOUT_SECONDS)

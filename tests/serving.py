@@ -15,7 +15,7 @@ from typing import IO
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.testing.process import environment_without_settings
 from tests.forking import Forked
-from tests.waiting import PATIENCE_SECONDS, wait_until
+from tests.waiting import TIMEOUT_SECONDS, wait_until
 
 Process = Forked | subprocess.Popen[bytes]
 
@@ -34,7 +34,7 @@ class Serving:
     folder: Path
     process: Process
 
-    def printed(self) -> str:
+    def stdout(self) -> str:
         """Return what is on its standard output so far."""
         return (self.folder / "stdout").read_text(encoding="utf-8", errors="surrogateescape")
 
@@ -52,9 +52,9 @@ class Serving:
 
     def exit_code(self) -> int:
         """Wait for its end and return its exit code."""
-        return self.process.wait(PATIENCE_SECONDS)
+        return self.process.wait(TIMEOUT_SECONDS)
 
-    def insist(self, number: signal.Signals) -> int:
+    def signal_until_exit(self, number: signal.Signals) -> int:
         """Send a signal again and again until it has ended; return its exit code.
 
         Those that come close after another count as one.
@@ -75,7 +75,7 @@ class Serving:
     def wait_until_ready(self) -> None:
         """Return once it has printed that it is ready; fails if it ends before."""
         ready = wait_until(
-            lambda: "\n" in self.printed() or self.process.poll() is not None, "the ready line"
+            lambda: "\n" in self.stdout() or self.process.poll() is not None, "the ready line"
         )
         assert ready
         assert self.process.poll() is None, f"ended with {self.process.returncode}: {self.log()}"

@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 
 from tools import apt
-from tools.one_at_a_time import one_at_a_time
+from tools.file_lock import file_lock
 
 VARIABLE = "MOCKDRIVER_CHROMIUM"
 """Names the program, for a machine where it lies elsewhere."""
@@ -32,7 +32,7 @@ def program() -> Path:
     found = find()
     if found is not None:
         return found
-    with one_at_a_time("chromium"):
+    with file_lock("chromium"):
         return find() or _install()
 
 

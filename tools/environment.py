@@ -18,7 +18,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from tools.bare_machine import ROOT, environment
-from tools.one_at_a_time import one_at_a_time
+from tools.file_lock import file_lock
 
 VENV = ROOT / ".venv"
 VENV_PYTHON = VENV / "bin" / "python"
@@ -47,7 +47,7 @@ PROJECT_RESULTS = (
 
 def main(level: str) -> None:
     """Bring .venv to `level`; on a failing command its exit code becomes ours."""
-    with one_at_a_time("environment"):
+    with file_lock("environment"):
         have = _read_stamp()
         base = {"python": sys.version, "place": str(ROOT)}
         if not _same(have, base) or not _same(have, _packages(have["level"])):

@@ -22,9 +22,9 @@ from functools import cached_property
 from pathlib import Path
 
 from tools.bare_machine import CACHE, ROOT
+from tools.file_lock import file_lock
 from tools.go_module import GoModule
 from tools.go_toolchain import COMPILED_QUICKLY, go, go_environment
-from tools.one_at_a_time import one_at_a_time
 
 SOURCES = ROOT / "tools" / "go"
 BINARIES = CACHE / "go" / "bin"
@@ -79,7 +79,7 @@ def program(name: str) -> Path:
     if not wanted.folder.is_dir():
         raise SystemExit(f"go_programs: unknown program {name!r}; available: {', '.join(names())}")
     stamp = BINARIES / f"{name}.built-from"
-    with one_at_a_time("go-programs"):
+    with file_lock("go-programs"):
         built_from = stamp.read_text(encoding="utf-8") if stamp.exists() else None
         if built_from != wanted.digest or not os.access(wanted.path, os.X_OK):
             _build(wanted)

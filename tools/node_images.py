@@ -18,8 +18,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 from tools.bare_machine import CACHE, ROOT
+from tools.file_lock import file_lock
 from tools.kubernetes_programs import BINARIES, programs
-from tools.one_at_a_time import one_at_a_time
 
 IMAGES = CACHE / "kubernetes" / "images"
 UNPACKED = IMAGES / "containerd"
@@ -83,7 +83,7 @@ RUN ln -sf bash /bin/sh
 
 def main(command_of: Callable[[str], list[str]] = lambda name: [str(BINARIES / name)]) -> None:
     """Build and unpack all images. `command_of` returns the binary and flags of a sidecar."""
-    with one_at_a_time("node-images"):
+    with file_lock("node-images"):
         began = time.monotonic()
         IMAGES.mkdir(parents=True, exist_ok=True)
         _bootstrap_debian(IMAGES / "debian.tar")

@@ -11,7 +11,7 @@ import subprocess
 import sys
 
 from tools import apt
-from tools.one_at_a_time import one_at_a_time
+from tools.file_lock import file_lock
 
 PACKAGES = {"mkfs.ext4": "e2fsprogs", "mkfs.xfs": "xfsprogs"}
 """The programs, and Debian's packages that have them."""
@@ -31,7 +31,7 @@ def main() -> None:
         print("real_mounts: skipping the mount tests, which need Linux and root", file=sys.stderr)
         print("-m not(mounts)")
         return
-    with one_at_a_time("real-mounts"):
+    with file_lock("real-mounts"):
         packages = [PACKAGES[name] for name in PACKAGES if shutil.which(name) is None]
         if packages and not (apt.can_install() and apt.install(packages)):
             sys.exit(f"real_mounts: install {' '.join(packages)} (Debian package names)")

@@ -12,7 +12,7 @@ import subprocess
 import sys
 
 from tools import apt
-from tools.one_at_a_time import one_at_a_time
+from tools.file_lock import file_lock
 
 PACKAGES = {
     "buildah": "buildah",
@@ -50,7 +50,7 @@ def what_is_missing() -> str | None:
 
 def main() -> int:
     """Install what can be installed; return the exit code of the program."""
-    with one_at_a_time("real-node"):
+    with file_lock("real-node"):
         packages = [PACKAGES[name] for name in PACKAGES if shutil.which(name) is None]
         if packages and apt.can_install():
             print(f"real_node: installing {' '.join(packages)}", flush=True)

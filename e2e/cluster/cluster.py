@@ -10,11 +10,11 @@ from pathlib import Path
 
 from e2e.cluster import mounts, snapshots
 from e2e.cluster.api import Api
-from e2e.cluster.bench import Bench
 from e2e.cluster.control_plane import ControlPlane, control_plane
+from e2e.cluster.driver_environment import DriverEnvironment
 from e2e.cluster.processes import Processes
 from e2e.cluster.programs import Programs
-from e2e.cluster.run_folder import RunFolder
+from e2e.cluster.run_directory import RunFolder
 from e2e.cluster.sidecars import create_account
 from e2e.cluster.users import SIDECAR_RULES
 from e2e.objects.kinds import Json
@@ -80,13 +80,13 @@ class Cluster:
         *,
         driver_name: str | None = None,
         programs: Programs | None = None,
-    ) -> Iterator[Bench]:
+    ) -> Iterator[DriverEnvironment]:
         """Make a bench while the block runs; its processes and objects go when it ends.
 
         `programs` are those of its nodes and sidecars, the cluster's if nothing is said.
         """
         name = name or f"mock-{next(self._numbers)}"
-        bench = Bench(
+        bench = DriverEnvironment(
             name,
             run=self._folder,
             plane=self._plane,

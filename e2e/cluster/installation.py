@@ -10,8 +10,8 @@ import os
 import subprocess
 from collections.abc import Sequence
 
-from e2e.cluster.bench import Bench
 from e2e.cluster.cluster import Cluster
+from e2e.cluster.driver_environment import DriverEnvironment
 from e2e.cluster.waiting import wait_until
 from e2e.objects.kinds import ENDPOINT_SLICE, POD, SERVICE, Json
 from tools.bare_machine import ROOT
@@ -24,12 +24,12 @@ _START_SECONDS = 300
 
 
 class Installation:
-    """deploy/base plus `components`, on the nodes of `Bench.start_standard_nodes`."""
+    """deploy/base plus `components`, on the nodes of `DriverEnvironment.start_standard_nodes`."""
 
     def __init__(
         self,
         cluster: Cluster,
-        bench: Bench,
+        bench: DriverEnvironment,
         components: Sequence[str] = (),
         scenario: str | None = None,
         *,

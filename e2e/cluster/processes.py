@@ -59,19 +59,19 @@ class Process:
         if self.ended_by_itself:
             raise EndedEarly(
                 f"{self.name} exited with code {self._popen.returncode}; "
-                f"the end of {self.log}:\n{self.last_words()}"
+                f"the end of {self.log}:\n{self.log_tail()}"
             )
 
     def wait_for_words(self, words: str) -> None:
         """Return when it has logged these words."""
-        wait_until(lambda: words in self.last_words(1_000_000), f"{self.name} says {words!r}")
+        wait_until(lambda: words in self.log_tail(1_000_000), f"{self.name} says {words!r}")
 
     def wait_for_its_end(self) -> None:
         """Return when it has ended by itself, and do not mind."""
         wait_until(lambda: self._popen.poll() is not None, f"{self.name} ends")
         self._told_to_end = True
 
-    def last_words(self, characters: int = 3000) -> str:
+    def log_tail(self, characters: int = 3000) -> str:
         """Return the end of its log."""
         text = self.log.read_text(encoding="utf-8", errors="replace")
         return text[-characters:]

@@ -22,7 +22,7 @@ from e2e.cluster.node import Node
 from e2e.cluster.processes import Processes
 from e2e.cluster.programs import Programs, gate_flags
 from e2e.cluster.router import Router
-from e2e.cluster.run_folder import RunFolder
+from e2e.cluster.run_directory import RunFolder
 from e2e.cluster.waiting import wait_until
 from e2e.objects.kinds import Json
 from tools.node_images import DEBIAN, UNPACKED

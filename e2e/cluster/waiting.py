@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
-PATIENCE_SECONDS = 120.0
+TIMEOUT_SECONDS = 120.0
 """Long enough for a busy machine and a few retries of a sidecar. Most waits end within two."""
 
 _FIRST_POLL_SECONDS = 0.05
@@ -20,7 +20,7 @@ class NotSeen(AssertionError):
 
 
 def wait_until(
-    look: Callable[[], _Found | None], what: str, seconds: float = PATIENCE_SECONDS
+    look: Callable[[], _Found | None], what: str, seconds: float = TIMEOUT_SECONDS
 ) -> _Found:
     """Return the first true thing that `look` finds; raises NotSeen with `what` after `seconds`."""
     give_up_at = time.monotonic() + seconds

@@ -7,7 +7,7 @@ import pytest
 from e2e.cluster.cluster import running_cluster
 from e2e.cluster.installation import DRIVER_NAME
 from e2e.cluster.programs import Programs
-from e2e.cluster.run_folder import run_folder
+from e2e.cluster.run_directory import run_folder
 from tools.real_node import what_is_missing
 
 

@@ -4,7 +4,7 @@ import pytest
 
 from e2e.cluster.cluster import running_cluster
 from e2e.cluster.programs import Programs
-from e2e.cluster.run_folder import run_folder
+from e2e.cluster.run_directory import run_folder
 from e2e.cluster.users import NODE_INFO_SIDECAR
 
 

@@ -11,7 +11,7 @@ import grpc
 from csi_spec import csi_pb2
 from mockdriver.agent.controller_client import ControllerClient
 from mockdriver.agent.storage import NodeStorage
-from mockdriver.driver.calls import EndProcess
+from mockdriver.driver.pipeline import EndProcess
 from mockdriver.relay import relay_pb2 as pb
 from mockdriver.relay.protocol import CSI_STATUS_KEY
 from mockdriver.server.router import Method

@@ -10,8 +10,8 @@ from typing import Any
 import click
 
 import mockdriver
-from mockdriver.endpoint import EndpointMistake
-from mockdriver.validation.mistakes import ScenarioMistakes, unknown_name
+from mockdriver.endpoint import EndpointError
+from mockdriver.validation.errors import ScenarioErrors, unknown_name
 
 # gRPC writes lines of its own to standard error, about connections that end, for one: they are
 # neither text nor JSON of our log. Who wants them sets the variable.
@@ -57,10 +57,10 @@ class _LazyCommands(click.Group):
     def invoke(self, ctx: click.Context) -> Any:
         try:
             return super().invoke(ctx)
-        except ScenarioMistakes as mistakes:
+        except ScenarioErrors as mistakes:
             # They begin with file, line and column; nothing comes before these.
             click.echo(str(mistakes), err=True)
-        except EndpointMistake as mistake:
+        except EndpointError as mistake:
             click.echo(f"Error: {mistake}", err=True)
         sys.exit(click.UsageError.exit_code)
 

@@ -12,9 +12,9 @@ import click
 import mockdriver
 from mockdriver.agent.config import AgentConfig
 from mockdriver.agent.node_agent import AgentError, AgentStopped, NodeAgent
-from mockdriver.cli.ending import blocked_signals, on_signals
 from mockdriver.cli.options import health_option, option, tcp_address, verbosity_option
-from mockdriver.endpoint import EndpointMistake, parse_endpoint
+from mockdriver.cli.shutdown import blocked_signals, on_signals
+from mockdriver.endpoint import EndpointError, parse_endpoint
 from mockdriver.journal.log_lines import LogFormat
 from mockdriver.journal.log_writer import LogWriter, standard_error
 from mockdriver.runtime import WallRuntime
@@ -114,7 +114,7 @@ def agent(**options: Any) -> None:
             _run(config)
     except OptionError as error:
         raise click.BadParameter(str(error), param_hint=error.option) from None
-    except (AgentError, EndpointMistake) as error:
+    except (AgentError, EndpointError) as error:
         raise click.ClickException(str(error)) from None
 
 

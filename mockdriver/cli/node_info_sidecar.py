@@ -14,7 +14,7 @@ import click
 
 from mockdriver.cli.options import option
 from mockdriver.durations import ALLOWED, parse_duration
-from mockdriver.endpoint import EndpointMistake, TcpAddress, parse_endpoint, parse_host_port
+from mockdriver.endpoint import EndpointError, TcpAddress, parse_endpoint, parse_host_port
 from mockdriver.sidecar.errors import ConfigurationError
 
 
@@ -29,7 +29,7 @@ def _host_and_port(text: str) -> TcpAddress:
     """As in the CSI sidecars, an empty host means all interfaces."""
     try:
         return parse_host_port(f"0.0.0.0{text}" if text.startswith(":") else text)  # noqa: S104
-    except EndpointMistake:
+    except EndpointError:
         raise ValueError(
             f"{text[:100]!r} must be [HOST]:PORT, such as :8080 or 127.0.0.1:8080"
         ) from None

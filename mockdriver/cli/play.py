@@ -11,14 +11,14 @@ from types import FrameType
 
 import click
 
-from mockdriver.cli.ending import STOP_SIGNALS, end_at_once
+from mockdriver.cli.shutdown import STOP_SIGNALS, end_at_once
 from mockdriver.client import ControlError
 from mockdriver.play import StepResult
 from mockdriver.play import play as play_story
-from mockdriver.play.outcome import described
+from mockdriver.play.outcome import describe_expectation
 from mockdriver.play.targets import RemoteTarget
 from mockdriver.story.load import PlayableScenario, load
-from mockdriver.validation.mistakes import ScenarioMistakes, plural, printable
+from mockdriver.validation.errors import ScenarioErrors, plural, printable
 
 
 @click.command()
@@ -72,7 +72,7 @@ def _loaded(names: Iterable[str]) -> list[PlayableScenario]:
     for name in names:
         try:
             scenarios.append(load(name))
-        except ScenarioMistakes as found:
+        except ScenarioErrors as found:
             mistakes.append(str(found))
     if mistakes:
         click.echo("\n".join(mistakes), err=True)
@@ -117,7 +117,7 @@ def _signals_end_the_story() -> Iterator[None]:
 
 
 def _text_line(result: StepResult) -> str:
-    expected = described(result.step.expect)
+    expected = describe_expectation(result.step.expect)
     given = (
         f"{key}={value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)}"
         for key, value in result.step.given.items()

@@ -10,7 +10,7 @@ import click
 from mockdriver.scenario.shipped import shipped
 from mockdriver.story.load import load
 from mockdriver.story.schema import json_schema
-from mockdriver.validation.mistakes import ScenarioMistakes, plural
+from mockdriver.validation.errors import ScenarioErrors, plural
 
 
 @click.command()
@@ -26,7 +26,7 @@ def check(files: tuple[str, ...]) -> None:
     for name in files:
         try:
             loaded = load(name)
-        except ScenarioMistakes as mistakes:
+        except ScenarioErrors as mistakes:
             wrong = True
             click.echo(str(mistakes), err=True)
         else:

@@ -17,7 +17,10 @@ from mockdriver.client.errors import CallFailed, ControlError, CsiError
 from mockdriver.client.faults import ActiveFault, Held
 from mockdriver.client.names_of_rpcs import CodeName, RpcName
 from mockdriver.deprecated import forward_names
-from mockdriver.endpoint import EndpointMistake
+from mockdriver.endpoint import EndpointError
+
+EndpointMistake = EndpointError
+"""The name in earlier releases."""
 
 __all__ = [
     "ActiveFault",
@@ -31,6 +34,7 @@ __all__ = [
     "ControlClient",
     "ControlError",
     "CsiError",
+    "EndpointError",
     "EndpointMistake",
     "FaultFields",
     "Held",

@@ -110,7 +110,7 @@ class ControlClient:
         """Create a client. By default, a server offers the control API on its CSI endpoint.
 
         `deadline_seconds` applies on top of any wait that a request asks for. Raises
-        EndpointMistake if the endpoint is invalid.
+        EndpointError if the endpoint is invalid.
         """
         connection = Connection(endpoint, deadline_seconds, ControlError)
         self.endpoint = connection.endpoint

@@ -53,10 +53,10 @@ class ControlError(CallFailed):
             self.message = f"timed out waiting for a response from {endpoint}"
         else:
             lost = f"cannot reach {endpoint}: {self.message}"
-            self.message = why_unreachable(endpoint) or lost
+            self.message = unreachable_reason(endpoint) or lost
 
 
-def why_unreachable(endpoint: str) -> str | None:
+def unreachable_reason(endpoint: str) -> str | None:
     """Return why an endpoint is unreachable, or None if a server is listening there."""
     path = parse_address(endpoint)
     where = f"cannot reach {endpoint}"

@@ -4,7 +4,7 @@ It knows neither CSI nor gRPC and uses the standard library only.
 """
 
 from mockdriver.cloud.api import API_NAMES, CloudApi
-from mockdriver.cloud.caller import Caller
+from mockdriver.cloud.call_context import CallContext
 from mockdriver.cloud.cloud import Cloud, CloudSnapshot
 from mockdriver.cloud.descriptions import DiskDescription, InstanceDescription, Page
 from mockdriver.cloud.operator import Operator
@@ -26,6 +26,9 @@ from mockdriver.cloud.resources import (
 )
 from mockdriver.cloud.transitions import IMMEDIATELY, Transition, Transitions
 
+Caller = CallContext
+"""The name in earlier releases."""
+
 __all__ = [
     "API_NAMES",
     "DEFAULT_CAPACITY_GIB",
@@ -33,6 +36,7 @@ __all__ = [
     "IMMEDIATELY",
     "Attachment",
     "AttachmentState",
+    "CallContext",
     "Caller",
     "Cloud",
     "CloudApi",

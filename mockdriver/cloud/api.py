@@ -15,7 +15,7 @@ from typing import Any, TypeVar
 
 from mockdriver.cloud import attaching
 from mockdriver.cloud.attaching import Judge
-from mockdriver.cloud.caller import Caller
+from mockdriver.cloud.call_context import CallContext
 from mockdriver.cloud.core import CloudCore
 from mockdriver.cloud.descriptions import DiskDescription, InstanceDescription, Page
 from mockdriver.cloud.errors import (
@@ -105,7 +105,7 @@ class CloudApi:
         """Return the same. Whoever calls holds the lock."""
         return [copy(meter) for meter in self._meters.values()]
 
-    def put_back(self, state: list[Meter], later_seconds: float) -> None:
+    def restore(self, state: list[Meter], later_seconds: float) -> None:
         """Be again as `state` says, which was so much earlier. Whoever calls holds the lock."""
         for kept in state:
             meter = self._meters[kept.name] = copy(kept)
@@ -113,7 +113,7 @@ class CloudApi:
             self._instance_buckets[kept.name].clear()
 
     def once(
-        self, token: ClientToken, name: str, mutate: Callable[[], _Item], caller: Caller
+        self, token: ClientToken, name: str, mutate: Callable[[], _Item], caller: CallContext
     ) -> _Item:
         """Run a call of the API `name`, or replay the response if the token has been used.
 
@@ -131,10 +131,12 @@ class CloudApi:
         with self._core.lock:
             self._meters[name].calls += 1
 
-    def describe_instance(self, id: str, caller: Caller) -> InstanceDescription:
+    def describe_instance(self, id: str, caller: CallContext) -> InstanceDescription:
         return self.describe_instances([id], caller)[0]
 
-    def describe_instances(self, ids: Sequence[str], caller: Caller) -> list[InstanceDescription]:
+    def describe_instances(
+        self, ids: Sequence[str], caller: CallContext
+    ) -> list[InstanceDescription]:
         """Describe instances, in the order asked for.
 
         One unknown id fails the whole batch with InstanceNotFound, as EC2 does. An instance of
@@ -148,12 +150,12 @@ class CloudApi:
             described = {id: self._describe_instance(store, id) for id in dict.fromkeys(ids)}
             return [described[id] for id in ids]
 
-    def describe_types(self, names: Sequence[str], caller: Caller) -> list[InstanceType]:
+    def describe_types(self, names: Sequence[str], caller: CallContext) -> list[InstanceType]:
         """Describe instance types, in the order asked for; raises InstanceTypeNotFound."""
         with self._call("describe_types", caller, len(names)) as store:
             return [store.instance_types[name] for name in names]
 
-    def describe_disks(self, ids: Sequence[str], caller: Caller) -> list[DiskDescription]:
+    def describe_disks(self, ids: Sequence[str], caller: CallContext) -> list[DiskDescription]:
         """Describe disks, in the order asked for; one unknown id fails all with DiskNotFound."""
         with self._call("describe_disks", caller, len(ids)) as store:
             unknown = [id for id in ids if id not in store.disks]
@@ -162,13 +164,13 @@ class CloudApi:
             described = {id: self._describe_disk(store, id) for id in dict.fromkeys(ids)}
             return [described[id] for id in ids]
 
-    def describe_type(self, name: str, caller: Caller) -> InstanceType:
+    def describe_type(self, name: str, caller: CallContext) -> InstanceType:
         return self.describe_types([name], caller)[0]
 
-    def describe_disk(self, id: str, caller: Caller) -> DiskDescription:
+    def describe_disk(self, id: str, caller: CallContext) -> DiskDescription:
         return self.describe_disks([id], caller)[0]
 
-    def find_disks(self, tag: str, value: str, caller: Caller) -> list[DiskDescription]:
+    def find_disks(self, tag: str, value: str, caller: CallContext) -> list[DiskDescription]:
         """Describe the disks that carry a tag; a call of describe_disks with a filter."""
         with self._call("describe_disks", caller) as store:
             return [
@@ -176,7 +178,7 @@ class CloudApi:
             ]
 
     def list_disks(
-        self, after: int, limit: int, caller: Caller, *, ailing: bool = False
+        self, after: int, limit: int, caller: CallContext, *, ailing: bool = False
     ) -> Page[DiskDescription]:
         """Describe up to `limit` disks that were made after the one in place `after`.
 
@@ -206,7 +208,7 @@ class CloudApi:
         self,
         disk: str,
         instance: str,
-        caller: Caller,
+        caller: CallContext,
         *,
         judge: Judge | None = None,
         tags: Mapping[str, str] = NO_TAGS,
@@ -238,7 +240,7 @@ class CloudApi:
                 caller.reserve()  # A refusal rolls the attachment back.
             return attachment
 
-    def detach(self, disk: str, instance: str, caller: Caller) -> Attachment | None:
+    def detach(self, disk: str, instance: str, caller: CallContext) -> Attachment | None:
         """Begin to detach; the attachment while it is leaving, None once it is gone."""
         with self._call("detach", caller, instance=instance):
             leaving = self._core.detach(disk, instance)
@@ -250,7 +252,7 @@ class CloudApi:
         self,
         zone: str,
         size_gib: Gib,
-        caller: Caller,
+        caller: CallContext,
         *,
         max_attachments: int = 1,
         tags: Mapping[str, str] = NO_TAGS,
@@ -273,7 +275,7 @@ class CloudApi:
                 raise DiskSizeNotAllowed(size_gib, smallest_gib, MAX_DISK_GIB)
             zones = (zone, *replica_zones)
             for name in zones:
-                self._core.refuse_past_room(store.zones[name].name, size_gib)
+                self._core.check_capacity(store.zones[name].name, size_gib)
             disk = Disk(
                 id or self._core.fresh_id("vol", zones),
                 zone,
@@ -286,7 +288,7 @@ class CloudApi:
             store.disks.add(disk)
             return disk
 
-    def delete_disk(self, id: str, caller: Caller) -> None:
+    def delete_disk(self, id: str, caller: CallContext) -> None:
         """Delete a disk; raises DiskNotFound, and DiskInUse while it is attached."""
         with self._call("delete_disk", caller) as store:
             disk = store.disks[id]
@@ -296,7 +298,7 @@ class CloudApi:
             store.disks.remove(disk.id)
 
     def modify_disk(
-        self, id: str, caller: Caller, *, size_gib: Gib = 0, tags: Mapping[str, str] = NO_TAGS
+        self, id: str, caller: CallContext, *, size_gib: Gib = 0, tags: Mapping[str, str] = NO_TAGS
     ) -> Disk:
         """Let a disk grow to a size, if it is smaller, and add tags; while it is attached, too.
 
@@ -308,7 +310,7 @@ class CloudApi:
             if size_gib > max(disk.size_gib, MAX_DISK_GIB):
                 raise DiskSizeNotAllowed(size_gib, disk.size_gib, MAX_DISK_GIB)
             for zone in disk.zones:
-                self._core.refuse_past_room(zone, size_gib - disk.size_gib)
+                self._core.check_capacity(zone, size_gib - disk.size_gib)
             disk = replace(disk, size_gib=size_gib, tags={**disk.tags, **tags})
             store.disks.put(disk)
             return disk
@@ -318,7 +320,7 @@ class CloudApi:
     def create_snapshots(
         self,
         disks: list[str],
-        caller: Caller,
+        caller: CallContext,
         *,
         ids: Sequence[str],
         zones: Sequence[str] = (),
@@ -331,23 +333,23 @@ class CloudApi:
                 for id, disk in zip(ids, disks, strict=True)
             ]
 
-    def delete_snapshots(self, ids: list[str], caller: Caller) -> None:
+    def delete_snapshots(self, ids: list[str], caller: CallContext) -> None:
         """Delete snapshots, all or none; raises DiskSnapshotNotFound."""
         with self._call("delete_snapshot", caller) as store:
             for id in ids:
                 store.snapshots.remove(id)
 
-    def describe_snapshot(self, id: str, caller: Caller) -> DiskSnapshot:
+    def describe_snapshot(self, id: str, caller: CallContext) -> DiskSnapshot:
         with self._call("describe_snapshots", caller) as store:
             return _read(store, [store.snapshots[id]])[0]
 
-    def find_snapshots(self, tag: str, value: str, caller: Caller) -> list[DiskSnapshot]:
+    def find_snapshots(self, tag: str, value: str, caller: CallContext) -> list[DiskSnapshot]:
         """Describe the snapshots that carry a tag, oldest first."""
         with self._call("describe_snapshots", caller) as store:
             return _read(store, store.snapshots_tagged((tag, value)))
 
     def list_snapshots(
-        self, after: int, limit: int, caller: Caller, *, id: str = "", disk: str = ""
+        self, after: int, limit: int, caller: CallContext, *, id: str = "", disk: str = ""
     ) -> Page[DiskSnapshot]:
         """Describe up to `limit` snapshots after a place: all, or the one, or those of one disk."""
         with self._call("describe_snapshots", caller) as store:
@@ -359,7 +361,7 @@ class CloudApi:
             _read(store, [snapshot for _, snapshot in page.items])
             return page
 
-    def _call(self, name: str, caller: Caller, ids: int = 0, instance: str = "") -> CloudCore:
+    def _call(self, name: str, caller: CallContext, ids: int = 0, instance: str = "") -> CloudCore:
         """Pass an API's quota and delay; return what the change is then made with.
 
         Raises Throttled, TooManyIds, CallerGone.

@@ -71,9 +71,9 @@ class Cloud:
 
     def zones(self) -> list[str]:
         """Return the names of the zones, in the order in which they were added."""
-        return self.look(lambda store: [zone.name for zone in store.zones])
+        return self.inspect(lambda store: [zone.name for zone in store.zones])
 
-    def look(self, see: Callable[[Store], _Seen]) -> _Seen:
+    def inspect(self, see: Callable[[Store], _Seen]) -> _Seen:
         """Return what is seen in the store at one moment. It is no call of an API, nor a read."""
         with self.core as store:
             return see(store)
@@ -95,7 +95,7 @@ class Cloud:
         """
         with self.core as store:
             kept = snapshot.store.copy()
-            kept.go_on_from(store)
+            kept.continue_numbering_from(store)
             self._take(kept, snapshot)
 
     def load(self, snapshot: CloudSnapshot) -> None:
@@ -113,5 +113,5 @@ class Cloud:
             assert item.pending is not None
             store.change_pending(item, item.pending.later(later_seconds))
         store.catch_up()
-        self.api.put_back(snapshot.apis, later_seconds)
+        self.api.restore(snapshot.apis, later_seconds)
         self.core.wake_all()

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from mockdriver.cloud import attaching
-from mockdriver.cloud.caller import Caller
+from mockdriver.cloud.call_context import CallContext
 from mockdriver.cloud.errors import ZoneFull
 from mockdriver.cloud.resources import Attachment, DiskSnapshot, Gib, Region
 from mockdriver.cloud.store import Store
@@ -30,8 +30,8 @@ class CloudCore:
         self.keep: Callable[[Store], None] | None = None
         """Makes each change last, before it counts; what it raises undoes the change."""
         self._former = self.store
-        self._watchers: dict[int, dict[Caller, None]] = {}
-        self._to_wake: list[Caller] = []
+        self._watchers: dict[int, dict[CallContext, None]] = {}
+        self._to_wake: list[CallContext] = []
 
     def __enter__(self) -> Store:
         self.lock.__enter__()
@@ -68,14 +68,14 @@ class CloudCore:
         if self.store.region.zones_are_fixed:
             self.store.zones[zone]
 
-    def refuse_past_room(self, zone: str, size_gib: Gib) -> None:
+    def check_capacity(self, zone: str, size_gib: Gib) -> None:
         """Raise ZoneFull if a zone has no room for so much more."""
         available_gib = self.store.available_gib(zone)
         if size_gib > available_gib:
             raise ZoneFull(zone, size_gib, available_gib)
 
     @contextmanager
-    def watching(self, attachment: Attachment, caller: Caller) -> Iterator[None]:
+    def watching(self, attachment: Attachment, caller: CallContext) -> Iterator[None]:
         """Wake `caller` whenever the attachment is changed by somebody, not by the mere clock.
 
         For a client of the API it stands for the frequent polling that a real cloud would get.

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from mockdriver.cloud import attaching
-from mockdriver.cloud.caller import Caller
+from mockdriver.cloud.call_context import CallContext
 from mockdriver.cloud.core import CloudCore
 from mockdriver.cloud.errors import (
     DiskInUse,
@@ -234,7 +234,7 @@ class Operator:
         with self._core as store:
             self._register(store, disk)
             for zone in disk.zones if check_room else ():
-                self._core.refuse_past_room(zone, disk.size_gib)
+                self._core.check_capacity(zone, disk.size_gib)
             store.disks.add(disk)
             return disk
 
@@ -267,7 +267,7 @@ class Operator:
             raise DiskInUse(disk.id, instances)
         for zone in disk.zones:
             used_gib = former.size_gib if zone in former.zones else 0
-            self._core.refuse_past_room(zone, disk.size_gib - used_gib)
+            self._core.check_capacity(zone, disk.size_gib - used_gib)
         if disk.max_attachments < former.max_attachments and disk.max_attachments < len(instances):
             raise TooManyAttachments(disk.id, disk.max_attachments, instances)
 
@@ -390,7 +390,7 @@ class Operator:
                 attaching.finish(store, item)
             return len(held)
 
-    def wait_until_settled(self, attachment: Attachment, caller: Caller) -> Attachment | None:
+    def wait_until_settled(self, attachment: Attachment, caller: CallContext) -> Attachment | None:
         """Wait until the attachment's transition has ended; return it, or None if it is gone.
 
         Waits for the clock, a release, or the last read that somebody else makes. If nobody reads

@@ -203,7 +203,7 @@ class Store:
             table.take(other)
         return store
 
-    def go_on_from(self, former: Store) -> None:
+    def continue_numbering_from(self, former: Store) -> None:
         """Give no number and no place again that a store had that was here before."""
         for table, other in zip(self.tables, former.tables, strict=True):
             table.last_place = max(table.last_place, other.last_place)
@@ -212,7 +212,7 @@ class Store:
         """Return a store with the same records, none of them with a number or place of `former`."""
         store = Store()
         store.last_id = self.last_id
-        store.go_on_from(former)
+        store.continue_numbering_from(former)
         for table, other in zip(store.tables, self.tables, strict=True):
             for record in other:
                 if isinstance(record, Attachment):

@@ -15,7 +15,7 @@ Stub = Callable[..., Any]
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class CallResult:
     """What one call came back with: the name of its code, and response or message."""
 
     code: str
@@ -27,19 +27,19 @@ class Answer:
         return self.code == "OK"
 
 
-Call = Callable[[Stub, Any], Answer]
+Call = Callable[[Stub, Any], CallResult]
 """Makes one call of a stub's method with a request. Stories bring one that their clock knows of."""
 
 
-def call(method: Stub, request: Any) -> Answer:
+def call(method: Stub, request: Any) -> CallResult:
     """Make a call and wait for its answer, `DEADLINE_SECONDS` at most."""
     try:
-        return Answer("OK", method(request, timeout=DEADLINE_SECONDS))
+        return CallResult("OK", method(request, timeout=DEADLINE_SECONDS))
     except grpc.RpcError as error:
         return failed(error)
 
 
-def failed(error: grpc.RpcError) -> Answer:
+def failed(error: grpc.RpcError) -> CallResult:
     # An error of a call is the call itself too, which the stubs of grpc cannot say.
     call: Any = error
-    return Answer(call.code().name, message=call.details() or "")
+    return CallResult(call.code().name, message=call.details() or "")

@@ -7,7 +7,7 @@ from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, field
 
 from csi_spec import csi_pb2
-from mockdriver.co.calling import Answer, Call, Stub
+from mockdriver.co.calling import Call, CallResult, Stub
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.co.volume_records import VolumeRecords
 
@@ -15,7 +15,7 @@ MAX_RETRIES = 10
 _FIRST_PAUSE_SECONDS = 1.0
 _LONGEST_PAUSE_SECONDS = 30.0
 
-_PASSING_CODES = frozenset({"UNAVAILABLE", "ABORTED", "DEADLINE_EXCEEDED"})
+_RETRYABLE_CODES = frozenset({"UNAVAILABLE", "ABORTED", "DEADLINE_EXCEEDED"})
 _LASTING_CODES = frozenset({"OK", "UNIMPLEMENTED"})
 
 _FROM_CONTROLLER = csi_pb2.NodeServiceCapability.RPC.NODE_INFO_FROM_CONTROLLER
@@ -41,7 +41,7 @@ class NodeView:
 class Lookup:
     """The outcome of a lookup: the last call's answer, and the view if that was OK."""
 
-    answer: Answer
+    answer: CallResult
     view: NodeView | None = None
 
 
@@ -60,7 +60,7 @@ def register(
 
     A registration that ends before the lookup has the code that the lookup would have had.
     """
-    ask_node = _retried(call, pause, lambda code: code in _PASSING_CODES)
+    ask_node = _retried(call, pause, lambda code: code in _RETRYABLE_CODES)
     ask_controller = _retried(call, pause, lambda code: code not in _LASTING_CODES)
 
     answer = ask_node(node.node.NodeGetCapabilities, csi_pb2.NodeGetCapabilitiesRequest())
@@ -70,7 +70,9 @@ def register(
     request = csi_pb2.NodeGetInfoRequest(controller_get_node_info=from_controller)
     answer = ask_node(node.node.NodeGetInfo, request)
     if answer.ok and not answer.response.node_id:
-        return Lookup(Answer("INVALID_ARGUMENT", message="NodeGetInfo returned an empty node_id"))
+        return Lookup(
+            CallResult("INVALID_ARGUMENT", message="NodeGetInfo returned an empty node_id")
+        )
     if not answer.ok or not from_controller:
         return _as_told(answer)
 
@@ -84,7 +86,7 @@ def register(
         return Lookup(answer)
     if not _has(answer, _GET_NODE_INFO):
         message = "the node has NODE_INFO_FROM_CONTROLLER, but the controller lacks GET_NODE_INFO"
-        return Lookup(Answer("UNIMPLEMENTED", message=message))
+        return Lookup(CallResult("UNIMPLEMENTED", message=message))
     return refresh(node_id, controller, records, ask_controller)
 
 
@@ -130,7 +132,7 @@ def plain_node_info(node: CsiClient, call: Call) -> Lookup:
     return _as_told(call(node.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest()))
 
 
-def _as_told(answer: Answer) -> Lookup:
+def _as_told(answer: CallResult) -> Lookup:
     if not answer.ok:
         return Lookup(answer)
     info = answer.response
@@ -143,14 +145,14 @@ def _as_told(answer: Answer) -> Lookup:
     return Lookup(answer, view)
 
 
-def _has(answer: Answer, capability: int) -> bool:
+def _has(answer: CallResult, capability: int) -> bool:
     return any(item.rpc.type == capability for item in answer.response.capabilities)
 
 
 def _retried(call: Call, pause: Callable[[float], None], may_pass: Callable[[str], bool]) -> Call:
     """Return a `call` that is repeated, after growing pauses, while its code may pass."""
 
-    def retried(method: Stub, request: object) -> Answer:
+    def retried(method: Stub, request: object) -> CallResult:
         pause_seconds = _FIRST_PAUSE_SECONDS
         for _ in range(MAX_RETRIES):
             answer = call(method, request)

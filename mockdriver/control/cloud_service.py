@@ -13,7 +13,7 @@ from pydantic import Field
 from mockdriver.cloud import (
     Attachment,
     AttachmentState,
-    Caller,
+    CallContext,
     Disk,
     DiskSnapshot,
     DiskType,
@@ -31,11 +31,11 @@ from mockdriver.control.messages import (
     changed,
     message,
     page,
-    plain,
     required,
+    to_dict,
 )
 from mockdriver.control.v1 import cloud_pb2 as pb
-from mockdriver.driver import node_info
+from mockdriver.driver import volume_limits
 from mockdriver.driver.access import is_out_of_band
 from mockdriver.driver.errors import DriverError
 from mockdriver.scenario.build import PUBLISHED_TAGS, add_instance, add_snapshot, plan_instance
@@ -53,10 +53,10 @@ from mockdriver.scenario.cloud_model import (
 from mockdriver.scenario.codec import data, record, short_data
 from mockdriver.scenario.driver_model import reason_problems
 from mockdriver.scenario.provider_model import provider
-from mockdriver.state.world import World
-from mockdriver.validation.kinds import Id, Tags, wait_text
-from mockdriver.validation.mistakes import InvalidInput
-from mockdriver.validation.models import checked
+from mockdriver.state.server_state import ServerState
+from mockdriver.validation.errors import InvalidInput
+from mockdriver.validation.field_types import Id, Tags, wait_text
+from mockdriver.validation.models import validate
 
 MAX_AT_ONCE = 1_000
 """Network interfaces that one call adds or removes."""
@@ -68,7 +68,7 @@ _ALL = 1_000_000
 
 _Count = Annotated[int, Field(ge=0, le=MAX_AT_ONCE)]
 
-Rpc = Callable[["CloudService", Any, Caller], Any]
+Rpc = Callable[["CloudService", Any, CallContext], Any]
 
 
 def _list(answer: type[Any], page_size: int = _ALL) -> Rpc:
@@ -87,7 +87,7 @@ def _list(answer: type[Any], page_size: int = _ALL) -> Rpc:
                 return sorted([(table.place(id), table[id]) for id in ids]), table.last_place
         return table.items(), table.last_place
 
-    def rpc(self: CloudService, request: Any, caller: Caller) -> Any:
+    def rpc(self: CloudService, request: Any, caller: CallContext) -> Any:
         cloud = self._world.cloud
 
         def show(place: int) -> Any:
@@ -95,9 +95,9 @@ def _list(answer: type[Any], page_size: int = _ALL) -> Rpc:
                 record = getattr(store, name).at(place)
                 return None if record is None else self._message(store, record)
 
-            return cloud.look(seen)
+            return cloud.inspect(seen)
 
-        records, last_place = cloud.look(lambda store: found(store, request))
+        records, last_place = cloud.inspect(lambda store: found(store, request))
         return page(answer, request, records, last_place, show, page_size)
 
     return rpc
@@ -107,7 +107,7 @@ def _get(table: str, *key: str) -> Rpc:
     """Return the RPC that shows the record of a table that has the key in the request."""
     key_of = attrgetter(*key)
 
-    def rpc(self: CloudService, request: Any, caller: Caller) -> Any:
+    def rpc(self: CloudService, request: Any, caller: CallContext) -> Any:
         required(request, *key)
         return self._show(lambda store: getattr(store, table)[key_of(request)])
 
@@ -117,11 +117,11 @@ def _get(table: str, *key: str) -> Rpc:
 class CloudService:
     """What each RPC does is said in cloud.proto."""
 
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: ServerState) -> None:
         self._world = world
         self._operator = world.cloud.operator
 
-    def GetCloud(self, request: pb.GetCloudRequest, caller: Caller) -> Any:
+    def GetCloud(self, request: pb.GetCloudRequest, caller: CallContext) -> Any:
         def summary(store: Store) -> pb.CloudSummary:
             tables = (
                 "instance_types",
@@ -136,13 +136,13 @@ class CloudService:
             zones = [zone.name for zone in store.zones]
             return message(pb.CloudSummary, store.region, zones=zones, **counts)
 
-        return self._world.cloud.look(summary)
+        return self._world.cloud.inspect(summary)
 
-    def GetCloudSettings(self, request: pb.GetCloudSettingsRequest, caller: Caller) -> Any:
+    def GetCloudSettings(self, request: pb.GetCloudSettingsRequest, caller: CallContext) -> Any:
         return pb.CloudSettings(**data(self._world.cloud.settings, CloudSettingsModel))
 
-    def ChangeCloudSettings(self, request: pb.CloudSettings, caller: Caller) -> Any:
-        changes = {key: value or None for key, value in plain(request).items()}
+    def ChangeCloudSettings(self, request: pb.CloudSettings, caller: CallContext) -> Any:
+        changes = {key: value or None for key, value in to_dict(request).items()}
         settings = self._operator.change_settings(
             lambda present: changed(present, CloudSettingsModel, changes)
         )
@@ -152,7 +152,7 @@ class CloudService:
 
     def _show(self, find: Callable[[Store], object]) -> Any:
         """Return the message of what is found, with what is on it now."""
-        return self._world.cloud.look(lambda store: self._message(store, find(store)))
+        return self._world.cloud.inspect(lambda store: self._message(store, find(store)))
 
     def _message(self, store: Store, record: object) -> Any:
         match record:
@@ -206,57 +206,59 @@ class CloudService:
 
     ListZones = _list(pb.ListZonesResponse)
 
-    def AddZone(self, request: pb.AddZoneRequest, caller: Caller) -> Any:
+    def AddZone(self, request: pb.AddZoneRequest, caller: CallContext) -> Any:
         required(request, "name")
-        zone = self._operator.add_zone(checked(Id, request.name, "name"))
+        zone = self._operator.add_zone(validate(Id, request.name, "name"))
         return self._show(lambda _: zone)
 
-    def RemoveZone(self, request: pb.RemoveZoneRequest, caller: Caller) -> None:
+    def RemoveZone(self, request: pb.RemoveZoneRequest, caller: CallContext) -> None:
         required(request, "name")
         self._operator.remove_zone(request.name, force=request.force)
 
     ListInstanceTypes = _list(pb.ListInstanceTypesResponse)
     GetInstanceType = _get("instance_types", "name")
 
-    def AddInstanceType(self, request: pb.AddInstanceTypeRequest, caller: Caller) -> Any:
-        new = plain(request.instance_type, "name")
-        name = checked(Id, request.instance_type.name, "instance_type", "name")
-        own = checked(InstanceTypeModel, new, "instance_type")
+    def AddInstanceType(self, request: pb.AddInstanceTypeRequest, caller: CallContext) -> Any:
+        new = to_dict(request.instance_type, "name")
+        name = validate(Id, request.instance_type.name, "instance_type", "name")
+        own = validate(InstanceTypeModel, new, "instance_type")
         model = provider(self._world.cloud.settings.provider).instance_type(name, own)
         type_ = record(InstanceType, model, name=name)
         self._operator.add_instance_type(type_)
         return self._show(lambda _: type_)
 
-    def ChangeInstanceType(self, request: pb.InstanceType, caller: Caller) -> Any:
+    def ChangeInstanceType(self, request: pb.InstanceType, caller: CallContext) -> Any:
         required(request, "name")
-        changes = plain(request, "name")
+        changes = to_dict(request, "name")
         type_ = self._operator.change_type(
             request.name, lambda present: changed(present, InstanceTypeModel, changes)
         )
         return self._show(lambda _: type_)
 
-    def RemoveInstanceType(self, request: pb.RemoveInstanceTypeRequest, caller: Caller) -> None:
+    def RemoveInstanceType(
+        self, request: pb.RemoveInstanceTypeRequest, caller: CallContext
+    ) -> None:
         required(request, "name")
         self._operator.remove_instance_type(request.name, force=request.force)
 
     ListDiskTypes = _list(pb.ListDiskTypesResponse)
     GetDiskType = _get("disk_types", "name")
 
-    def AddDiskType(self, request: pb.DiskType, caller: Caller) -> Any:
+    def AddDiskType(self, request: pb.DiskType, caller: CallContext) -> Any:
         required(request, "name")
-        model = checked(DiskTypeModel, plain(request, "name"))
-        type_ = record(DiskType, model, name=checked(Id, request.name, "name"))
+        model = validate(DiskTypeModel, to_dict(request, "name"))
+        type_ = record(DiskType, model, name=validate(Id, request.name, "name"))
         self._operator.add_disk_type(type_)
         return self._show(lambda _: type_)
 
-    def ChangeDiskType(self, request: pb.DiskType, caller: Caller) -> Any:
+    def ChangeDiskType(self, request: pb.DiskType, caller: CallContext) -> Any:
         required(request, "name")
         type_ = self._operator.change_disk_type(
-            request.name, lambda present: changed(present, DiskTypeModel, plain(request, "name"))
+            request.name, lambda present: changed(present, DiskTypeModel, to_dict(request, "name"))
         )
         return self._show(lambda _: type_)
 
-    def RemoveDiskType(self, request: pb.RemoveDiskTypeRequest, caller: Caller) -> None:
+    def RemoveDiskType(self, request: pb.RemoveDiskTypeRequest, caller: CallContext) -> None:
         required(request, "name")
         self._operator.remove_disk_type(request.name)
 
@@ -265,7 +267,7 @@ class CloudService:
     ListInstances = _list(pb.ListInstancesResponse, DEFAULT_PAGE_SIZE)
     GetInstance = _get("instances", "id")
 
-    def AddInstance(self, request: pb.Instance, caller: Caller) -> Any:
+    def AddInstance(self, request: pb.Instance, caller: CallContext) -> Any:
         _warn_about_reasons(request.health)
         required(request, "id")
         new = _given(request)
@@ -274,19 +276,19 @@ class CloudService:
                 problem = "cannot be combined with network_interfaces"
                 raise InvalidInput(("network_interface_count",), problem)
             count = new.pop("network_interface_count")
-            new["network_interfaces"] = checked(_Count, count, "network_interface_count")
+            new["network_interfaces"] = validate(_Count, count, "network_interface_count")
         cloud = self._world.cloud
-        zone = cloud.look(lambda store: store.region.default_zone)
-        plan = plan_instance(checked(NewInstance, new), request.id, zone=zone)
+        zone = cloud.inspect(lambda store: store.region.default_zone)
+        plan = plan_instance(validate(NewInstance, new), request.id, zone=zone)
         for key, id in plan.disks():
             self._world.loaded.driver.check_volume_id(id, key)
         instance = add_instance(cloud, plan, force=request.force)
         return self._show(lambda _: instance)
 
-    def ChangeInstance(self, request: pb.Instance, caller: Caller) -> Any:
+    def ChangeInstance(self, request: pb.Instance, caller: CallContext) -> Any:
         _warn_about_reasons(request.health)
         required(request, "id")
-        changes = plain(request, "force")
+        changes = to_dict(request, "force")
         if "type" in changes:
             changes["type"] = request.type or None
         instance = self._operator.change_instance(
@@ -296,20 +298,20 @@ class CloudService:
             self._drop_mounts(request.id)
         return self._show(lambda _: instance)
 
-    def StopInstance(self, request: pb.StopInstanceRequest, caller: Caller) -> Any:
+    def StopInstance(self, request: pb.StopInstanceRequest, caller: CallContext) -> Any:
         return self.ChangeInstance(pb.Instance(id=request.id, state=InstanceState.STOPPED), caller)
 
-    def StartInstance(self, request: pb.StartInstanceRequest, caller: Caller) -> Any:
+    def StartInstance(self, request: pb.StartInstanceRequest, caller: CallContext) -> Any:
         return self.ChangeInstance(pb.Instance(id=request.id, state=InstanceState.RUNNING), caller)
 
-    def RebootInstance(self, request: pb.RebootInstanceRequest, caller: Caller) -> Any:
+    def RebootInstance(self, request: pb.RebootInstanceRequest, caller: CallContext) -> Any:
         instance = self.GetInstance(request, caller)
         if instance.state == InstanceState.STOPPED:
             raise InstanceNotRunning(request.id)
         self._drop_mounts(request.id)
         return instance
 
-    def RemoveInstance(self, request: pb.RemoveInstanceRequest, caller: Caller) -> None:
+    def RemoveInstance(self, request: pb.RemoveInstanceRequest, caller: CallContext) -> None:
         required(request, "id")
         self._operator.terminate_instance(request.id)
         self._drop_mounts(request.id)
@@ -317,7 +319,7 @@ class CloudService:
     def _drop_mounts(self, node_id: str) -> None:
         self._world.mounts.forget_node(node_id, self._world.driver.targets)
 
-    def GetNodeInfo(self, request: pb.GetNodeInfoRequest, caller: Caller) -> pb.NodeInfo:
+    def GetNodeInfo(self, request: pb.GetNodeInfoRequest, caller: CallContext) -> pb.NodeInfo:
         required(request, "node_id")
 
         def info(store: Store) -> pb.NodeInfo:
@@ -328,26 +330,28 @@ class CloudService:
             topology = self._world.driver.node_topology(instance, store.type_of(instance))
             return message(
                 pb.NodeInfo,
-                node_info.controller_flow(described, store.type_of(instance)),
+                volume_limits.controller_side_limit(described, store.type_of(instance)),
                 node_id=instance.id,
                 accessible_topology=dict(topology.segments) if topology else {},
             )
 
-        return self._world.cloud.look(info)
+        return self._world.cloud.inspect(info)
 
     # --------------------------------------------------------------------------- network interfaces
 
     ListNetworkInterfaces = _list(pb.ListNetworkInterfacesResponse)
 
-    def AddNetworkInterface(self, request: pb.AddNetworkInterfaceRequest, caller: Caller) -> Any:
+    def AddNetworkInterface(
+        self, request: pb.AddNetworkInterfaceRequest, caller: CallContext
+    ) -> Any:
         count = _count(request)
-        id = checked(Id, request.id, "id") if request.id else None
+        id = validate(Id, request.id, "id") if request.id else None
         added = self._operator.add_network_interfaces(request.instance, count, id)
         shown = [message(pb.NetworkInterface, interface) for interface in added]
         return pb.AddNetworkInterfaceResponse(network_interfaces=shown)
 
     def RemoveNetworkInterface(
-        self, request: pb.RemoveNetworkInterfaceRequest, caller: Caller
+        self, request: pb.RemoveNetworkInterfaceRequest, caller: CallContext
     ) -> None:
         count = _count(request)
         self._operator.remove_network_interfaces(request.instance, count, request.id or None)
@@ -357,23 +361,23 @@ class CloudService:
     ListDisks = _list(pb.ListDisksResponse, DEFAULT_PAGE_SIZE)
     GetDisk = _get("disks", "id")
 
-    def AddDisk(self, request: pb.Disk, caller: Caller) -> Any:
+    def AddDisk(self, request: pb.Disk, caller: CallContext) -> Any:
         _warn_about_reasons(request.health)
         required(request, "id")
         self._world.loaded.driver.check_volume_id(request.id, "id")
-        model = checked(DiskModel, _given(request))
-        zone = model.zone or self._world.cloud.look(lambda store: store.region.default_zone)
+        model = validate(DiskModel, _given(request))
+        zone = model.zone or self._world.cloud.inspect(lambda store: store.region.default_zone)
         disk = record(Disk, model, zone=zone)
         self._operator.add_disk(disk, check_room=not request.force)
         return self._show(lambda _: disk)
 
-    def ChangeDisk(self, request: pb.Disk, caller: Caller) -> Any:
+    def ChangeDisk(self, request: pb.Disk, caller: CallContext) -> Any:
         _warn_about_reasons(request.health)
         required(request, "id")
-        changes = plain(request, "force", "set_tags", "remove_tags")
+        changes = to_dict(request, "force", "set_tags", "remove_tags")
         if "type" in changes:
             changes["type"] = request.type or None
-        set_tags = checked(Tags, dict(request.set_tags), "set_tags")
+        set_tags = validate(Tags, dict(request.set_tags), "set_tags")
 
         def new(present: Disk) -> Disk:
             tags = {**changes.get("tags", present.tags), **set_tags}
@@ -383,7 +387,7 @@ class CloudService:
         disk = self._operator.change_disk(request.id, new, force=request.force)
         return self._show(lambda _: disk)
 
-    def RemoveDisk(self, request: pb.RemoveDiskRequest, caller: Caller) -> None:
+    def RemoveDisk(self, request: pb.RemoveDiskRequest, caller: CallContext) -> None:
         required(request, "id")
         self._operator.remove_disk(request.id, force=request.force)
         self._world.driver.contents.remove(request.id)
@@ -393,10 +397,10 @@ class CloudService:
     ListDiskSnapshots = _list(pb.ListDiskSnapshotsResponse, DEFAULT_PAGE_SIZE)
     GetDiskSnapshot = _get("snapshots", "id")
 
-    def AddDiskSnapshot(self, request: pb.DiskSnapshot, caller: Caller) -> Any:
+    def AddDiskSnapshot(self, request: pb.DiskSnapshot, caller: CallContext) -> Any:
         required(request, "id", "disk")
         self._world.loaded.driver.check_volume_id(request.id, "id")
-        model = checked(SnapshotModel, _given(request))
+        model = validate(SnapshotModel, _given(request))
         snapshot = add_snapshot(self._world.cloud, model)
         try:
             self._world.driver.contents.copy({snapshot.disk: snapshot.id})
@@ -405,7 +409,9 @@ class CloudService:
             raise
         return self._show(lambda _: snapshot)
 
-    def RemoveDiskSnapshot(self, request: pb.RemoveDiskSnapshotRequest, caller: Caller) -> None:
+    def RemoveDiskSnapshot(
+        self, request: pb.RemoveDiskSnapshotRequest, caller: CallContext
+    ) -> None:
         required(request, "id")
         self._operator.remove_snapshot(request.id)
         self._world.driver.contents.remove(request.id)
@@ -415,7 +421,7 @@ class CloudService:
     ListAttachments = _list(pb.ListAttachmentsResponse)
     GetAttachment = _get("attachments", "disk", "instance")
 
-    def Attach(self, request: pb.AttachRequest, caller: Caller) -> Any:
+    def Attach(self, request: pb.AttachRequest, caller: CallContext) -> Any:
         required(request, "instance", "disk")
         self._world.loaded.driver.check_volume_id(request.disk, "disk")
         made = self._operator.attach(
@@ -436,7 +442,7 @@ class CloudService:
             made = settled
         return self._show(lambda _: made)
 
-    def Detach(self, request: pb.DetachRequest, caller: Caller) -> pb.DetachResponse:
+    def Detach(self, request: pb.DetachRequest, caller: CallContext) -> pb.DetachResponse:
         required(request, "instance", "disk")
         leaving = self._operator.detach(
             request.disk, request.instance, immediately=request.immediately, force=request.force
@@ -445,19 +451,19 @@ class CloudService:
             leaving = self._operator.wait_until_settled(leaving, caller)
         return pb.DetachResponse(attachment=self._show(lambda _: leaving) if leaving else None)
 
-    def ChangeAttachment(self, request: pb.ChangeAttachmentRequest, caller: Caller) -> Any:
+    def ChangeAttachment(self, request: pb.ChangeAttachmentRequest, caller: CallContext) -> Any:
         required(request, "instance", "disk")
-        state = checked(AttachmentState, request.state, "state") if request.state else None
+        state = validate(AttachmentState, request.state, "state") if request.state else None
         attachment = self._operator.change_attachment(
             request.disk,
             request.instance,
             state=state,
-            set_tags=checked(Tags, dict(request.set_tags), "set_tags"),
+            set_tags=validate(Tags, dict(request.set_tags), "set_tags"),
             remove_tags=frozenset(request.remove_tags),
         )
         return self._show(lambda _: attachment)
 
-    def Release(self, request: pb.ReleaseRequest, caller: Caller) -> pb.ReleaseResponse:
+    def Release(self, request: pb.ReleaseRequest, caller: CallContext) -> pb.ReleaseResponse:
         released = self._operator.release(
             instance=request.instance or None, disk=request.disk or None
         )
@@ -465,23 +471,27 @@ class CloudService:
 
     # ------------------------------------------------------------------------- transitions and APIs
 
-    def GetTransitions(self, request: pb.GetTransitionsRequest, caller: Caller) -> pb.Transitions:
-        transitions = self._world.cloud.look(lambda store: store.region.transitions)
+    def GetTransitions(
+        self, request: pb.GetTransitionsRequest, caller: CallContext
+    ) -> pb.Transitions:
+        transitions = self._world.cloud.inspect(lambda store: store.region.transitions)
         return pb.Transitions(**data(transitions, TransitionsModel))
 
-    def SetTransitions(self, request: pb.SetTransitionsRequest, caller: Caller) -> pb.Transitions:
-        new = plain(request)
-        model = checked(TransitionsModel, new)
+    def SetTransitions(
+        self, request: pb.SetTransitionsRequest, caller: CallContext
+    ) -> pb.Transitions:
+        new = to_dict(request)
+        model = validate(TransitionsModel, new)
         set_now = self._operator.set_transitions(**{name: getattr(model, name) for name in new})
         return pb.Transitions(**data(set_now, TransitionsModel))
 
-    def ListApis(self, request: pb.ListApisRequest, caller: Caller) -> pb.ListApisResponse:
+    def ListApis(self, request: pb.ListApisRequest, caller: CallContext) -> pb.ListApisResponse:
         return pb.ListApisResponse(apis=self._apis())
 
-    def SetQuota(self, request: pb.SetQuotaRequest, caller: Caller) -> pb.Api:
+    def SetQuota(self, request: pb.SetQuotaRequest, caller: CallContext) -> pb.Api:
         required(request, "api")
-        checked(ApiName, request.api, "api")
-        quota = checked(QuotaModel, plain(request.quota), "quota").quota()
+        validate(ApiName, request.api, "api")
+        quota = validate(QuotaModel, to_dict(request.quota), "quota").quota()
         self._world.cloud.api.set_quota(request.api, quota)
         return next(api for api in self._apis() if api.name == request.api)
 
@@ -510,12 +520,12 @@ def _warn_about_reasons(health: Iterable[str]) -> None:
 
 def _given(request: Any) -> dict[str, Any]:
     """Return what a request gives of a new resource: an empty text is none."""
-    return {key: value for key, value in plain(request, "force").items() if value != ""}
+    return {key: value for key, value in to_dict(request, "force").items() if value != ""}
 
 
 def _count(request: Any) -> int:
     required(request, "instance")
-    count: int = checked(_Count, request.count, "count")
+    count: int = validate(_Count, request.count, "count")
     if request.id and count > 1:
         raise InvalidInput(("count",), f"must be 1 when id is set, got {count}")
     return count or 1

@@ -15,7 +15,7 @@ from google.protobuf.message_factory import GetMessageClass
 from google.protobuf.unknown_fields import UnknownFieldSet
 
 from mockdriver.control.v1 import cloud_pb2
-from mockdriver.validation.mistakes import InvalidInput
+from mockdriver.validation.errors import InvalidInput
 
 _RETYPED = {"AddDisk", "AddInstance", "ChangeDisk", "ChangeInstance", "ChangeInstanceType"}
 """In release ae3c9b1 these RPCs had their own request messages, with other field numbers."""

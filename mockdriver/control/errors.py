@@ -1,4 +1,4 @@
-"""Errors of the control API. Invalid requests raise `validation.mistakes.InvalidInput`."""
+"""Errors of the control API. Invalid requests raise `validation.errors.InvalidInput`."""
 
 from __future__ import annotations
 

@@ -10,7 +10,7 @@ from mockdriver.driver.capabilities import ALL, is_on_by_default
 from mockdriver.driver.context import DriverConfig
 from mockdriver.durations import format_duration
 from mockdriver.faults.engine import Snapshot
-from mockdriver.faults.fault_model import data_of
+from mockdriver.faults.fault_model import fault_to_dict
 from mockdriver.scenario.cloud_data import cloud_data
 from mockdriver.scenario.codec import short_data
 from mockdriver.scenario.document.source import decode
@@ -18,11 +18,11 @@ from mockdriver.scenario.document.writer import file_text
 from mockdriver.scenario.driver_model import DriverModel, TopologyKeysModel
 from mockdriver.scenario.loader import loads
 from mockdriver.scenario.model import LoadedScenario
-from mockdriver.state.world import WorldSnapshot
-from mockdriver.validation.mistakes import InvalidInput, ScenarioMistakes
+from mockdriver.state.server_state import StateSnapshot
+from mockdriver.validation.errors import InvalidInput, ScenarioErrors
 
 
-def export(name: str, present: WorldSnapshot, loaded: LoadedScenario, config: DriverConfig) -> str:
+def export(name: str, present: StateSnapshot, loaded: LoadedScenario, config: DriverConfig) -> str:
     """Return the current state as a scenario file, with comments that list what it omits.
 
     Raises StateNotSayable if the file would not load, for example because it exceeds a limit.
@@ -30,12 +30,12 @@ def export(name: str, present: WorldSnapshot, loaded: LoadedScenario, config: Dr
     try:
         text = _file(name, present, loaded, config)
         loads(decode(text.encode(), "export"), "export")
-    except (InvalidInput, ScenarioMistakes) as error:
+    except (InvalidInput, ScenarioErrors) as error:
         raise StateNotSayable(f"the current state cannot be exported: {error}") from None
     return text
 
 
-def _file(name: str, present: WorldSnapshot, loaded: LoadedScenario, config: DriverConfig) -> str:
+def _file(name: str, present: StateSnapshot, loaded: LoadedScenario, config: DriverConfig) -> str:
     notes: list[str] = []
     cloud = cloud_data(present.cloud, notes)
     if (template := loaded.instance_template) is not None:
@@ -80,7 +80,7 @@ def _driver(config: DriverConfig, notes: list[str]) -> dict[str, Any]:
 def _faults(snapshot: Snapshot, notes: list[str]) -> list[dict[str, Any]]:
     found = []
     for state in snapshot.faults:
-        data = data_of(state.fault)
+        data = fault_to_dict(state.fault)
         if state.expires_at is not None:
             data["lifetime"] = format_duration(max(1e-9, state.expires_at - snapshot.taken_at))
         if state.matched or state.acted:

@@ -8,18 +8,18 @@ from typing import Annotated, Any
 from google.protobuf import message_factory
 from pydantic import Field
 
-from mockdriver.cloud import Caller
-from mockdriver.control.fault_message import message_of
-from mockdriver.control.messages import DEFAULT_TIMEOUT, message, plain, required
+from mockdriver.cloud import CallContext
+from mockdriver.control.fault_message import fault_to_message
+from mockdriver.control.messages import DEFAULT_TIMEOUT, message, required, to_dict
 from mockdriver.control.v1 import faults_pb2 as pb
 from mockdriver.driver.in_flight import MAX_WAITING
 from mockdriver.faults.engine import ActingFault, FaultEngine
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.targets import CLOUD_FIELDS, Call, cloud_call, rpc_call, rpcs, short_rpc_name
 from mockdriver.runtime import Runtime
-from mockdriver.validation.kinds import Seconds
-from mockdriver.validation.mistakes import InvalidInput, not_allowed, unknown_name
-from mockdriver.validation.models import checked
+from mockdriver.validation.errors import InvalidInput, not_allowed, unknown_name
+from mockdriver.validation.field_types import Seconds
+from mockdriver.validation.models import validate
 from mockdriver.validation.proto_json import fill
 
 _Calls = Annotated[int, Field(ge=0, le=MAX_WAITING)]
@@ -31,33 +31,37 @@ class FaultsService:
         self._faults = faults
         self._runtime = runtime
 
-    def CreateFault(self, request: pb.CreateFaultRequest, caller: Caller) -> pb.Fault:
+    def CreateFault(self, request: pb.CreateFaultRequest, caller: CallContext) -> pb.Fault:
         return _message(self._faults.create(_fault(request.fault), before=request.before))
 
-    def ListFaults(self, request: pb.ListFaultsRequest, caller: Caller) -> pb.ListFaultsResponse:
+    def ListFaults(
+        self, request: pb.ListFaultsRequest, caller: CallContext
+    ) -> pb.ListFaultsResponse:
         return pb.ListFaultsResponse(faults=map(_message, self._faults.snapshot().faults))
 
-    def GetFault(self, request: pb.GetFaultRequest, caller: Caller) -> pb.Fault:
+    def GetFault(self, request: pb.GetFaultRequest, caller: CallContext) -> pb.Fault:
         required(request, "name")
         return _message(self._faults.get(request.name))
 
-    def UpdateFault(self, request: pb.UpdateFaultRequest, caller: Caller) -> pb.Fault:
+    def UpdateFault(self, request: pb.UpdateFaultRequest, caller: CallContext) -> pb.Fault:
         required(request.fault, "name")
         return _message(self._faults.update(_fault(request.fault)))
 
-    def EnableFault(self, request: pb.EnableFaultRequest, caller: Caller) -> pb.Fault:
+    def EnableFault(self, request: pb.EnableFaultRequest, caller: CallContext) -> pb.Fault:
         required(request, "name")
         return _message(self._faults.enable(request.name, request.enabled))
 
-    def DeleteFault(self, request: pb.DeleteFaultRequest, caller: Caller) -> None:
+    def DeleteFault(self, request: pb.DeleteFaultRequest, caller: CallContext) -> None:
         required(request, "name")
         self._faults.delete(request.name)
 
-    def ClearFaults(self, request: pb.ClearFaultsRequest, caller: Caller) -> pb.ClearFaultsResponse:
+    def ClearFaults(
+        self, request: pb.ClearFaultsRequest, caller: CallContext
+    ) -> pb.ClearFaultsResponse:
         return pb.ClearFaultsResponse(removed=self._faults.clear())
 
     def ExplainFaults(
-        self, request: pb.ExplainFaultsRequest, caller: Caller
+        self, request: pb.ExplainFaultsRequest, caller: CallContext
     ) -> pb.ExplainFaultsResponse:
         verdicts = self._faults.explain(_call(request))
         kind = pb.ExplainFaultsResponse.Verdict
@@ -67,34 +71,34 @@ class FaultsService:
         )
 
     def ListBarriers(
-        self, request: pb.ListBarriersRequest, caller: Caller
+        self, request: pb.ListBarriersRequest, caller: CallContext
     ) -> pb.ListBarriersResponse:
         barriers = [message(pb.Barrier, barrier) for barrier in self._faults.barriers()]
         return pb.ListBarriersResponse(barriers=barriers)
 
-    def WaitForHeld(self, request: pb.WaitForHeldRequest, caller: Caller) -> pb.Barrier:
+    def WaitForHeld(self, request: pb.WaitForHeldRequest, caller: CallContext) -> pb.Barrier:
         required(request, "barrier")
-        calls = checked(_Calls, request.calls, "calls") or 1
-        timeout_seconds = checked(Seconds, request.timeout or DEFAULT_TIMEOUT, "timeout")
+        calls = validate(_Calls, request.calls, "calls") or 1
+        timeout_seconds = validate(Seconds, request.timeout or DEFAULT_TIMEOUT, "timeout")
         held = self._faults.wait_until_held(request.barrier, calls, timeout_seconds, caller)
         return message(pb.Barrier, held)
 
     def ReleaseBarrier(
-        self, request: pb.ReleaseBarrierRequest, caller: Caller
+        self, request: pb.ReleaseBarrierRequest, caller: CallContext
     ) -> pb.ReleaseBarrierResponse:
-        calls = checked(_Calls, request.calls, "calls")
+        calls = validate(_Calls, request.calls, "calls")
         released = self._faults.release(request.barrier, calls)
         return pb.ReleaseBarrierResponse(released=released)
 
 
 def _fault(given: pb.Fault) -> FaultModel:
-    data = plain(given, "matched", "acted")
+    data = to_dict(given, "matched", "acted")
     # Values of any kind are JSON in the message.
     data["reply"] = {
         path: _json(text, "fault", "reply", path) for path, text in given.reply.items()
     }
     data["details"] = [_json(text, "fault", "details", at) for at, text in enumerate(given.details)]
-    fault: FaultModel = checked(FaultModel, data, "fault")
+    fault: FaultModel = validate(FaultModel, data, "fault")
     return fault
 
 
@@ -106,7 +110,7 @@ def _json(text: str, *place: str | int) -> Any:
 
 
 def _message(state: ActingFault) -> pb.Fault:
-    shown = message_of(state.fault)
+    shown = fault_to_message(state.fault)
     shown.enabled = state.fault.enabled
     shown.matched, shown.acted = state.matched, state.acted
     return shown

@@ -6,21 +6,21 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
 from typing import Any
 
-from mockdriver.cloud import Caller
+from mockdriver.cloud import CallContext
 from mockdriver.control.errors import CallNotFound
-from mockdriver.control.messages import DEFAULT_TIMEOUT, MAX_ANSWER_BYTES, message, plain
+from mockdriver.control.messages import DEFAULT_TIMEOUT, MAX_ANSWER_BYTES, message, to_dict
 from mockdriver.control.v1 import journal_pb2 as pb
 from mockdriver.journal import Journal
 from mockdriver.journal.entry import Entry
-from mockdriver.journal.expectations import Verdict, counted, in_this_order
+from mockdriver.journal.expectations import Verdict, check_count, in_this_order
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.records import record
 from mockdriver.journal.violations import Rule
 from mockdriver.journal.waiting import wait_for_calls, watch_calls
 from mockdriver.runtime import Runtime
-from mockdriver.validation.kinds import Count, Seconds
-from mockdriver.validation.mistakes import InvalidInput, not_among
-from mockdriver.validation.models import checked
+from mockdriver.validation.errors import InvalidInput, unknown_name_error
+from mockdriver.validation.field_types import Count, Seconds
+from mockdriver.validation.models import validate
 
 DEFAULT_LIMIT = 1_000
 """How many calls are listed where the request does not say."""
@@ -36,15 +36,15 @@ class JournalService:
         # All who watch are told of a call by one object, and its message is made once for them.
         self._told = lru_cache(maxsize=100)(self._call)
 
-    def ListCalls(self, request: pb.ListCallsRequest, caller: Caller) -> pb.ListCallsResponse:
+    def ListCalls(self, request: pb.ListCallsRequest, caller: CallContext) -> pb.ListCallsResponse:
         wanted = _filter(request.filter, "filter")
-        limit = checked(Count, request.limit, "limit") or DEFAULT_LIMIT
+        limit = validate(Count, request.limit, "limit") or DEFAULT_LIMIT
         calls, lost = self._journal.view()
         matching = wanted.matching(calls)
         shown = self._newest(matching, limit)
         return pb.ListCallsResponse(calls=shown, total=len(matching), forgotten=lost)
 
-    def GetCall(self, request: pb.GetCallRequest, caller: Caller) -> pb.Call:
+    def GetCall(self, request: pb.GetCallRequest, caller: CallContext) -> pb.Call:
         calls = self._journal.calls()
         for call in calls:
             if call.sequence == request.sequence:
@@ -54,20 +54,26 @@ class JournalService:
             f"call {request.sequence} is not in the journal; retained calls: {known}"
         )
 
-    def CountCalls(self, request: pb.CountCallsRequest, caller: Caller) -> pb.CountCallsResponse:
+    def CountCalls(
+        self, request: pb.CountCallsRequest, caller: CallContext
+    ) -> pb.CountCallsResponse:
         matching = _filter(request.filter, "filter").matching(self._journal.calls())
         return pb.CountCallsResponse(count=len(matching))
 
-    def ExpectCalls(self, request: pb.ExpectCallsRequest, caller: Caller) -> pb.ExpectCallsResponse:
+    def ExpectCalls(
+        self, request: pb.ExpectCallsRequest, caller: CallContext
+    ) -> pb.ExpectCallsResponse:
         verdict = _judged(request, self._journal)
         # Best first, so that a cut takes the least near ones.
         return message(pb.ExpectCallsResponse, verdict, nearest=self._fitting(verdict.nearest))
 
-    def VerifyRules(self, request: pb.VerifyRulesRequest, caller: Caller) -> pb.VerifyRulesResponse:
+    def VerifyRules(
+        self, request: pb.VerifyRulesRequest, caller: CallContext
+    ) -> pb.VerifyRulesResponse:
         rules = [rule.value for rule in Rule]
         for index, name in enumerate(request.ignore):
             if name not in rules:
-                raise InvalidInput(("ignore", index), not_among("rule", name, rules))
+                raise InvalidInput(("ignore", index), unknown_name_error("rule", name, rules))
         violations, calls = self._journal.violations()
         lines = [str(item) for item in violations if item.rule not in request.ignore]
         return pb.VerifyRulesResponse(
@@ -78,7 +84,7 @@ class JournalService:
         )
 
     def WaitForCalls(
-        self, request: pb.WaitForCallsRequest, caller: Caller
+        self, request: pb.WaitForCallsRequest, caller: CallContext
     ) -> pb.WaitForCallsResponse:
         calls = wait_for_calls(
             self._journal,
@@ -86,12 +92,12 @@ class JournalService:
             caller,
             self._runtime,
             count=request.count or 1,
-            timeout_seconds=checked(Seconds, request.timeout or DEFAULT_TIMEOUT, "timeout"),
+            timeout_seconds=validate(Seconds, request.timeout or DEFAULT_TIMEOUT, "timeout"),
             arrived=request.arrived,
         )
         return pb.WaitForCallsResponse(calls=self._newest(calls, len(calls)))
 
-    def WatchCalls(self, request: pb.WatchCallsRequest, caller: Caller) -> Iterator[pb.Call]:
+    def WatchCalls(self, request: pb.WatchCallsRequest, caller: CallContext) -> Iterator[pb.Call]:
         # Checked here, not at the first step of the stream.
         wanted = _filter(request.filter, "filter")
         calls = watch_calls(
@@ -99,7 +105,9 @@ class JournalService:
         )
         return map(self._told, calls)
 
-    def ClearCalls(self, request: pb.ClearCallsRequest, caller: Caller) -> pb.ClearCallsResponse:
+    def ClearCalls(
+        self, request: pb.ClearCallsRequest, caller: CallContext
+    ) -> pb.ClearCallsResponse:
         return pb.ClearCallsResponse(forgotten=self._journal.clear())
 
     def _newest(self, calls: Sequence[Entry], limit: int) -> list[pb.Call]:
@@ -132,13 +140,13 @@ class JournalService:
 def _filter(wanted: pb.CallFilter, *place: str | int) -> CallFilter:
     """Return a filter; mistakes in it are told with its place."""
     try:
-        return CallFilter(**plain(wanted))
+        return CallFilter(**to_dict(wanted))
     except InvalidInput as invalid:
         raise invalid.inside(*place) from None
 
 
 def _judged(request: pb.ExpectCallsRequest, journal: Journal) -> Verdict:
-    given = plain(request, "filter")
+    given = to_dict(request, "filter")
     if len(given) != 1:
         kinds = ", ".join(name for name in request.DESCRIPTOR.fields_by_name if name != "filter")
         found = " and ".join(given) or "none"
@@ -152,10 +160,10 @@ def _judged(request: pb.ExpectCallsRequest, journal: Journal) -> Verdict:
         return in_this_order(journal, wanted, places)
     ((kind, number),) = given.items()
     if kind == "never":
-        return counted(journal, wanted, at_most=0)
-    checked(Count, number, kind)
+        return check_count(journal, wanted, at_most=0)
+    validate(Count, number, kind)
     at_least = 0 if kind == "at_most" else number
-    return counted(journal, wanted, at_least, None if kind == "at_least" else number)
+    return check_count(journal, wanted, at_least, None if kind == "at_least" else number)
 
 
 def _for_struct(value: Any) -> Any:

@@ -8,7 +8,7 @@ from typing import Any
 
 from mockdriver.cloud import Cloud
 from mockdriver.faults.node_references import node_references, unknown_nodes
-from mockdriver.validation.mistakes import Path, path_text
+from mockdriver.validation.errors import Path, path_text
 
 _log = logging.getLogger(__name__)
 
@@ -33,7 +33,7 @@ def warn_of_unknown_nodes(rpc: str, request: Any, cloud: Cloud) -> None:
     ]
     if not references:
         return
-    if cloud.look(lambda store: any(id not in store.instances for _, id in references)):
-        nodes = cloud.look(lambda store: [instance.id for instance in store.instances])
+    if cloud.inspect(lambda store: any(id not in store.instances for _, id in references)):
+        nodes = cloud.inspect(lambda store: [instance.id for instance in store.instances])
         for path, problem in unknown_nodes(references, nodes):
             _log.warning("%s: %s: %s", rpc, path_text(path), problem)

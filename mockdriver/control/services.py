@@ -11,7 +11,7 @@ from google.protobuf.descriptor import FileDescriptor, MethodDescriptor, Service
 from google.protobuf.message import Message
 from google.protobuf.message_factory import GetMessageClass
 
-from mockdriver.cloud import Caller
+from mockdriver.cloud import CallContext
 from mockdriver.control.cloud_service import CloudService
 from mockdriver.control.decoding import decode
 from mockdriver.control.errors import NoSuchRpc, TooManyWaiting
@@ -22,7 +22,7 @@ from mockdriver.control.selectors import warn_of_unknown_nodes
 from mockdriver.control.state_service import ClockService, StateService
 from mockdriver.control.status import ERROR_KEY, status_of
 from mockdriver.control.v1 import cloud_pb2, faults_pb2, journal_pb2, state_pb2
-from mockdriver.state.world import World
+from mockdriver.state.server_state import ServerState
 
 DESCRIPTORS: Mapping[str, ServiceDescriptor] = {
     name: service
@@ -39,11 +39,11 @@ also makes each CSI call dearer: there is one more reader to tell."""
 class ControlServices:
     """All services of the control API over a world.
 
-    Their methods have the names of the RPCs, take the request and a `Caller` to wait with, and
+    Their methods have the names of the RPCs, take the request and a `CallContext` to wait with, and
     return the response, None for an empty one, or an iterator of responses for a stream.
     """
 
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: ServerState) -> None:
         self._world = world
         self._runtime = world.runtime
         self._lock = world.runtime.lock()
@@ -56,7 +56,7 @@ class ControlServices:
             "Clock": ClockService(world),
         }
 
-    def call(self, service: str, rpc: str, request: Message, caller: Caller) -> Any:
+    def call(self, service: str, rpc: str, request: Message, caller: CallContext) -> Any:
         """Make a call in this process: `call("Cloud", "Attach", AttachRequest(...), caller)`.
 
         Returns the response, or an iterator of responses. Raises the typed errors that `status`
@@ -103,7 +103,7 @@ class ControlServices:
     def _handler(self, service: str, method: MethodDescriptor) -> grpc.RpcMethodHandler[Any, Any]:
         def begin(body: bytes, context: grpc.ServicerContext) -> Any:
             request = decode(method, body)
-            return self.call(service, method.name, request, Caller(self._runtime, context))
+            return self.call(service, method.name, request, CallContext(self._runtime, context))
 
         def answer(body: bytes, context: grpc.ServicerContext) -> bytes:
             try:

@@ -10,7 +10,7 @@ import logging
 from google.protobuf.timestamp_pb2 import Timestamp
 
 import mockdriver
-from mockdriver.cloud import Caller
+from mockdriver.cloud import CallContext
 from mockdriver.control.errors import ScenarioRefused
 from mockdriver.control.export import export
 from mockdriver.control.messages import required
@@ -20,10 +20,10 @@ from mockdriver.scenario import shipped
 from mockdriver.scenario.document.source import decode, read_text
 from mockdriver.scenario.loader import loads
 from mockdriver.scenario.model import LoadedScenario
-from mockdriver.state.world import World, WorldSnapshot
-from mockdriver.validation.kinds import Id, Seconds
-from mockdriver.validation.mistakes import InvalidInput, ScenarioMistakes, not_allowed, unknown_name
-from mockdriver.validation.models import checked
+from mockdriver.state.server_state import ServerState, StateSnapshot
+from mockdriver.validation.errors import InvalidInput, ScenarioErrors, not_allowed, unknown_name
+from mockdriver.validation.field_types import Id, Seconds
+from mockdriver.validation.models import validate
 
 MAX_CLOCK_SECONDS = 100 * 365 * 86_400
 """A hundred years: records tell times, and no calendar goes beyond the year 9999."""
@@ -32,10 +32,10 @@ _CLOCK_RANGE = "a total of at most 100 years since the server started"
 
 
 class StateService:
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: ServerState) -> None:
         self._world = world
 
-    def GetServer(self, request: pb.GetServerRequest, caller: Caller) -> pb.Server:
+    def GetServer(self, request: pb.GetServerRequest, caller: CallContext) -> pb.Server:
         world = self._world
         config, endpoints = world.driver.config, world.endpoints
         return pb.Server(
@@ -50,12 +50,12 @@ class StateService:
             shipped_scenarios=shipped.names(),
         )
 
-    def GetScenario(self, request: pb.GetScenarioRequest, caller: Caller) -> pb.Scenario:
+    def GetScenario(self, request: pb.GetScenarioRequest, caller: CallContext) -> pb.Scenario:
         loaded = self._world.loaded
         return pb.Scenario(name=loaded.name, yaml=loaded.text)
 
     def LoadScenario(
-        self, request: pb.LoadScenarioRequest, caller: Caller
+        self, request: pb.LoadScenarioRequest, caller: CallContext
     ) -> pb.LoadScenarioResponse:
         if bool(request.name) == bool(request.yaml):
             given = "both" if request.name else "neither"
@@ -64,42 +64,44 @@ class StateService:
         self._world.load(loaded, caller)
         return pb.LoadScenarioResponse(name=loaded.name, warnings=self._warnings(loaded))
 
-    def ExportScenario(self, request: pb.ExportScenarioRequest, caller: Caller) -> pb.Scenario:
+    def ExportScenario(self, request: pb.ExportScenarioRequest, caller: CallContext) -> pb.Scenario:
         name = request.name or self._world.loaded.name
         return pb.Scenario(name=name, yaml=export(name, *self._world.present()))
 
-    def Reset(self, request: pb.ResetRequest, caller: Caller) -> None:
+    def Reset(self, request: pb.ResetRequest, caller: CallContext) -> None:
         self._world.reset(request.parts, caller)
 
-    def SaveSnapshot(self, request: pb.SaveSnapshotRequest, caller: Caller) -> pb.Snapshot:
+    def SaveSnapshot(self, request: pb.SaveSnapshotRequest, caller: CallContext) -> pb.Snapshot:
         required(request, "name")
-        checked(Id, request.name, "name")
+        validate(Id, request.name, "name")
         return self._snapshot(request.name, self._world.save(request.name))
 
-    def RestoreSnapshot(self, request: pb.RestoreSnapshotRequest, caller: Caller) -> pb.Snapshot:
+    def RestoreSnapshot(
+        self, request: pb.RestoreSnapshotRequest, caller: CallContext
+    ) -> pb.Snapshot:
         required(request, "name")
         return self._snapshot(request.name, self._world.restore(request.name, caller))
 
     def ListSnapshots(
-        self, request: pb.ListSnapshotsRequest, caller: Caller
+        self, request: pb.ListSnapshotsRequest, caller: CallContext
     ) -> pb.ListSnapshotsResponse:
         kept = self._world.snapshots().items()
         return pb.ListSnapshotsResponse(
             snapshots=[self._snapshot(name, snapshot) for name, snapshot in kept]
         )
 
-    def DeleteSnapshot(self, request: pb.DeleteSnapshotRequest, caller: Caller) -> None:
+    def DeleteSnapshot(self, request: pb.DeleteSnapshotRequest, caller: CallContext) -> None:
         required(request, "name")
         self._world.delete(request.name)
 
-    def FlushLog(self, request: pb.FlushLogRequest, caller: Caller) -> None:
+    def FlushLog(self, request: pb.FlushLogRequest, caller: CallContext) -> None:
         for handler in logging.getLogger().handlers:
             handler.flush()
 
-    def RestartDriver(self, request: pb.RestartDriverRequest, caller: Caller) -> None:
+    def RestartDriver(self, request: pb.RestartDriverRequest, caller: CallContext) -> None:
         self._world.restart_driver(caller)
 
-    def _snapshot(self, name: str, snapshot: WorldSnapshot) -> pb.Snapshot:
+    def _snapshot(self, name: str, snapshot: StateSnapshot) -> pb.Snapshot:
         taken = _timestamp(self._world.runtime.epoch_seconds + snapshot.taken_seconds)
         return pb.Snapshot(name=name, taken=taken)
 
@@ -107,7 +109,7 @@ class StateService:
         """Return what is allowed but perhaps not meant; the nodes of sockets stay what they are."""
         config, endpoints = self._world.driver.config, self._world.endpoints
         served = [endpoints.node_id, *endpoints.nodes, *self._world.agents.nodes]
-        instances = self._world.cloud.look(lambda store: {item.id for item in store.instances})
+        instances = self._world.cloud.inspect(lambda store: {item.id for item in store.instances})
         return [
             *map(str, loaded.warnings),
             *config.capabilities.broken_invariants(),
@@ -122,25 +124,25 @@ class StateService:
 class ClockService:
     """The clock that transitions, quotas and delays go by. It never goes back."""
 
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: ServerState) -> None:
         self._runtime = world.runtime
 
-    def GetClock(self, request: pb.GetClockRequest, caller: Caller) -> pb.ClockReading:
+    def GetClock(self, request: pb.GetClockRequest, caller: CallContext) -> pb.ClockReading:
         return self._reading()
 
-    def AdvanceClock(self, request: pb.AdvanceClockRequest, caller: Caller) -> pb.ClockReading:
+    def AdvanceClock(self, request: pb.AdvanceClockRequest, caller: CallContext) -> pb.ClockReading:
         required(request, "by")
-        by_seconds = checked(Seconds, request.by, "by")
+        by_seconds = validate(Seconds, request.by, "by")
         if self._runtime.now() + by_seconds > MAX_CLOCK_SECONDS:
             raise InvalidInput(("by",), not_allowed(request.by, _CLOCK_RANGE))
         self._runtime.advance(by_seconds)
         return self._reading()
 
-    def StopClock(self, request: pb.StopClockRequest, caller: Caller) -> pb.ClockReading:
+    def StopClock(self, request: pb.StopClockRequest, caller: CallContext) -> pb.ClockReading:
         self._runtime.stop_clock()
         return self._reading()
 
-    def StartClock(self, request: pb.StartClockRequest, caller: Caller) -> pb.ClockReading:
+    def StartClock(self, request: pb.StartClockRequest, caller: CallContext) -> pb.ClockReading:
         self._runtime.start_clock()
         return self._reading()
 
@@ -170,5 +172,5 @@ def _loaded(request: pb.LoadScenarioRequest) -> LoadedScenario:
             raise InvalidInput(("name",), unknown_name("built-in scenario", request.name, known))
         path, file = shipped.shipped_file(request.name)
         return loads(read_text(path, file), file)
-    except ScenarioMistakes as mistakes:
+    except ScenarioErrors as mistakes:
         raise ScenarioRefused(str(mistakes)) from None

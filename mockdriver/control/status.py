@@ -13,8 +13,8 @@ from mockdriver.control import errors
 from mockdriver.driver import status
 from mockdriver.faults import errors as faults
 from mockdriver.journal import waiting as journal
-from mockdriver.state.world import SnapshotNotFound, TooManySnapshots, VolumesMounted
-from mockdriver.validation.mistakes import InvalidInput
+from mockdriver.state.server_state import SnapshotNotFound, TooManySnapshots, VolumesMounted
+from mockdriver.validation.errors import InvalidInput
 
 Code = grpc.StatusCode
 
@@ -54,7 +54,7 @@ def status_of(error: Exception, rpc: str) -> tuple[grpc.StatusCode, str, str]:
     code = CODES.get(type(error))
     name = type(error).__name__
     if code is not None:
-        return code, name, status.cut(f"{name}: {error}")
+        return code, name, status.truncate(f"{name}: {error}")
     _log.error("%s failed with an unexpected error", rpc, exc_info=error)
     message = f"InternalError: {rpc} failed unexpectedly; see the server log"
     return Code.INTERNAL, "InternalError", message

@@ -27,11 +27,11 @@ from starlette.responses import (
 from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
-from mockdriver.cloud import Caller
+from mockdriver.cloud import CallContext
 from mockdriver.control.services import ControlServices
-from mockdriver.dashboard.gateway import HTTP_STATUS, Call, Gateway, Refusal, not_allowed, plain
+from mockdriver.dashboard.gateway import HTTP_STATUS, Call, Gateway, Refusal, not_allowed, to_dict
 from mockdriver.runtime import Runtime
-from mockdriver.web.addresses import HttpMistake, listen
+from mockdriver.web.addresses import HttpError, listen
 from mockdriver.web.guard import LOGIN_PATH, Guard, Token
 from mockdriver.web.http_server import HttpServer
 
@@ -65,16 +65,16 @@ _Answer = TypeVar("_Answer")
 def make_page(
     control: ControlServices, runtime: Runtime, address: str, token: str | None
 ) -> HttpServer:
-    """Return a page that listens; raises HttpMistake."""
+    """Return a page that listens; raises HttpError."""
     if token is not None and len(token) < MIN_TOKEN_CHARACTERS:
-        raise HttpMistake(
+        raise HttpError(
             f"{TOKEN_OPTION}: must have at least {MIN_TOKEN_CHARACTERS} characters, "
             f"got {len(token)}; generate one with `openssl rand -hex 16`"
         )
     bound = listen(OPTION, address)
     if not bound.is_loopback and token is None:
         bound.socket.close()
-        raise HttpMistake(
+        raise HttpError(
             f"{OPTION} {address!r}: a non-loopback address requires authentication; "
             f"set {TOKEN_OPTION} or MOCKDRIVER_DASHBOARD_TOKEN, or choose 127.0.0.1"
         )
@@ -151,7 +151,7 @@ class Page:
         """Yield what a stream answers, collected for a moment. It never waits for its reader."""
         answers: deque[Message] = deque(maxlen=MAX_BEHIND)
         put = taken = silent = 0
-        caller = Caller(self._runtime)
+        caller = CallContext(self._runtime)
 
         def read() -> None:
             nonlocal put
@@ -170,15 +170,15 @@ class Page:
                 if batch:
                     skipped = max(0, so_far - taken - len(batch))
                     taken += skipped + len(batch)
-                    data = {"answers": [plain(answer) for answer in batch], "skipped": skipped}
+                    data = {"answers": [to_dict(answer) for answer in batch], "skipped": skipped}
                     yield f"data: {json.dumps(data)}\n\n"
                 elif silent % ALIVE_LOOKS == 0:
                     yield ": alive\n\n"
             await reading
         except Refusal as refusal:
-            yield f"event: refused\ndata: {json.dumps(refusal.plain())}\n\n"
+            yield f"event: refused\ndata: {json.dumps(refusal.to_dict())}\n\n"
         finally:
-            caller.leave()
+            caller.cancel()
 
     async def _answer(self, request: Request, item: object) -> dict[str, Any]:
         try:
@@ -190,21 +190,21 @@ class Page:
                 raise not_allowed("a batch cannot contain a streaming RPC")
             return {"answer": await self._make(request, call)}
         except Refusal as refusal:
-            return {"error": refusal.plain()}
+            return {"error": refusal.to_dict()}
 
     def _read(self, request: Request, body: object) -> Call:
         return self._gateway.read(request.path_params["service"], request.path_params["rpc"], body)
 
     async def _make(self, request: Request, call: Call) -> dict[str, Any]:
         """Make a call, which leaves when the browser hangs up."""
-        caller = Caller(self._runtime)
+        caller = CallContext(self._runtime)
         making = _on_thread(partial(self._gateway.make, call, caller))
         hanging_up: asyncio.Future[Any] = asyncio.ensure_future(_disconnection(request))
         try:
             await asyncio.wait((making, hanging_up), return_when=asyncio.FIRST_COMPLETED)
         finally:
             hanging_up.cancel()
-            caller.leave()
+            caller.cancel()
         return await making
 
 
@@ -248,7 +248,7 @@ async def _read_json(request: Request) -> object:
 async def _answer_refusal(request: Request, error: Exception) -> Response:
     assert isinstance(error, Refusal)
     return JSONResponse(
-        error.plain(), status_code=HTTP_STATUS.get(error.code, 500), headers=NO_STORE
+        error.to_dict(), status_code=HTTP_STATUS.get(error.code, 500), headers=NO_STORE
     )
 
 

@@ -12,7 +12,7 @@ from google.protobuf import json_format, message_factory
 from google.protobuf.descriptor import MethodDescriptor
 from google.protobuf.message import Message
 
-from mockdriver.cloud import Caller
+from mockdriver.cloud import CallContext
 from mockdriver.cloud.errors import quoted
 from mockdriver.control.services import DESCRIPTORS, ControlServices
 from mockdriver.control.status import status_of
@@ -44,7 +44,7 @@ class Refusal(Exception):
         self.code, self.error, self.message = code, error, message
         super().__init__(message)
 
-    def plain(self) -> dict[str, str]:
+    def to_dict(self) -> dict[str, str]:
         return {"code": self.code.name, "error": self.error, "message": self.message}
 
 
@@ -87,17 +87,17 @@ class Gateway:
             raise not_allowed("the body is nested too deeply") from None
         return Call(method, request)
 
-    def make(self, call: Call, caller: Caller) -> dict[str, Any]:
+    def make(self, call: Call, caller: CallContext) -> dict[str, Any]:
         """Make a call that is no stream, and return its answer as plain data; raises Refusal."""
         with _refusing(call):
-            return plain(self._begin(call, caller))
+            return to_dict(self._begin(call, caller))
 
-    def stream(self, call: Call, caller: Caller) -> Iterator[Message]:
+    def stream(self, call: Call, caller: CallContext) -> Iterator[Message]:
         """Make a call that is a stream, and yield its answers; raises Refusal."""
         with _refusing(call):
             yield from self._begin(call, caller)
 
-    def _begin(self, call: Call, caller: Caller) -> Any:
+    def _begin(self, call: Call, caller: CallContext) -> Any:
         service = call.method.containing_service.name
         return self._control.call(service, call.method.name, call.request, caller)
 
@@ -110,7 +110,7 @@ def _refusing(call: Call) -> Iterator[None]:
         raise Refusal(*status_of(error, call.method.name)) from error
 
 
-def plain(message: Message) -> dict[str, Any]:
+def to_dict(message: Message) -> dict[str, Any]:
     """Return a message as JSON has it, with fields named as in the proto and with zeros."""
     return json_format.MessageToDict(
         message,

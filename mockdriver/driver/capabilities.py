@@ -82,27 +82,27 @@ _NEEDED = (
 """A capability, one that it needs, and what follows without that, or who says so."""
 
 
-class CapabilityMistake(ValueError):
+class CapabilityError(ValueError):
     """A capability was named that does not exist, is ambiguous, or cannot be had."""
 
 
 def parse_switch(text: str) -> tuple[Capability, bool]:
-    """Read `[service.]NAME=on|off`; raises CapabilityMistake.
+    """Read `[service.]NAME=on|off`; raises CapabilityError.
 
     The service may be left out where the name is unique among all of CSI's capabilities.
     """
     name, _, value = text.partition("=")
     if value not in ("on", "off"):
-        raise CapabilityMistake(f"{text}: expected [service.]NAME=on|off")
+        raise CapabilityError(f"{text}: expected [service.]NAME=on|off")
     service, dot, short = name.rpartition(".")
     matches = [item for item in ALL if item.name == short and (not dot or item.service == service)]
     if len(matches) > 1:
-        raise CapabilityMistake(
+        raise CapabilityError(
             f"{name}: the name is ambiguous; use one of: {', '.join(map(str, matches))}"
         )
     if not matches:
         known = ", ".join(map(str, ALL))
-        raise CapabilityMistake(f"{name}: unknown capability; expected one of: {known}")
+        raise CapabilityError(f"{name}: unknown capability; expected one of: {known}")
     return matches[0], value == "on"
 
 

@@ -16,7 +16,7 @@ from mockdriver.cloud.resources import GIB, NO_TAGS
 from mockdriver.driver.capabilities import VOLUME_ACCESSIBILITY_CONSTRAINTS, Capabilities
 from mockdriver.driver.cloud_client import CloudClient
 from mockdriver.driver.errors import NodeStopped
-from mockdriver.driver.in_flight import RpcCaller
+from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.mounts.contents import Contents
 from mockdriver.driver.mounts.directory_targets import DirectoryTargets
 from mockdriver.driver.mounts.mount_table import MountTables
@@ -27,7 +27,7 @@ from mockdriver.runtime import Runtime
 from mockdriver.scenario.codec import record
 from mockdriver.scenario.driver_model import DEFAULT_MUTABLE_PARAMETERS, DEFAULT_NAME
 from mockdriver.scenario.provider_model import provider
-from mockdriver.validation.kinds import MAX_CSI_BYTES
+from mockdriver.validation.field_types import MAX_CSI_BYTES
 
 _zone_topology = lru_cache(maxsize=256)(TopologyKeys.of_zone)
 """Protobuf maps are slow to build and zones are few. Callers must not modify the result."""
@@ -103,7 +103,7 @@ class DriverContext:
 
     def require_running(self, node_id: str | None) -> None:
         """Raise NodeStopped if the node's instance is stopped."""
-        instance = self.cloud.look(lambda store: store.instances.get(node_id or ""))
+        instance = self.cloud.inspect(lambda store: store.instances.get(node_id or ""))
         if instance is not None and instance.state is InstanceState.STOPPED:
             raise NodeStopped(
                 f"the node plugin is down because instance {quoted(instance.id)} is stopped"
@@ -111,9 +111,9 @@ class DriverContext:
 
     def size_of(self, disk_id: str) -> int:
         """Return a disk's size in bytes, without a cloud API call."""
-        return self.cloud.look(lambda store: store.disks[disk_id].size_bytes)
+        return self.cloud.inspect(lambda store: store.disks[disk_id].size_bytes)
 
-    def describe_volume(self, volume_id: str, caller: RpcCaller) -> DiskDescription:
+    def describe_volume(self, volume_id: str, caller: RpcContext) -> DiskDescription:
         """Describe a disk that is a volume; a boot disk is none. Raises DiskNotFound."""
         api = self.cloud.api
         description = self.client.call(api.describe_disk, volume_id, caller=caller)

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from mockdriver.cloud.store import Store
 from mockdriver.driver.errors import InvalidField
-from mockdriver.validation.mistakes import not_among
+from mockdriver.validation.errors import unknown_name_error
 
 MIN_REGIONAL_ZONES = 2
 
@@ -23,6 +23,6 @@ def choose(store: Store, parameters: Mapping[str, str]) -> tuple[str | None, int
     if name is None or not store.disk_types:
         return None, replicas
     if name not in store.disk_types:
-        problem = not_among("disk type", name, [type_.name for type_ in store.disk_types])
+        problem = unknown_name_error("disk type", name, [type_.name for type_ in store.disk_types])
         raise InvalidField(f"parameters[{region.disk_type_parameter}]", str(problem))
     return name, max(replicas, store.disk_types[name].replicas)

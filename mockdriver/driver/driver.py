@@ -6,9 +6,8 @@ from collections.abc import Mapping
 from contextlib import suppress
 from enum import StrEnum
 
-from mockdriver.cloud import Caller, Cloud
+from mockdriver.cloud import CallContext, Cloud
 from mockdriver.cloud.errors import CallerGone
-from mockdriver.driver.calls import Calls, EndProcess, Handlers
 from mockdriver.driver.co_rules.checker import RuleChecker
 from mockdriver.driver.context import DriverConfig, DriverContext
 from mockdriver.driver.controller import ControllerService
@@ -17,6 +16,7 @@ from mockdriver.driver.identity import IdentityService
 from mockdriver.driver.mounts.mount_table import MountTables
 from mockdriver.driver.new_volumes import NAME_TAG
 from mockdriver.driver.node import NodeService
+from mockdriver.driver.pipeline import EndProcess, Handlers, RpcPipeline
 from mockdriver.driver.snapshot_metadata import SnapshotMetadataService
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.journal import Journal
@@ -56,7 +56,7 @@ class Driver(DriverContext):
         self.faults = FaultEngine(runtime) if faults is None else faults
         super().__init__(config, cloud, runtime, self.faults, mounts or MountTables(runtime))
         self.rules = RuleChecker(self, runtime, journal)
-        self._calls = Calls(
+        self._calls = RpcPipeline(
             runtime, journal, config, self.faults, end_process, self.rules, self.require_running
         )
         self._identity = self._calls.handlers("Identity", IdentityService(self), None)
@@ -67,7 +67,7 @@ class Driver(DriverContext):
         )
         self._nodes: dict[str | None, Handlers] = {}
 
-    def stop(self, caller: Caller) -> None:
+    def stop(self, caller: CallContext) -> None:
         """Take no more calls, end those that wait with UNAVAILABLE, and wait until all have ended.
 
         If `caller` leaves meanwhile, that is not waited for.
@@ -76,7 +76,7 @@ class Driver(DriverContext):
             self._calls.stop(caller)
 
     def topology_of(self, instance_id: str) -> Mapping[str, str]:
-        instance = self.cloud.look(lambda store: store.instances[instance_id])
+        instance = self.cloud.inspect(lambda store: store.instances[instance_id])
         return self.topology_of_zone(instance.zone)
 
     def topology_of_zone(self, zone: str) -> Mapping[str, str]:
@@ -84,7 +84,7 @@ class Driver(DriverContext):
 
     def id_of_volume(self, name: str, node_id: str | None = None) -> str:
         """Return the id of the volume that CreateVolume made, or would make next, for a name."""
-        present = self.cloud.look(lambda store: store.disks_tagged((NAME_TAG, name)))
+        present = self.cloud.inspect(lambda store: store.disks_tagged((NAME_TAG, name)))
         if present:
             return present[0].id
         with self.cloud.core as store:
@@ -107,7 +107,7 @@ class Driver(DriverContext):
         handlers = self._nodes.get(node_id)
         if handlers is None:
             handlers = self._calls.handlers("Node", NodeService(self, node_id), node_id)
-            if node_id is not None and self.cloud.look(lambda store: node_id in store.instances):
+            if node_id is not None and self.cloud.inspect(lambda store: node_id in store.instances):
                 # Of two calls that come first at the same time, both have the same handlers.
                 handlers = self._nodes.setdefault(node_id, handlers)
         return handlers

@@ -12,10 +12,10 @@ from typing import Any, TypeVar
 from mockdriver.cloud import errors
 from mockdriver.cloud.errors import CallerGone, CloudError
 from mockdriver.driver.errors import DriverError
-from mockdriver.driver.in_flight import RpcCaller
+from mockdriver.driver.in_flight import RpcContext
 from mockdriver.faults.engine import ActingFault
 from mockdriver.faults.errors import InjectedFailure, ProcessEnds
-from mockdriver.faults.fault_model import Does
+from mockdriver.faults.fault_model import ActionKind
 from mockdriver.faults.field_paths import overridden
 from mockdriver.faults.matching import failure
 from mockdriver.validation.status_codes import OK
@@ -23,31 +23,31 @@ from mockdriver.validation.status_codes import OK
 _Reply = TypeVar("_Reply")
 
 
-def _code(acting: ActingFault, reply: Any, caller: RpcCaller) -> Any:
+def _code(acting: ActingFault, reply: Any, caller: RpcContext) -> Any:
     if acting.fault.code == OK:
         return type(reply)()
     raise failure(acting.fault)
 
 
-def _reply(acting: ActingFault, reply: Any, caller: RpcCaller) -> Any:
+def _reply(acting: ActingFault, reply: Any, caller: RpcContext) -> Any:
     return overridden(reply, acting.fault.reply)
 
 
-def _no_answer(acting: ActingFault, reply: Any, caller: RpcCaller) -> Any:
-    acting.never_answer(caller)
+def _no_answer(acting: ActingFault, reply: Any, caller: RpcContext) -> Any:
+    acting.hang(caller)
 
 
-def _exit(acting: ActingFault, reply: Any, caller: RpcCaller) -> Any:
+def _exit(acting: ActingFault, reply: Any, caller: RpcContext) -> Any:
     raise ProcessEnds(acting.fault.name or "", acting.fault.exit or 0)
 
 
-def _error(acting: ActingFault, reply: Any, caller: RpcCaller) -> Any:
+def _error(acting: ActingFault, reply: Any, caller: RpcContext) -> Any:
     kind: type[CloudError] = getattr(errors, acting.fault.error or "")
     # Made without its fields, which only the cloud knows; nobody who is refused looks at them.
     raise kind.__new__(kind, f"{kind.__name__} injected by fault {acting.fault.name}")
 
 
-ANSWERS: dict[str, Callable[[ActingFault, Any, RpcCaller], Any]] = {
+ANSWERS: dict[str, Callable[[ActingFault, Any, RpcContext], Any]] = {
     "code": _code,
     "reply": _reply,
     "no_answer": _no_answer,
@@ -61,7 +61,7 @@ A function gets the real reply, or an empty one, and returns what the call is an
 
 
 def act(
-    acting: ActingFault, work: Callable[[], _Reply], reply: _Reply, caller: RpcCaller
+    acting: ActingFault, work: Callable[[], _Reply], reply: _Reply, caller: RpcContext
 ) -> _Reply:
     """Do what a fault says before the work, or after it and whether or not it was refused.
 
@@ -71,7 +71,7 @@ def act(
     if fault.name not in entry.faults:  # one that acts twice stands there once
         entry.faults = (*entry.faults, fault.name or "")
     if fault.acts_after:
-        if fault.given(Does.WAIT) or fault.no_answer or fault.error == "Throttled":
+        if fault.actions(ActionKind.WAIT) or fault.no_answer or fault.error == "Throttled":
             caller.reserve()
         try:
             reply = work()
@@ -80,7 +80,7 @@ def act(
         except (CloudError, DriverError, InjectedFailure) as error:
             refusal = error
     acting.wait(caller, entry.sequence)
-    keys = fault.given(Does.ANSWER)
+    keys = fault.actions(ActionKind.ANSWER)
     if refusal is not None and keys in ((), ("reply",)):  # a refusal has no fields
         raise refusal
     if keys:

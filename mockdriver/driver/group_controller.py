@@ -10,7 +10,7 @@ from mockdriver.cloud.errors import DiskSnapshotNotFound, quoted
 from mockdriver.driver import snapshots
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.errors import IncompatibleRepeat, InvalidField
-from mockdriver.driver.in_flight import RpcCaller
+from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.new_volumes import PARAMETERS_TAG, text_of
 from mockdriver.driver.snapshots import GROUP_NAME_TAG, GROUP_TAG
 
@@ -21,14 +21,14 @@ class GroupControllerService:
         self._ask, self._api = context.client.call, context.cloud.api
 
     def GroupControllerGetCapabilities(
-        self, request: csi_pb2.GroupControllerGetCapabilitiesRequest, caller: RpcCaller
+        self, request: csi_pb2.GroupControllerGetCapabilitiesRequest, caller: RpcContext
     ) -> csi_pb2.GroupControllerGetCapabilitiesResponse:
         return self._context.config.capabilities.advertised(
             "group_controller", csi_pb2.GroupControllerGetCapabilitiesResponse()
         )
 
     def CreateVolumeGroupSnapshot(
-        self, request: csi_pb2.CreateVolumeGroupSnapshotRequest, caller: RpcCaller
+        self, request: csi_pb2.CreateVolumeGroupSnapshotRequest, caller: RpcContext
     ) -> csi_pb2.CreateVolumeGroupSnapshotResponse:
         """Take the snapshots in one step, or answer with those that this name has taken before."""
         volume_ids, parameters = list(request.source_volume_ids), text_of(request.parameters)
@@ -50,7 +50,7 @@ class GroupControllerService:
         return csi_pb2.CreateVolumeGroupSnapshotResponse(group_snapshot=self._message(found))
 
     def DeleteVolumeGroupSnapshot(
-        self, request: csi_pb2.DeleteVolumeGroupSnapshotRequest, caller: RpcCaller
+        self, request: csi_pb2.DeleteVolumeGroupSnapshotRequest, caller: RpcContext
     ) -> csi_pb2.DeleteVolumeGroupSnapshotResponse:
         found = self._find(request, caller)
         if found:
@@ -58,7 +58,7 @@ class GroupControllerService:
         return csi_pb2.DeleteVolumeGroupSnapshotResponse()
 
     def GetVolumeGroupSnapshot(
-        self, request: csi_pb2.GetVolumeGroupSnapshotRequest, caller: RpcCaller
+        self, request: csi_pb2.GetVolumeGroupSnapshotRequest, caller: RpcContext
     ) -> csi_pb2.GetVolumeGroupSnapshotResponse:
         found = self._find(request, caller)
         if not found:
@@ -68,7 +68,7 @@ class GroupControllerService:
     def _find(
         self,
         request: csi_pb2.DeleteVolumeGroupSnapshotRequest | csi_pb2.GetVolumeGroupSnapshotRequest,
-        caller: RpcCaller,
+        caller: RpcContext,
     ) -> list[DiskSnapshot]:
         """Return the snapshots of a group; raises InvalidField if the request names others."""
         group = request.group_snapshot_id

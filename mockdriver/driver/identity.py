@@ -6,7 +6,7 @@ from google.protobuf import wrappers_pb2
 
 from csi_spec import csi_pb2
 from mockdriver.driver.context import DriverContext
-from mockdriver.driver.in_flight import RpcCaller
+from mockdriver.driver.in_flight import RpcContext
 
 
 class IdentityService:
@@ -14,19 +14,19 @@ class IdentityService:
         self._config = context.config
 
     def GetPluginInfo(
-        self, request: csi_pb2.GetPluginInfoRequest, caller: RpcCaller
+        self, request: csi_pb2.GetPluginInfoRequest, caller: RpcContext
     ) -> csi_pb2.GetPluginInfoResponse:
         return csi_pb2.GetPluginInfoResponse(
             name=self._config.name, vendor_version=self._config.vendor_version
         )
 
     def GetPluginCapabilities(
-        self, request: csi_pb2.GetPluginCapabilitiesRequest, caller: RpcCaller
+        self, request: csi_pb2.GetPluginCapabilitiesRequest, caller: RpcContext
     ) -> csi_pb2.GetPluginCapabilitiesResponse:
         return self._config.capabilities.advertised(
             "plugin", csi_pb2.GetPluginCapabilitiesResponse()
         )
 
-    def Probe(self, request: csi_pb2.ProbeRequest, caller: RpcCaller) -> csi_pb2.ProbeResponse:
+    def Probe(self, request: csi_pb2.ProbeRequest, caller: RpcContext) -> csi_pb2.ProbeResponse:
         """Answer that the plugin is ready: it serves nothing before it is (CSI spec, Probe)."""
         return csi_pb2.ProbeResponse(ready=wrappers_pb2.BoolValue(value=True))

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import NamedTuple
 
-from mockdriver.cloud import Caller
+from mockdriver.cloud import CallContext
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.errors import OperationPending, TooManyWaiting
 from mockdriver.driver.mounts.targets import Targets
@@ -28,10 +28,10 @@ class WaitingCalls:
 
     def __init__(self, runtime: Runtime) -> None:
         self._lock = runtime.lock()
-        self.callers: set[Caller] = set()
+        self.callers: set[CallContext] = set()
         self._refused = 0
 
-    def add(self, caller: Caller) -> None:
+    def add(self, caller: CallContext) -> None:
         """Give a caller a place; raises TooManyWaiting."""
         with self._lock:
             if len(self.callers) < MAX_WAITING:
@@ -44,7 +44,7 @@ class WaitingCalls:
             f"{MAX_WAITING} calls are already blocked on the cloud or on faults; try again later"
         )
 
-    def remove(self, caller: Caller) -> None:
+    def remove(self, caller: CallContext) -> None:
         with self._lock:
             self.callers.discard(caller)
             # Not at the first free place, which the next one takes at once.
@@ -53,7 +53,7 @@ class WaitingCalls:
                 self._refused = 0
 
 
-class RpcCaller(Caller):
+class RpcContext(CallContext):
     """The caller of a CSI call. What the call causes is recorded in its `entry` of the journal."""
 
     entry: Entry
@@ -71,10 +71,10 @@ class RpcCaller(Caller):
     serves_others = False
     """Whether the current cloud call must finish even if the peer leaves."""
 
-    def begin_to_wait(self) -> None:
+    def watch_peer(self) -> None:
         if not self.is_batched:
             self.waiting.add(self)
-        super().begin_to_wait()
+        super().watch_peer()
 
     def sleep_until(self, moment_seconds: float) -> None:
         if self.serves_others:

@@ -9,7 +9,7 @@ from csi_spec import csi_pb2
 from mockdriver.cloud import Attachment, AttachmentState, Disk
 from mockdriver.cloud.errors import DiskNotFound, quoted
 from mockdriver.cloud.resources import size_text
-from mockdriver.driver import access, health, inline_volumes, new_volumes, node_info, recent_writes
+from mockdriver.driver import access, health, inline_volumes, new_volumes, volume_limits
 from mockdriver.driver.capabilities import (
     EXPAND_VOLUME,
     NODE_INFO_FROM_CONTROLLER,
@@ -17,6 +17,7 @@ from mockdriver.driver.capabilities import (
     PUBLISH_UNPUBLISH_VOLUME,
     STAGE_UNSTAGE_VOLUME,
 )
+from mockdriver.driver.cloud_client import recent_writes
 from mockdriver.driver.context import DriverContext, NodeInfoReply
 from mockdriver.driver.errors import (
     CapacityOutOfRange,
@@ -25,10 +26,10 @@ from mockdriver.driver.errors import (
     NotAtPath,
     NotUsable,
 )
-from mockdriver.driver.in_flight import RpcCaller
+from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.mounts import safe_path
 from mockdriver.driver.mounts.mount_table import MountTable, Published
-from mockdriver.driver.mounts.targets import Target, Targets, Use
+from mockdriver.driver.mounts.targets import Target, Targets, VolumeAccess
 
 MISLEADING_ZONE = "misleading-zone"
 MISLEADING_LIMIT = 1
@@ -51,12 +52,12 @@ class NodeService:
             self._table = context.mounts.of_node(node_id)
 
     def NodeGetCapabilities(
-        self, request: csi_pb2.NodeGetCapabilitiesRequest, caller: RpcCaller
+        self, request: csi_pb2.NodeGetCapabilitiesRequest, caller: RpcContext
     ) -> csi_pb2.NodeGetCapabilitiesResponse:
         return self._capabilities.advertised("node", csi_pb2.NodeGetCapabilitiesResponse())
 
     def NodeGetInfo(
-        self, request: csi_pb2.NodeGetInfoRequest, caller: RpcCaller
+        self, request: csi_pb2.NodeGetInfoRequest, caller: RpcContext
     ) -> csi_pb2.NodeGetInfoResponse:
         """Answer with the node's identity, and with topology and limit in the plain flow.
 
@@ -82,12 +83,12 @@ class NodeService:
             description = client.describe_instance(node_id, caller)
             instance = description.instance
             type_ = client.type_of(instance, caller)
-            limit = node_info.plain_flow(recent_writes.apply(writes, description), type_)
+            limit = volume_limits.node_side_limit(recent_writes.apply(writes, description), type_)
         else:
             # Instance metadata gives the zone and type, and the driver ships a table of types.
-            instance = cloud.look(lambda store: store.instances[node_id])
-            type_ = cloud.look(lambda store: store.type_of(instance))
-            limit = node_info.guessed_limit(type_)
+            instance = cloud.inspect(lambda store: store.instances[node_id])
+            type_ = cloud.inspect(lambda store: store.type_of(instance))
+            limit = volume_limits.guessed_limit(type_)
         return csi_pb2.NodeGetInfoResponse(
             node_id=self._node_id,
             max_volumes_per_node=limit,
@@ -95,10 +96,10 @@ class NodeService:
         )
 
     def NodeStageVolume(
-        self, request: csi_pb2.NodeStageVolumeRequest, caller: RpcCaller
+        self, request: csi_pb2.NodeStageVolumeRequest, caller: RpcContext
     ) -> csi_pb2.NodeStageVolumeResponse:
         """Record that a volume is staged. Nothing is mounted at the staging path."""
-        path = safe_path.checked("staging_target_path", request.staging_target_path)
+        path = safe_path.validate("staging_target_path", request.staging_target_path)
         self._refuse_modes(request.volume_capability)
         disk = self._disk(request.volume_id)
         use, key = self._use(disk, request.volume_capability), (request.volume_id, path)
@@ -119,10 +120,10 @@ class NodeService:
         return csi_pb2.NodeStageVolumeResponse()
 
     def NodeUnstageVolume(
-        self, request: csi_pb2.NodeUnstageVolumeRequest, caller: RpcCaller
+        self, request: csi_pb2.NodeUnstageVolumeRequest, caller: RpcContext
     ) -> csi_pb2.NodeUnstageVolumeResponse:
         """Forget that a volume is staged; one that is not staged is unstaged already."""
-        path = safe_path.checked("staging_target_path", request.staging_target_path)
+        path = safe_path.validate("staging_target_path", request.staging_target_path)
         table = self._mounts()
         with table.lock:
             if (request.volume_id, path) in table.staged:
@@ -132,13 +133,13 @@ class NodeService:
         return csi_pb2.NodeUnstageVolumeResponse()
 
     def NodePublishVolume(
-        self, request: csi_pb2.NodePublishVolumeRequest, caller: RpcCaller
+        self, request: csi_pb2.NodePublishVolumeRequest, caller: RpcContext
     ) -> csi_pb2.NodePublishVolumeResponse:
         """Make the volume appear at the target path. A repeat restores a target that is gone."""
-        path = safe_path.checked("target_path", request.target_path)
+        path = safe_path.validate("target_path", request.target_path)
         staging = request.staging_target_path
         if staging:
-            staging = safe_path.checked("staging_target_path", staging)
+            staging = safe_path.validate("staging_target_path", staging)
         self._refuse_modes(request.volume_capability)
         disk, use = self._requested(request)
         table, targets = self._mounts(), self._targets(caller)
@@ -160,10 +161,10 @@ class NodeService:
         return csi_pb2.NodePublishVolumeResponse()
 
     def NodeUnpublishVolume(
-        self, request: csi_pb2.NodeUnpublishVolumeRequest, caller: RpcCaller
+        self, request: csi_pb2.NodeUnpublishVolumeRequest, caller: RpcContext
     ) -> csi_pb2.NodeUnpublishVolumeResponse:
         """Remove this volume's target, even if an earlier process created it."""
-        path = safe_path.checked("target_path", request.target_path)
+        path = safe_path.validate("target_path", request.target_path)
         table, targets = self._mounts(), self._targets(caller)
         with table.lock:
             present = table.published.get(path)
@@ -175,7 +176,7 @@ class NodeService:
         return csi_pb2.NodeUnpublishVolumeResponse()
 
     def NodeGetVolumeStats(
-        self, request: csi_pb2.NodeGetVolumeStatsRequest, caller: RpcCaller
+        self, request: csi_pb2.NodeGetVolumeStatsRequest, caller: RpcContext
     ) -> csi_pb2.NodeGetVolumeStatsResponse:
         """Count what the files at the path use, of the disk's size."""
         disk, path, use = self._at_path(request, caller)
@@ -186,7 +187,7 @@ class NodeService:
         return response
 
     def NodeExpandVolume(
-        self, request: csi_pb2.NodeExpandVolumeRequest, caller: RpcCaller
+        self, request: csi_pb2.NodeExpandVolumeRequest, caller: RpcContext
     ) -> csi_pb2.NodeExpandVolumeResponse:
         """Give what is at the path the size that the disk has.
 
@@ -217,12 +218,12 @@ class NodeService:
         return csi_pb2.NodeExpandVolumeResponse(capacity_bytes=disk.size_bytes)
 
     def NodeGetVolumeHealth(
-        self, request: csi_pb2.NodeGetVolumeHealthRequest, caller: RpcCaller
+        self, request: csi_pb2.NodeGetVolumeHealthRequest, caller: RpcContext
     ) -> csi_pb2.NodeGetVolumeHealthResponse:
         """Report the health of a volume that is attached to the node, staged or not."""
         for field in ("volume_publish_path", "staging_target_path"):
             if path := getattr(request, field):
-                safe_path.checked(field, path)
+                safe_path.validate(field, path)
         if self._is_inline(request.volume_id):
             disk = inline_volumes.as_disk(request.volume_id)
         else:
@@ -233,15 +234,15 @@ class NodeService:
         return csi_pb2.NodeGetVolumeHealthResponse(volume_health=volume_health)
 
     def NodeGetStorageHealth(
-        self, request: csi_pb2.NodeGetStorageHealthRequest, caller: RpcCaller
+        self, request: csi_pb2.NodeGetStorageHealthRequest, caller: RpcContext
     ) -> csi_pb2.NodeGetStorageHealthResponse:
         self._mounts()
         return health.of_storage(self._storage_health())
 
-    def _targets(self, caller: RpcCaller) -> Targets:
+    def _targets(self, caller: RpcContext) -> Targets:
         return caller.targets or self._context.targets
 
-    def _target(self, path: str, disk: Disk, use: Use) -> Target:
+    def _target(self, path: str, disk: Disk, use: VolumeAccess) -> Target:
         return self._unlisted(path, disk.id)._replace(use=use, size_bytes=disk.size_bytes)
 
     def _unlisted(self, path: str, volume_id: str) -> Target:
@@ -254,7 +255,7 @@ class NodeService:
             create_missing_directories=config.create_missing_directories,
         )
 
-    def _requested(self, request: csi_pb2.NodePublishVolumeRequest) -> tuple[Disk, Use]:
+    def _requested(self, request: csi_pb2.NodePublishVolumeRequest) -> tuple[Disk, VolumeAccess]:
         """Return the volume to publish and its use. A cloud disk is never treated as inline."""
         try:
             disk, inline = self._disk(request.volume_id), False
@@ -277,19 +278,19 @@ class NodeService:
     def _storage_health(self) -> Mapping[str, str]:
         assert self._node_id is not None
         node_id = self._node_id
-        return self._context.cloud.look(lambda store: store.instances[node_id].health)
+        return self._context.cloud.inspect(lambda store: store.instances[node_id].health)
 
     def _attachment(self, disk: Disk) -> Attachment | None:
         place = disk.id, self._node_id or ""
-        return self._context.cloud.look(lambda store: store.attachments.get(place))
+        return self._context.cloud.inspect(lambda store: store.attachments.get(place))
 
-    def _at_path(self, request: Any, caller: RpcCaller) -> tuple[Disk, str, Use]:
+    def _at_path(self, request: Any, caller: RpcContext) -> tuple[Disk, str, VolumeAccess]:
         """Return the disk of a volume, and its use at the volume_path; raises NotAtPath."""
         path = request.volume_path
         if path.startswith("/"):  # csi-sanity wants NOT_FOUND for a relative one, where nothing is
-            path = safe_path.checked("volume_path", path)
+            path = safe_path.validate("volume_path", path)
         if request.staging_target_path:
-            safe_path.checked("staging_target_path", request.staging_target_path)
+            safe_path.validate("staging_target_path", request.staging_target_path)
         table = self._mounts()
         disk = self._disk_or_inline(request.volume_id)
         with table.lock:
@@ -332,7 +333,7 @@ class NodeService:
 
     def _disk(self, volume_id: str) -> Disk:
         self._mounts()
-        disk = self._context.cloud.look(lambda store: store.disks[volume_id])
+        disk = self._context.cloud.inspect(lambda store: store.disks[volume_id])
         if disk.boot:
             raise DiskNotFound([volume_id])
         return disk
@@ -355,13 +356,13 @@ class NodeService:
             "volume_capability", [capability], self._capabilities, NODE_SINGLE_NODE_MULTI_WRITER
         )
 
-    def _use(self, disk: Disk, capability: csi_pb2.VolumeCapability) -> Use:
+    def _use(self, disk: Disk, capability: csi_pb2.VolumeCapability) -> VolumeAccess:
         attachment = self._attachment(disk)
         attached_readonly = (
             attachment is not None and attachment.tags.get(access.READONLY) == "true"
         )
         capability = access.known(capability, self._capabilities)
-        return Use(
+        return VolumeAccess(
             capability=capability.SerializeToString(deterministic=True),
             access_mode=capability.access_mode.mode,
             write_protected=attached_readonly or capability.access_mode.mode in _READER_MODES,
@@ -378,7 +379,7 @@ class NodeService:
 _NO_INSTANCE = "the scenario has no instance for this Node service to run on"
 
 
-def _staged_capability(use: Use) -> csi_pb2.VolumeCapability:
+def _staged_capability(use: VolumeAccess) -> csi_pb2.VolumeCapability:
     """Drop the group, because a restarted kubelet stages again with any current pod's fsGroup."""
     capability = csi_pb2.VolumeCapability.FromString(use.capability)
     if use.mount_group:
@@ -386,7 +387,7 @@ def _staged_capability(use: Use) -> csi_pb2.VolumeCapability:
     return capability
 
 
-def _require_same(present: Published, path: str, volume_id: str, use: Use) -> None:
+def _require_same(present: Published, path: str, volume_id: str, use: VolumeAccess) -> None:
     """Reject an incompatible repeat. Contexts and secrets may differ, since tokens are renewed."""
     for field, same in (
         ("volume_id", present.volume_id == volume_id),
@@ -411,7 +412,9 @@ def _require_alone(table: MountTable, target: Target) -> None:
                 )
 
 
-def _require_expandable(request: csi_pb2.NodeExpandVolumeRequest, disk: Disk, use: Use) -> None:
+def _require_expandable(
+    request: csi_pb2.NodeExpandVolumeRequest, disk: Disk, use: VolumeAccess
+) -> None:
     """Reject a capability that the volume does not have (CSI spec, NodeExpandVolume Errors)."""
     volume, wanted = f"volume {quoted(disk.id)}", request.volume_capability
     if use.ephemeral:

@@ -15,7 +15,7 @@ from mockdriver.driver.errors import NoAccessibleZone
 def check(context: DriverContext, requirement: csi_pb2.TopologyRequirement) -> None:
     """Raise InvalidField for a requirement that is invalid or has a key that nothing reports."""
     context.topology_keys.check(
-        requirement, lambda key: context.cloud.look(lambda store: store.has_topology_key(key))
+        requirement, lambda key: context.cloud.inspect(lambda store: store.has_topology_key(key))
     )
 
 
@@ -67,10 +67,10 @@ def _zonal(
         if not extra:
             result.append(topology)
         elif zone_keys & segments.keys():
-            if context.cloud.look(partial(_are_reported, extra)):
+            if context.cloud.inspect(partial(_are_reported, extra)):
                 result.append(csi_pb2.Topology(segments=segments))
         else:
-            nodes = nodes or context.cloud.look(_node_segments)
+            nodes = nodes or context.cloud.inspect(_node_segments)
             zones = dict.fromkeys(zone for zone, reported in nodes if extra <= reported)
             result += [csi_pb2.Topology(segments={**segments, keys.zone: zone}) for zone in zones]
     return result

@@ -58,15 +58,17 @@ def _on_node(request: Any) -> InFlightKey:
 
 
 def _at_staging(request: Any) -> InFlightKey:
-    return InFlightKey("volume", request.volume_id, safe_path.normal(request.staging_target_path))
+    return InFlightKey(
+        "volume", request.volume_id, safe_path.normalize(request.staging_target_path)
+    )
 
 
 def _at_target(request: Any) -> InFlightKey:
-    return InFlightKey("volume", request.volume_id, safe_path.normal(request.target_path))
+    return InFlightKey("volume", request.volume_id, safe_path.normalize(request.target_path))
 
 
 def _at_path(request: Any) -> InFlightKey:
-    return InFlightKey("volume", request.volume_id, safe_path.normal(request.volume_path))
+    return InFlightKey("volume", request.volume_id, safe_path.normalize(request.volume_path))
 
 
 RPCS = (

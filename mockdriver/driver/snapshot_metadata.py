@@ -10,7 +10,7 @@ from mockdriver.cloud.errors import quoted
 from mockdriver.driver import snapshots
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.errors import InvalidField, NotUsable, OffsetOutOfRange
-from mockdriver.driver.in_flight import RpcCaller
+from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.mounts import blocks
 from mockdriver.driver.mounts.blocks import Extent
 
@@ -24,7 +24,7 @@ class SnapshotMetadataService:
         self._context = context
 
     def GetMetadataAllocated(
-        self, request: csi_pb2.GetMetadataAllocatedRequest, caller: RpcCaller
+        self, request: csi_pb2.GetMetadataAllocatedRequest, caller: RpcContext
     ) -> csi_pb2.GetMetadataAllocatedResponse:
         snapshot = self._snapshot(request.snapshot_id, caller)
         _check(request, snapshot)
@@ -37,7 +37,7 @@ class SnapshotMetadataService:
         )
 
     def GetMetadataDelta(
-        self, request: csi_pb2.GetMetadataDeltaRequest, caller: RpcCaller
+        self, request: csi_pb2.GetMetadataDeltaRequest, caller: RpcContext
     ) -> csi_pb2.GetMetadataDeltaResponse:
         base = self._snapshot(request.base_snapshot_id, caller)
         target = self._snapshot(request.target_snapshot_id, caller)
@@ -60,7 +60,7 @@ class SnapshotMetadataService:
         )
         return _filled(csi_pb2.GetMetadataDeltaResponse(), target, found, request.starting_offset)
 
-    def _snapshot(self, snapshot_id: str, caller: RpcCaller) -> csi_pb2.Snapshot:
+    def _snapshot(self, snapshot_id: str, caller: RpcContext) -> csi_pb2.Snapshot:
         describe = self._context.cloud.api.describe_snapshot
         snapshot = self._context.client.call(describe, snapshot_id, caller=caller)
         return snapshots.message_of(self._context, snapshot)

@@ -9,7 +9,7 @@ from mockdriver.cloud import DiskSnapshot
 from mockdriver.cloud.api import ClientToken
 from mockdriver.driver.capabilities import SNAPSHOT_ACCESSIBILITY_CONSTRAINTS
 from mockdriver.driver.context import DriverContext
-from mockdriver.driver.in_flight import RpcCaller
+from mockdriver.driver.in_flight import RpcContext
 
 NAME_TAG = "csi-snapshot-name"
 GROUP_TAG = "csi-group-snapshot"
@@ -18,7 +18,7 @@ GROUP_NAME_TAG = "csi-group-snapshot-name"
 
 
 def take(
-    context: DriverContext, volume_ids: list[str], caller: RpcCaller, **options: Any
+    context: DriverContext, volume_ids: list[str], caller: RpcContext, **options: Any
 ) -> list[DiskSnapshot]:
     """Take snapshots of volumes at one moment; raises DiskNotFound."""
     for volume_id in volume_ids:
@@ -30,7 +30,7 @@ def take(
         )
 
 
-def delete(context: DriverContext, ids: list[str], caller: RpcCaller) -> None:
+def delete(context: DriverContext, ids: list[str], caller: RpcContext) -> None:
     """Delete snapshots and their contents; raises DiskSnapshotNotFound."""
     with context.deleting(ids) as token:
         context.client.call_with_token(

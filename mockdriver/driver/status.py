@@ -101,12 +101,12 @@ def status_of(error: Exception, rpc: str, codes: Codes = CODES) -> tuple[grpc.St
         return grpc.StatusCode[error.code], str(error)
     code = codes.get(type(error))
     if code is not None:
-        return code, cut(str(error))
+        return code, truncate(str(error))
     _log.error("%s failed with an unexpected error", rpc, exc_info=error)
     return Code.INTERNAL, f"{rpc}: internal error; see the mockdriver log"
 
 
-def cut(text: str) -> str:
+def truncate(text: str) -> str:
     if len(text) <= MAX_MESSAGE_CHARACTERS:
         return text
     return f"{text[:MAX_MESSAGE_CHARACTERS]}… ({len(text)} characters)"

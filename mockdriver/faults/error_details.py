@@ -9,7 +9,7 @@ from google.protobuf.message import Message
 from google.protobuf.message_factory import GetMessageClass
 from google.rpc import error_details_pb2, status_pb2
 
-from mockdriver.validation.mistakes import InvalidInput, not_among
+from mockdriver.validation.errors import InvalidInput, unknown_name_error
 from mockdriver.validation.proto_json import fill
 
 _TYPES = {
@@ -46,7 +46,7 @@ def _message(detail: Any) -> Message:
         raise InvalidInput((), f'"@type" is required; expected one of: {", ".join(_TYPES)}')
     name = url.rpartition("/")[2]
     if name not in _TYPES:
-        raise InvalidInput((), not_among("detail type", name, _TYPES))
+        raise InvalidInput((), unknown_name_error("detail type", name, _TYPES))
     message = GetMessageClass(_TYPES[name])()
     fill(message, fields)
     return message

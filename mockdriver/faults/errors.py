@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from mockdriver.cloud.errors import quoted
-from mockdriver.validation.mistakes import plural
+from mockdriver.validation.errors import plural
 
 _SHOWN_NAMES = 20
 

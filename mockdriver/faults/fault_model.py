@@ -13,7 +13,8 @@ from pydantic import AfterValidator, BeforeValidator, Field, PositiveInt
 
 from mockdriver.faults import call_numbers
 from mockdriver.faults.targets import ERROR_NAMES, short_rpc_name
-from mockdriver.validation.kinds import (
+from mockdriver.validation.errors import not_allowed
+from mockdriver.validation.field_types import (
     ANY_NOTATION,
     INT64_MAX,
     Id,
@@ -22,7 +23,6 @@ from mockdriver.validation.kinds import (
     Seconds,
     StatusCode,
 )
-from mockdriver.validation.mistakes import not_allowed
 from mockdriver.validation.models import Model
 from mockdriver.validation.scalars import as_json, as_text
 
@@ -30,7 +30,7 @@ MAX_FAULTS = 1_000
 """A call may be compared with every fault."""
 
 
-class Does(Enum):
+class ActionKind(Enum):
     """Marks the fields that are actions. A fault has at most one ANSWER action."""
 
     WAIT = "wait"
@@ -80,23 +80,23 @@ class FaultModel(Model):
     when: Literal["before", "after"] | None = None
     """Whether the fault triggers before or after the operation runs. Default: `before`, or
     `after` if `reply` is set."""
-    code: Annotated[StatusCode | None, Does.ANSWER] = None
+    code: Annotated[StatusCode | None, ActionKind.ANSWER] = None
     """The gRPC status code to return."""
     message: str | None = None
     """The error message to return with `code`."""
     details: tuple[JsonObject, ...] = ()
     """`google.rpc` error details to return with `code`. Each needs an `@type`."""
-    error: Annotated[CloudErrorName | None, Does.ANSWER] = None
+    error: Annotated[CloudErrorName | None, ActionKind.ANSWER] = None
     """The error that the cloud API returns."""
-    delay_seconds: Annotated[Seconds, Does.WAIT] = Field(default=0.0, alias="delay")
+    delay_seconds: Annotated[Seconds, ActionKind.WAIT] = Field(default=0.0, alias="delay")
     """The latency to add, as a duration."""
-    hold: Annotated[Id | None, Does.WAIT] = None
+    hold: Annotated[Id | None, ActionKind.WAIT] = None
     """The name of a barrier at which calls block until they are released."""
-    no_answer: Annotated[bool, Does.ANSWER] = False
+    no_answer: Annotated[bool, ActionKind.ANSWER] = False
     """Whether calls hang until the client cancels them or their deadline expires."""
-    reply: Annotated[JsonObject, Does.ANSWER] = Field(default_factory=dict)
+    reply: Annotated[JsonObject, ActionKind.ANSWER] = Field(default_factory=dict)
     """Response fields to override, by path."""
-    exit: Annotated[ExitCode | None, Does.ANSWER] = None
+    exit: Annotated[ExitCode | None, ActionKind.ANSWER] = None
     """The exit code with which the driver process terminates."""
     lifetime_seconds: Seconds | None = Field(default=None, alias="lifetime")
     """The duration after which the fault is removed."""
@@ -105,15 +105,15 @@ class FaultModel(Model):
 
     @classmethod
     @cache
-    def that(cls, kind: Does) -> tuple[str, ...]:
+    def action_keys(cls, kind: ActionKind) -> tuple[str, ...]:
         """Return the keys of all actions of one kind."""
         fields = cls.model_fields.items()
         return tuple(field.alias or name for name, field in fields if kind in field.metadata)
 
-    def given(self, kind: Does) -> tuple[str, ...]:
+    def actions(self, kind: ActionKind) -> tuple[str, ...]:
         """Return the keys of this fault's actions of one kind."""
-        data = data_of(self)
-        return tuple(key for key in self.that(kind) if key in data)
+        data = fault_to_dict(self)
+        return tuple(key for key in self.action_keys(kind) if key in data)
 
     @property
     def acts_after(self) -> bool:
@@ -121,6 +121,6 @@ class FaultModel(Model):
         return self.when == "after" or (self.when is None and bool(self.reply))
 
 
-def data_of(fault: FaultModel) -> dict[str, Any]:
+def fault_to_dict(fault: FaultModel) -> dict[str, Any]:
     """Serialize a fault for a scenario file, omitting defaults."""
     return fault.model_dump(exclude_defaults=True)

@@ -24,13 +24,13 @@ from csi_spec import csi_pb2
 from mockdriver.descriptors import is_repeated
 from mockdriver.faults.pattern import Pattern
 from mockdriver.validation import proto_json
-from mockdriver.validation.keys import by_fold, fold
-from mockdriver.validation.mistakes import (
+from mockdriver.validation.errors import (
     InvalidInput,
     UnknownName,
     not_allowed,
-    not_among,
+    unknown_name_error,
 )
+from mockdriver.validation.keys import by_fold, fold
 from mockdriver.validation.scalars import as_text
 
 MAX_PATH_CHARACTERS = 1_000
@@ -106,7 +106,9 @@ Type = Descriptor | tuple[str, ...]
 def parse(text: str, of: Type) -> FieldPath:
     """Return the path that a text names in what is of a type."""
     if isinstance(of, tuple):
-        return FieldPath((text,), problem=None if text in of else not_among("field", text, of))
+        return FieldPath(
+            (text,), problem=None if text in of else unknown_name_error("field", text, of)
+        )
     path, type_, at = FieldPath(()), of, 0
     if len(text) > MAX_PATH_CHARACTERS:
         return path._replace(problem=not_allowed(text, f"at most {MAX_PATH_CHARACTERS} characters"))
@@ -120,7 +122,7 @@ def parse(text: str, of: Type) -> FieldPath:
         if field is None and oneof is not None and at == len(text):
             return path._replace(oneof=oneof, is_whole=False)
         if field is None:
-            unknown = not_among(f"{type_.name} field", name, type_.fields_by_name)
+            unknown = unknown_name_error(f"{type_.name} field", name, type_.fields_by_name)
             return path._replace(problem=unknown)
         steps, fields = (*path.steps, name), (*path.fields, field)
         is_map, is_whole = proto_json.is_map(field), is_repeated(field) or _is_object(field)
@@ -152,7 +154,7 @@ def _is_object(field: FieldDescriptor) -> bool:
     return type_ is not None and not type_.full_name.startswith("google.protobuf.")
 
 
-def plain(message: Message) -> dict[str, Any]:
+def to_dict(message: Message) -> dict[str, Any]:
     """Return a message as the JSON of protobuf has it, with the names of the .proto file."""
     return json_format.MessageToDict(message, preserving_proto_field_name=True)
 
@@ -201,7 +203,7 @@ def _canonical_text(path: FieldPath, pattern: Pattern) -> str:
     if path.oneof is not None:
         members = [field.name for field in path.oneof.fields]
         if text not in members:
-            raise InvalidInput((), not_among("value", text, members))
+            raise InvalidInput((), unknown_name_error("value", text, members))
         return text
     if not path.fields:
         return text
@@ -243,7 +245,7 @@ def redact_mount_flag(flag: str) -> str:
 
 def overridden(reply: _Message, values: Mapping[str, Any]) -> _Message:
     """Return a reply with other values at some paths, which `never_overridden` allows."""
-    data = plain(reply)
+    data = to_dict(reply)
     for text, value in values.items():
         path = parse(text, cast(Descriptor, reply.DESCRIPTOR))
         _put(data, path.steps, path.fields, _override_json(path, value))
@@ -254,7 +256,7 @@ def never_overridden(path: FieldPath, value: Any) -> Words | None:
     """Say why a value can never take the place of what is at a path."""
     if path.oneof is not None:
         known = [field.name for field in path.oneof.fields]
-        return not_among("field", path.oneof.name, known)
+        return unknown_name_error("field", path.oneof.name, known)
     if ANY in path.steps:
         return "[*] is not allowed; expected an index such as [0]"
     data: dict[str, Any] = {}

@@ -17,15 +17,15 @@ from google.protobuf.descriptor import MethodDescriptor
 
 from mockdriver.faults import error_details, field_paths
 from mockdriver.faults.errors import InjectedFailure
-from mockdriver.faults.fault_model import Does, FaultModel
+from mockdriver.faults.fault_model import ActionKind, FaultModel
 from mockdriver.faults.field_paths import FieldPath, Words
 from mockdriver.faults.pattern import Pattern
 from mockdriver.faults.targets import CLOUD_ERRORS, CLOUD_FIELDS, rpc_matcher, rpcs
-from mockdriver.validation.mistakes import (
+from mockdriver.validation.errors import (
     Path,
     Problem,
     not_allowed,
-    not_among,
+    unknown_name_error,
 )
 from mockdriver.validation.status_codes import OK, STATUS_CODES
 
@@ -66,7 +66,7 @@ def _named(
     matches = rpc_matcher(wanted) if key == "rpc" else Pattern(wanted).matches
     found = {name: item for name, item in known.items() if matches(name)}
     if not found:
-        problems.append(((key,), not_among(kind, wanted, known)))
+        problems.append(((key,), unknown_name_error(kind, wanted, known)))
     return found
 
 
@@ -101,7 +101,7 @@ def _of_field(side: str, name: str, pattern: Pattern, paths: Mapping[str, FieldP
     return Condition(name, pattern.text, pattern.matches, found)
 
 
-def calls_meant(
+def parse_conditions(
     rpc: str, service: str, request: Mapping[str, str], response: Mapping[str, str]
 ) -> tuple[list[Condition], list[Problem]]:
     """Return what messages of calls must have for somebody's question, and why none can have it.
@@ -199,7 +199,7 @@ def _needs(
     if fault.error and fault.cloud_api:
         able = [name for name in found if fault.error in CLOUD_ERRORS[name]]
         known = [error for name in found for error in CLOUD_ERRORS[name]]
-        yield ("error",), able, not_among(f"{fault.cloud_api} error", fault.error, known)
+        yield ("error",), able, unknown_name_error(f"{fault.cloud_api} error", fault.error, known)
 
 
 def _is_about_a_node(name: str) -> bool:
@@ -210,13 +210,13 @@ def _is_about_a_node(name: str) -> bool:
 
 
 def _of_actions(fault: FaultModel) -> Iterator[Problem]:
-    answers = fault.given(Does.ANSWER)
-    allowed = ", ".join(fault.that(Does.ANSWER))
+    answers = fault.actions(ActionKind.ANSWER)
+    allowed = ", ".join(fault.action_keys(ActionKind.ANSWER))
     if len(answers) > 1:
         words = f"{' and '.join(answers)} conflict; set at most one of {allowed}"
         yield (answers[1],), words
-    if not answers and not fault.given(Does.WAIT):
-        waits = ", ".join(fault.that(Does.WAIT))
+    if not answers and not fault.actions(ActionKind.WAIT):
+        waits = ", ".join(fault.action_keys(ActionKind.WAIT))
         yield (), f"the fault has no action; set one of {allowed}, {waits}"
     if fault.error and fault.rpc:
         yield ("error",), "error requires cloud_api; use code with rpc"

@@ -9,8 +9,8 @@ from collections.abc import Collection, Iterable, Iterator
 from typing import Any
 
 from mockdriver.faults.pattern import Pattern
+from mockdriver.validation.errors import Path, Problem, unknown_name_error
 from mockdriver.validation.keys import fold
-from mockdriver.validation.mistakes import Path, Problem, not_among
 
 NodeReference = tuple[Path, str]
 """A node ID or pattern, with its location."""
@@ -29,4 +29,4 @@ def node_references(selector: Any, *path: str | int) -> Iterator[NodeReference]:
 def unknown_nodes(references: Iterable[NodeReference], nodes: Collection[str]) -> Iterator[Problem]:
     for path, text in references:
         if text not in nodes and not any(map(Pattern(text).matches, nodes)):
-            yield path, not_among("node", text, nodes)
+            yield path, unknown_name_error("node", text, nodes)

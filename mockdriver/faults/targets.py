@@ -10,7 +10,7 @@ from google.protobuf.descriptor import MethodDescriptor
 from google.protobuf.message import Message
 
 from csi_spec import csi_pb2
-from mockdriver.faults.field_paths import plain
+from mockdriver.faults.field_paths import to_dict
 from mockdriver.faults.pattern import Pattern
 
 CLOUD_FIELDS: Mapping[str, tuple[str, ...]] = {
@@ -117,7 +117,7 @@ class Call:
     def fields(self, side: str) -> Mapping[str, Any]:
         """Return the request as plain data; faults look at no other side."""
         if not isinstance(self._request, Mapping):
-            self._request = plain(self._request)
+            self._request = to_dict(self._request)
         return self._request
 
 

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol
 
-from mockdriver.cloud import Caller
+from mockdriver.cloud import CallContext
 from mockdriver.cloud.errors import CallerGone
 from mockdriver.faults.errors import StateReplaced
 from mockdriver.runtime import Runtime
@@ -42,7 +42,7 @@ class Barrier(NamedTuple):
 class _Wait:
     """One call's wait; `barrier` is empty unless it is held at one."""
 
-    caller: Caller
+    caller: CallContext
     fault: BlockingFault
     barrier: str
     call_number: int
@@ -55,13 +55,13 @@ class Waiting:
         self.runtime = runtime
         self._lock = runtime.lock()
         self._waits: dict[_Wait, None] = {}
-        self._watchers: dict[Caller, None] = {}
-        self._woken: list[Caller] = []
+        self._watchers: dict[CallContext, None] = {}
+        self._woken: list[CallContext] = []
 
     @contextmanager
     def locked(self) -> Iterator[None]:
         """Have the lock; those whose waits end meanwhile are woken after it."""
-        woken: list[Caller] = []
+        woken: list[CallContext] = []
         try:
             with self._lock:
                 self._woken = woken
@@ -73,7 +73,7 @@ class Waiting:
 
     def stay(
         self,
-        caller: Caller,
+        caller: CallContext,
         fault: BlockingFault,
         until_seconds: float | None,
         barrier: str = "",
@@ -84,7 +84,7 @@ class Waiting:
         Raises CallerGone, StateReplaced.
         """
         wait = _Wait(caller, fault, barrier, call_number)
-        with caller.aside():
+        with caller.nested_wait():
             caller.prepare()
             self._enter(wait)
             try:
@@ -142,7 +142,7 @@ class Waiting:
     # ------------------------------------------------------------------ those who wait for them
 
     @contextmanager
-    def watched_by(self, caller: Caller) -> Iterator[None]:
+    def watched_by(self, caller: CallContext) -> Iterator[None]:
         """Wake `caller` whenever a call comes to a barrier or leaves, or a fault is gone."""
         with self._lock:
             self._watchers[caller] = None

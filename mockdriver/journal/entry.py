@@ -10,7 +10,7 @@ from google.protobuf.message import DecodeError, Message
 
 from mockdriver.descriptors import is_repeated
 from mockdriver.faults import field_paths
-from mockdriver.journal.redaction import plain
+from mockdriver.journal.redaction import to_redacted_dict
 
 RUNNING = "RUNNING"
 """Stands in the place of the code while a call is in flight."""
@@ -83,13 +83,13 @@ class Entry:
     def request(self) -> dict[str, Any]:
         """Return the request as plain data; bytes that are no request at all give nothing."""
         message = decoded(self.request_type, self.request_bytes)
-        data = {} if message is None else plain(message)
+        data = {} if message is None else to_redacted_dict(message)
         return {**data, "omitted_bytes": self.omitted_bytes} if self.omitted_bytes else data
 
     def response(self) -> dict[str, Any]:
         """Return the response as plain data; nothing unless the call was OK."""
         message = decoded(self.response_type, self.response_bytes)
-        return {} if message is None else plain(message)
+        return {} if message is None else to_redacted_dict(message)
 
     def fields(self, side: str) -> dict[str, Any] | None:
         """Return the `request` or the `response` as conditions see it; None if there is none."""
@@ -99,7 +99,7 @@ class Entry:
             else:
                 ok = self.code == "OK"
                 message = decoded(self.response_type, self.response_bytes) if ok else None
-            known[side] = None if message is None else field_paths.plain(message)
+            known[side] = None if message is None else field_paths.to_dict(message)
         found: dict[str, Any] | None = known[side]
         return found
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from mockdriver.journal.entry import Entry
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.journal import Journal
-from mockdriver.validation.mistakes import plural
+from mockdriver.validation.errors import plural
 
 
 @dataclass(frozen=True)
@@ -24,7 +24,7 @@ class Verdict:
     nearest: tuple[Entry, ...] = ()
 
 
-def counted(
+def check_count(
     journal: Journal, wanted: CallFilter, at_least: int = 0, at_most: int | None = None
 ) -> Verdict:
     """Judge how many calls match: so many at least, and at most if there is a most.

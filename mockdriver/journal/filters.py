@@ -6,14 +6,14 @@ from collections.abc import Callable, Iterable, Mapping
 from heapq import nlargest
 from typing import Any
 
-from mockdriver.faults.matching import Condition, calls_meant, too_large
+from mockdriver.faults.matching import Condition, parse_conditions, too_large
 from mockdriver.faults.pattern import Pattern
 from mockdriver.faults.targets import rpc_matcher
 from mockdriver.journal.entry import RUNNING, Entry, decoded
-from mockdriver.validation.mistakes import (
+from mockdriver.validation.errors import (
     not_allowed,
     quoted,
-    refuse,
+    raise_if_any,
     unknown_code,
 )
 from mockdriver.validation.status_codes import STATUS_CODES, code_name
@@ -53,14 +53,14 @@ class CallFilter:
     ) -> None:
         service = service.removeprefix("csi.v1.")
         self.code, self.after = code_name(code), after
-        of_fields, problems = calls_meant(rpc, service, request, response)
+        of_fields, problems = parse_conditions(rpc, service, request, response)
         problems += too_large(node_id=node_id, code=code, fault=fault, message=message, note=note)
         if after < 0:
             problems.append((("after",), not_allowed(after, "0 or more")))
         bare_code = self.code.removeprefix("!")
         if Pattern(bare_code).is_exact and bare_code not in ("", *STATUS_CODES, RUNNING):
             problems.append((("code",), unknown_code(bare_code, RUNNING)))
-        refuse(problems)
+        raise_if_any(problems)
         # Those that take the longest come last.
         texts: list[tuple[str, str, Callable[[Any], Iterable[str | None]]]] = [
             ("rpc", rpc, lambda call: [call.rpc]),

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 
 from google.protobuf.message import Message
 
-from mockdriver.cloud import Caller
+from mockdriver.cloud import CallContext
 from mockdriver.journal.entry import MAX_REQUEST_BYTES, Entry
 from mockdriver.journal.violations import Rule, Violations
 from mockdriver.runtime import Runtime
@@ -55,7 +55,7 @@ class Journal:
         self._forgotten = 0
         self._newest_forgotten = 0
         # Replaced, never changed: whoever wakes the followers needs no copy.
-        self._followers: tuple[Caller, ...] = ()
+        self._followers: tuple[CallContext, ...] = ()
         self._changes: deque[Entry] = deque()
         self._changes_made = 0
         self._violations: dict[Rule, Violations] = {}
@@ -101,7 +101,7 @@ class Journal:
         entry.response_bytes = response_bytes
         entry.message = message
         entry.code_number = code_number
-        followers: Sequence[Caller] = ()
+        followers: Sequence[CallContext] = ()
         with self._lock:
             entry.code = code
             self._in_flight -= 1
@@ -170,7 +170,7 @@ class Journal:
 
     @contextmanager
     def following(
-        self, caller: Caller, *, from_start: bool = True
+        self, caller: CallContext, *, from_start: bool = True
     ) -> Iterator[tuple[Iterator[Entry], Callable[[], tuple[list[Entry], int]]]]:
         """Have `caller` woken for each call that arrives or ends while the block runs.
 
@@ -198,7 +198,7 @@ class Journal:
                 if not self._followers:
                     self._changes.clear()
 
-    def _tell(self, call: Entry) -> Sequence[Caller]:
+    def _tell(self, call: Entry) -> Sequence[CallContext]:
         """Keep what followers are told, with the lock; return who has to be woken without it."""
         self._changes.append(call)
         self._changes_made += 1
@@ -221,7 +221,7 @@ class Journal:
             self._changes.popleft()
 
 
-def _wake(followers: Sequence[Caller]) -> None:
+def _wake(followers: Sequence[CallContext]) -> None:
     # Without the lock: whoever wakes up takes it first of all.
     for follower in followers:
         follower.wake()

@@ -16,7 +16,7 @@ from mockdriver.runtime import Runtime
 _log = logging.getLogger("mockdriver.journal")
 
 
-class JournalFileMistake(Exception):
+class JournalFileError(Exception):
     """The path is none that a journal can be written to; the text says why."""
 
 
@@ -24,18 +24,18 @@ class JournalFile(LineWriter):
     """Appends a line for each call to a file while its block runs.
 
     A file that is there already is continued. Where lines cannot be written, calls go on, and the
-    log says so. Raises JournalFileMistake.
+    log says so. Raises JournalFileError.
     """
 
     def __init__(self, runtime: Runtime, path: Path) -> None:
         self._path = path
         try:
             if path.exists() and not path.is_file():
-                raise JournalFileMistake(f"{str(path)!r} is not a regular file")
+                raise JournalFileError(f"{str(path)!r} is not a regular file")
             file = path.open("a+b", buffering=0)
         except (OSError, ValueError) as error:
             reason = error.strerror if isinstance(error, OSError) else str(error)
-            raise JournalFileMistake(f"cannot write to {str(path)!r}: {reason}") from None
+            raise JournalFileError(f"cannot write to {str(path)!r}: {reason}") from None
         super().__init__(runtime, file)
         # What others left without a line's end must not spoil the first line.
         size = file.seek(0, os.SEEK_END)

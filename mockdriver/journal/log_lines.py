@@ -12,7 +12,7 @@ from google.protobuf.message import Message
 
 from mockdriver.journal.entry import Entry, decoded
 from mockdriver.journal.records import json_line
-from mockdriver.journal.redaction import go_json, plain
+from mockdriver.journal.redaction import go_json, to_redacted_dict
 from mockdriver.runtime.utc import timestamp
 from mockdriver.validation.status_codes import go_name
 
@@ -102,7 +102,7 @@ def _text(type_: type[Message], body: bytes, in_go: bool, omitted_bytes: int = 0
 
 def _written(type_: type[Message], body: bytes, in_go: bool, omitted_bytes: int) -> str:
     message = decoded(type_, body)
-    data = {} if message is None else go_json(message) if in_go else plain(message)
+    data = {} if message is None else go_json(message) if in_go else to_redacted_dict(message)
     if omitted_bytes:
         data["omitted_bytes"] = omitted_bytes
     return json_line(data, _UNSAFE_IN_GO) if in_go else json_line(data)

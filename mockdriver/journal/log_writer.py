@@ -26,7 +26,7 @@ MAX_WAITING_BYTES = 32 * 1024 * 1024
 """What may wait for a reader that pauses: some 30,000 calls. Of what comes on top only the number
 is kept, since a mock that nobody reads must not grow until it is killed."""
 
-PATIENCE_SECONDS = 1.0
+TIMEOUT_SECONDS = 1.0
 """How long the end of the process waits for a reader that reads nothing."""
 
 _log = logging.getLogger("mockdriver.journal")
@@ -86,7 +86,7 @@ class LineWriter:
         while self._runs and writes != self._writes:
             writes = self._writes
             with suppress(Empty):
-                written.get(timeout=PATIENCE_SECONDS)
+                written.get(timeout=TIMEOUT_SECONDS)
                 return
 
     def close(self) -> None:

@@ -19,9 +19,9 @@ from mockdriver.faults.field_paths import (
 )
 
 
-def plain(message: Message) -> dict[str, Any]:
+def to_redacted_dict(message: Message) -> dict[str, Any]:
     """Return the message's set fields by name: enums by name, secrets stripped."""
-    return _converter(message.DESCRIPTOR, plain)(message)
+    return _converter(message.DESCRIPTOR, to_redacted_dict)(message)
 
 
 def go_json(message: Message) -> dict[str, Any]:
@@ -83,13 +83,13 @@ def _writer(field: FieldDescriptor, convert: _Convert) -> _Convert:
         return lambda value: STRIPPED
     if field.name == "mount_flags":
         one = redact_mount_flag
-    elif field.enum_type is not None and convert is plain:
+    elif field.enum_type is not None and convert is to_redacted_dict:
         names = {number: value.name for number, value in field.enum_type.values_by_number.items()}
         one = lambda value: names.get(value, value)  # noqa: E731 - one of several short ones
     elif field.type == FieldDescriptor.TYPE_BYTES:
         one = lambda value: base64.b64encode(value).decode()  # noqa: E731 - as above
     elif field.message_type is None:
         return list if is_repeated(field) else lambda value: value
-    elif convert is plain:
-        one = _converter(field.message_type, plain)
+    elif convert is to_redacted_dict:
+        one = _converter(field.message_type, to_redacted_dict)
     return (lambda values: [one(value) for value in values]) if is_repeated(field) else one

@@ -6,12 +6,12 @@ from collections.abc import Iterable, Iterator
 from contextlib import nullcontext
 from itertools import chain
 
-from mockdriver.cloud import Caller
+from mockdriver.cloud import CallContext
 from mockdriver.journal.entry import RUNNING, Entry
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.journal import Journal
 from mockdriver.runtime import Runtime
-from mockdriver.validation.mistakes import InvalidInput, not_allowed, plural
+from mockdriver.validation.errors import InvalidInput, not_allowed, plural
 
 
 class CallsNotSeen(Exception):
@@ -25,7 +25,7 @@ class TooFarBehind(Exception):
 def wait_for_calls(
     journal: Journal,
     wanted: CallFilter,
-    caller: Caller,
+    caller: CallContext,
     runtime: Runtime,
     *,
     count: int = 1,
@@ -67,7 +67,7 @@ def wait_for_calls(
 def watch_calls(
     journal: Journal,
     wanted: CallFilter,
-    caller: Caller,
+    caller: CallContext,
     runtime: Runtime,
     *,
     from_start: bool = False,
@@ -86,7 +86,7 @@ def watch_calls(
 
 def _follow(
     journal: Journal,
-    caller: Caller,
+    caller: CallContext,
     runtime: Runtime,
     until_seconds: float | None,
     *,

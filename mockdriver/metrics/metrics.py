@@ -31,11 +31,11 @@ import mockdriver
 from mockdriver.cloud import Cloud, Instance, InstanceDescription, InstanceType, slots
 from mockdriver.cloud.errors import InstanceNotFound
 from mockdriver.cloud.store import Store
-from mockdriver.driver import node_info
+from mockdriver.driver import volume_limits
 from mockdriver.driver.access import is_out_of_band
 from mockdriver.journal import Entry
 from mockdriver.runtime import Runtime
-from mockdriver.state.world import World
+from mockdriver.state.server_state import ServerState
 from mockdriver.validation.status_codes import go_name
 from mockdriver.web.addresses import listen
 from mockdriver.web.guard import Guard, Token
@@ -152,10 +152,10 @@ def _histogram(metric: Metric, registry: CollectorRegistry) -> Histogram:
     return Histogram(metric.name, metric.help, labels, buckets=BUCKETS_SECONDS, registry=registry)
 
 
-class WorldMetrics(Collector):
+class StateMetrics(Collector):
     """Gauges of a world, looked up when somebody asks. That is no call of the cloud's API."""
 
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: ServerState) -> None:
         self._world = world
 
     def describe(self) -> Iterable[GaugeMetricFamily]:
@@ -190,7 +190,7 @@ class WorldMetrics(Collector):
                 yield NODE_SLOTS, type_.slots, id
             for user in USERS:
                 yield NODE_SLOT_USERS, users[user], id, user
-            info = node_info.controller_flow(description, type_)
+            info = volume_limits.controller_side_limit(description, type_)
             yield NODE_MAX_VOLUMES, info.max_volumes_per_node, id
         yield NODES, nodes
         yield NODES_SHOWN, min(nodes, MAX_NODES)
@@ -214,9 +214,9 @@ def slot_users(description: InstanceDescription, type_: InstanceType) -> Mapping
 
 def _nodes(cloud: Cloud) -> Iterator[tuple[InstanceDescription, InstanceType]]:
     """Yield each instance and its type; the cloud is not stopped for all of them."""
-    for instance in cloud.look(lambda store: list(store.instances)):
+    for instance in cloud.inspect(lambda store: list(store.instances)):
         with suppress(InstanceNotFound):  # it has gone meanwhile
-            yield cloud.look(partial(_node, instance=instance))
+            yield cloud.inspect(partial(_node, instance=instance))
 
 
 def _node(store: Store, instance: Instance) -> tuple[InstanceDescription, InstanceType]:
@@ -237,9 +237,12 @@ class _Exporter:
 
 
 def make_metrics(
-    world: World, runtime: Runtime, address: str, on_call: Callable[[Callable[[Entry], None]], None]
+    world: ServerState,
+    runtime: Runtime,
+    address: str,
+    on_call: Callable[[Callable[[Entry], None]], None],
 ) -> HttpServer:
-    """Return an endpoint that listens; raises HttpMistake.
+    """Return an endpoint that listens; raises HttpError.
 
     `on_call` is given what wants to hear of each call that has ended.
     """
@@ -247,7 +250,7 @@ def make_metrics(
     registry = CollectorRegistry(auto_describe=False)
     on_call(CallMetrics(registry, lambda: world.driver.config.name).record)
     ProcessCollector(registry=registry)
-    registry.register(WorldMetrics(world))
+    registry.register(StateMetrics(world))
     app = Starlette(routes=[Route(PATH, _Exporter(registry), methods=["GET"])])
     server = HttpServer(bound, Guard(app, bound, Token(None, bound.port)), runtime, PATH)
     if not bound.is_loopback:

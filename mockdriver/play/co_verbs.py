@@ -9,7 +9,7 @@ from typing import Any
 from csi_spec import csi_pb2
 from mockdriver.client import ControlError
 from mockdriver.co import registration
-from mockdriver.co.calling import Answer, Stub
+from mockdriver.co.calling import CallResult, Stub
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.co.registration import Lookup
 from mockdriver.play.outcome import Outcome
@@ -22,7 +22,7 @@ from mockdriver.story.model import (
     Publish,
     Unpublish,
 )
-from mockdriver.validation.mistakes import plural
+from mockdriver.validation.errors import plural
 from mockdriver.validation.proto_json import fill
 
 _GIB = 1024**3
@@ -179,7 +179,7 @@ def _with_ids(session: StorySession, value: Any, key: str = "") -> Any:
 
 def _call_each(
     session: StorySession, method: Stub, requests: list[Any], *, concurrent: bool
-) -> Iterator[tuple[Any, Answer]]:
+) -> Iterator[tuple[Any, CallResult]]:
     """Make calls, one after the other or all at once; yield each request with its answer."""
     for batch in [requests] if concurrent else [[request] for request in requests]:
         answers = session.call_all([(method, request) for request in batch])
@@ -239,7 +239,7 @@ def _lookup(lookup: Lookup) -> Outcome:
 
 
 def _counted(
-    answers: Sequence[Answer],
+    answers: Sequence[CallResult],
     fields: Mapping[str, Any] | None = None,
     unmade: Sequence[str] = (),
 ) -> Outcome:

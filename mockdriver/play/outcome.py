@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from mockdriver.story.model import Expect
-from mockdriver.validation.mistakes import plural
+from mockdriver.validation.errors import plural
 
 _SHOWN_ITEMS = 3
 _QUIET = frozenset({"node_id", "accessible_topology", "publish_context"})
@@ -90,7 +90,7 @@ def mismatches(expect: Expect, outcome: Outcome, cloud_calls: Mapping[str, int])
     return found
 
 
-def described(expect: Expect) -> str:
+def describe_expectation(expect: Expect) -> str:
     parts = [_counts(expect.codes)] if expect.codes else []
     parts += [f"{name}: {it}" for name in ("code", "error") if (it := getattr(expect, name))]
     parts += [f"{name}: {shortened(getattr(expect, name))}" for name in _compared_fields(expect)]

@@ -17,7 +17,7 @@ from mockdriver.play.targets import NotServed, PrivateTarget, StoryTarget
 from mockdriver.story.load import PlayableScenario
 from mockdriver.story.model import Step
 from mockdriver.story.shorthands import count_of
-from mockdriver.validation.mistakes import plural
+from mockdriver.validation.errors import plural
 
 _CLOUD_ERRORS = frozenset(kind.__name__ for kind in CloudError.__subclasses__())
 

@@ -9,8 +9,8 @@ from typing import Any, Self
 import grpc
 
 from mockdriver.client import ControlError
-from mockdriver.cloud import Caller
-from mockdriver.co.calling import DEADLINE_SECONDS, Answer, Stub, failed
+from mockdriver.cloud import CallContext
+from mockdriver.co.calling import DEADLINE_SECONDS, CallResult, Stub, failed
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.co.volume_records import VolumeRecords
 from mockdriver.play.outcome import Outcome
@@ -86,20 +86,20 @@ class StorySession:
 
     # ---------------------------------------------------------------------------- calls, waiting
 
-    def call(self, method: Stub, request: Any) -> Answer:
+    def call(self, method: Stub, request: Any) -> CallResult:
         return self.call_all([(method, request)])[0]
 
-    def call_all(self, calls: list[tuple[Stub, Any]]) -> list[Answer]:
+    def call_all(self, calls: list[tuple[Stub, Any]]) -> list[CallResult]:
         """Make calls all at once and wait for all answers, in the order of the calls.
 
         Of more than `AT_ONCE` calls so many are made at once, and then the next.
         """
-        answers: list[Answer] = []
+        answers: list[CallResult] = []
         for first in range(0, len(calls), AT_ONCE):
             answers += self._at_once(calls[first : first + AT_ONCE])
         return answers
 
-    def _at_once(self, calls: list[tuple[Stub, Any]]) -> list[Answer]:
+    def _at_once(self, calls: list[tuple[Stub, Any]]) -> list[CallResult]:
         batch = _Batch(self, len(calls))
         futures = []
         for method, request in calls:
@@ -123,7 +123,7 @@ class StorySession:
 
     def pause(self, seconds: float) -> None:
         """Let time pass, as a CO does between two tries."""
-        Caller(self.runtime).sleep_until(self.runtime.now() + seconds)
+        CallContext(self.runtime).sleep_until(self.runtime.now() + seconds)
 
     # --------------------------------------------------------------------- steps left under way
 
@@ -249,10 +249,10 @@ class _UnderWay:
             self._work.__exit__(None, None, None)
 
 
-def _answer(future: Any) -> Answer:
+def _answer(future: Any) -> CallResult:
     try:
-        return Answer("OK", future.result())
+        return CallResult("OK", future.result())
     except grpc.RpcError as error:
         return failed(error)
     except grpc.FutureCancelledError:
-        return Answer("CANCELLED", message="the story has ended")
+        return CallResult("CANCELLED", message="the story has ended")

@@ -15,15 +15,15 @@ from mockdriver.co.csi_client import CsiClient
 from mockdriver.endpoint import (
     Address,
     parse_address,
-    temporary_place,
+    socket_temp_root,
 )
 from mockdriver.journal.entry import RUNNING
 from mockdriver.runtime import Runtime, VirtualRuntime, WallRuntime
 from mockdriver.scenario.build import build
 from mockdriver.scenario.model import LoadedScenario
 from mockdriver.server.mock_server import make_server
-from mockdriver.server.own_files import THERE
 from mockdriver.server.router import NODE_KEY
+from mockdriver.server.runtime_files import THERE
 from mockdriver.story.control_verbs import RPCS
 
 AT_ONCE = 800
@@ -97,7 +97,7 @@ class PrivateTarget(_Target):
         self._call_ended = runtime.event()
         self._server = make_server(loaded, build(loaded, runtime), runtime)
         self._server.on_call.append(lambda entry: self._call_ended.set())
-        self._folder = _Folder(temporary_place(_LONGEST_FOLDER_BYTES))
+        self._folder = _Folder(socket_temp_root(_LONGEST_FOLDER_BYTES))
         self._sockets: dict[str | None, Path] = {}
         self._virtual = runtime
         super().__init__(runtime, self._socket(None), is_fresh=True)
@@ -149,7 +149,7 @@ class RemoteTarget(_Target):
     """
 
     def __init__(self, endpoint: str, loaded: LoadedScenario, *, keep_state: bool) -> None:
-        """Take where the control API is; raises EndpointMistake."""
+        """Take where the control API is; raises EndpointError."""
         super().__init__(WallRuntime(), endpoint, is_fresh=not keep_state)
         self._loaded = loaded
         self._endpoint = endpoint

@@ -11,7 +11,7 @@ import grpc
 
 from mockdriver.cloud.errors import CallerGone, quoted
 from mockdriver.driver import errors
-from mockdriver.driver.in_flight import RpcCaller, WaitingCalls
+from mockdriver.driver.in_flight import RpcContext, WaitingCalls
 from mockdriver.driver.mounts.targets import Target, Targets
 from mockdriver.journal import Entry
 from mockdriver.relay import relay_pb2 as pb
@@ -33,7 +33,7 @@ class RemoteTargets(Targets):
             setattr(self, name, partial(perform, name))
 
 
-class RelayedCaller(RpcCaller):
+class RelayedContext(RpcContext):
     def __init__(
         self,
         runtime: Runtime,
@@ -58,8 +58,8 @@ class RelayedCaller(RpcCaller):
         super().bind(entry, waiting)
         entry.peer = self._context.peer()
 
-    def leave(self, reason: CallerGone | None = None) -> None:
-        super().leave(reason)
+    def cancel(self, reason: CallerGone | None = None) -> None:
+        super().cancel(reason)
         if self._awaits_agent:
             self._context.cancel()  # Nothing else interrupts a read from the stream.
 
@@ -90,7 +90,7 @@ class RelayedCaller(RpcCaller):
     def _exchange(self, operation: pb.Operation) -> pb.Result:
         self._awaits_agent = True
         try:
-            self.raise_if_gone()
+            self.raise_if_canceled()
             self._send(pb.ControllerMessage(operation=operation))
             return next(self._messages).result
         except (grpc.RpcError, StopIteration):

@@ -13,14 +13,14 @@ import grpc
 from mockdriver.cloud.errors import ChangeNotKept, quoted
 from mockdriver.driver.driver import Role
 from mockdriver.driver.errors import InvalidField, NodeUnavailable
-from mockdriver.driver.status import cut
+from mockdriver.driver.status import truncate
 from mockdriver.relay import relay_pb2 as pb
 from mockdriver.relay.credentials import Authenticator, PermissionDenied, Unauthenticated
 from mockdriver.relay.kube_api import KubeApiError
 from mockdriver.relay.protocol import CSI_STATUS_KEY, NODE_KEY
-from mockdriver.relay.relayed_call import RelayedCaller, Send
+from mockdriver.relay.relayed_call import RelayedContext, Send
 from mockdriver.scenario.joining import CannotJoin
-from mockdriver.state.world import World
+from mockdriver.state.server_state import ServerState
 
 SERVICE = pb.DESCRIPTOR.services_by_name["Agents"].full_name
 
@@ -44,7 +44,9 @@ _Message = TypeVar("_Message")
 
 
 class AgentsService:
-    def __init__(self, world: World, authenticator: Authenticator, *, shared_volumes: bool) -> None:
+    def __init__(
+        self, world: ServerState, authenticator: Authenticator, *, shared_volumes: bool
+    ) -> None:
         self._world = world
         self._authenticator = authenticator
         self._shared_volumes = shared_volumes
@@ -93,7 +95,7 @@ class AgentsService:
             call = _first(messages).call
             handler = self._handler(node, call.rpc)
             registry = None if self._shared_volumes else world.agents
-            caller = RelayedCaller(world.runtime, context, messages, send, node, registry)
+            caller = RelayedContext(world.runtime, context, messages, send, node, registry)
             try:
                 response = handler(call.request, context, caller)
             except Exception:  # This is how context.abort() ends a handler.
@@ -122,7 +124,7 @@ class AgentsService:
             with self._counted(node):
                 yield node
         except tuple(_CODES) as error:
-            context.abort(_CODES[type(error)], cut(str(error)))
+            context.abort(_CODES[type(error)], truncate(str(error)))
 
     @contextmanager
     def _counted(self, node: str) -> Iterator[None]:

@@ -11,9 +11,9 @@ from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import add_instance, plan_instance
 from mockdriver.scenario.cloud_model import NODE_PLACEHOLDER, InstanceTemplate, NewInstance
 from mockdriver.scenario.report import Report
-from mockdriver.validation.kinds import Id
-from mockdriver.validation.mistakes import InvalidInput, not_among, quoted
-from mockdriver.validation.models import checked
+from mockdriver.validation.errors import InvalidInput, quoted, unknown_name_error
+from mockdriver.validation.field_types import Id
+from mockdriver.validation.models import validate
 
 _MAX_PREFIX_BYTES = 100
 """Disk IDs are limited to 128 bytes, so they contain a hash instead of a longer node name."""
@@ -25,16 +25,16 @@ class CannotJoin(ValueError):
 
 def ensure_instance(cloud: Cloud, template: InstanceTemplate | None, node: str) -> None:
     """Create the node's instance unless it exists. Raises CannotJoin or ChangeNotKept."""
-    if cloud.look(lambda store: node in store.instances):
+    if cloud.inspect(lambda store: node in store.instances):
         return
     if template is None:
-        known = cloud.look(lambda store: [item.id for item in islice(store.instances, 20)])
+        known = cloud.inspect(lambda store: [item.id for item in islice(store.instances, 20)])
         raise CannotJoin(
             f"the scenario has no instance {quoted(node)} and no cloud.instance_template; its "
             f"instances are: {', '.join(known) or 'none'}"
         )
     failed = f"cannot create instance {quoted(node)} from cloud.instance_template"
-    if cloud.look(lambda store: len(store.instances)) >= template.max_instances:
+    if cloud.inspect(lambda store: len(store.instances)) >= template.max_instances:
         raise CannotJoin(
             f"{failed}: the cloud has reached max_instances ({template.max_instances})"
         )
@@ -51,11 +51,11 @@ def check_template(template: InstanceTemplate, cloud: Cloud, report: Report) -> 
     path, store = ("cloud", "instance_template"), cloud.core.store
     types = [item.name for item in store.instance_types]
     if template.type is not None and template.type not in types:
-        report.add((*path, "type"), not_among("instance type", template.type, types))
+        report.add((*path, "type"), unknown_name_error("instance type", template.type, types))
     for index, zone in enumerate(template.zones):
         if store.region.zones_are_fixed and zone not in store.zones:
-            report.add((*path, "zones", index), not_among("zone", zone, cloud.zones()))
-    if not report.mistakes:
+            report.add((*path, "zones", index), unknown_name_error("zone", zone, cloud.zones()))
+    if not report.errors:
         trial = Cloud(VirtualRuntime())
         trial.restore(cloud.snapshot())
         try:
@@ -65,10 +65,10 @@ def check_template(template: InstanceTemplate, cloud: Cloud, report: Report) -> 
 
 
 def _create(cloud: Cloud, template: InstanceTemplate, node: str) -> None:
-    name = checked(Id, node, "node").encode()
+    name = validate(Id, node, "node").encode()
     digest = sha256(name).hexdigest()
     prefix = node if len(name) <= _MAX_PREFIX_BYTES else digest
-    zones = template.zones or (cloud.look(lambda store: store.region.default_zone),)
+    zones = template.zones or (cloud.inspect(lambda store: store.region.default_zone),)
     fields = {
         "type": template.type,
         "network_interfaces": template.network_interfaces,
@@ -76,4 +76,4 @@ def _create(cloud: Cloud, template: InstanceTemplate, node: str) -> None:
         "attached": [f"{prefix}-attached-{n + 1}" for n in range(template.attached)],
     }
     zone = zones[int(digest, 16) % len(zones)]
-    add_instance(cloud, plan_instance(checked(NewInstance, fields), node, zone=zone))
+    add_instance(cloud, plan_instance(validate(NewInstance, fields), node, zone=zone))

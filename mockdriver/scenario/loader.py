@@ -7,32 +7,32 @@ from collections.abc import Sequence
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.matching import examine
 from mockdriver.faults.node_references import node_references
-from mockdriver.scenario.build import described
+from mockdriver.scenario.build import build_from_model
 from mockdriver.scenario.document.source import read_text
 from mockdriver.scenario.driver_model import name_warnings
 from mockdriver.scenario.joining import check_template
 from mockdriver.scenario.model import LoadedScenario, ScenarioModel
 from mockdriver.scenario.report import Report
 from mockdriver.scenario.shipped import resolve
-from mockdriver.validation.mistakes import ScenarioMistakes, quoted
+from mockdriver.validation.errors import ScenarioErrors, quoted
 
 
 def load(file_or_name: str) -> LoadedScenario:
-    """Load a file, a built-in scenario, or standard input for `-`. Raises ScenarioMistakes."""
+    """Load a file, a built-in scenario, or standard input for `-`. Raises ScenarioErrors."""
     return loads(*read_source(file_or_name))
 
 
 def loads(text: str, file: str = "scenario") -> LoadedScenario:
-    """Load a scenario from text. Raises ScenarioMistakes."""
+    """Load a scenario from text. Raises ScenarioErrors."""
     report = Report(text, file)
     scenario = read_scenario(report)
     if scenario is None:
-        raise ScenarioMistakes(report.mistakes)
+        raise ScenarioErrors(report.errors)
     return scenario
 
 
 def read_source(file_or_name: str) -> tuple[str, str]:
-    """Return a scenario's text and its name in messages. Raises ScenarioMistakes."""
+    """Return a scenario's text and its name in messages. Raises ScenarioErrors."""
     path, name = resolve(file_or_name)
     return read_text(path, name), name
 
@@ -42,14 +42,14 @@ def read_scenario(report: Report) -> LoadedScenario | None:
 
     Cross-references are checked only once all keys and values are valid.
     """
-    model = report.checked(ScenarioModel, report.document.data, ())
+    model = report.validate(ScenarioModel, report.document.data, ())
     if model is None:
         return None
-    cloud = described(model.cloud, report)
-    if cloud is not None and not report.mistakes and model.cloud.instance_template is not None:
+    cloud = build_from_model(model.cloud, report)
+    if cloud is not None and not report.errors and model.cloud.instance_template is not None:
         check_template(model.cloud.instance_template, cloud, report)
     _check_faults(report, model.faults)
-    if cloud is None or report.mistakes:
+    if cloud is None or report.errors:
         return None
     report.nodes = dict.fromkeys(instance.id for instance in cloud.core.store.instances)
     name_warnings(report, model.driver, cloud)

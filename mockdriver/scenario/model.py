@@ -11,7 +11,7 @@ from mockdriver.cloud import CloudSnapshot
 from mockdriver.faults.fault_model import MAX_FAULTS, FaultModel
 from mockdriver.scenario.cloud_model import CloudModel, InstanceTemplate
 from mockdriver.scenario.driver_model import DriverModel
-from mockdriver.validation.mistakes import Mistake
+from mockdriver.validation.errors import Diagnostic
 from mockdriver.validation.models import Model
 
 
@@ -50,5 +50,5 @@ class LoadedScenario:
     instances: tuple[str, ...]
     start: CloudSnapshot
     faults: tuple[FaultModel, ...]
-    warnings: tuple[Mistake, ...]
+    warnings: tuple[Diagnostic, ...]
     instance_template: InstanceTemplate | None = None

@@ -19,8 +19,8 @@ from mockdriver.scenario.cloud_model import (
 from mockdriver.scenario.document.reader import read_document
 from mockdriver.scenario.driver_model import TopologyKeysModel
 from mockdriver.scenario.providers import FILES
-from mockdriver.validation.kinds import OneOf, StatusCode
-from mockdriver.validation.models import Model, checked
+from mockdriver.validation.field_types import OneOf, StatusCode
+from mockdriver.validation.models import Model, validate
 
 _Model = TypeVar("_Model", bound=Model)
 _ErrorName = Annotated[str, OneOf("cloud error", ERROR_NAMES)]
@@ -83,7 +83,7 @@ def provider(name: str) -> Provider:
     if name not in FILES:
         return Provider.model_construct(source="", date="")
     path = FILES[name]
-    return checked(
+    return validate(
         Provider, read_document(path.read_text(encoding="utf-8"), path.name).data, path.name
     )
 

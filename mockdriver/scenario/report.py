@@ -9,18 +9,18 @@ from typing import TypeVar
 
 from mockdriver.faults.node_references import NodeReference, unknown_nodes
 from mockdriver.scenario.document.reader import read_document
-from mockdriver.validation.mistakes import (
-    MAX_MISTAKES,
+from mockdriver.validation.errors import (
+    MAX_ERRORS,
+    Diagnostic,
     InvalidInput,
-    Mistake,
     Path,
     Problem,
-    ScenarioMistakes,
+    ScenarioErrors,
     UnknownName,
     path_text,
     printable,
 )
-from mockdriver.validation.models import Model, checked
+from mockdriver.validation.models import Model, validate
 
 _Model = TypeVar("_Model", bound=Model)
 
@@ -33,20 +33,20 @@ class Report:
     """
 
     def __init__(self, text: str, file: str) -> None:
-        """Parse `text`. Raises ScenarioMistakes for a syntax error."""
+        """Parse `text`. Raises ScenarioErrors for a syntax error."""
         self.text = text
         self.file = printable(file)
         self.document = read_document(text, file)
-        self.mistakes: list[Mistake] = []
+        self.errors: list[Diagnostic] = []
         self.nodes: dict[str, None] = {}
         self.node_references: list[NodeReference] = []
         self._warnings: list[Problem] = []
 
     def add(self, path: Path, text: str | UnknownName) -> None:
-        """Add an error. Raises ScenarioMistakes once there are MAX_MISTAKES of them."""
-        self.mistakes.append(self._located(path, text))
-        if len(self.mistakes) >= MAX_MISTAKES:
-            raise ScenarioMistakes(self.mistakes)
+        """Add an error. Raises ScenarioErrors once there are MAX_ERRORS of them."""
+        self.errors.append(self._located(path, text))
+        if len(self.errors) >= MAX_ERRORS:
+            raise ScenarioErrors(self.errors)
 
     def add_all(self, path: Path, problems: Iterable[Problem]) -> None:
         for inside, text in problems:
@@ -60,10 +60,10 @@ class Report:
         except InvalidInput as invalid:
             self.add_all(path, invalid.problems)
 
-    def checked(self, model: type[_Model], data: object, path: Path) -> _Model | None:
+    def validate(self, model: type[_Model], data: object, path: Path) -> _Model | None:
         """Validate the data at `path`. Add its errors and return None if it is invalid."""
         try:
-            return checked(model, {} if data is None else data)
+            return validate(model, {} if data is None else data)
         except InvalidInput as invalid:
             self.add_all(path, invalid.problems)
             return None
@@ -71,10 +71,10 @@ class Report:
     def warn(self, path: Path, text: str) -> None:
         self._warnings.append((path, text))
 
-    def warnings(self) -> tuple[Mistake, ...]:
-        unknown = islice(unknown_nodes(self.node_references, self.nodes), MAX_MISTAKES)
+    def warnings(self) -> tuple[Diagnostic, ...]:
+        unknown = islice(unknown_nodes(self.node_references, self.nodes), MAX_ERRORS)
         return tuple(self._located(*problem) for problem in chain(self._warnings, unknown))
 
-    def _located(self, path: Path, text: str | UnknownName) -> Mistake:
+    def _located(self, path: Path, text: str | UnknownName) -> Diagnostic:
         written, position = self.document.locate(path)
-        return Mistake(self.file, position, path_text(written), text)
+        return Diagnostic(self.file, position, path_text(written), text)

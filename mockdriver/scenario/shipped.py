@@ -7,20 +7,20 @@ from pathlib import Path
 import mockdriver
 from mockdriver.scenario.document.reader import read_document
 from mockdriver.scenario.document.source import STDIN, read_text
-from mockdriver.validation.mistakes import refusal, unknown_name
+from mockdriver.validation.errors import fatal_error, unknown_name
 
 DEFAULT = "kep-6011-example"
 """The scenario that a server uses by default."""
 
 
-def folder() -> Path:
+def directory() -> Path:
     package = Path(mockdriver.__file__).parent
     inside = package / "scenarios"
     return inside if inside.is_dir() else package.parent / "scenarios"
 
 
 def names() -> list[str]:
-    return sorted(path.stem for path in folder().glob("*.yaml"))
+    return sorted(path.stem for path in directory().glob("*.yaml"))
 
 
 def shipped() -> dict[str, str]:
@@ -34,14 +34,14 @@ def shipped() -> dict[str, str]:
 
 def shipped_file(name: str) -> tuple[str, str]:
     """Return a built-in scenario's path and its name in messages."""
-    return str(folder() / f"{name}.yaml"), f"scenarios/{name}.yaml"
+    return str(directory() / f"{name}.yaml"), f"scenarios/{name}.yaml"
 
 
 def resolve(file_or_name: str) -> tuple[str, str]:
     """Return the path for a command-line argument, and its name in messages.
 
     The argument is a path if it exists or looks like one. Otherwise it must name a built-in
-    scenario, or this raises ScenarioMistakes.
+    scenario, or this raises ScenarioErrors.
     """
     if file_or_name == STDIN:
         return STDIN, "<stdin>"
@@ -55,4 +55,4 @@ def resolve(file_or_name: str) -> tuple[str, str]:
     if file_or_name in known:
         return shipped_file(file_or_name)
     problem = unknown_name("built-in scenario", file_or_name, known)
-    raise refusal(file_or_name, f"no such file; {problem}")
+    raise fatal_error(file_or_name, f"no such file; {problem}")

@@ -36,7 +36,7 @@ class AgentPort:
             self._tls = _tls(config.agent_tls_cert, config.agent_tls_key)
 
     def open(self, server: MockServer) -> None:
-        """Start listening. Raises EndpointMistake."""
+        """Start listening. Raises EndpointError."""
         service = AgentsService(
             server.world, self._authenticator, shared_volumes=self._shared_volumes
         )

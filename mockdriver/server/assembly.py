@@ -20,7 +20,7 @@ from mockdriver.driver.mounts.targets import Targets
 from mockdriver.driver.mounts.volume_mounts import CannotMount
 from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
 from mockdriver.endpoint import endpoint_url
-from mockdriver.journal.journal_file import JournalFile, JournalFileMistake
+from mockdriver.journal.journal_file import JournalFile, JournalFileError
 from mockdriver.journal.log_lines import LogFormat
 from mockdriver.journal.log_writer import LineWriter, LogWriter, standard_error
 from mockdriver.runtime import WallRuntime
@@ -43,7 +43,7 @@ from mockdriver.server.listening import (
     plan_listening,
 )
 from mockdriver.server.mock_server import DriverOverrides, MockServer, make_server
-from mockdriver.server.own_files import ReadyFile
+from mockdriver.server.runtime_files import ReadyFile
 from mockdriver.server.storage import Storage, remove_new_directories, volumes_dir
 from mockdriver.server.threads import require_threads
 from mockdriver.state.agent_registry import AgentRegistry
@@ -66,7 +66,7 @@ def running_server(config: ServerConfig) -> Iterator[RunningServer]:
     """Serve for the duration of the block.
 
     Everything is checked and bound before stored data is touched, so that a refused start changes
-    nothing. Raises ScenarioMistakes, OptionError, EndpointMistake, HttpMistake or ChangeNotKept.
+    nothing. Raises ScenarioErrors, OptionError, EndpointError, HttpError or ChangeNotKept.
     """
     _raise_descriptor_limit()
     runtime = WallRuntime(config.seed or 0)
@@ -107,7 +107,7 @@ def running_server(config: ServerConfig) -> Iterator[RunningServer]:
         listening.open()
 
         if config.journal_path is not None:
-            with option_errors("--journal", JournalFileMistake):
+            with option_errors("--journal", JournalFileError):
                 writers.append(files.enter_context(JournalFile(runtime, config.journal_path)))
         server.on_call += [writer.call for writer in writers]
         storage.open(files)
@@ -182,7 +182,7 @@ def _node_mounts(config: ServerConfig, agents: AgentRegistry) -> tuple[Targets, 
 
 
 def _plan(config: ServerConfig, cloud: Cloud) -> ListeningPlan:
-    ids = cloud.look(lambda store: [instance.id for instance in store.instances])
+    ids = cloud.inspect(lambda store: [instance.id for instance in store.instances])
     return plan_listening(
         endpoint=config.endpoint,
         role=Role(config.role),

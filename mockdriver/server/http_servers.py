@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from mockdriver.runtime import Runtime
 from mockdriver.server.mock_server import MockServer
-from mockdriver.web.addresses import HttpMistake
+from mockdriver.web.addresses import HttpError
 
 if TYPE_CHECKING:
     from mockdriver.web.http_server import HttpServer
@@ -28,7 +28,7 @@ def http_servers(
     dashboard: str | None = None,
     token: str | None = None,
 ) -> dict[str, HttpServer]:
-    """Return those that options ask for, by the option's name. They listen; raises HttpMistake."""
+    """Return those that options ask for, by the option's name. They listen; raises HttpError."""
     # Imported only if asked for: they need packages that may not be there, and take their time.
     servers = {}
     if metrics is not None:
@@ -49,7 +49,7 @@ def _needing(extra: str) -> Iterator[None]:
     except ModuleNotFoundError as error:
         if (error.name or "").partition(".")[0] not in EXTRAS[extra]:
             raise
-        raise HttpMistake(
+        raise HttpError(
             f"--{extra} requires the {extra} extra; install it with pip install "
             f"'mockdriver[{extra}]'"
         ) from None

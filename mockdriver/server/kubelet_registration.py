@@ -19,13 +19,13 @@ import grpc
 from google.protobuf.message import DecodeError, Message
 
 from kubelet_spec import pluginregistration_pb2
-from mockdriver.driver.calls import Handler
 from mockdriver.driver.driver import Role
+from mockdriver.driver.pipeline import Handler
 from mockdriver.endpoint import (
-    EndpointMistake,
+    EndpointError,
     TcpAddress,
+    check_socket_path_length,
     parse_endpoint,
-    require_short,
 )
 from mockdriver.journal import Journal
 from mockdriver.server.listening import ListeningPlan
@@ -71,7 +71,7 @@ class Registration(NamedTuple):
 def plan_registrations(
     plan: ListeningPlan, *, folder: str, csi_socket: str | None, driver_name: str
 ) -> tuple[Registration, ...]:
-    """Return what to register for what the two options say; raises EndpointMistake.
+    """Return what to register for what the two options say; raises EndpointError.
 
     Registered are the nodes of --node-socket-dir, or without it the endpoint's node.
     """
@@ -84,7 +84,7 @@ def plan_registrations(
         for index, (node_id, path) in enumerate(_csi_sockets(plan).items())
     )
     if len({registration.path for registration in planned}) < len(planned):
-        raise EndpointMistake(
+        raise EndpointError(
             f"{FOLDER_OPTION} {folder!r}: {len(planned)} nodes would share one registration "
             f"socket; add the {NODE} placeholder to the path, or select one node with --nodes"
         )
@@ -107,52 +107,52 @@ def _expand(template: str, node_id: str, index: int) -> str:
 
 
 def _csi_sockets(plan: ListeningPlan) -> Mapping[str, Path]:
-    """Return the CSI socket of each node to register; raises EndpointMistake if there is none."""
+    """Return the CSI socket of each node to register; raises EndpointError if there is none."""
     sockets = plan.node_sockets
     if plan.folder is None and plan.role is Role.CONTROLLER:
-        raise EndpointMistake(
+        raise EndpointError(
             f"{FOLDER_OPTION}: a kubelet registers a Node service, and --role controller has "
             "none; use --role node or all, or serve nodes with --node-socket-dir"
         )
     if plan.folder is None and plan.node_id is not None and plan.endpoint is not None:
         if isinstance(plan.endpoint, TcpAddress):
-            raise EndpointMistake(f"{FOLDER_OPTION}: a kubelet requires a Unix socket endpoint")
+            raise EndpointError(f"{FOLDER_OPTION}: a kubelet requires a Unix socket endpoint")
         sockets = {plan.node_id: plan.endpoint}
     if not sockets:
-        raise EndpointMistake(f"{FOLDER_OPTION}: the cloud has no instance to register")
+        raise EndpointError(f"{FOLDER_OPTION}: the cloud has no instance to register")
     return sockets
 
 
 def _registration_path(folder: str, driver_name: str) -> Path:
     if not folder:
-        raise EndpointMistake(
+        raise EndpointError(
             f"{FOLDER_OPTION}: the value is empty; expected the plugins_registry directory of a "
             "kubelet"
         )
     absolute = os.path.abspath(folder)  # noqa: PTH100 - Path.absolute() keeps `..`
     path = Path(absolute) / f"{driver_name}-reg.sock"
     try:
-        require_short(path)
-    except EndpointMistake as mistake:
-        raise EndpointMistake(f"{FOLDER_OPTION}: {mistake}") from None
+        check_socket_path_length(path)
+    except EndpointError as mistake:
+        raise EndpointError(f"{FOLDER_OPTION}: {mistake}") from None
     return path
 
 
 def _as_the_kubelet_sees_it(path: Path, csi_socket: str | None, node_id: str, index: int) -> str:
     if csi_socket is not None:
         if not csi_socket.removeprefix("unix:").startswith("/"):
-            raise EndpointMistake(
+            raise EndpointError(
                 f"{SOCKET_OPTION} {csi_socket!r}: expected the absolute path at which the "
                 "kubelet sees the socket"
             )
         try:
             path = parse_endpoint(_expand(csi_socket, node_id, index))
-        except EndpointMistake as mistake:
-            raise EndpointMistake(f"{SOCKET_OPTION}: {mistake}") from None
+        except EndpointError as mistake:
+            raise EndpointError(f"{SOCKET_OPTION}: {mistake}") from None
     try:
         str(path).encode()
     except UnicodeEncodeError:
-        raise EndpointMistake(
+        raise EndpointError(
             f"endpoint {str(path)!r}: the kubelet requires a UTF-8 path; choose another "
             f"path, or set {SOCKET_OPTION}"
         ) from None
@@ -178,7 +178,7 @@ class RegistrationSocket:
         self._trouble = ""
 
     def open(self) -> None:
-        """Make the socket, and its folder if there is none; raises EndpointMistake.
+        """Make the socket, and its folder if there is none; raises EndpointError.
 
         The CSI socket must answer by now: a kubelet may call at once.
         """
@@ -186,8 +186,8 @@ class RegistrationSocket:
         try:
             bind_as = hidden_name(self.path, self._made)
             self._socket = SocketServer(self.path, self._router, bind_as)
-        except EndpointMistake as mistake:
-            raise EndpointMistake(f"{FOLDER_OPTION}: {mistake}") from None
+        except EndpointError as mistake:
+            raise EndpointError(f"{FOLDER_OPTION}: {mistake}") from None
         self._made += 1
         _log.info(
             "registration socket %s advertises node %r with the CSI socket %s",
@@ -205,7 +205,7 @@ class RegistrationSocket:
             self.close()
         try:
             self.open()
-        except EndpointMistake as mistake:
+        except EndpointError as mistake:
             if str(mistake) != self._trouble:
                 self._trouble = str(mistake)
                 _log.warning(
@@ -236,7 +236,7 @@ def _make_folder(folder: Path) -> None:
     try:
         folder.mkdir(parents=True, exist_ok=True)
     except OSError as error:
-        raise EndpointMistake(
+        raise EndpointError(
             f"{FOLDER_OPTION} {str(folder)!r}: cannot create the directory: {error.strerror}"
         ) from None
     _log.warning(

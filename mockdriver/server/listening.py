@@ -14,15 +14,15 @@ from mockdriver.driver.driver import Role
 from mockdriver.endpoint import (
     DEFAULT_ENDPOINT,
     Address,
-    EndpointMistake,
+    EndpointError,
+    check_socket_path_length,
     endpoint_url,
     parse_address,
-    require_short,
 )
 from mockdriver.runtime import Runtime
 from mockdriver.server.mock_server import MockServer
-from mockdriver.server.own_files import AnnouncedFile
-from mockdriver.state.world import Endpoints
+from mockdriver.server.runtime_files import AnnouncedFile
+from mockdriver.state.server_state import Endpoints
 
 MAX_NODES = 256
 """Each socket has a gRPC server with threads of its own."""
@@ -79,7 +79,7 @@ def plan_listening(
     control_endpoint: str | None = None,
     follow: bool = False,
 ) -> ListeningPlan:
-    """Return the plan for what the command line says; raises EndpointMistake.
+    """Return the plan for what the command line says; raises EndpointError.
 
     Without an endpoint there is the default one, unless only nodes are served and have a folder.
     """
@@ -88,7 +88,7 @@ def plan_listening(
         node_socket_dir = node_socket_dir.absolute()
         # By its place among them, since an id can be any text.
         sockets = {id: node_socket_dir / f"{place}.sock" for place, id in enumerate(node_ids)}
-        require_short(
+        check_socket_path_length(
             max(
                 sockets.values(),
                 key=lambda path: len(path.name),
@@ -107,7 +107,7 @@ def plan_listening(
 def choose_nodes(ids: Sequence[str], patterns: Iterable[str]) -> list[str]:
     """Return the ids that one of the patterns matches, in the scenario's order; all without any.
 
-    A pattern is an id, or one with `*`, `?` and `[…]` as shells have them. Raises EndpointMistake
+    A pattern is an id, or one with `*`, `?` and `[…]` as shells have them. Raises EndpointError
     for a pattern that matches nothing, and for more nodes than `MAX_NODES`.
     """
     wanted = dict.fromkeys(ids) if not (listed := list(patterns)) else {}
@@ -115,11 +115,11 @@ def choose_nodes(ids: Sequence[str], patterns: Iterable[str]) -> list[str]:
     for pattern in listed:
         matches = [pattern] if pattern in known else fnmatch.filter(ids, pattern)
         if not matches:
-            raise EndpointMistake(f"--nodes: the cloud has no instance {quoted(pattern)}")
+            raise EndpointError(f"--nodes: the cloud has no instance {quoted(pattern)}")
         wanted |= dict.fromkeys(matches)
     chosen = [id for id in ids if id in wanted]
     if len(chosen) > MAX_NODES:
-        raise EndpointMistake(
+        raise EndpointError(
             f"--nodes: {len(chosen)} nodes are selected, but the limit is {MAX_NODES}; select fewer"
         )
     return chosen
@@ -129,7 +129,7 @@ class Announcement(Protocol):
     """Tells others of the sockets: made when they answer, taken back before they go."""
 
     def open(self) -> None:
-        """Make what others find; raises EndpointMistake."""
+        """Make what others find; raises EndpointError."""
 
     def look(self) -> None:
         """Look after it, now and then."""
@@ -160,7 +160,7 @@ class Listening:
         self._lock = runtime.lock()
 
     def open(self) -> None:
-        """Open all sockets; raises EndpointMistake.
+        """Open all sockets; raises EndpointError.
 
         Only then the health service says so, and what is announced is announced: who reads of a
         socket can connect.
@@ -183,7 +183,7 @@ class Listening:
             try:
                 plan.folder.mkdir(exist_ok=True)
             except OSError as error:
-                raise EndpointMistake(
+                raise EndpointError(
                     f"--node-socket-dir {str(plan.folder)!r}: cannot create the directory: "
                     f"{error.strerror}"
                 ) from None
@@ -194,7 +194,7 @@ class Listening:
             announcement.open()
 
     def announce(self, announcement: Announcement) -> None:
-        """Add an announcement after `open`. Raises EndpointMistake."""
+        """Add an announcement after `open`. Raises EndpointError."""
         self._announcements.append(announcement)
         announcement.open()
 

@@ -8,7 +8,6 @@ from dataclasses import dataclass, field
 import mockdriver
 from mockdriver.cloud import Cloud
 from mockdriver.control.services import ControlServices
-from mockdriver.driver.calls import EndProcess
 from mockdriver.driver.capabilities import Capabilities, Capability
 from mockdriver.driver.context import DriverConfig, NodeInfoReply
 from mockdriver.driver.driver import Driver, Role
@@ -16,6 +15,7 @@ from mockdriver.driver.mounts.contents import Contents
 from mockdriver.driver.mounts.directory_targets import DirectoryTargets
 from mockdriver.driver.mounts.mount_table import MountTables
 from mockdriver.driver.mounts.targets import Targets
+from mockdriver.driver.pipeline import EndProcess
 from mockdriver.driver.topology import TopologyKeys
 from mockdriver.endpoint import Address
 from mockdriver.faults.engine import FaultEngine
@@ -28,13 +28,13 @@ from mockdriver.scenario.model import LoadedScenario
 from mockdriver.server.plugin_server import PluginServer
 from mockdriver.server.router import CsiRouter, Router
 from mockdriver.state.agent_registry import AgentRegistry
-from mockdriver.state.world import World
+from mockdriver.state.server_state import ServerState
 
 
 class MockServer(PluginServer):
     """Driver and sockets over a cloud that outlives them."""
 
-    def __init__(self, world: World, on_call: list[Callable[[Entry], None]]) -> None:
+    def __init__(self, world: ServerState, on_call: list[Callable[[Entry], None]]) -> None:
         """`on_call` are told of each call that has ended; more may be added before the first."""
         super().__init__(world.runtime, world.driver.config.name, world.journal)
         self.world = world
@@ -58,7 +58,7 @@ class MockServer(PluginServer):
         """Serve the services of a role on a socket; `node_id` is what a Node service runs on.
 
         With `control` the control API is served there too. With `follow` the node is the first one
-        of each scenario that is loaded later. Raises EndpointMistake.
+        of each scenario that is loaded later. Raises EndpointError.
         """
         csi = CsiRouter(self.threads, self.world.driver, node_id, role)
         self._csi.append(csi)
@@ -156,5 +156,5 @@ def make_server(
         config = driver_config(loaded.driver, overrides)
         return Driver(config, cloud, runtime, journal, faults, end_process, mounts)
 
-    world = World(runtime, loaded, cloud, journal, faults, make_driver, agents)
+    world = ServerState(runtime, loaded, cloud, journal, faults, make_driver, agents)
     return MockServer(world, on_call)

@@ -25,7 +25,7 @@ class PluginServer:
         self._stopping: list[GrpcServer] = []
 
     def open(self, address: Address, router: Router) -> None:
-        """Serve a router, with health checks and reflection. Raises EndpointMistake."""
+        """Serve a router, with health checks and reflection. Raises EndpointError."""
         router.add(health.SERVICE, self.health.methods(router.services), self.threads.health)
         router.add_reflection()
         if isinstance(address, TcpAddress):

@@ -14,12 +14,12 @@ from pathlib import Path
 import grpc
 
 from mockdriver.endpoint import (
-    EndpointMistake,
+    EndpointError,
     TcpAddress,
     grpc_target,
 )
-from mockdriver.server.own_files import OwnFile
 from mockdriver.server.router import Router
+from mockdriver.server.runtime_files import OwnFile
 
 MAX_RECEIVE_BYTES = 64 * 1024 * 1024
 """So that an oversized field reaches our own check, which names it, before gRPC's does."""
@@ -29,7 +29,7 @@ MAX_CONNECTIONS = 100_000
 
 
 def make_way(path: Path) -> None:
-    """Make sure that a socket can be bound at `path`; raises EndpointMistake.
+    """Make sure that a socket can be bound at `path`; raises EndpointError.
 
     A socket that nobody answers on is left from a killed process and removed. One that somebody
     answers on is in use; anything else in the way is not ours to remove.
@@ -40,12 +40,12 @@ def make_way(path: Path) -> None:
     except FileNotFoundError:
         return
     if not stat.S_ISSOCK(mode):
-        raise EndpointMistake(
+        raise EndpointError(
             f"endpoint {str(path)!r}: the path exists and is not a socket; remove it or "
             "choose another path"
         )
     if _answers(path):
-        raise EndpointMistake(
+        raise EndpointError(
             f"endpoint {str(path)!r}: the socket is in use by another process; stop it or "
             "choose another path"
         )
@@ -68,18 +68,18 @@ def _require_folder(path: Path) -> None:
     try:
         mode = folder.stat().st_mode
     except FileNotFoundError:
-        raise EndpointMistake(
+        raise EndpointError(
             f"endpoint {str(path)!r}: cannot find the directory {str(folder)!r}; create it first"
         ) from None
     except OSError as error:
-        raise EndpointMistake(
+        raise EndpointError(
             f"endpoint {str(path)!r}: the directory {str(folder)!r} cannot be used: "
             f"{error.strerror}"
         ) from None
     if not stat.S_ISDIR(mode):
-        raise EndpointMistake(f"endpoint {str(path)!r}: {str(folder)!r} is not a directory")
+        raise EndpointError(f"endpoint {str(path)!r}: {str(folder)!r} is not a directory")
     if not os.access(folder, os.W_OK | os.X_OK):
-        raise EndpointMistake(
+        raise EndpointError(
             f"endpoint {str(path)!r}: this user cannot write to the directory {str(folder)!r}"
         )
 
@@ -96,7 +96,7 @@ def _answers(path: Path) -> bool:
             return True
         except OSError as error:
             reason = os.strerror(error.errno or errno.EIO)
-            raise EndpointMistake(
+            raise EndpointError(
                 f"endpoint {str(path)!r}: cannot tell whether it is in use: {reason}"
             ) from None
         return True
@@ -148,7 +148,7 @@ class TcpServer(GrpcServer):
         tls: grpc.ServerCredentials | None = None,
         options: Sequence[tuple[str, int]] = (),
     ) -> None:
-        """Bind and start. Raises EndpointMistake."""
+        """Bind and start. Raises EndpointError."""
         super().__init__(router, options)
         try:
             if tls is None:
@@ -156,7 +156,7 @@ class TcpServer(GrpcServer):
             else:
                 self._server.add_secure_port(str(address), tls)
         except RuntimeError:
-            raise EndpointMistake(
+            raise EndpointError(
                 f"cannot listen on {address}: the port is in use or not permitted, or the address "
                 "does not belong to this machine"
             ) from None
@@ -167,7 +167,7 @@ class SocketServer(GrpcServer):
     """Answers on one socket as soon as it is made."""
 
     def __init__(self, path: Path, router: Router, bind_as: Path | None = None) -> None:
-        """Bind and start; raises EndpointMistake.
+        """Bind and start; raises EndpointError.
 
         `bind_as` is another name in the folder to bind first, if the usual one will not do.
         """
@@ -179,13 +179,13 @@ class SocketServer(GrpcServer):
         try:
             self._server.add_insecure_port(grpc_target(bound))
         except RuntimeError:
-            raise EndpointMistake(f"endpoint {str(path)!r}: cannot bind the socket") from None
+            raise EndpointError(f"endpoint {str(path)!r}: cannot bind the socket") from None
         self._server.start()
         try:
             bound.rename(path)
         except OSError as error:
             self._server.stop(None)
-            raise EndpointMistake(
+            raise EndpointError(
                 f"endpoint {str(path)!r}: cannot bind the socket: {error.strerror}"
             ) from None
         self.file = OwnFile(path)

@@ -10,10 +10,10 @@ from pathlib import Path
 from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
 from mockdriver.endpoint import DEFAULT_ENDPOINT, TcpAddress, parse_address
 from mockdriver.server.config import BIND, OptionError, ServerConfig, option_errors
-from mockdriver.state.kept_state import KeptState
-from mockdriver.state.state_file import StateFileMistake
+from mockdriver.state.persistence import StatePersister
+from mockdriver.state.server_state import ServerState
+from mockdriver.state.state_file import StateFileError
 from mockdriver.state.volume_ownership import TEMPORARY, ForeignVolumes, VolumeClaim
-from mockdriver.state.world import World
 
 _log = logging.getLogger("mockdriver")
 
@@ -21,17 +21,17 @@ _log = logging.getLogger("mockdriver")
 class Storage:
     """The data that outlives a server. Both steps raise OptionError."""
 
-    def __init__(self, config: ServerConfig, world: World, if_refused: ExitStack) -> None:
+    def __init__(self, config: ServerConfig, world: ServerState, if_refused: ExitStack) -> None:
         """Load the stored cloud into `world`, and check that the volumes belong to it."""
-        self._state: KeptState | None = None
+        self._state: StatePersister | None = None
         self._claim: VolumeClaim | None = None
         path, contents = config.state_path, world.driver.contents
         if isinstance(contents, VolumesDirectory):
             if_refused.callback(contents.abandon)
         _require_distinct_files(config)
         if path is not None:
-            with option_errors("--state", StateFileMistake):
-                self._state = KeptState(path, world, start_over=config.resets_state)
+            with option_errors("--state", StateFileError):
+                self._state = StatePersister(path, world, start_over=config.resets_state)
         resumes = self._state is not None and not self._state.is_new
         if resumes:
             _log.info("using %s instead of the cloud of scenario %s", path, world.loaded.name)
@@ -50,7 +50,7 @@ class Storage:
     def open(self, stack: ExitStack) -> None:
         """Apply --reset-state, and store every change until `stack` closes."""
         if self._state is not None:
-            with option_errors("--state", StateFileMistake):
+            with option_errors("--state", StateFileError):
                 self._state.open()
             stack.callback(self._state.close)
         if self._claim is not None:

@@ -9,9 +9,9 @@ from functools import partial
 from queue import SimpleQueue
 from typing import Any
 
-from mockdriver.endpoint import EndpointMistake
+from mockdriver.endpoint import EndpointError
 from mockdriver.runtime import Runtime, Thread
-from mockdriver.validation.mistakes import plural
+from mockdriver.validation.errors import plural
 
 CSI_THREADS = 1_000
 """A CSI call occupies a thread while it is held or waits for the cloud."""
@@ -122,10 +122,10 @@ def _run(future: Future[Any], function: Callable[[], Any]) -> None:
 
 
 def require_threads(runtime: Runtime) -> None:
-    """Raise EndpointMistake if too few threads are available. gRPC would retry forever."""
+    """Raise EndpointError if too few threads are available. gRPC would retry forever."""
     with ThreadPool(runtime, "spare", _STARTUP_THREADS) as spare:
         if not all(spare.start_thread() for _ in range(_STARTUP_THREADS)):
-            raise EndpointMistake(
+            raise EndpointError(
                 f"the server cannot start {_STARTUP_THREADS} threads; raise the container's pids "
                 "limit or the user's process limit (ulimit -u)"
             )

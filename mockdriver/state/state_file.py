@@ -38,7 +38,7 @@ Key = tuple[str, int | str]
 """The kind of a record and its key within that kind."""
 
 
-class StateFileMistake(ValueError):
+class StateFileError(ValueError):
     """The file cannot be used. It was not modified."""
 
 
@@ -46,7 +46,7 @@ class StateFile:
     """Stores strings by key, for one process at a time. `head` describes the whole state."""
 
     def __init__(self, path: Path, lock: Lock, *, start_over: bool = False) -> None:
-        """Read the file, if it exists, without modifying it. Raises StateFileMistake.
+        """Read the file, if it exists, without modifying it. Raises StateFileError.
 
         With `start_over` its contents are ignored, even if they are damaged.
         """
@@ -63,7 +63,7 @@ class StateFile:
                 self._read()
 
     def open(self) -> None:
-        """Create, reset or reopen the file, and lock it. Raises StateFileMistake."""
+        """Create, reset or reopen the file, and lock it. Raises StateFileError."""
         with self._refusing(), ExitStack() as on_error:
             if self._start_over and self._exists():
                 for suffix in ("", "-wal", "-shm", "-journal"):
@@ -117,8 +117,8 @@ class StateFile:
         with self._lock:
             self._database.close()
 
-    def _error(self, problem: str) -> StateFileMistake:
-        return StateFileMistake(f"{self.path} {problem}")
+    def _error(self, problem: str) -> StateFileError:
+        return StateFileError(f"{self.path} {problem}")
 
     @contextmanager
     def _refusing(self) -> Iterator[None]:

@@ -11,7 +11,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 
 from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
-from mockdriver.validation.mistakes import plural
+from mockdriver.validation.errors import plural
 
 TEMPORARY = "temporary"
 """The owner of volumes whose cloud ends with the process."""

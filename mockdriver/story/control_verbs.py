@@ -16,14 +16,14 @@ from google.protobuf.message_factory import GetMessageClass
 from pydantic import AfterValidator
 
 from mockdriver.control.services import DESCRIPTORS
-from mockdriver.control.v1 import is_asked
+from mockdriver.control.v1 import is_request_field
 from mockdriver.descriptors import is_repeated
 from mockdriver.durations import format_duration
 from mockdriver.story.shorthands import EXTRA_ARGUMENTS, expand
+from mockdriver.validation.errors import InvalidInput, Problem, raise_if_any, unknown_name_error
+from mockdriver.validation.field_types import Seconds
 from mockdriver.validation.keys import by_fold, respell
-from mockdriver.validation.kinds import Seconds
-from mockdriver.validation.mistakes import InvalidInput, Problem, not_among, refuse
-from mockdriver.validation.models import checked
+from mockdriver.validation.models import validate
 from mockdriver.validation.proto_json import field_json, fill
 
 RPCS: Mapping[str, MethodDescriptor] = {
@@ -104,7 +104,7 @@ def named_arguments(verb: str, given: object) -> dict[str, Any]:
         given = {names[0]: given}
     return {
         name: value
-        for name, value in respell(checked(dict[str, Any], given), by_fold(names)).items()
+        for name, value in respell(validate(dict[str, Any], given), by_fold(names)).items()
         if value is not None or f"no_{name}" in fields or name not in names
     }
 
@@ -130,9 +130,9 @@ def _fields(rpc: str) -> Mapping[str, tuple[str, FieldDescriptor]]:
         for parent in top_level
         if parent.message_type is not None and not is_repeated(parent)
         for field in parent.message_type.fields
-        if is_asked(field)
+        if is_request_field(field)
     }
-    return nested | {field.name: ("", field) for field in top_level if is_asked(field)}
+    return nested | {field.name: ("", field) for field in top_level if is_request_field(field)}
 
 
 def _request(verb: str, arguments: Mapping[str, Any]) -> Request:
@@ -147,7 +147,7 @@ def _request(verb: str, arguments: Mapping[str, Any]) -> Request:
             fill(message, _argument_json(verb, form, argument, value))
         except InvalidInput as invalid:
             problems += invalid.inside(argument).problems
-    refuse(problems)
+    raise_if_any(problems)
     return Request(form.rpc, message)
 
 
@@ -157,13 +157,13 @@ def _argument_json(verb: str, form: Form, argument: str, value: object) -> dict[
     if name not in fields:
         if argument in _argument_names(verb):
             raise InvalidInput((), f"{argument} cannot be combined with the other arguments")
-        raise InvalidInput((), not_among("argument", argument, _argument_names(verb)))
+        raise InvalidInput((), unknown_name_error("argument", argument, _argument_names(verb)))
     parent, field = fields[name]
     data: dict[str, Any]
     if value is None and f"no_{name}" in fields:
         data = {f"no_{name}": True}
     elif name in _DURATION_FIELDS:
-        data = {name: checked(_Duration, value)}
+        data = {name: validate(_Duration, value)}
     else:
         data = {name: field_json(field, value)}
     return {parent: data} if parent else data

@@ -9,7 +9,7 @@ from mockdriver.scenario.model import LoadedScenario
 from mockdriver.scenario.report import Report
 from mockdriver.story.model import Step
 from mockdriver.story.reader import StoryReader
-from mockdriver.validation.mistakes import ScenarioMistakes
+from mockdriver.validation.errors import ScenarioErrors
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -18,16 +18,16 @@ class PlayableScenario(LoadedScenario):
 
 
 def load(file_or_name: str, *, story: bool = True) -> PlayableScenario:
-    """Load a file, a built-in scenario, or standard input for `-`. Raises ScenarioMistakes."""
+    """Load a file, a built-in scenario, or standard input for `-`. Raises ScenarioErrors."""
     return loads(*read_source(file_or_name), story=story)
 
 
 def loads(text: str, file: str = "scenario", *, story: bool = True) -> PlayableScenario:
-    """Load a scenario from text, without steps if `story` is false. Raises ScenarioMistakes."""
+    """Load a scenario from text, without steps if `story` is false. Raises ScenarioErrors."""
     report = Report(text, file)
     scenario = read_scenario(report)
     store = scenario.start.store if scenario else None
     steps = StoryReader(report, store).steps() if story else ()
-    if scenario is None or report.mistakes:
-        raise ScenarioMistakes(report.mistakes)
+    if scenario is None or report.errors:
+        raise ScenarioErrors(report.errors)
     return PlayableScenario(**vars(scenario) | {"warnings": report.warnings(), "story": steps})

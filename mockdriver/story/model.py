@@ -32,7 +32,8 @@ from mockdriver.faults.targets import rpcs, short_rpc_name
 from mockdriver.scenario.cloud_model import ApiName
 from mockdriver.story.control_verbs import Request
 from mockdriver.story.shorthands import MAX_COUNT
-from mockdriver.validation.kinds import (
+from mockdriver.validation.errors import not_allowed
+from mockdriver.validation.field_types import (
     ANY_NOTATION,
     IN_GIB,
     Bytes,
@@ -44,7 +45,6 @@ from mockdriver.validation.kinds import (
     StatusCode,
     keyed_by,
 )
-from mockdriver.validation.mistakes import not_allowed
 from mockdriver.validation.models import Model
 from mockdriver.validation.proto_json import fill, message_json
 from mockdriver.validation.quantities import parse_integer

@@ -10,8 +10,8 @@ from collections.abc import Collection, Mapping
 from typing import Any
 
 from mockdriver.cloud.store import Store
-from mockdriver.control.fault_message import message_of
-from mockdriver.control.messages import plain
+from mockdriver.control.fault_message import fault_to_message
+from mockdriver.control.messages import to_dict
 from mockdriver.control.selectors import selectors
 from mockdriver.control.v1.faults_pb2 import CreateFaultRequest
 from mockdriver.faults.matching import examine
@@ -20,9 +20,9 @@ from mockdriver.journal.filters import CallFilter
 from mockdriver.scenario.report import Report
 from mockdriver.story.control_verbs import CONTROL_VERBS, Request, named_arguments, requests_of
 from mockdriver.story.model import CO_VERBS, Collect, Expect, Step, StoryFault
+from mockdriver.validation.errors import InvalidInput, Path, not_allowed, quoted, unknown_name_error
 from mockdriver.validation.keys import by_fold, respell
-from mockdriver.validation.mistakes import InvalidInput, Path, not_allowed, not_among, quoted
-from mockdriver.validation.models import checked
+from mockdriver.validation.models import validate
 from mockdriver.validation.scalars import as_json
 
 VERBS = (*CO_VERBS, *CONTROL_VERBS)
@@ -72,7 +72,7 @@ class StoryReader:
     def steps(self) -> tuple[Step, ...]:
         steps, story = [], self._report.document.section("story")
         with self._report.catching(("story",)):
-            for index, data in enumerate(checked(list[Any] | None, story) or ()):
+            for index, data in enumerate(validate(list[Any] | None, story) or ()):
                 with self._report.catching(("story", index)):
                     steps.append(self._step(("story", index), data))
         for _, path in self._background.values():
@@ -82,11 +82,11 @@ class StoryReader:
     def _step(self, step_path: Path, data: Any) -> Step:
         verb, given, expected = _split(data)
         path, expect_path = (*step_path, verb), (*step_path, "expect")
-        expect = self._report.checked(Expect, expected, expect_path) or Expect()
+        expect = self._report.validate(Expect, expected, expect_path) or Expect()
         arguments, requests = None, tuple[Request, ...]()
         with self._report.catching(path):
             if verb in CO_VERBS:
-                arguments = checked(CO_VERBS[verb], given)
+                arguments = validate(CO_VERBS[verb], given)
                 self._check_names(verb, vars(arguments), path, expect)
             elif verb in FAULT_VERBS and not (isinstance(given, dict) and "fault" in given):
                 requests = (self._fault(verb, given, path),)
@@ -102,11 +102,11 @@ class StoryReader:
         return Step(verb, as_json(given), expect, line, column, arguments, requests, name)
 
     def _fault(self, verb: str, given: Any, path: Path) -> Request:
-        fault = checked(StoryFault, given)
+        fault = validate(StoryFault, given)
         barrier = fault.barrier or fault.hold or (fault.rpc if verb == "hold" else None)
         fault = fault.model_copy(update={"hold": barrier})
         self._report.add_all(path, examine(fault)[1])
-        message = CreateFaultRequest(fault=message_of(fault), before=fault.before or "")
+        message = CreateFaultRequest(fault=fault_to_message(fault), before=fault.before or "")
         return Request("create_fault", message)
 
     def _check_selectors(self, request: Any, path: Path) -> None:
@@ -115,7 +115,7 @@ class StoryReader:
                 self._report.node_references += node_references(selector, *path, *inside)
             if inside != ("fault",):
                 with self._report.catching((*path, *inside)):
-                    CallFilter(**plain(selector))
+                    CallFilter(**to_dict(selector))
 
     def _check_names(self, verb: str, given: Mapping[str, Any], path: Path, expect: Expect) -> None:
         """Record the names that a step creates, and report unknown ones that it uses."""
@@ -127,7 +127,7 @@ class StoryReader:
         for key, kind in _references(verb, given, expect).items():
             name, known = given.get(key), self._names.get(kind)
             if isinstance(name, str) and known is not None and name not in known:
-                self._report.add((*path, key), not_among(kind, name, known))
+                self._report.add((*path, key), unknown_name_error(kind, name, known))
 
     def _track_background(self, verb: str, arguments: Any, path: Path) -> tuple[str, str | None]:
         """Return the background step's name, if any, and the verb whose result this step has."""
@@ -138,7 +138,9 @@ class StoryReader:
             oldest = next(iter(self._background))
             name = arguments.step or oldest
             if name not in self._background:
-                self._report.add((*path, "step"), not_among("step", name, self._background))
+                self._report.add(
+                    (*path, "step"), unknown_name_error("step", name, self._background)
+                )
                 name = oldest
             return name, self._background.pop(name)[0]
         if getattr(arguments, "wait", True):
@@ -171,7 +173,7 @@ def _split(step: object) -> tuple[str, Any, Any]:
     expect = verbs.pop("expect", None)
     for key in verbs:
         if key not in VERBS:
-            raise InvalidInput((key,), not_among("verb", key, _STEP_KEYS.values()))
+            raise InvalidInput((key,), unknown_name_error("verb", key, _STEP_KEYS.values()))
     if len(verbs) != 1:
         raise InvalidInput((), f"a step needs exactly one verb; found {', '.join(verbs) or 'none'}")
     [(verb, arguments)] = verbs.items()

@@ -10,9 +10,9 @@ from pydantic import Field
 from mockdriver.cloud import API_NAMES
 from mockdriver.control.cloud_service import MAX_AT_ONCE
 from mockdriver.scenario.cloud_model import ApiName, Quotas
-from mockdriver.validation.kinds import ANY_NOTATION
-from mockdriver.validation.mistakes import InvalidInput
-from mockdriver.validation.models import checked
+from mockdriver.validation.errors import InvalidInput
+from mockdriver.validation.field_types import ANY_NOTATION
+from mockdriver.validation.models import validate
 
 MAX_COUNT = 100_000
 
@@ -37,7 +37,7 @@ def expand(verb: str, arguments: _Arguments) -> _Calls:
 
 
 def count_of(arguments: Mapping[str, Any], key: str = "count") -> int | None:
-    return checked(_Count, arguments[key], key) if key in arguments else None
+    return validate(_Count, arguments[key], key) if key in arguments else None
 
 
 def _attach_or_detach(verb: str, arguments: _Arguments) -> _Calls:
@@ -59,7 +59,7 @@ def _network_interfaces(verb: str, arguments: _Arguments) -> _Calls:
 def _add_instance(verb: str, arguments: _Arguments) -> _Calls:
     for key in ("network_interfaces", "attached", "published"):
         if isinstance(arguments.get(key), str):
-            count = checked(_Count, arguments.pop(key), key)
+            count = validate(_Count, arguments.pop(key), key)
             if key == "network_interfaces":
                 arguments["network_interface_count"] = count
             else:
@@ -69,10 +69,10 @@ def _add_instance(verb: str, arguments: _Arguments) -> _Calls:
 
 def _set_quota(verb: str, arguments: _Arguments) -> _Calls:
     if "api" in arguments:
-        checked(ApiName, arguments["api"], "api")
+        validate(ApiName, arguments["api"], "api")
         yield verb, arguments
     else:
-        for api, quota in checked(Quotas, arguments).items():
+        for api, quota in validate(Quotas, arguments).items():
             yield verb, {"api": api, "quota": quota.model_dump(exclude_defaults=True)}
 
 
@@ -89,7 +89,7 @@ def _calls(verb: str, arguments: _Arguments) -> _Calls:
 
 
 def _restart_driver(verb: str, arguments: _Arguments) -> _Calls:
-    if checked(Literal["keep", "lose"], arguments.pop("state", "keep"), "state") == "lose":
+    if validate(Literal["keep", "lose"], arguments.pop("state", "keep"), "state") == "lose":
         yield "reset", arguments | {"parts": ["cloud", "driver", "faults", "journal"]}
     else:
         yield verb, arguments

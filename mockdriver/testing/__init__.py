@@ -20,10 +20,13 @@ from mockdriver.client import (
     Held,
 )
 from mockdriver.deprecated import forward_names
-from mockdriver.testing.csi_stubs import CsiStubs, CsiStubsCollide
+from mockdriver.testing.csi_stubs import CsiStubs, CsiStubsConflict
 from mockdriver.testing.driver import Driver, start
 from mockdriver.testing.options import Scenario, ServeOptions
 from mockdriver.testing.process import StartFailed
+
+CsiStubsCollide = CsiStubsConflict
+"""The name in earlier releases."""
 
 __all__ = [
     "ActiveFault",
@@ -34,6 +37,7 @@ __all__ = [
     "CsiError",
     "CsiStubs",
     "CsiStubsCollide",
+    "CsiStubsConflict",
     "Driver",
     "Held",
     "Scenario",

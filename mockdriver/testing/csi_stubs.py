@@ -20,7 +20,7 @@ DEADLINE_SECONDS = 60.0
 """The default deadline of a CSI call."""
 
 
-class CsiStubsCollide(ImportError):
+class CsiStubsConflict(ImportError):
     """The process has already loaded another csi.proto, and protobuf allows only one."""
 
 
@@ -30,7 +30,7 @@ class CsiStubs:
     def __init__(self, endpoint: Path, nodes: Callable[[], Mapping[str, Path]]) -> None:
         """Take the endpoint's socket, and a function that returns those of other nodes.
 
-        Raises CsiStubsCollide.
+        Raises CsiStubsConflict.
         """
         module: Any = _csi_module()
         self._module = module
@@ -77,7 +77,7 @@ def _csi_module() -> ModuleType:
     except (TypeError, KeyError) as error:
         if "csi_spec.csi_pb2" in sys.modules:
             raise
-        raise CsiStubsCollide(
+        raise CsiStubsConflict(
             "driver.csi needs csi_spec.csi_pb2, but this process has already loaded another "
             "csi.proto, and protobuf allows only one. Use your own stubs with driver.channel() or "
             "driver.endpoint. All other driver features still work"

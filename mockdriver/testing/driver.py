@@ -59,10 +59,10 @@ def start(scenario: Scenario = DEFAULT_SCENARIO, **options: Unpack[ServeOptions]
 
 _DEPRECATED = {
     "log_from": Attribute(
-        "forget_log() and log",
+        "clear_log() and log",
         lambda driver: lambda start: driver.log.encode()[start:].decode(errors="replace"),
     ),
-    "log_size": Attribute("forget_log() and log", lambda driver: len(driver.log.encode())),
+    "log_size": Attribute("clear_log() and log", lambda driver: len(driver.log.encode())),
     "options": Attribute("control.state.GetServer()", lambda driver: driver._options),
     "source": Attribute("control.state.GetScenario()", lambda driver: driver._source),
     "loaded": Attribute("control.state.GetScenario()"),
@@ -124,7 +124,7 @@ class Driver(ServerProcess):
     def csi(self) -> CsiStubs:
         """Typed stubs for the CSI services.
 
-        Raises CsiStubsCollide if the process has loaded another csi.proto. In that case, use your
+        Raises CsiStubsConflict if the process has loaded another csi.proto. In that case, use your
         own stubs with `channel()`.
         """
         if self._csi is None:
@@ -200,10 +200,13 @@ class Driver(ServerProcess):
         self._flush_log()
         return super().log
 
-    def forget_log(self) -> None:
+    def clear_log(self) -> None:
         """Drop everything that has been logged so far from `log`."""
         self._flush_log()
         self._log_start = self._log.stat().st_size
+
+    forget_log = clear_log
+    """The name in earlier releases."""
 
     def _flush_log(self) -> None:
         """Have the server write what it has still to log, if it can."""

@@ -61,7 +61,7 @@ class Pool:
 
 def _prepare(driver: Driver, source: ScenarioSource) -> None:
     """Put a driver back to the start of a scenario; raises ControlError."""
-    driver.forget_log()
+    driver.clear_log()
     state = driver.control.state
     state.Reset()
     snapshots = [snapshot.name for snapshot in state.ListSnapshots().snapshots]

@@ -12,7 +12,7 @@ import weakref
 from collections.abc import Sequence
 from pathlib import Path
 
-from mockdriver.endpoint import temporary_place
+from mockdriver.endpoint import socket_temp_root
 
 STOP_SECONDS = 5.0
 """How long it may take to end, beyond the grace that calls in flight have."""
@@ -36,7 +36,7 @@ class ServerProcess:
     """
 
     def __init__(self) -> None:
-        place = temporary_place(_LONGEST_FOLDER)
+        place = socket_temp_root(_LONGEST_FOLDER)
         self._folder = Path(tempfile.mkdtemp(prefix="mockdriver-", dir=place))
         self.socket = self._folder / "csi.sock"
         """The path of the CSI socket."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from mockdriver.validation.mistakes import InvalidInput, quoted
+from mockdriver.validation.errors import InvalidInput, quoted
 
 EXTENSION_PREFIX = "x-"
 """Keys with this prefix are ignored. They typically hold YAML anchors."""

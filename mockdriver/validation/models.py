@@ -10,14 +10,14 @@ from typing import Any, TypeVar, overload
 from pydantic import BaseModel, ConfigDict, TypeAdapter, ValidationError, model_validator
 from pydantic_core import ErrorDetails
 
-from mockdriver.validation.keys import fold, respell
-from mockdriver.validation.mistakes import (
+from mockdriver.validation.errors import (
     InvalidInput,
     Problem,
     UnknownName,
     not_allowed,
-    not_among,
+    unknown_name_error,
 )
+from mockdriver.validation.keys import fold, respell
 
 _T = TypeVar("_T")
 
@@ -73,10 +73,10 @@ def _key_table(model: type[Model]) -> tuple[Mapping[str, str], frozenset[str]]:
 
 
 @overload
-def checked(type_: type[_T], value: object, *path: str | int) -> _T: ...
+def validate(type_: type[_T], value: object, *path: str | int) -> _T: ...
 @overload
-def checked(type_: object, value: object, *path: str | int) -> Any: ...
-def checked(type_: Any, value: object, *path: str | int) -> Any:
+def validate(type_: object, value: object, *path: str | int) -> Any: ...
+def validate(type_: Any, value: object, *path: str | int) -> Any:
     """Validate a value against a model or field type, raising InvalidInput below `path`."""
     try:
         return _adapter(type_).validate_python(value)
@@ -129,7 +129,10 @@ def _problems(error: ErrorDetails) -> Iterator[Problem]:
     elif kind == "too_long":
         yield path, f"the list has more than {context['max_length']} items, which is the limit"
     elif kind in ("literal_error", "enum"):
-        yield path, not_among("value", str(value), re.findall("'(.*?)'", context["expected"]))
+        yield (
+            path,
+            unknown_name_error("value", str(value), re.findall("'(.*?)'", context["expected"])),
+        )
     elif kind in _EXPECTED:
         yield path, not_allowed(value, _EXPECTED[kind].format_map(context))
     else:

@@ -16,10 +16,16 @@ from google.protobuf.message import Message
 from pydantic import Field, FiniteFloat
 
 from mockdriver.descriptors import is_repeated
+from mockdriver.validation.errors import (
+    InvalidInput,
+    Problem,
+    printable,
+    raise_if_any,
+    unknown_name_error,
+)
+from mockdriver.validation.field_types import ANY_NOTATION, IN_GIB, Bytes, Int64, Seconds, UtcTime
 from mockdriver.validation.keys import by_fold, respell
-from mockdriver.validation.kinds import ANY_NOTATION, IN_GIB, Bytes, Int64, Seconds, UtcTime
-from mockdriver.validation.mistakes import InvalidInput, Problem, not_among, printable, refuse
-from mockdriver.validation.models import checked
+from mockdriver.validation.models import validate
 from mockdriver.validation.scalars import as_text
 
 _Int32 = Annotated[int, Field(ge=-(2**31), lt=2**31), ANY_NOTATION]
@@ -47,10 +53,10 @@ def message_json(descriptor: Any, data: object) -> dict[str, Any]:
 
     def convert(name: str, value: object) -> Any:
         if name not in fields:
-            raise InvalidInput((), not_among("field", name, fields))
+            raise InvalidInput((), unknown_name_error("field", name, fields))
         return None if value is None else field_json(fields[name], value)
 
-    given = respell(checked(dict[str, Any], data), by_fold(fields))
+    given = respell(validate(dict[str, Any], data), by_fold(fields))
     converted = _collect((name, partial(convert, name, value)) for name, value in given.items())
     return {name: value for name, value in converted.items() if value is not None}
 
@@ -58,10 +64,10 @@ def message_json(descriptor: Any, data: object) -> dict[str, Any]:
 def field_json(field: Any, value: object) -> Any:
     """Convert a field's whole value. Raises InvalidInput."""
     if is_map(field):
-        entries = checked(dict[str, Any], value).items()
+        entries = validate(dict[str, Any], value).items()
         return _collect((key, partial(item_json, field, item)) for key, item in entries)
     if is_repeated(field):
-        items = enumerate(checked(list[Any], value))
+        items = enumerate(validate(list[Any], value))
         return list(_collect((at, partial(item_json, field, item)) for at, item in items).values())
     return item_json(field, value)
 
@@ -74,13 +80,13 @@ def item_json(field: Any, value: object) -> Any:
     if field.message_type is not None:
         return _nested_json(field.message_type, value)
     if field.enum_type is not None:
-        return _enum_json(field.enum_type, checked(str, value))
+        return _enum_json(field.enum_type, validate(str, value))
     type_ = _SCALAR_TYPES.get(field.cpp_type, str)
     if type_ is Int64 and field.name.endswith("_gib"):
         type_ = _Gib
     elif type_ is Int64 and field.name.endswith(_BYTE_FIELDS):
         type_ = Bytes
-    return checked(type_, value)
+    return validate(type_, value)
 
 
 def is_map(field: Any) -> bool:
@@ -90,13 +96,13 @@ def is_map(field: Any) -> bool:
 def _nested_json(descriptor: Any, value: object) -> Any:
     match descriptor.full_name:
         case "google.protobuf.Timestamp":
-            return checked(UtcTime, value)
+            return validate(UtcTime, value)
         case "google.protobuf.Duration":
-            return f"{checked(Seconds, value):.9f}s"
+            return f"{validate(Seconds, value):.9f}s"
         case "google.protobuf.BoolValue":
-            return checked(bool, value)
+            return validate(bool, value)
         case "google.protobuf.Int64Value":  # CSI uses it only for volume sizes
-            return checked(Bytes, value)
+            return validate(Bytes, value)
     if isinstance(value, str) and len(descriptor.fields) == 1:
         value = {descriptor.fields[0].name: value}  # such as a published volume, given by its ID
     return message_json(descriptor, value)
@@ -104,9 +110,9 @@ def _nested_json(descriptor: Any, value: object) -> Any:
 
 def _enum_json(enum: Any, text: str) -> str | int:
     if re.fullmatch("-?[0-9]+", text):
-        return int(checked(_Int32, text))
+        return int(validate(_Int32, text))
     if text not in enum.values_by_name:
-        raise InvalidInput((), not_among("value", text, enum.values_by_name))
+        raise InvalidInput((), unknown_name_error("value", text, enum.values_by_name))
     return text
 
 
@@ -118,5 +124,5 @@ def _collect(conversions: Iterable[tuple[Any, Callable[[], Any]]]) -> dict[Any, 
             results[key] = convert()
         except InvalidInput as invalid:
             problems += invalid.inside(key).problems
-    refuse(problems)
+    raise_if_any(problems)
     return results

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from fractions import Fraction
 
-from mockdriver.validation.mistakes import not_allowed
+from mockdriver.validation.errors import not_allowed
 
 _NUMBER = r"[-+]?(?:[0-9]{1,30}(?:\.[0-9]{0,30})?|\.[0-9]{1,30})"
 _EXPONENT = re.compile(rf"{_NUMBER}[eE][-+]?[0-9]{{1,2}}")

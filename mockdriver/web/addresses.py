@@ -8,7 +8,7 @@ import socket
 from typing import NamedTuple
 
 from mockdriver.cloud.errors import quoted
-from mockdriver.endpoint import EndpointMistake, is_loopback, parse_host_port
+from mockdriver.endpoint import EndpointError, is_loopback, parse_host_port
 
 _REASONS = {
     errno.EADDRINUSE: "the port is in use by another process; stop it or choose another port",
@@ -17,7 +17,7 @@ _REASONS = {
 }
 
 
-class HttpMistake(ValueError):
+class HttpError(ValueError):
     """What an option of an HTTP server asks for and cannot have, with the reason."""
 
 
@@ -35,22 +35,22 @@ class Bound(NamedTuple):
 
 
 def listen(option: str, text: str) -> Bound:
-    """Listen at the address that an option gives as HOST:PORT; raises HttpMistake.
+    """Listen at the address that an option gives as HOST:PORT; raises HttpError.
 
     Port 0 means any that is free. An IPv6 address stands in brackets, as in URLs.
     """
     try:
         host, port = parse_host_port(text)
-    except EndpointMistake as error:
-        raise HttpMistake(f"{option} {error}") from None
+    except EndpointError as error:
+        raise HttpError(f"{option} {error}") from None
     try:
         family, *_, where = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)[0]
         # Two never share a port, but a server can start again where one has just ended.
         listener = socket.create_server(where[:2], family=family)
     except (socket.gaierror, UnicodeError):
-        raise HttpMistake(f"{option} {quoted(text)}: cannot resolve the host name") from None
+        raise HttpError(f"{option} {quoted(text)}: cannot resolve the host name") from None
     except OSError as error:
         number = error.errno or errno.EIO
         reason = _REASONS.get(number, f"cannot listen on this address: {os.strerror(number)}")
-        raise HttpMistake(f"{option} {quoted(text)}: {reason}") from None
+        raise HttpError(f"{option} {quoted(text)}: {reason}") from None
     return Bound(listener, host, listener.getsockname()[1], is_loopback(str(where[0])))

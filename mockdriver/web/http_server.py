@@ -18,7 +18,7 @@ from mockdriver.web.addresses import Bound
 MAX_CONNECTIONS = 100
 """More are closed at once. A connection has one request at a time, so each has a thread."""
 
-PATIENCE_SECONDS = 10.0
+TIMEOUT_SECONDS = 10.0
 """A connection on which nothing comes for so long, though it is the client's turn, is closed."""
 
 _log = logging.getLogger("mockdriver")
@@ -88,5 +88,5 @@ class _Connection(H11Protocol):
         # uvicorn has patience for ever with a request that has not come, or not all of it.
         if self.conn.their_state in (h11.IDLE, h11.SEND_BODY) and not self.timeout_keep_alive_task:
             self.timeout_keep_alive_task = self.loop.call_later(
-                PATIENCE_SECONDS, self.transport.abort
+                TIMEOUT_SECONDS, self.transport.abort
             )

@@ -8,7 +8,7 @@ import pytest
 
 from csi_spec import csi_pb2
 from mockdriver.client import ControlClient
-from tests.requests import CAPABILITY, answer, publish
+from tests.requests import CAPABILITY, call_ok, publish
 from tests.waiting import wait_until
 
 SCENARIO = """
@@ -51,10 +51,10 @@ class Cluster:
 
     def create(self, name="pvc", capability=CAPABILITY, **fields):
         request = csi_pb2.CreateVolumeRequest(name=name, volume_capabilities=[capability], **fields)
-        return answer(self.controller.CreateVolume, request).volume.volume_id
+        return call_ok(self.controller.CreateVolume, request).volume.volume_id
 
     def delete(self, volume):
-        answer(self.controller.DeleteVolume, csi_pb2.DeleteVolumeRequest(volume_id=volume))
+        call_ok(self.controller.DeleteVolume, csi_pb2.DeleteVolumeRequest(volume_id=volume))
 
     def instances(self):
         return [instance.id for instance in self.control.cloud.ListInstances().instances]
@@ -71,7 +71,7 @@ class Node:
         self.csi = cluster.stack.enter_context(server.connect())
 
     def call(self, rpc, **fields):
-        return answer(getattr(self.csi.node, rpc), getattr(csi_pb2, f"{rpc}Request")(**fields))
+        return call_ok(getattr(self.csi.node, rpc), getattr(csi_pb2, f"{rpc}Request")(**fields))
 
     def begin(self, rpc, timeout=60, **fields):
         request = getattr(csi_pb2, f"{rpc}Request")(**fields)
@@ -89,7 +89,7 @@ class Node:
         staging.mkdir(parents=True, exist_ok=True)
         request = publish(volume, self.name)
         request.volume_capability.CopyFrom(capability)
-        attached = answer(self.cluster.controller.ControllerPublishVolume, request)
+        attached = call_ok(self.cluster.controller.ControllerPublishVolume, request)
         fields = {
             "volume_id": volume,
             "volume_capability": capability,
@@ -109,4 +109,4 @@ class Node:
         staging = str(target.with_name("staging"))
         self.call("NodeUnstageVolume", volume_id=volume, staging_target_path=staging)
         request = csi_pb2.ControllerUnpublishVolumeRequest(volume_id=volume, node_id=self.name)
-        answer(self.cluster.controller.ControllerUnpublishVolume, request)
+        call_ok(self.cluster.controller.ControllerUnpublishVolume, request)

@@ -9,9 +9,9 @@ from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import build
 from mockdriver.scenario.joining import CannotJoin, ensure_instance
 from mockdriver.scenario.loader import loads
-from mockdriver.validation.mistakes import ScenarioMistakes
+from mockdriver.validation.errors import ScenarioErrors
 from tests.agent.cluster import SCENARIO, failure
-from tests.requests import answer, publish, published_ids
+from tests.requests import call_ok, publish, published_ids
 
 NO_TEMPLATE = "{scenario: fixed, cloud: {instances: [{id: known}]}}"
 
@@ -63,7 +63,7 @@ def test_join_is_rejected(nodes, message):
     ],
 )
 def test_invalid_template_is_reported_at_load_time(template, message):
-    with pytest.raises(ScenarioMistakes, match=message):
+    with pytest.raises(ScenarioErrors, match=message):
         joined(template)
 
 
@@ -107,6 +107,6 @@ def test_serve_accepts_any_node_and_the_flags_of_csi_manifests(serve, verbosity)
 
     with server.connect() as csi, ControlClient(server.path) as control:
         control.state.Reset()
-        info = answer(csi.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest())
+        info = call_ok(csi.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest())
         assert (info.node_id, info.max_volumes_per_node) == ("kind-worker", 23)
         assert control.state.GetServer().driver_name == "other.example.com"

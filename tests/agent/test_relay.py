@@ -6,7 +6,7 @@ import pytest
 from csi_spec import csi_pb2
 from mockdriver.client import ControlError
 from tests.agent.cluster import failure
-from tests.requests import answer, create, published_ids
+from tests.requests import call_ok, create, published_ids
 from tests.server.kubelet import Kubelet
 from tests.waiting import wait_until
 
@@ -81,10 +81,10 @@ def test_agent_serves_identity_but_not_controller(cluster):
     cluster.start("--driver-name", "other.example.com")
     csi = cluster.agent("a").csi
 
-    info = answer(csi.identity.GetPluginInfo, csi_pb2.GetPluginInfoRequest())
+    info = call_ok(csi.identity.GetPluginInfo, csi_pb2.GetPluginInfoRequest())
 
     assert info.name == "other.example.com"
-    assert failure(answer, csi.controller.CreateVolume, create("x")).code() is Code.UNIMPLEMENTED
+    assert failure(call_ok, csi.controller.CreateVolume, create("x")).code() is Code.UNIMPLEMENTED
 
 
 def test_agent_registers_with_the_kubelet_until_it_stops(cluster):

@@ -20,7 +20,7 @@ from mockdriver.server.health import Health
 from tests.conftest import Serve
 from tests.server.in_process import make
 from tests.serving import environment
-from tests.waiting import PATIENCE_SECONDS, wait_until
+from tests.waiting import TIMEOUT_SECONDS, wait_until
 
 
 @pytest.fixture
@@ -54,7 +54,7 @@ def test_the_wait_can_begin_before_there_is_a_socket(folder: Path, serve: Serve)
         # What it waits for comes only now; that it waits already cannot be seen from outside.
         serve("--endpoint", folder / "s")
 
-        assert waiting.wait(PATIENCE_SECONDS) == 0
+        assert waiting.wait(TIMEOUT_SECONDS) == 0
     finally:
         waiting.kill()
         waiting.communicate()
@@ -89,7 +89,7 @@ def test_a_server_that_listens_but_is_not_ready_is_waited_for(folder: Path) -> N
             wait_until(lambda: health.asked, "the wait has begun")
             health.is_ready = True
 
-            assert waiting.result(PATIENCE_SECONDS).exit_code == 0
+            assert waiting.result(TIMEOUT_SECONDS).exit_code == 0
     finally:
         server.stop(0)
 
@@ -106,7 +106,7 @@ def test_a_server_that_is_replaced_while_it_is_waited_for_is_waited_for(folder: 
             second.listen(folder / "s", "i-1")
             second.health.serving = True
 
-            assert waiting.result(PATIENCE_SECONDS).exit_code == 0
+            assert waiting.result(TIMEOUT_SECONDS).exit_code == 0
     finally:
         second.stop(0)
 

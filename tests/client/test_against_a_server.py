@@ -9,7 +9,7 @@ import pytest
 
 from mockdriver.client import CallsNotAsExpected, ControlClient, ControlError, CsiError
 from mockdriver.testing import Driver, start
-from tests.waiting import PATIENCE_SECONDS
+from tests.waiting import TIMEOUT_SECONDS
 
 SCENARIO = {
     "scenario": "client",
@@ -114,12 +114,12 @@ def driver_code(driver: Driver) -> str:
 def test_calls_are_held_and_go_on(driver: Driver) -> None:
     with driver.hold("NodeGetInfo", node_id="i-2") as held:
         calls = [driver.csi.node_of("i-2").NodeGetInfo.begin() for _ in range(3)]
-        assert held.wait_for(3, timeout_seconds=PATIENCE_SECONDS).held == 3
+        assert held.wait_for(3, timeout_seconds=TIMEOUT_SECONDS).held == 3
         assert driver.csi.node.NodeGetInfo().node_id == "i-1"
         assert driver.calls(code="RUNNING").count == held.count == 3
         assert held.release(1) == 1
         driver.calls("NodeGetInfo", node_id="i-2", code="OK").wait(
-            1, timeout_seconds=PATIENCE_SECONDS
+            1, timeout_seconds=TIMEOUT_SECONDS
         )
         assert held.count == 2
 
@@ -157,7 +157,7 @@ def test_calls_are_counted_filtered_and_expected(driver: Driver) -> None:
 
 
 def test_calls_are_watched_from_the_moment_when_watching_begins(driver: Driver) -> None:
-    with driver.calls("Node*").watch(timeout_seconds=PATIENCE_SECONDS) as watch:
+    with driver.calls("Node*").watch(timeout_seconds=TIMEOUT_SECONDS) as watch:
         driver.csi.node.NodeGetInfo()
         arrived, ended = next(watch), next(watch)
 

@@ -278,7 +278,7 @@ class OperatorMachine(RuleBasedStateMachine):
         return snapshot, picture(self.region)
 
     @rule(kept=kept, seconds=st.sampled_from((0.0, 1.0)), disk=disks, instance=instances)
-    def put_back(
+    def restore(
         self, kept: tuple[CloudSnapshot, Any], seconds: float, disk: str, instance: str
     ) -> None:
         snapshot, seen = kept

@@ -10,7 +10,7 @@ from mockdriver.cloud import (
     DEFAULT_CAPACITY_GIB,
     IMMEDIATELY,
     Attachment,
-    Caller,
+    CallContext,
     Cloud,
     Disk,
     Instance,
@@ -95,7 +95,7 @@ class SmallRegion:
         )
         self.api = self.cloud.api
         self.operator = Console(self.cloud.core)
-        self.caller = Caller(self.runtime)
+        self.caller = CallContext(self.runtime)
         self._fresh_disks = count(1)
 
     def api_calls(self) -> dict[str, int]:
@@ -175,7 +175,7 @@ class SmallRegion:
         """Return the type of an instance that has one."""
         name = self.operator.instance(instance).type
         assert name is not None
-        return self.cloud.look(lambda store: store.instance_types[name])
+        return self.cloud.inspect(lambda store: store.instance_types[name])
 
     def attached(self, instance: str = "i-1") -> list[str]:
         """Return the ids of all disks on an instance, without a read."""

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from mockdriver.cloud import Caller
+from mockdriver.cloud import CallContext
 from mockdriver.cloud.errors import CallerGone
 from mockdriver.runtime import VirtualRuntime
 from tests.seeded_runtime import SeededRuntime
@@ -31,7 +31,7 @@ class Peer:
 
 def test_a_wake_up_between_prepare_and_wait_ends_the_wait_at_once() -> None:
     runtime = VirtualRuntime()
-    caller = Caller(runtime)
+    caller = CallContext(runtime)
     caller.prepare()
     caller.wake()
     caller.wait(5)
@@ -40,7 +40,7 @@ def test_a_wake_up_between_prepare_and_wait_ends_the_wait_at_once() -> None:
 
 def test_a_wake_up_before_prepare_is_forgotten() -> None:
     runtime = VirtualRuntime()
-    caller = Caller(runtime)
+    caller = CallContext(runtime)
     caller.wake()
     caller.prepare()
     caller.wake()
@@ -53,7 +53,7 @@ def test_sleeping_until_a_moment_that_is_past_does_not_wait() -> None:
     runtime = VirtualRuntime()
     runtime.advance(9)
     peer = Peer()
-    Caller(runtime, peer).sleep_until(7)
+    CallContext(runtime, peer).sleep_until(7)
     assert runtime.now() == 9
     assert peer.callbacks == []
 
@@ -63,26 +63,26 @@ def test_sleeping_until_a_moment_that_is_past_does_not_wait() -> None:
 
 def test_the_peer_is_asked_once_to_tell_when_it_hangs_up() -> None:
     runtime, peer = VirtualRuntime(), Peer()
-    caller = Caller(runtime, peer)
+    caller = CallContext(runtime, peer)
     assert peer.callbacks == []
     for moment in (1, 2, 3):
         caller.prepare()
         caller.wait(moment)
     caller.sleep_until(9)
-    assert peer.callbacks == [caller.leave]
+    assert peer.callbacks == [caller.cancel]
 
 
 def test_a_caller_whose_peer_has_hung_up_does_not_wait() -> None:
     with pytest.raises(CallerGone):
-        Caller(VirtualRuntime(), Peer(has_left=True)).prepare()
+        CallContext(VirtualRuntime(), Peer(has_left=True)).prepare()
 
 
 # ---------------------------------------------------------------------------------------- leaving
 
 
 def test_a_caller_that_has_left_does_not_come_back() -> None:
-    caller = Caller(VirtualRuntime())
-    caller.leave()
+    caller = CallContext(VirtualRuntime())
+    caller.cancel()
     for _ in range(2):
         with pytest.raises(CallerGone):
             caller.sleep_until(5)
@@ -94,7 +94,7 @@ def test_a_caller_that_has_left_does_not_come_back() -> None:
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_caller_that_leaves_ends_its_wait_wherever_that_is(seed: int) -> None:
     runtime = SeededRuntime(seed)
-    caller = Caller(runtime)
+    caller = CallContext(runtime)
     ended: list[str] = []
 
     def wait() -> None:
@@ -104,7 +104,7 @@ def test_a_caller_that_leaves_ends_its_wait_wherever_that_is(seed: int) -> None:
         except CallerGone:
             ended.append("gone")
 
-    runtime.run(wait, caller.leave)
+    runtime.run(wait, caller.cancel)
     assert ended == ["gone"]
 
 
@@ -112,7 +112,7 @@ def test_a_caller_that_leaves_ends_its_wait_wherever_that_is(seed: int) -> None:
 def test_a_change_after_prepare_is_never_missed(seed: int) -> None:
     """Prepare, look, wait: a change that the look did not see ends the wait."""
     runtime = SeededRuntime(seed)
-    caller = Caller(runtime)
+    caller = CallContext(runtime)
     changed = False
 
     def wait() -> None:
@@ -135,7 +135,7 @@ def test_a_change_after_prepare_is_never_missed(seed: int) -> None:
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_sleeper_that_is_woken_goes_on_sleeping(seed: int) -> None:
     runtime = SeededRuntime(seed)
-    caller = Caller(runtime)
+    caller = CallContext(runtime)
     woke_at: list[float] = []
 
     def sleep() -> None:
@@ -144,7 +144,7 @@ def test_a_sleeper_that_is_woken_goes_on_sleeping(seed: int) -> None:
 
     def disturb() -> None:
         for _ in range(5):
-            Caller(runtime).sleep_until(runtime.now() + 1)
+            CallContext(runtime).sleep_until(runtime.now() + 1)
             caller.wake()
 
     runtime.run(sleep, disturb)
@@ -154,19 +154,19 @@ def test_a_sleeper_that_is_woken_goes_on_sleeping(seed: int) -> None:
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_wake_up_during_a_wait_aside_ends_the_wait_around_it_too(seed: int) -> None:
     runtime = SeededRuntime(seed)
-    caller = Caller(runtime)
+    caller = CallContext(runtime)
     moments: list[float] = []
 
     def wait() -> None:
         caller.prepare()
-        with caller.aside():
+        with caller.nested_wait():
             caller.sleep_until(5)
         moments.append(runtime.now())
         caller.wait(100)
         moments.append(runtime.now())
 
     def disturb() -> None:
-        Caller(runtime).sleep_until(1)
+        CallContext(runtime).sleep_until(1)
         caller.wake()
 
     runtime.run(wait, disturb)
@@ -176,16 +176,16 @@ def test_a_wake_up_during_a_wait_aside_ends_the_wait_around_it_too(seed: int) ->
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_caller_can_leave_during_a_wait_aside(seed: int) -> None:
     runtime = SeededRuntime(seed)
-    caller = Caller(runtime)
+    caller = CallContext(runtime)
 
     def wait() -> None:
         caller.prepare()
-        with pytest.raises(CallerGone), caller.aside():
+        with pytest.raises(CallerGone), caller.nested_wait():
             caller.sleep_until(50)
 
     def leave() -> None:
-        Caller(runtime).sleep_until(1)
-        caller.leave()
+        CallContext(runtime).sleep_until(1)
+        caller.cancel()
 
     runtime.run(wait, leave)
     assert runtime.now() == 1

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from mockdriver.cloud import Caller, Cloud, Instance, Quota, Transition
+from mockdriver.cloud import CallContext, Cloud, Instance, Quota, Transition
 from mockdriver.cloud.errors import Throttled
 from tests.cloud.consistency import check
 from tests.cloud.small_region import ZONE, SmallRegion
@@ -97,7 +97,7 @@ def test_a_cloud_that_takes_the_place_of_another_gives_none_of_its_numbers(
 
 
 def attached(region: SmallRegion) -> object:
-    caller = Caller(region.runtime)
+    caller = CallContext(region.runtime)
     return region.operator.wait_until_settled(region.operator.attach("vol", "i-1"), caller)
 
 

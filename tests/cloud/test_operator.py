@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from mockdriver.cloud import AttachmentState, Caller, Instance, Transition
+from mockdriver.cloud import AttachmentState, CallContext, Instance, Transition
 from mockdriver.cloud.errors import (
     AlreadyAttached,
     BootDiskInUse,
@@ -160,7 +160,7 @@ def test_who_waits_for_an_attachment_notices_what_an_operator_does(seed: int, wh
     ends: list[object] = []
 
     def wait() -> None:
-        ends.append(region.operator.wait_until_settled(attachment, Caller(runtime)))
+        ends.append(region.operator.wait_until_settled(attachment, CallContext(runtime)))
 
     def act() -> None:
         if what == "change":

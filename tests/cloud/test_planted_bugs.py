@@ -19,7 +19,7 @@ from hypothesis.stateful import run_state_machine_as_test
 
 from mockdriver.cloud import (
     AttachmentState,
-    Caller,
+    CallContext,
     InstanceDescription,
     Operator,
     Quota,
@@ -124,7 +124,7 @@ def _overflowing(right: Any) -> Any:
 def _prepared_again(right: Any) -> Any:
     """A change between the look and the wait is forgotten."""
 
-    def wait(self: Caller, until_seconds: float | None) -> None:
+    def wait(self: CallContext, until_seconds: float | None) -> None:
         self.prepare()
         right(self, until_seconds)
 
@@ -248,7 +248,7 @@ FOR_ONE_RULE: dict[str, tuple[Bug, Callable[[], None]]] = {
         ),
     ),
     "a number is given again after a restore": (
-        (Store, "go_on_from", _nothing),
+        (Store, "continue_numbering_from", _nothing),
         partial(
             snapshots.test_numbers_and_places_go_on_but_disks_get_the_same_ids_again,
             snapshots.an_instance_with_disks(),
@@ -319,7 +319,7 @@ FOR_ONE_RULE: dict[str, tuple[Bug, Callable[[], None]]] = {
         partial(waiting.test_the_last_read_ends_every_wait, 3),
     ),
     "the look comes before the preparation": (
-        (Caller, "wait", _prepared_again),
+        (CallContext, "wait", _prepared_again),
         partial(waiting.test_a_release_ends_every_wait_for_a_held_attach, 1),
     ),
     "the lock keeps nobody out": (

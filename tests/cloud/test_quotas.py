@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from mockdriver.cloud import API_NAMES, Caller, Quota
+from mockdriver.cloud import API_NAMES, CallContext, Quota
 from mockdriver.cloud.errors import CallerGone, Throttled, TooManyIds
 from mockdriver.cloud.quotas import Meter
 from tests.cloud.small_region import ZONE, SmallRegion
@@ -138,7 +138,7 @@ def test_a_call_shows_the_state_at_the_end_of_its_delay() -> None:
         seen.append(len(region.describe().attachments))
 
     def attach_in_the_middle() -> None:
-        Caller(runtime).sleep_until(2)
+        CallContext(runtime).sleep_until(2)
         region.operator.attach("vol", "i-1")
 
     runtime.run(describe, attach_in_the_middle)
@@ -157,8 +157,8 @@ def test_interrupted_delay_changes_nothing() -> None:
             region.publish("vol")
 
     def leave() -> None:
-        Caller(runtime).sleep_until(1)
-        region.caller.leave(CallerGone("the driver stopped"))
+        CallContext(runtime).sleep_until(1)
+        region.caller.cancel(CallerGone("the driver stopped"))
 
     runtime.run(publish, leave)
     assert region.attached() == []

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from mockdriver.cloud import Attachment, Caller, Instance, Quota, Region, Transition
+from mockdriver.cloud import Attachment, CallContext, Instance, Quota, Region, Transition
 from mockdriver.cloud.errors import CloudError
 from mockdriver.cloud.store import Store
 from tests.cloud.small_region import SmallRegion
@@ -67,7 +67,7 @@ def run_all(region: SmallRegion, *actions: Callable[[], object]) -> Counter[str]
 
 def publishing(region: SmallRegion, disk: str, instance: str = "i-1") -> Callable[[], object]:
     def publish() -> Attachment:
-        return region.api.attach(disk, instance, Caller(region.runtime), tags={"by": "co"})
+        return region.api.attach(disk, instance, CallContext(region.runtime), tags={"by": "co"})
 
     return publish
 
@@ -120,15 +120,15 @@ def test_detaches_and_attaches_at_once_never_leave_more_slot_users_than_slots() 
 
         def replacing(disk: str, region: SmallRegion = region) -> Callable[[], object]:
             def replace_disk() -> None:
-                leaving = region.api.detach(disk, "i-1", Caller(region.runtime))
+                leaving = region.api.detach(disk, "i-1", CallContext(region.runtime))
                 assert leaving is not None
-                region.operator.wait_until_settled(leaving, Caller(region.runtime))
+                region.operator.wait_until_settled(leaving, CallContext(region.runtime))
 
             return replace_disk
 
         def attaching_later(disk: str, region: SmallRegion = region) -> Callable[[], object]:
             def attach_later() -> None:
-                Caller(region.runtime).sleep_until(1)
+                CallContext(region.runtime).sleep_until(1)
                 publishing(region, disk)()
                 assert region.operator.slot_users("i-1") <= 3
 

@@ -10,7 +10,7 @@ from functools import partial
 
 import pytest
 
-from mockdriver.cloud import IMMEDIATELY, Attachment, Caller, Transition
+from mockdriver.cloud import IMMEDIATELY, Attachment, CallContext, Transition
 from mockdriver.cloud.errors import CallerGone
 from tests.cloud.small_region import SmallRegion
 from tests.seeded_runtime import SeededRuntime
@@ -33,7 +33,7 @@ class Waiting:
 
     def wait(self) -> None:
         """Wait as one caller of its own, and note how it ended."""
-        end = self.region.operator.wait_until_settled(self.attachment, Caller(self.runtime))
+        end = self.region.operator.wait_until_settled(self.attachment, CallContext(self.runtime))
         self.ends.append(end)
 
     def run(self, *others: Callable[[], object], waiters: int = 1) -> list[str]:
@@ -75,7 +75,7 @@ def test_a_later_attachment_of_the_same_disk_is_not_taken_for_the_one_waited_for
 
 def test_a_wait_is_no_read() -> None:
     waiting = Waiting(0, attach=Transition(after_reads=1))
-    caller = Caller(waiting.runtime)
+    caller = CallContext(waiting.runtime)
     ended: list[str] = []
 
     def wait() -> None:
@@ -85,7 +85,7 @@ def test_a_wait_is_no_read() -> None:
 
     def leave() -> None:
         waiting.runtime.wait(waiting.runtime.event(), until=60)
-        caller.leave()
+        caller.cancel()
 
     waiting.runtime.run(wait, leave)
     assert ended == ["left"]
@@ -112,7 +112,7 @@ def test_a_detach_ends_every_wait_for_an_attach(by: str) -> None:
         def detach(region: SmallRegion = region) -> object:
             if by == "operator":
                 return region.operator.detach("vol", "i-1")
-            return region.api.detach("vol", "i-1", Caller(region.runtime))
+            return region.api.detach("vol", "i-1", CallContext(region.runtime))
 
         assert waiting.run(detach, waiters=2) == ["gone"] * 2, seed
 
@@ -138,10 +138,10 @@ def test_the_last_read_ends_every_wait(reads: int) -> None:
         region = waiting.region
 
         def read(region: SmallRegion = region) -> object:
-            return region.api.describe_instances(["i-1"], Caller(region.runtime))
+            return region.api.describe_instances(["i-1"], CallContext(region.runtime))
 
         def read_disk(region: SmallRegion = region) -> object:
-            return region.api.describe_disks(["vol"], Caller(region.runtime))
+            return region.api.describe_disks(["vol"], CallContext(region.runtime))
 
         ends = waiting.run(*[read, read_disk, read][:reads], waiters=2)
         assert ends == ["attached"] * 2, seed
@@ -150,18 +150,18 @@ def test_the_last_read_ends_every_wait(reads: int) -> None:
 def test_a_caller_that_leaves_ends_its_own_wait_and_no_other() -> None:
     for seed in SEEDS:
         waiting = Waiting(seed, attach=HELD)
-        operator, caller = waiting.region.operator, Caller(waiting.runtime)
+        operator, caller = waiting.region.operator, CallContext(waiting.runtime)
         left: list[str] = []
 
         def wait_and_leave(
-            waiting: Waiting = waiting, caller: Caller = caller, left: list[str] = left
+            waiting: Waiting = waiting, caller: CallContext = caller, left: list[str] = left
         ) -> None:
             with pytest.raises(CallerGone):
                 waiting.region.operator.wait_until_settled(waiting.attachment, caller)
             left.append("left")
             waiting.region.operator.release()
 
-        assert waiting.run(wait_and_leave, caller.leave) == ["attached"], seed
+        assert waiting.run(wait_and_leave, caller.cancel) == ["attached"], seed
         assert left == ["left"]
         assert operator.slot_users("i-1") == 1
 
@@ -169,7 +169,7 @@ def test_a_caller_that_leaves_ends_its_own_wait_and_no_other() -> None:
 # --------------------------------------------------------------------- watching through the API
 
 
-def poll_until_settled(region: SmallRegion, attachment: Attachment, caller: Caller) -> str:
+def poll_until_settled(region: SmallRegion, attachment: Attachment, caller: CallContext) -> str:
     """Do as a driver's client does: watch, describe, and wait for something new to see."""
     with region.cloud.core.watching(attachment, caller):
         while True:
@@ -189,7 +189,7 @@ def test_whoever_watches_through_the_api_is_woken_by_every_change() -> None:
         ends: list[str] = []
 
         def poll(waiting: Waiting = waiting, ends: list[str] = ends) -> None:
-            caller = Caller(waiting.runtime)
+            caller = CallContext(waiting.runtime)
             ends.append(poll_until_settled(waiting.region, waiting.attachment, caller))
 
         waiting.run(poll, operator.release, partial(operator.detach, "vol", "i-1"))

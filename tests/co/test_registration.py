@@ -14,7 +14,7 @@ from mockdriver.co.csi_client import CsiClient
 from mockdriver.co.registration import MAX_RETRIES, NodeView, refresh, register
 from mockdriver.co.volume_records import VolumeRecords
 from tests.requests import volumes
-from tests.waiting import PATIENCE_SECONDS
+from tests.waiting import TIMEOUT_SECONDS
 
 SERVICES = csi_pb2.DESCRIPTOR.services_by_name.values()
 METHODS = {method.name: method for service in SERVICES for method in service.methods}
@@ -68,7 +68,7 @@ class Co:
     def respond(self, name, code="OK", **fields):
         """Finish the pending call of an RPC and return its request."""
         taking = in_background(self.channel.take_unary_unary, METHODS[name])
-        _, request, rpc = taking.result(PATIENCE_SECONDS)
+        _, request, rpc = taking.result(TIMEOUT_SECONDS)
         response = getattr(csi_pb2, f"{name}Response")(**RESPONSES[name] | fields)
         rpc.terminate(response, (), grpc.StatusCode[code], "")
         return request
@@ -77,7 +77,7 @@ class Co:
         """Give the usual responses to the `remaining` RPCs and return the outcome."""
         for name in remaining:
             self.respond(name)
-        return self._lookup.result(PATIENCE_SECONDS)
+        return self._lookup.result(TIMEOUT_SECONDS)
 
 
 @pytest.fixture

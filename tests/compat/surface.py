@@ -32,7 +32,7 @@ from mockdriver.descriptors import is_repeated
 from mockdriver.relay import relay_pb2
 from tests.compat.manifests import manifest_facts
 from tests.serving import serving
-from tests.waiting import PATIENCE_SECONDS, wait_until
+from tests.waiting import TIMEOUT_SECONDS, wait_until
 
 DEPLOY = Path(__file__).parents[2] / "deploy"
 ROUTES = [
@@ -70,7 +70,7 @@ def call(
         method = pool.FindServiceByName(service).methods_by_name[name]
         message = message_factory.GetMessageClass(method.input_type)()
         sent = json_format.ParseDict(request, message).SerializeToString()
-        got = channel.unary_unary(f"/{path}")(sent, timeout=PATIENCE_SECONDS, metadata=metadata)
+        got = channel.unary_unary(f"/{path}")(sent, timeout=TIMEOUT_SECONDS, metadata=metadata)
     except grpc.RpcError as error:
         return {"refused": error.code().name}
     except (KeyError, json_format.ParseError) as error:
@@ -203,7 +203,7 @@ def relay_facts() -> Facts:
 
 @contextmanager
 def http_response(url: str, method: str, path: str, body: str | None = None) -> Iterator[Any]:
-    with closing(HTTPConnection(urlsplit(url).netloc, timeout=PATIENCE_SECONDS)) as connection:
+    with closing(HTTPConnection(urlsplit(url).netloc, timeout=TIMEOUT_SECONDS)) as connection:
         connection.request(method, path, body, {"Content-Type": "application/json"})
         yield connection.getresponse()
 

@@ -5,7 +5,7 @@ import pytest
 from mockdriver.cloud.errors import DiskTypeInUse, DiskTypeNotFound, InstanceNotRunning
 from mockdriver.testing import start
 from tests.driver.scenario_driver import ScenarioDriver
-from tests.driver.small_driver import capability, of
+from tests.driver.small_driver import assert_ok, capability
 
 
 @pytest.mark.parametrize("rpcs", [["RebootInstance"], ["StopInstance", "StartInstance"]])
@@ -17,8 +17,8 @@ def test_power_cycle_drops_mounts_and_keeps_attachments(tmp_path, rpcs):
         "volume_capability": capability(),
     }
     for _ in range(2):
-        of(driver.ask("NodeStageVolume", **stage))
-        of(driver.ask("NodePublishVolume", target_path=str(target), **stage))
+        assert_ok(driver.ask("NodeStageVolume", **stage))
+        assert_ok(driver.ask("NodePublishVolume", target_path=str(target), **stage))
         for rpc in rpcs:
             driver.control(rpc, id="i-1")
         assert not target.exists()

@@ -24,17 +24,17 @@ from mockdriver.cloud.errors import (
 )
 from mockdriver.control.errors import AttachmentGone
 from mockdriver.scenario.build import PUBLISHED_TAGS
-from mockdriver.validation.mistakes import InvalidInput, path_text
-from tests.control.small_world import SmallWorld
+from mockdriver.validation.errors import InvalidInput, path_text
+from tests.control.small_server import SmallServer
 from tests.seeded_runtime import SeededRuntime
 
 
 @pytest.fixture
-def world() -> SmallWorld:
-    return SmallWorld()
+def world() -> SmallServer:
+    return SmallServer()
 
 
-def problems(world: SmallWorld, rpc: str, **fields: Any) -> list[tuple[str, str]]:
+def problems(world: SmallServer, rpc: str, **fields: Any) -> list[tuple[str, str]]:
     with pytest.raises(InvalidInput) as refusal:
         world.call(rpc, **fields)
     return [(path_text(place), str(text)) for place, text in refusal.value.problems]
@@ -43,7 +43,7 @@ def problems(world: SmallWorld, rpc: str, **fields: Any) -> list[tuple[str, str]
 # ---------------------------------------------------------------------------------- at a glance
 
 
-def test_the_cloud_at_a_glance(world: SmallWorld) -> None:
+def test_the_cloud_at_a_glance(world: SmallServer) -> None:
     assert world.data("Cloud.GetCloud") == {
         "provider": "generic",
         "region": "region-1",
@@ -60,7 +60,7 @@ def test_the_cloud_at_a_glance(world: SmallWorld) -> None:
 # ------------------------------------------------------------------------------ zones and types
 
 
-def test_zones_come_and_go(world: SmallWorld) -> None:
+def test_zones_come_and_go(world: SmallServer) -> None:
     world.call("Cloud.AddZone", name="zone-c")
     names = [zone.name for zone in world.call("Cloud.ListZones").zones]
     assert names == ["zone-a", "zone-b", "zone-c"]
@@ -73,7 +73,7 @@ def test_zones_come_and_go(world: SmallWorld) -> None:
     assert world.call("Cloud.GetInstance", id="i-3").zone == "zone-b"
 
 
-def test_types_come_change_and_go(world: SmallWorld) -> None:
+def test_types_come_change_and_go(world: SmallServer) -> None:
     added = world.data("Cloud.AddInstanceType", instance_type={"name": "new", "slots": 9})
     shares = {"network_interfaces_share_slots": False, "gpus": "0", "local_disks": "0"}
     assert added == {"name": "new", "slots": "9", "boot_disk_uses_slot": True, **shares}
@@ -92,7 +92,7 @@ def test_types_come_change_and_go(world: SmallWorld) -> None:
 # ---------------------------------------------------------------------------------- instances
 
 
-def test_an_instance_shows_who_uses_its_slots(world: SmallWorld) -> None:
+def test_an_instance_shows_who_uses_its_slots(world: SmallServer) -> None:
     shown = world.data("Cloud.GetInstance", id="i-1")
     attachments = shown.pop("attachments")
     assert shown == {
@@ -125,13 +125,13 @@ def test_an_instance_shows_who_uses_its_slots(world: SmallWorld) -> None:
         ({"zone": "zone-a", "type": "small"}, ["i-1"]),
     ],
 )
-def test_instances_are_found(world: SmallWorld, wanted: dict[str, Any], found: list[str]) -> None:
+def test_instances_are_found(world: SmallServer, wanted: dict[str, Any], found: list[str]) -> None:
     answer = world.call("Cloud.ListInstances", **wanted)
     assert [item.id for item in answer.instances] == found
     assert (answer.total, answer.next_page_token) == (len(found), "")
 
 
-def test_instances_come_in_pages(world: SmallWorld) -> None:
+def test_instances_come_in_pages(world: SmallServer) -> None:
     first = world.call("Cloud.ListInstances", page_size=2)
     assert ([item.id for item in first.instances], first.total) == (["i-1", "i-2"], 3)
     second = world.call("Cloud.ListInstances", page_size=2, page_token=first.next_page_token)
@@ -139,30 +139,30 @@ def test_instances_come_in_pages(world: SmallWorld) -> None:
 
 
 def test_what_goes_while_a_page_is_made_is_not_on_it(
-    world: SmallWorld, monkeypatch: pytest.MonkeyPatch
+    world: SmallServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cloud = world.cloud
-    look = cloud.look
+    look = cloud.inspect
 
     def look_and_remove(see: Any) -> Any:
         found = look(see)
-        monkeypatch.setattr(cloud, "look", look)
+        monkeypatch.setattr(cloud, "inspect", look)
         cloud.operator.terminate_instance("i-2")
         return found
 
-    monkeypatch.setattr(cloud, "look", look_and_remove)
+    monkeypatch.setattr(cloud, "inspect", look_and_remove)
     assert [item.id for item in world.call("Cloud.ListInstances").instances] == ["i-1", "i-3"]
 
 
 @pytest.mark.parametrize("token", ["x", "-1", "0", "01", "5", "99999999999999999999", "²"])
-def test_a_made_up_page_token_is_refused(world: SmallWorld, token: str) -> None:
+def test_a_made_up_page_token_is_refused(world: SmallServer, token: str) -> None:
     for rpc in ("Cloud.ListInstances", "Cloud.ListDisks"):
         ((field, problem),) = problems(world, rpc, page_token=token)
         assert field == "page_token"
         assert "not a page token from this server" in problem
 
 
-def test_an_instance_has_one_interface_and_the_regions_default_zone(world: SmallWorld) -> None:
+def test_an_instance_has_one_interface_and_the_regions_default_zone(world: SmallServer) -> None:
     added = world.data("Cloud.AddInstance", id="i-9")
     assert added == {
         "id": "i-9", "type": "", "zone": "zone-a", "network_interfaces": ["i-9-eni-1"],
@@ -172,7 +172,7 @@ def test_an_instance_has_one_interface_and_the_regions_default_zone(world: Small
     assert "network_interfaces" not in none
 
 
-def test_an_instance_changes_its_type_and_its_zone(world: SmallWorld) -> None:
+def test_an_instance_changes_its_type_and_its_zone(world: SmallServer) -> None:
     changed = world.call("Cloud.ChangeInstance", id="i-2", type="small", zone="zone-b")
     assert (changed.type, changed.zone, changed.slots) == ("small", "zone-b", 3)
     untyped = world.call("Cloud.ChangeInstance", id="i-2", type="")
@@ -184,7 +184,7 @@ def test_an_instance_changes_its_type_and_its_zone(world: SmallWorld) -> None:
     assert world.call("Cloud.ChangeInstance", id="i-1", zone="zone-b", force=True).zone == "zone-b"
 
 
-def test_node_info_is_what_the_driver_would_answer_and_counts_nothing(world: SmallWorld) -> None:
+def test_node_info_is_what_the_driver_would_answer_and_counts_nothing(world: SmallServer) -> None:
     world.call("Cloud.SetTransitions", attach="after 1 read")
     world.call("Cloud.Attach", instance="i-2", disk="vol")
     shown = world.data("Cloud.GetNodeInfo", node_id="i-2")
@@ -205,7 +205,7 @@ def test_node_info_is_what_the_driver_would_answer_and_counts_nothing(world: Sma
 # --------------------------------------------------------------------------------- interfaces
 
 
-def test_interfaces_come_and_go(world: SmallWorld) -> None:
+def test_interfaces_come_and_go(world: SmallServer) -> None:
     def ids(**fields: Any) -> list[str]:
         found = world.call("Cloud.ListNetworkInterfaces", **fields).network_interfaces
         return [item.id for item in found]
@@ -226,7 +226,7 @@ def test_interfaces_come_and_go(world: SmallWorld) -> None:
 # -------------------------------------------------------------------------------------- disks
 
 
-def test_disks_come_change_and_go(world: SmallWorld) -> None:
+def test_disks_come_change_and_go(world: SmallServer) -> None:
     added = world.data("Cloud.AddDisk", id="vol", zone="zone-b", size_gib=5, tags={"a": "b"})
     assert added == {
         "id": "vol", "zone": "zone-b", "size_gib": "5", "max_attachments": "1", "tags": {"a": "b"},
@@ -251,7 +251,7 @@ def test_disks_come_change_and_go(world: SmallWorld) -> None:
         world.call("Cloud.GetDisk", id="vol")
 
 
-def test_disks_are_found(world: SmallWorld) -> None:
+def test_disks_are_found(world: SmallServer) -> None:
     def ids(**fields: Any) -> list[str]:
         return [disk.id for disk in world.call("Cloud.ListDisks", **fields).disks]
 
@@ -265,7 +265,7 @@ def test_disks_are_found(world: SmallWorld) -> None:
     assert list(page.disks[2].instances) == ["i-1"]
 
 
-def test_a_disk_that_is_attached_or_has_no_room_is_refused(world: SmallWorld) -> None:
+def test_a_disk_that_is_attached_or_has_no_room_is_refused(world: SmallServer) -> None:
     with pytest.raises(DiskInUse):
         world.call("Cloud.RemoveDisk", id="pvc")
     with pytest.raises(DiskInUse):
@@ -284,7 +284,7 @@ def test_a_disk_that_is_attached_or_has_no_room_is_refused(world: SmallWorld) ->
 # --------------------------------------------------------------------------------- snapshots
 
 
-def test_snapshots_come_and_go(world: SmallWorld) -> None:
+def test_snapshots_come_and_go(world: SmallServer) -> None:
     world.call("Cloud.SetTransitions", snapshot="held")
     taken = world.data("Cloud.AddDiskSnapshot", id="snap", disk="free", tags={"a": "b"})
     assert taken.pop("created")
@@ -300,7 +300,7 @@ def test_snapshots_come_and_go(world: SmallWorld) -> None:
         world.call("Cloud.GetDiskSnapshot", id="snap")
 
 
-def test_a_snapshot_can_be_of_a_disk_that_has_gone(world: SmallWorld) -> None:
+def test_a_snapshot_can_be_of_a_disk_that_has_gone(world: SmallServer) -> None:
     with pytest.raises(DiskNotFound):
         world.call("Cloud.AddDiskSnapshot", id="old", disk="gone")
     made = {"size_gib": 3, "created": "2020-01-31T12:00:00Z", "zones": ["zone-b"]}
@@ -312,7 +312,7 @@ def test_a_snapshot_can_be_of_a_disk_that_has_gone(world: SmallWorld) -> None:
     assert (field, "2026-01-31T12:00:00Z" in problem) == ("created", True)
 
 
-def test_snapshots_are_found(world: SmallWorld) -> None:
+def test_snapshots_are_found(world: SmallServer) -> None:
     for id, disk in (("s-1", "free"), ("s-2", "pvc"), ("t-1", "free")):
         world.call("Cloud.AddDiskSnapshot", id=id, disk=disk)
 
@@ -335,7 +335,7 @@ def test_snapshots_are_found(world: SmallWorld) -> None:
     [("Disk", "free", "DATA_LOSS: two drives"), ("Instance", "i-1", "STORAGE_UNREACHABLE")],
 )
 def test_what_ails_something_comes_and_goes_by_its_reason(
-    world: SmallWorld, kind: str, id: str, status: str
+    world: SmallServer, kind: str, id: str, status: str
 ) -> None:
     def health(**given: str) -> Any:
         return world.data(f"Cloud.Change{kind}", id=id, health=given).get("health", {})
@@ -351,7 +351,7 @@ def test_what_ails_something_comes_and_goes_by_its_reason(
 # -------------------------------------------------------------------------------- attachments
 
 
-def test_an_attach_makes_the_disk_and_answers_with_the_attachment(world: SmallWorld) -> None:
+def test_an_attach_makes_the_disk_and_answers_with_the_attachment(world: SmallServer) -> None:
     made = world.data("Cloud.Attach", instance="i-3", disk="new", wait=True)
     number = made.pop("number")
     assert made == {
@@ -362,7 +362,7 @@ def test_an_attach_makes_the_disk_and_answers_with_the_attachment(world: SmallWo
     assert world.call("Cloud.GetDisk", id="new").zone == "zone-b"
 
 
-def test_an_attach_waits_for_its_transition_or_does_without(world: SmallWorld) -> None:
+def test_an_attach_waits_for_its_transition_or_does_without(world: SmallServer) -> None:
     world.call("Cloud.SetTransitions", attach="after 2s", detach="after 3s")
     begun = world.call("Cloud.Attach", instance="i-2", disk="a")
     assert (begun.state, begun.waits_for) == ("attaching", "2s")
@@ -388,7 +388,7 @@ def test_an_attach_waits_for_its_transition_or_does_without(world: SmallWorld) -
 @pytest.mark.parametrize("seed", range(10))
 def test_a_waiting_attach_ends_when_somebody_detaches(seed: int) -> None:
     runtime = SeededRuntime(seed)
-    world = SmallWorld(runtime=runtime)
+    world = SmallServer(runtime=runtime)
     world.call("Cloud.SetTransitions", attach="held")
     ends: list[str] = []
 
@@ -408,7 +408,7 @@ def test_a_waiting_attach_ends_when_somebody_detaches(seed: int) -> None:
     assert ends == ["disk 'vol' was detached from instance 'i-2' while this call waited for it"]
 
 
-def test_what_the_cloud_refuses_is_refused_and_made_by_force(world: SmallWorld) -> None:
+def test_what_the_cloud_refuses_is_refused_and_made_by_force(world: SmallServer) -> None:
     with pytest.raises(SlotsExhausted):
         world.call("Cloud.Attach", instance="i-1", disk="free")
     assert world.call("Cloud.Attach", instance="i-1", disk="free", force=True).state == "attached"
@@ -424,7 +424,7 @@ def test_what_the_cloud_refuses_is_refused_and_made_by_force(world: SmallWorld) 
     ]  # fmt: skip
 
 
-def test_an_attachment_is_put_into_a_state_by_hand_and_released(world: SmallWorld) -> None:
+def test_an_attachment_is_put_into_a_state_by_hand_and_released(world: SmallServer) -> None:
     changed = world.call(
         "Cloud.ChangeAttachment",
         instance="i-1",
@@ -441,7 +441,7 @@ def test_an_attachment_is_put_into_a_state_by_hand_and_released(world: SmallWorl
     assert world.call("Cloud.Release").released == 0
 
 
-def test_attachments_are_listed_by_instance_by_disk_and_all(world: SmallWorld) -> None:
+def test_attachments_are_listed_by_instance_by_disk_and_all(world: SmallServer) -> None:
     def listed(**fields: Any) -> list[tuple[str, str]]:
         found = world.call("Cloud.ListAttachments", **fields).attachments
         return [(item.disk, item.instance) for item in found]
@@ -458,7 +458,7 @@ def test_attachments_are_listed_by_instance_by_disk_and_all(world: SmallWorld) -
         listed(instance="none")
 
 
-def test_what_only_answers_have_is_refused_in_requests(world: SmallWorld) -> None:
+def test_what_only_answers_have_is_refused_in_requests(world: SmallServer) -> None:
     assert problems(world, "Cloud.ChangeInstance", id="i-1", slots=3, attached=["d"]) == [
         ("slots", "cannot be changed"), ("attached", "cannot be changed"),
     ]  # fmt: skip
@@ -469,7 +469,7 @@ def test_what_only_answers_have_is_refused_in_requests(world: SmallWorld) -> Non
 # ----------------------------------------------------------------------------- transitions, APIs
 
 
-def test_transitions_change_one_by_one(world: SmallWorld) -> None:
+def test_transitions_change_one_by_one(world: SmallServer) -> None:
     at_once = dict.fromkeys(("attach", "detach", "snapshot"), "immediately")
     assert world.data("Cloud.GetTransitions") == at_once
     changed = world.data("Cloud.SetTransitions", detach="after 3 reads")
@@ -478,7 +478,7 @@ def test_transitions_change_one_by_one(world: SmallWorld) -> None:
     assert world.data("Cloud.SetTransitions", detach="immediately")["attach"] == "held"
 
 
-def test_a_quota_takes_the_place_of_all_of_the_old_one(world: SmallWorld) -> None:
+def test_a_quota_takes_the_place_of_all_of_the_old_one(world: SmallServer) -> None:
     world.call("Cloud.SetQuota", api="attach", quota={"max_ids": 5, "delay": "1m"})
     set_now = world.data("Cloud.SetQuota", api="attach", quota={"burst": 2, "per_second": 0.5})
     assert set_now == {"name": "attach", "quota": {"burst": "2", "per_second": 0.5}}
@@ -487,7 +487,7 @@ def test_a_quota_takes_the_place_of_all_of_the_old_one(world: SmallWorld) -> Non
     assert not apis["detach"].quota.ListFields()
 
 
-def test_a_wrong_quota_is_refused_as_in_a_file(world: SmallWorld) -> None:
+def test_a_wrong_quota_is_refused_as_in_a_file(world: SmallServer) -> None:
     assert problems(world, "Cloud.SetQuota", api="attach", quota={"burst": 2}) == [
         ("quota", "burst and per_second must be set together")
     ]

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from mockdriver.cloud import Caller
+from mockdriver.cloud import CallContext
 from mockdriver.control.faults_service import FaultsService
 from mockdriver.control.v1 import faults_pb2
 from mockdriver.faults.errors import (
@@ -17,7 +17,7 @@ from mockdriver.faults.errors import (
 )
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.runtime import VirtualRuntime
-from mockdriver.validation.mistakes import InvalidInput, path_text
+from mockdriver.validation.errors import InvalidInput, path_text
 from tests.faults.calls import engine, fault, publish, who_acts
 from tests.seeded_runtime import SeededRuntime
 
@@ -31,7 +31,7 @@ class Api:
         self.runtime = VirtualRuntime()
         self.faults = engine(runtime=self.runtime)
         self.service = FaultsService(self.faults, self.runtime)
-        self.caller = Caller(self.runtime)
+        self.caller = CallContext(self.runtime)
 
     def create(self, *, before: str = "", **keys: Any) -> faults_pb2.Fault:
         request = faults_pb2.CreateFaultRequest(fault=faults_pb2.Fault(**keys), before=before)
@@ -200,12 +200,12 @@ def test_barriers_are_listed_waited_for_and_released(seed: int) -> None:
         def act() -> None:
             acting = faults.choose(publish())
             assert acting is not None
-            acting.wait(Caller(runtime), number)
+            acting.wait(CallContext(runtime), number)
 
         return act
 
     def steer() -> None:
-        caller = Caller(runtime)
+        caller = CallContext(runtime)
         held = service.WaitForHeld(faults_pb2.WaitForHeldRequest(barrier="gate", calls=2), caller)
         seen.append((held.name, held.held, sorted(held.calls)))
         listed = service.ListBarriers(faults_pb2.ListBarriersRequest(), caller).barriers

@@ -18,7 +18,7 @@ from google.protobuf.message import Message
 
 from mockdriver.control.services import DESCRIPTORS
 from mockdriver.driver.status import MAX_MESSAGE_CHARACTERS
-from tests.control.live_world import LiveWorld, live_world
+from tests.control.live_server import LiveServer, live_world
 
 _F = FieldDescriptor
 
@@ -78,7 +78,7 @@ KNOWN = {
 
 
 @pytest.fixture(scope="module")
-def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LiveWorld]:
+def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LiveServer]:
     folder: Path = tmp_path_factory.mktemp("hostile")
     with live_world(folder, SCENARIO) as world:
         yield world
@@ -133,7 +133,7 @@ def sensible(kind: type[Message]) -> Message:
 
 
 @pytest.mark.parametrize(("service", "rpc"), UNARY)
-def test_no_request_gets_an_unclear_answer(world: LiveWorld, service: str, rpc: str) -> None:
+def test_no_request_gets_an_unclear_answer(world: LiveServer, service: str, rpc: str) -> None:
     method = DESCRIPTORS[service].methods_by_name[rpc]
     kind = message_factory.GetMessageClass(method.input_type)
     stub: Any = world.channel.unary_unary(f"/{DESCRIPTORS[service].full_name}/{rpc}")
@@ -163,7 +163,7 @@ def test_no_request_gets_an_unclear_answer(world: LiveWorld, service: str, rpc: 
 
 
 @pytest.mark.parametrize(("service", "rpc"), UNARY)
-def test_what_is_no_message_at_all_is_told(world: LiveWorld, service: str, rpc: str) -> None:
+def test_what_is_no_message_at_all_is_told(world: LiveServer, service: str, rpc: str) -> None:
     stub: Any = world.channel.unary_unary(f"/{DESCRIPTORS[service].full_name}/{rpc}")
     with pytest.raises(grpc.RpcError) as refusal:
         stub(b"\xff\xff\xff", timeout=30)
@@ -171,7 +171,7 @@ def test_what_is_no_message_at_all_is_told(world: LiveWorld, service: str, rpc: 
     assert "is not a valid mockdriver.control.v1." in (refusal.value.details() or "")
 
 
-def test_an_rpc_that_is_none_is_unimplemented(world: LiveWorld) -> None:
+def test_an_rpc_that_is_none_is_unimplemented(world: LiveServer) -> None:
     stub: Any = world.channel.unary_unary("/mockdriver.control.v1.Cloud/None")
     with pytest.raises(grpc.RpcError) as refusal:
         stub(b"", timeout=30)

@@ -8,14 +8,14 @@ from typing import Any
 import pytest
 
 from csi_spec import csi_pb2
-from mockdriver.cloud import Caller
+from mockdriver.cloud import CallContext
 from mockdriver.cloud.errors import CallerGone
 from mockdriver.control.errors import CallNotFound
 from mockdriver.control.journal_service import JournalService
 from mockdriver.control.v1 import journal_pb2
 from mockdriver.journal.entry import CloudCall
 from mockdriver.journal.waiting import CallsNotSeen
-from mockdriver.validation.mistakes import InvalidInput
+from mockdriver.validation.errors import InvalidInput
 from tests.journal.recorded import SmallJournal
 
 Filter = journal_pb2.CallFilter
@@ -27,7 +27,7 @@ class Service:
     def __init__(self, capacity: int = 100) -> None:
         self.small = SmallJournal(capacity)
         self.service = JournalService(self.small.journal, self.small.runtime)
-        self.caller = Caller(self.small.runtime)
+        self.caller = CallContext(self.small.runtime)
 
     def list(self, filter: Filter | None = None, limit: int = 0) -> Any:
         request = journal_pb2.ListCallsRequest(filter=filter, limit=limit)
@@ -204,7 +204,7 @@ def test_calls_are_watched_as_they_arrive_and_end() -> None:
     first, second = next(stream), next(stream)
     service.small.end(service.small.journal.entries()[-1])
     third = next(stream)
-    service.caller.leave()
+    service.caller.cancel()
     with pytest.raises(CallerGone):
         next(stream)
     found = [(call.sequence, call.code) for call in (first, second, third)]

@@ -6,7 +6,7 @@ from mockdriver.scenario import cloud_data
 from mockdriver.scenario.document import limits
 from mockdriver.scenario.loader import loads
 from mockdriver.testing import start
-from mockdriver.validation.mistakes import InvalidInput
+from mockdriver.validation.errors import InvalidInput
 
 
 def scenario(disks, tag):

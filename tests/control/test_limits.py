@@ -15,7 +15,7 @@ from mockdriver.control.services import DESCRIPTORS, PLACES
 from mockdriver.control.v1 import faults_pb2, journal_pb2
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.runtime.utc import timestamp
-from tests.control.live_world import LiveWorld, live_world
+from tests.control.live_server import LiveServer, live_world
 from tests.control.test_hostile_requests import SCENARIO, UNARY, sensible
 from tests.waiting import wait_until
 
@@ -29,7 +29,7 @@ RPCS: list[tuple[str, str]] = sorted(
 
 
 @pytest.fixture(scope="module")
-def full(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LiveWorld]:
+def full(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LiveServer]:
     """A world of which nothing fits into an answer."""
     with live_world(tmp_path_factory.mktemp("full"), SCENARIO) as world:
         with world.server.cloud.core as store:
@@ -46,7 +46,7 @@ def full(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LiveWorld]:
         yield world
 
 
-def test_all_pages_together_have_everything(full: LiveWorld) -> None:
+def test_all_pages_together_have_everything(full: LiveServer) -> None:
     found: list[str] = []
     page = full.call("Cloud.ListZones")
     while page.next_page_token:
@@ -58,7 +58,7 @@ def test_all_pages_together_have_everything(full: LiveWorld) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("service", "rpc"), RPCS)
-def test_every_answer_fits(full: LiveWorld, service: str, rpc: str) -> None:
+def test_every_answer_fits(full: LiveServer, service: str, rpc: str) -> None:
     kind = message_factory.GetMessageClass(DESCRIPTORS[service].methods_by_name[rpc].input_type)
     stub: Any = full.channel.unary_unary(f"/{DESCRIPTORS[service].full_name}/{rpc}")
     try:

@@ -16,7 +16,7 @@ from mockdriver.cloud import (
     NetworkInterface,
     Quota,
 )
-from mockdriver.control.messages import message, plain
+from mockdriver.control.messages import message, to_dict
 from mockdriver.control.v1 import cloud_pb2
 from mockdriver.scenario.cloud_model import (
     AttachmentModel,
@@ -52,7 +52,7 @@ def test_a_field_of_a_record_is_in_the_model_and_in_the_message(
 def test_a_disk_goes_through_all_places_and_comes_back() -> None:
     disk = Disk("vol", "zone-a", size_gib=7, max_attachments=2, boot=True, tags={"a": "b"})
     shown = message(cloud_pb2.Disk, disk, instances=[])
-    assert record(Disk, DiskModel.model_validate(plain(shown))) == disk
+    assert record(Disk, DiskModel.model_validate(to_dict(shown))) == disk
     assert record(Disk, DiskModel.model_validate(data(disk, DiskModel))) == disk
     assert record(Disk, DiskModel.model_validate(short_data(disk, DiskModel))) == disk
 
@@ -71,6 +71,6 @@ def test_a_field_that_has_no_source_is_found() -> None:
 def test_plain_data_has_what_is_set() -> None:
     type_ = cloud_pb2.InstanceType(name="t", slots=0)
     request = cloud_pb2.AddInstanceTypeRequest(instance_type=type_)
-    assert plain(request) == {"instance_type": {"name": "t", "slots": 0}}
+    assert to_dict(request) == {"instance_type": {"name": "t", "slots": 0}}
     tagged = cloud_pb2.Disk(id="d", tags={"b": "2", "a": "1"})
-    assert plain(tagged) == {"id": "d", "tags": {"a": "1", "b": "2"}}
+    assert to_dict(tagged) == {"id": "d", "tags": {"a": "1", "b": "2"}}

@@ -33,7 +33,7 @@ PLACES = {
 PROGRAM = """
 import subprocess, sys
 from pathlib import Path
-from tests.control.live_world import live_world
+from tests.control.live_server import live_world
 
 STORY = '''\\
 scenario: fans

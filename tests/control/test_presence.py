@@ -3,9 +3,9 @@
 import pytest
 
 from mockdriver.control.services import DESCRIPTORS
-from mockdriver.control.v1 import is_asked
+from mockdriver.control.v1 import is_request_field
 from mockdriver.descriptors import is_repeated
-from tests.control.live_world import live_world
+from tests.control.live_server import live_world
 
 UPDATES = [
     method
@@ -17,7 +17,7 @@ UPDATES = [
 
 def scalars_without_presence(message):
     for field in message.fields:
-        if is_repeated(field) or not is_asked(field):
+        if is_repeated(field) or not is_request_field(field):
             continue
         if field.message_type is not None:
             yield from scalars_without_presence(field.message_type)

@@ -1,4 +1,4 @@
-from tests.control.live_world import live_world
+from tests.control.live_server import live_world
 
 
 def test_faults_and_expectations_log_a_warning_for_an_unknown_node(tmp_path, caplog):

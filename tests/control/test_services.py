@@ -15,8 +15,8 @@ from mockdriver.control.services import DESCRIPTORS
 from mockdriver.control.status import CODES, status_of
 from mockdriver.driver import status as driver_status
 from mockdriver.faults.errors import FaultsError
-from mockdriver.validation.mistakes import InvalidInput, refuse
-from tests.control.small_world import SmallWorld, request_of
+from mockdriver.validation.errors import InvalidInput, raise_if_any
+from tests.control.small_server import SmallServer, request_of
 
 RPCS = [
     f"{service}.{method.name}"
@@ -28,12 +28,12 @@ RPCS = [
 @pytest.mark.parametrize("rpc", RPCS)
 def test_every_rpc_of_the_protos_is_served(rpc: str) -> None:
     service, _, name = rpc.partition(".")
-    served = SmallWorld().control._services[service]
+    served = SmallServer().control._services[service]
     assert inspect.ismethod(getattr(served, name)), rpc
 
 
 def test_nothing_else_is_called() -> None:
-    world = SmallWorld()
+    world = SmallServer()
     request = request_of("Cloud.GetCloud")
     for service, rpc in (("Cloud", "_instance"), ("None", "GetCloud"), ("Cloud", "GetClock")):
         with pytest.raises(NoSuchRpc):
@@ -78,7 +78,7 @@ def test_an_error_that_has_no_code_stays_in_the_log(caplog: pytest.LogCaptureFix
 
 def test_many_problems_are_told_in_few_words() -> None:
     with pytest.raises(InvalidInput) as caught:
-        refuse(((f"field_{n}",), "is required") for n in range(9))
+        raise_if_any(((f"field_{n}",), "is required") for n in range(9))
     error = caught.value
     assert str(error).startswith("field_0: is required; field_1: is required; ")
     assert str(error).endswith("; and 4 more")

@@ -14,7 +14,7 @@ import pytest
 
 from csi_spec import csi_pb2
 from tests.cloud.consistency import check
-from tests.control.live_world import LiveWorld, live_world
+from tests.control.live_server import LiveServer, live_world
 from tests.requests import CAPABILITY, create, publish
 from tests.waiting import wait_until
 
@@ -41,10 +41,10 @@ ALLOWED = {
 }
 """What a call may be answered with, whatever happens beside it."""
 
-Action = Callable[[LiveWorld, Random], object]
+Action = Callable[[LiveServer, Random], object]
 
 
-def co(world: LiveWorld, chance: Random) -> object:
+def co(world: LiveServer, chance: Random) -> object:
     volume = chance.choice(["a", "b", "c", "i-1-published-1", "none"])
     node = f"i-{chance.randint(1, 5)}"
     controller: Any = world.csi.controller
@@ -72,7 +72,7 @@ def co(world: LiveWorld, chance: Random) -> object:
     return method(request, timeout=60)
 
 
-def operator(world: LiveWorld, chance: Random) -> object:
+def operator(world: LiveServer, chance: Random) -> object:
     disk, instance = chance.choice(["a", "b", "x"]), f"i-{chance.randint(1, 5)}"
     place = {"disk": disk, "instance": instance}
     force = chance.random() < 0.5
@@ -94,7 +94,7 @@ def operator(world: LiveWorld, chance: Random) -> object:
     return world.call(f"Cloud.{rpc}", **fields)
 
 
-def suite(world: LiveWorld, chance: Random) -> object:
+def suite(world: LiveServer, chance: Random) -> object:
     calls: list[tuple[str, dict[str, Any]]] = [
         ("SaveSnapshot", {"name": "s"}),
         ("RestoreSnapshot", {"name": "s"}),
@@ -108,7 +108,7 @@ def suite(world: LiveWorld, chance: Random) -> object:
     return world.call(f"State.{rpc}", **fields)
 
 
-def repeated(world: LiveWorld, seed: int, action: Action) -> Counter[str]:
+def repeated(world: LiveServer, seed: int, action: Action) -> Counter[str]:
     """Do something again and again; return the codes that it was answered with."""
     chance, codes = Random(seed), Counter[str]()
     for _ in range(ROUNDS):

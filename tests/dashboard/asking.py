@@ -12,7 +12,7 @@ from typing import Any
 from urllib.parse import quote, urlsplit
 
 from tests.serving import Serving, serving
-from tests.waiting import PATIENCE_SECONDS
+from tests.waiting import TIMEOUT_SECONDS
 
 PACKAGE = "mockdriver.control.v1"
 
@@ -81,7 +81,7 @@ class Site:
 
     def connect(self) -> http.client.HTTPConnection:
         """Return a connection."""
-        return http.client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE_SECONDS)
+        return http.client.HTTPConnection("127.0.0.1", self.port, timeout=TIMEOUT_SECONDS)
 
     @contextmanager
     def stream(self, rpc: str, request: object = None) -> Iterator[Iterator[tuple[str, Any]]]:

@@ -10,10 +10,10 @@ import pytest
 from playwright.sync_api import Browser, Page, Request, expect, sync_playwright
 
 from tests.dashboard.asking import Site, site
-from tests.waiting import PATIENCE_SECONDS
+from tests.waiting import TIMEOUT_SECONDS
 from tools import chromium
 
-_PATIENCE_MILLISECONDS = PATIENCE_SECONDS * 1000
+_PATIENCE_MILLISECONDS = TIMEOUT_SECONDS * 1000
 
 
 @pytest.fixture(scope="session")

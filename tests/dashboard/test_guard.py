@@ -106,6 +106,6 @@ def test_where_no_token_is_needed_there_is_nothing_to_sign_in_to(page: Site) -> 
 def test_the_token_is_in_no_log_and_no_ready_file(guarded: Site) -> None:
     login(guarded, TOKEN)
 
-    said = guarded.server.log() + guarded.server.printed()
+    said = guarded.server.log() + guarded.server.stdout()
     said += (guarded.server.folder / "r.json").read_text(encoding="utf-8")
     assert TOKEN not in said

@@ -10,7 +10,7 @@ from tests.dashboard.asking import site
 
 def test_the_ready_line_tells_where_the_page_is() -> None:
     with site() as page:
-        assert f", dashboard on {page.url}" in page.server.printed().splitlines()[0]
+        assert f", dashboard on {page.url}" in page.server.stdout().splitlines()[0]
 
 
 def test_both_http_servers_run_beside_each_other() -> None:

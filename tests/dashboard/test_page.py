@@ -16,8 +16,8 @@ from mockdriver.co.calling import call
 from mockdriver.runtime import WallRuntime
 from tests.dashboard.asking import site
 from tests.dashboard.conftest import OpenTab, Tab
-from tests.requests import answer as answer_of
 from tests.requests import begin_publish, ids_of, is_ready, publish, published_ids
+from tests.requests import call_ok as answer_of
 from tests.waiting import wait_until
 
 pytestmark = pytest.mark.browser

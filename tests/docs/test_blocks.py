@@ -10,7 +10,7 @@ import yaml
 
 from mockdriver.play import play
 from mockdriver.story.load import load, loads
-from mockdriver.validation.mistakes import ScenarioMistakes
+from mockdriver.validation.errors import ScenarioErrors
 from tests.docs.blocks import (
     ROOT,
     Block,
@@ -93,7 +93,7 @@ def test_a_scenario_has_no_mistakes_and_its_story_goes_as_it_says(block: Block) 
 
 @pytest.mark.parametrize("block", WRONG, ids=str)
 def test_a_scenario_that_is_shown_for_its_mistakes_has_some(block: Block) -> None:
-    with pytest.raises(ScenarioMistakes):
+    with pytest.raises(ScenarioErrors):
         loads(_in_place(block), block.document)
 
 

@@ -20,7 +20,7 @@ from mockdriver.control import errors as control_errors
 from mockdriver.control import status as control_status
 from mockdriver.control.services import DESCRIPTORS
 from mockdriver.driver.capabilities import ALL
-from mockdriver.driver.cloud_client import PATIENCE_SECONDS
+from mockdriver.driver.cloud_client.backoff import RETRY_TIMEOUT_SECONDS
 from mockdriver.driver.controller.paging import MAX_PAGE_BYTES
 from mockdriver.driver.in_flight import MAX_WAITING
 from mockdriver.driver.mounts.directory_targets import MARK
@@ -34,13 +34,13 @@ from mockdriver.journal.violations import Rule
 from mockdriver.metrics.metrics import MAX_NODES, METRICS, USERS
 from mockdriver.server import listening
 from mockdriver.server.threads import CSI_THREADS
-from mockdriver.state.world import MAX_SNAPSHOTS, PARTS
+from mockdriver.state.server_state import MAX_SNAPSHOTS, PARTS
 from mockdriver.story.control_verbs import FORMS
 from mockdriver.story.model import CO_VERBS
 from mockdriver.story.schema import json_schema
 from mockdriver.story.shorthands import EXTRA_ARGUMENTS
 from mockdriver.testing import ServeOptions, start
-from mockdriver.validation.mistakes import InvalidInput
+from mockdriver.validation.errors import InvalidInput
 from mockdriver.validation.status_codes import STATUS_CODES
 from tests.docs.blocks import ROOT, all_blocks, documents, prose_of, text_of
 from tools.document_tables import rewritten
@@ -225,7 +225,7 @@ def test_the_codes_that_a_page_names_are_codes_that_the_driver_answers(page: str
     [
         (SCENARIOS, f"up to {MAX_RETRIES} times"),
         (SCENARIOS, f"call is {DEADLINE_SECONDS:g} s of real time"),
-        (SCENARIOS, f"for {PATIENCE_SECONDS:g} s;"),
+        (SCENARIOS, f"for {RETRY_TIMEOUT_SECONDS:g} s;"),
         (LIMITS, f"running at once | {CSI_THREADS:,}, plus"),
         (LIMITS, f"State snapshots | {MAX_SNAPSHOTS} |"),
         (LIMITS, f"on the cloud | {MAX_WAITING};"),

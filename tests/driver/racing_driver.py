@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from mockdriver.cloud import IMMEDIATELY, Quota, Transition
-from mockdriver.co.calling import Answer
+from mockdriver.co.calling import CallResult
 from mockdriver.journal.log_lines import LogFormat, call_line
 from tests.cloud.small_region import SmallRegion
 from tests.driver.small_driver import SmallDriver
 from tests.seeded_runtime import SeededRuntime
 
-Action = Callable[[], Answer | None]
+Action = Callable[[], CallResult | None]
 
 
 class RacingDriver(SmallDriver):
@@ -30,9 +30,9 @@ class RacingDriver(SmallDriver):
             SmallRegion(runtime=self.seeded, attach=attach, detach=detach, quotas=quotas)
         )
 
-    def run(self, *actions: Action) -> list[Answer | None]:
+    def run(self, *actions: Action) -> list[CallResult | None]:
         """Do all actions at once; return their answers in the order given."""
-        answers: list[Answer | None] = [None] * len(actions)
+        answers: list[CallResult | None] = [None] * len(actions)
 
         def task(place: int, action: Action) -> Callable[[], None]:
             def act() -> None:
@@ -50,7 +50,7 @@ class RacingDriver(SmallDriver):
     def later(self, seconds: float, *actions: Action) -> Action:
         """Make an action of several, one after the other; it answers as the last one does."""
 
-        def act() -> Answer | None:
+        def act() -> CallResult | None:
             self.pause(seconds)
             answers = [action() for action in actions]
             return answers[-1]

@@ -2,7 +2,7 @@
 
 import json
 
-from tests.control.small_world import SmallWorld
+from tests.control.small_server import SmallServer
 from tests.driver.small_driver import SmallDriver
 
 
@@ -10,7 +10,7 @@ class ScenarioDriver(SmallDriver):
     def __init__(self, driver=None, text=None, **cloud):
         super().__init__()
         document = {"scenario": "test", "driver": driver, "cloud": cloud}
-        self.world = SmallWorld(text or json.dumps(document))
+        self.world = SmallServer(text or json.dumps(document))
         self.driver = self.world.server.world.driver
 
     def control(self, rpc, **fields):

@@ -16,8 +16,8 @@ from google.protobuf.message import Message
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import Disk, Instance
-from mockdriver.co.calling import Answer
-from mockdriver.driver import calls
+from mockdriver.co.calling import CallResult
+from mockdriver.driver import pipeline
 from mockdriver.driver.capabilities import Capabilities, Capability
 from mockdriver.driver.context import DriverConfig, NodeInfoReply
 from mockdriver.driver.driver import Driver
@@ -142,19 +142,21 @@ class SmallDriver:
             return self._guards[-1]
 
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(calls, "InFlight", remembered)
+            patch.setattr(pipeline, "InFlight", remembered)
             yield
 
     # ------------------------------------------------------------------------------ any call
 
-    def call(self, rpc: str, request: Message | None = None, peer: Peer | None = None) -> Answer:
+    def call(
+        self, rpc: str, request: Message | None = None, peer: Peer | None = None
+    ) -> CallResult:
         """Make a call, with an empty request where none is given."""
         body = (request or request_class(rpc)()).SerializeToString()
         return self.call_with_bytes(rpc, body, peer)
 
     def call_with_bytes(
         self, rpc: str, body: bytes, peer: Peer | None = None, *, at_node: str | None = None
-    ) -> Answer:
+    ) -> CallResult:
         """Make a call with whatever bytes, at the Node service of `at_node` if that is given."""
         needs_this_thread = isinstance(self.runtime, SeededRuntime) or sys.getprofile()
         if peer or needs_this_thread or METHODS[rpc].server_streaming:
@@ -162,8 +164,8 @@ class SmallDriver:
         call = self.invoke(rpc, body, grpc_testing.strict_fake_time(0), at_node=at_node)
         response, _, code, details = call.termination()
         if code is not grpc.StatusCode.OK:
-            return Answer(code.name, message=details)
-        return Answer("OK", getattr(csi_pb2, f"{rpc}Response").FromString(response))
+            return CallResult(code.name, message=details)
+        return CallResult("OK", getattr(csi_pb2, f"{rpc}Response").FromString(response))
 
     def invoke(self, rpc, body, time, timeout=None, *, at_node=None):
         """Start a unary call on a grpc_testing server and return its UnaryUnaryServerRpc."""
@@ -187,13 +189,13 @@ class SmallDriver:
             else:
                 response_bytes = handler(body, peer)
         except Aborted as aborted:
-            return Answer(aborted.code.name, message=aborted.details)
+            return CallResult(aborted.code.name, message=aborted.details)
         response = getattr(csi_pb2, f"{rpc}Response").FromString(response_bytes)
-        return Answer("OK", response)
+        return CallResult("OK", response)
 
     # --------------------------------------------------------------------- the calls of a CO
 
-    def create(self, name: str, **fields: Any) -> Answer:
+    def create(self, name: str, **fields: Any) -> CallResult:
         """Call CreateVolume; `fields` go into the request."""
         fields.setdefault("volume_capabilities", [capability()])
         return self.call("CreateVolume", csi_pb2.CreateVolumeRequest(name=name, **fields))
@@ -202,12 +204,12 @@ class SmallDriver:
         """Create a volume in a zone and return its id."""
         self._names += 1
         answer = self.create(f"volume-{self._names}", accessibility_requirements=in_zone(zone))
-        return str(of(answer).volume.volume_id)
+        return str(assert_ok(answer).volume.volume_id)
 
-    def delete(self, volume: str) -> Answer:
+    def delete(self, volume: str) -> CallResult:
         return self.call("DeleteVolume", csi_pb2.DeleteVolumeRequest(volume_id=volume))
 
-    def ask(self, rpc: str, **fields: Any) -> Answer:
+    def ask(self, rpc: str, **fields: Any) -> CallResult:
         """Call any RPC; `fields` go into the request, messages as mappings."""
         return self.call(rpc, request_class(rpc)(**fields))
 
@@ -219,7 +221,7 @@ class SmallDriver:
         mode: AccessMode = Mode.SINGLE_NODE_WRITER,
         readonly: bool = False,
         peer: Peer | None = None,
-    ) -> Answer:
+    ) -> CallResult:
         request = csi_pb2.ControllerPublishVolumeRequest(
             volume_id=volume,
             node_id=node,
@@ -232,21 +234,21 @@ class SmallDriver:
         """Create and publish volumes; return their ids."""
         volumes = [self.new_volume() for _ in range(count)]
         for volume in volumes:
-            of(self.publish(volume, node))
+            assert_ok(self.publish(volume, node))
         return volumes
 
-    def unpublish(self, volume: str, node: str = "i-1", peer: Peer | None = None) -> Answer:
+    def unpublish(self, volume: str, node: str = "i-1", peer: Peer | None = None) -> CallResult:
         """Call ControllerUnpublishVolume; an empty `node` means every node."""
         request = csi_pb2.ControllerUnpublishVolumeRequest(volume_id=volume, node_id=node)
         return self.call("ControllerUnpublishVolume", request, peer)
 
-    def get_controller_info(self, node: str = "i-1", peer: Peer | None = None) -> Answer:
+    def get_controller_info(self, node: str = "i-1", peer: Peer | None = None) -> CallResult:
         request = csi_pb2.ControllerGetNodeInfoRequest(node_id=node)
         return self.call("ControllerGetNodeInfo", request, peer)
 
     def controller_info(self, node: str = "i-1") -> csi_pb2.ControllerGetNodeInfoResponse:
         """Return what ControllerGetNodeInfo answers; it must be OK."""
-        response = of(self.get_controller_info(node))
+        response = assert_ok(self.get_controller_info(node))
         assert isinstance(response, csi_pb2.ControllerGetNodeInfoResponse)
         return response
 
@@ -254,7 +256,7 @@ class SmallDriver:
         """Return what NodeGetInfo answers on a node; it must be OK."""
         request = csi_pb2.NodeGetInfoRequest(controller_get_node_info=flagged)
         body = request.SerializeToString()
-        response = of(self.call_with_bytes("NodeGetInfo", body, at_node=node))
+        response = assert_ok(self.call_with_bytes("NodeGetInfo", body, at_node=node))
         assert isinstance(response, csi_pb2.NodeGetInfoResponse)
         return response
 
@@ -279,7 +281,7 @@ class SmallDriver:
         return [entry.code for entry in self.journal.entries()]
 
 
-def of(answer: Answer) -> Any:
+def assert_ok(answer: CallResult) -> Any:
     """Return the response of an answer that must be OK."""
     assert answer.code == "OK", f"{answer.code}: {answer.message}"
     return answer.response
@@ -311,7 +313,7 @@ def worked_example() -> SmallDriver:
     region.operator.attach(region.add_disk("vol-manual"), "i-1")
     driver = SmallDriver(region)
     for disk in region.add_disks(8, "csi"):
-        of(driver.publish(disk))
+        assert_ok(driver.publish(disk))
     return driver
 
 

@@ -10,11 +10,11 @@ from google.protobuf.message import Message
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import Disk
-from mockdriver.co.calling import Answer
+from mockdriver.co.calling import CallResult
 from mockdriver.driver.capabilities import Capability
 from mockdriver.driver.mounts.targets import Targets
 from tests.cloud.small_region import ZONE, SmallRegion
-from tests.driver.small_driver import AccessMode, Mode, SmallDriver, capability, of
+from tests.driver.small_driver import AccessMode, Mode, SmallDriver, assert_ok, capability
 
 BLOCK = csi_pb2.VolumeCapability(
     block=csi_pb2.VolumeCapability.BlockVolume(),
@@ -66,7 +66,7 @@ class SmallNode:
 
     # ------------------------------------------------------------------------------- the calls
 
-    def call(self, rpc: str, request: Message, node: str | None = "i-1") -> Answer:
+    def call(self, rpc: str, request: Message, node: str | None = "i-1") -> CallResult:
         """Make a call on a node."""
         return self.driver.call_with_bytes(rpc, request.SerializeToString(), at_node=node)
 
@@ -78,7 +78,7 @@ class SmallNode:
         wanted: csi_pb2.VolumeCapability | None = None,
         node: str | None = "i-1",
         **fields: Any,
-    ) -> Answer:
+    ) -> CallResult:
         request = csi_pb2.NodeStageVolumeRequest(
             volume_id=volume,
             staging_target_path=str(self.staging if path is None else path),
@@ -89,7 +89,7 @@ class SmallNode:
 
     def unstage(
         self, volume: str = "vol-1", path: str | Path | None = None, node: str | None = "i-1"
-    ) -> Answer:
+    ) -> CallResult:
         request = csi_pb2.NodeUnstageVolumeRequest(
             volume_id=volume, staging_target_path=str(self.staging if path is None else path)
         )
@@ -104,7 +104,7 @@ class SmallNode:
         wanted: csi_pb2.VolumeCapability | None = None,
         node: str | None = "i-1",
         **fields: Any,
-    ) -> Answer:
+    ) -> CallResult:
         request = csi_pb2.NodePublishVolumeRequest(
             volume_id=volume,
             target_path=str(self.target if path is None else path),
@@ -116,7 +116,7 @@ class SmallNode:
 
     def unpublish(
         self, volume: str = "vol-1", path: str | Path | None = None, node: str | None = "i-1"
-    ) -> Answer:
+    ) -> CallResult:
         request = csi_pb2.NodeUnpublishVolumeRequest(
             volume_id=volume, target_path=str(self.target if path is None else path)
         )
@@ -124,7 +124,7 @@ class SmallNode:
 
     def stats(
         self, volume: str = "vol-1", path: str | Path | None = None, node: str | None = "i-1"
-    ) -> Answer:
+    ) -> CallResult:
         request = csi_pb2.NodeGetVolumeStatsRequest(
             volume_id=volume, volume_path=str(self.target if path is None else path)
         )
@@ -134,8 +134,8 @@ class SmallNode:
 
     def use(self, volume: str = "vol-1", mode: AccessMode = Mode.SINGLE_NODE_WRITER) -> SmallNode:
         """Stage a volume and publish it; return this node."""
-        of(self.stage(volume, wanted=capability(mode)))
-        of(self.publish(volume, wanted=capability(mode)))
+        assert_ok(self.stage(volume, wanted=capability(mode)))
+        assert_ok(self.publish(volume, wanted=capability(mode)))
         return self
 
     def restarted(self) -> SmallNode:

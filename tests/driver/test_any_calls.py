@@ -17,7 +17,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
 
 from csi_spec import csi_pb2
-from mockdriver.co.calling import Answer, call
+from mockdriver.co.calling import CallResult, call
 from mockdriver.co.csi_client import CsiClient
 from tests.driver.csi_model import GIB, MUTABLE, NODES, ROOM_GIB, SLOTS, CsiModel
 from tests.driver.small_driver import capability, request_class
@@ -258,7 +258,7 @@ class AnyCalls(RuleBasedStateMachine):
         self.models = [model for model in self.models if model.listed() == listed]
 
 
-def _answered(client: CsiClient, asked: Call) -> Answer:
+def _answered(client: CsiClient, asked: Call) -> CallResult:
     rpc, request = asked
     return call(client.rpc(SERVICES[rpc], rpc), request)
 

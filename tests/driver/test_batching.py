@@ -8,7 +8,7 @@ from mockdriver.cloud import Quota
 from mockdriver.driver import in_flight
 from mockdriver.faults.fault_model import FaultModel
 from tests.driver.racing_driver import RacingDriver
-from tests.driver.small_driver import Peer, add_untyped_instance, of
+from tests.driver.small_driver import Peer, add_untyped_instance, assert_ok
 
 NODES = [f"i-{number}" for number in range(1, 21)]
 
@@ -35,7 +35,7 @@ def lookups(driver, nodes=NODES, *, at=0, peer=None):
 
 
 def volumes(answer):
-    return [volume.volume_id for volume in of(answer).published_volumes]
+    return [volume.volume_id for volume in assert_ok(answer).published_volumes]
 
 
 def test_lone_lookup_is_sent_at_once(fleet):

@@ -2,9 +2,9 @@
 
 import pytest
 
-from mockdriver.validation.mistakes import InvalidInput
+from mockdriver.validation.errors import InvalidInput
 from tests.driver.scenario_driver import ScenarioDriver
-from tests.driver.small_driver import GIB, of
+from tests.driver.small_driver import GIB, assert_ok
 
 
 def exactly(size):
@@ -20,26 +20,27 @@ def test_default_refusal_names_the_setting():
 @pytest.mark.parametrize("size", [1, 10**9, GIB - 1, 65_536 * GIB - 1])
 def test_sizes_are_exact(size):
     driver = ScenarioDriver({"size_unit_bytes": 1})
-    volume = of(driver.create("v", capacity_range=exactly(size))).volume
-    snapshot = of(
+    volume = assert_ok(driver.create("v", capacity_range=exactly(size))).volume
+    snapshot = assert_ok(
         driver.ask("CreateSnapshot", name="s", source_volume_id=volume.volume_id)
     ).snapshot
     source = {"snapshot": {"snapshot_id": snapshot.snapshot_id}}
-    restored = of(driver.create("w", volume_content_source=source)).volume
+    restored = assert_ok(driver.create("w", volume_content_source=source)).volume
     assert volume.capacity_bytes == snapshot.size_bytes == restored.capacity_bytes == size
     larger = {"capacity_range": exactly(size + 1)}
     assert driver.create("v", **larger).code == "ALREADY_EXISTS"
-    expanded = of(driver.ask("ControllerExpandVolume", volume_id=volume.volume_id, **larger))
+    expanded = assert_ok(driver.ask("ControllerExpandVolume", volume_id=volume.volume_id, **larger))
     assert expanded.capacity_bytes == size + 1
-    assert of(driver.ask("GetCapacity")).available_capacity == 2**50 - 2 * size - 1
+    assert assert_ok(driver.ask("GetCapacity")).available_capacity == 2**50 - 2 * size - 1
 
 
 def test_sizes_round_up_to_the_unit():
     driver = ScenarioDriver({"size_unit_bytes": "1Mi"})
     assert (
-        of(driver.create("v", capacity_range={"required_bytes": 5})).volume.capacity_bytes == 2**20
+        assert_ok(driver.create("v", capacity_range={"required_bytes": 5})).volume.capacity_bytes
+        == 2**20
     )
-    assert of(driver.ask("GetCapacity")).minimum_volume_size.value == 2**20
+    assert assert_ok(driver.ask("GetCapacity")).minimum_volume_size.value == 2**20
 
 
 def test_control_api_accepts_either_unit():

@@ -15,7 +15,7 @@ from mockdriver.driver.capabilities import (
     VOLUME_ACCESSIBILITY_CONSTRAINTS,
     Capabilities,
     Capability,
-    CapabilityMistake,
+    CapabilityError,
     parse_switch,
 )
 
@@ -34,13 +34,13 @@ def test_every_built_capability_can_be_switched_by_its_full_name(
     "text", ["", "GET_NODE_INFO", "GET_NODE_INFO=", "GET_NODE_INFO=ON", "GET_NODE_INFO=yes", "=on="]
 )
 def test_a_switch_is_a_name_and_on_or_off(text: str) -> None:
-    with pytest.raises(CapabilityMistake, match=r"expected \[service\.\]NAME=on"):
+    with pytest.raises(CapabilityError, match=r"expected \[service\.\]NAME=on"):
         parse_switch(text)
 
 
 @pytest.mark.parametrize("name", ["EXPAND_VOLUME", "SINGLE_NODE_MULTI_WRITER", "GET_VOLUME_HEALTH"])
 def test_a_name_that_two_services_have_needs_its_prefix(name: str) -> None:
-    with pytest.raises(CapabilityMistake, match=f"use one of: controller.{name}, node.{name}"):
+    with pytest.raises(CapabilityError, match=f"use one of: controller.{name}, node.{name}"):
         parse_switch(f"{name}=on")
 
 
@@ -61,7 +61,7 @@ def test_a_name_that_two_services_have_needs_its_prefix(name: str) -> None:
     ],
 )
 def test_an_unknown_name_is_told_which_there_are(name: str) -> None:
-    with pytest.raises(CapabilityMistake, match="unknown capability; expected one of: plugin"):
+    with pytest.raises(CapabilityError, match="unknown capability; expected one of: plugin"):
         parse_switch(f"{name}=on")
 
 

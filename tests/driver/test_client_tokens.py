@@ -6,7 +6,7 @@ import pytest
 
 from mockdriver.cloud.api import MUTATING_APIS
 from tests.cloud.small_region import OTHER_ZONE, ZONE
-from tests.driver.small_driver import in_zone, of
+from tests.driver.small_driver import assert_ok, in_zone
 from tests.driver.test_cloud_faults import call, cloud_calls, driver_with
 from tests.driver.test_faults import last
 from tests.faults.calls import a_fault
@@ -17,7 +17,7 @@ def fails_after(api, times=1, **failure):
 
 
 def resources(driver):
-    return driver.region.cloud.look(
+    return driver.region.cloud.inspect(
         lambda store: (list(store.disks), list(store.attachments), [s.id for s in store.snapshots])
     )
 
@@ -28,7 +28,7 @@ def test_retries_have_the_effect_of_one_call(api):
     for driver in (healthy, throttled):
         driver.operator.take_snapshot("snap", "vol")
         if api == "detach":
-            of(driver.publish("vol"))
+            assert_ok(driver.publish("vol"))
         assert call(driver, api) == "OK"
     assert resources(throttled) == resources(healthy)
     assert cloud_calls(last(throttled))[-3:] == [(api, "Throttled"), (api, "Throttled"), (api, "")]
@@ -38,16 +38,18 @@ def test_retries_have_the_effect_of_one_call(api):
 def test_group_snapshots_survive_retries():
     driver = driver_with(fails_after("create_snapshot"), fails_after("delete_snapshot"))
     created = driver.ask("CreateVolumeGroupSnapshot", name="g", source_volume_ids=["vol"])
-    group = of(created).group_snapshot.group_snapshot_id
+    group = assert_ok(created).group_snapshot.group_snapshot_id
     (snapshot,) = resources(driver)[2]
-    of(driver.ask("DeleteVolumeGroupSnapshot", group_snapshot_id=group, snapshot_ids=[snapshot]))
+    assert_ok(
+        driver.ask("DeleteVolumeGroupSnapshot", group_snapshot_id=group, snapshot_ids=[snapshot])
+    )
     assert resources(driver)[2] == []
 
 
 def test_falling_back_to_another_zone_creates_no_second_disk():
     driver = driver_with(fails_after("create_disk", error="ZoneFull"))
     driver.operator.add_zone(OTHER_ZONE)
-    of(driver.create("v", accessibility_requirements=in_zone(ZONE, OTHER_ZONE)))
+    assert_ok(driver.create("v", accessibility_requirements=in_zone(ZONE, OTHER_ZONE)))
     assert [disk.zone for disk in resources(driver)[0] if disk.tags] == [ZONE]
 
 

@@ -8,7 +8,7 @@ from mockdriver.cloud import Disk
 from mockdriver.driver import capabilities as can
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.journal.violations import Rule
-from tests.driver.small_driver import GIB, capability, of
+from tests.driver.small_driver import GIB, assert_ok, capability
 from tests.driver.small_node import SmallNode
 
 
@@ -17,7 +17,7 @@ def node(tmp_path):
     """A node to which the CO has published vol-1 and vol-2."""
     node = SmallNode(tmp_path)
     for volume in "vol-1", node.attach("vol-2"):
-        of(node.driver.publish(volume))
+        assert_ok(node.driver.publish(volume))
     return node
 
 
@@ -50,13 +50,17 @@ def publish_in_another_zone(node):
 
 
 def delete_group_member(node):
-    group = of(node.driver.ask("CreateVolumeGroupSnapshot", name="g", source_volume_ids=["vol-1"]))
+    group = assert_ok(
+        node.driver.ask("CreateVolumeGroupSnapshot", name="g", source_volume_ids=["vol-1"])
+    )
     [member] = group.group_snapshot.snapshots
     return node.driver.ask("DeleteSnapshot", snapshot_id=member.snapshot_id)
 
 
 def restore_too_small(node):
-    snapshot = of(node.driver.ask("CreateSnapshot", name="s", source_volume_id="vol-1")).snapshot
+    snapshot = assert_ok(
+        node.driver.ask("CreateSnapshot", name="s", source_volume_id="vol-1")
+    ).snapshot
     source = {"snapshot": {"snapshot_id": snapshot.snapshot_id}}
     return node.driver.create(
         "v", volume_content_source=source, capacity_range={"limit_bytes": GIB}
@@ -195,8 +199,8 @@ def test_correct_lifecycle_with_retries_is_clean(node):
 
 @pytest.mark.parametrize("reason", ["NODE_CLEANUP_TIMEOUT", "NODE_OUT_OF_SERVICE", 77])
 def test_forced_detach_with_a_reason_is_allowed(node, reason):
-    of(detach(node.use(), reason=reason))
-    of(node.driver.delete("vol-1"))
+    assert_ok(detach(node.use(), reason=reason))
+    assert_ok(node.driver.delete("vol-1"))
     assert broken(node) == {}
 
 
@@ -205,25 +209,27 @@ def test_co_is_not_blamed_for_the_cloud_or_for_faults(node):
     node.driver.operator.detach("vol-2", "i-1")
     assert node.stage("vol-2").code == PRECONDITION
     inject(node, "NodeStageVolume", code="OK")
-    of(node.stage())
+    assert_ok(node.stage())
     assert node.publish().code == PRECONDITION
     node.driver.operator.terminate_instance("i-1")
     assert node.driver.get_controller_info().code == "NOT_FOUND"
-    of(detach(node))
+    assert_ok(detach(node))
     assert broken(node) == {}
 
 
 def test_retry_after_removing_the_cause_is_allowed(node):
     assert node.driver.publish("vol-1", readonly=True).code == "ALREADY_EXISTS"
     detach(node)
-    of(node.driver.publish("vol-1", readonly=True))
+    assert_ok(node.driver.publish("vol-1", readonly=True))
     assert broken(node) == {}
 
 
 def test_context_keys_added_by_kubernetes_are_allowed(node):
     added = {"storage.kubernetes.io/csiProvisionerIdentity": "1", "csi.storage.k8s.io/pod.uid": "2"}
     fields = {"node_id": "i-1", "volume_capability": capability(), "volume_context": added}
-    of(node.driver.ask("ControllerPublishVolume", volume_id=node.driver.new_volume(), **fields))
+    assert_ok(
+        node.driver.ask("ControllerPublishVolume", volume_id=node.driver.new_volume(), **fields)
+    )
     assert broken(node) == {}
 
 
@@ -240,7 +246,7 @@ def test_violations_outlive_their_journal_entries(node):
 
 
 def test_inline_volume_needs_no_attach_or_stage(node):
-    of(node.publish("csi-" + "a" * 64, staging=""))
+    assert_ok(node.publish("csi-" + "a" * 64, staging=""))
     assert broken(node) == {}
 
 

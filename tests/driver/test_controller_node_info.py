@@ -10,7 +10,7 @@ from tests.cloud.small_region import ZONE, SmallRegion
 from tests.driver.small_driver import (
     SmallDriver,
     add_untyped_instance,
-    of,
+    assert_ok,
     topology,
     worked_example,
 )
@@ -60,7 +60,7 @@ def test_a_volume_that_is_unpublished_is_never_listed_again() -> None:
     region.add_instance(slots=3)
     driver = SmallDriver(region)
     first, second = driver.publish_new(2)
-    of(driver.unpublish(first))
+    assert_ok(driver.unpublish(first))
     assert ids(driver) == [second]
 
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from mockdriver.cloud import Disk
-from mockdriver.co.calling import Answer
+from mockdriver.co.calling import CallResult
 from mockdriver.driver.capabilities import (
     EXPAND_VOLUME,
     MODIFY_VOLUME,
@@ -20,7 +20,7 @@ from mockdriver.driver.capabilities import (
 from mockdriver.driver.mounts.directory_targets import DirectoryTargets
 from mockdriver.driver.mounts.targets import Target
 from tests.cloud.small_region import ZONE, SmallRegion
-from tests.driver.small_driver import GIB, Mode, SmallDriver, capability, of
+from tests.driver.small_driver import GIB, Mode, SmallDriver, assert_ok, capability
 from tests.driver.small_node import SmallNode
 from tests.driver.test_snapshots import size
 
@@ -33,7 +33,7 @@ def driver_with(switches: Mapping[Capability, bool] | None = None, **region: Any
     return driver
 
 
-def expand(driver: SmallDriver, wanted: Any, volume: str = "vol", **fields: Any) -> Answer:
+def expand(driver: SmallDriver, wanted: Any, volume: str = "vol", **fields: Any) -> CallResult:
     return driver.ask("ControllerExpandVolume", volume_id=volume, capacity_range=wanted, **fields)
 
 
@@ -84,7 +84,7 @@ def test_a_volume_grows_while_it_is_in_use_if_that_can_be(on: bool) -> None:
 @pytest.mark.parametrize("on", [True, False])
 def test_the_node_has_a_part_in_it_if_it_can(on: bool) -> None:
     answer = expand(driver_with({NODE_EXPAND_VOLUME: on}), size(9))
-    assert of(answer).node_expansion_required == on
+    assert assert_ok(answer).node_expansion_required == on
 
 
 # ------------------------------------------------------------------------------------- the node
@@ -101,7 +101,7 @@ class Grown(DirectoryTargets):
         self.calls.append((target.volume_id, target.path, target.size_bytes // GIB))
 
 
-def expand_at(node: SmallNode, path: Path, wanted: Any = None, volume: str = "vol-1") -> Answer:
+def expand_at(node: SmallNode, path: Path, wanted: Any = None, volume: str = "vol-1") -> CallResult:
     fields = {} if wanted is None else {"capacity_range": wanted}
     return node.driver.ask("NodeExpandVolume", volume_id=volume, volume_path=str(path), **fields)
 
@@ -109,9 +109,9 @@ def expand_at(node: SmallNode, path: Path, wanted: Any = None, volume: str = "vo
 def test_what_is_at_a_path_gets_the_size_of_the_disk(tmp_path: Path) -> None:
     targets = Grown()
     node = SmallNode(tmp_path, targets=targets).use()
-    of(expand(node.driver, size(5), "vol-1"))
+    assert_ok(expand(node.driver, size(5), "vol-1"))
     for path, wanted in ((node.target, size(5)), (node.staging, size(4)), (node.staging, None)):
-        assert of(expand_at(node, path, wanted)).capacity_bytes == 5 * GIB
+        assert assert_ok(expand_at(node, path, wanted)).capacity_bytes == 5 * GIB
     assert targets.calls == [("vol-1", str(path), 5) for path in (node.target, *[node.staging] * 2)]
 
 
@@ -119,7 +119,7 @@ def test_a_node_does_not_make_the_disk_larger_unless_nobody_else_can(tmp_path: P
     node = SmallNode(tmp_path).use()
     assert expand_at(node, node.target, size(5)).code == "OUT_OF_RANGE"
     alone = SmallNode(tmp_path / "alone", switches={EXPAND_VOLUME: False}).use()
-    assert of(expand_at(alone, alone.target, size(5))).capacity_bytes == 5 * GIB
+    assert assert_ok(expand_at(alone, alone.target, size(5))).capacity_bytes == 5 * GIB
     assert alone.driver.operator.disk("vol-1").size_gib == 5
 
 
@@ -133,7 +133,7 @@ def test_a_volume_grows_only_where_it_is(tmp_path: Path) -> None:
 # ----------------------------------------------------------------------------- mutable parameters
 
 
-def modify(driver: SmallDriver, volume: str = "vol", **parameters: str) -> Answer:
+def modify(driver: SmallDriver, volume: str = "vol", **parameters: str) -> CallResult:
     return driver.ask("ControllerModifyVolume", volume_id=volume, mutable_parameters=parameters)
 
 
@@ -145,13 +145,13 @@ def has(driver: SmallDriver, volume: str = "vol", **parameters: str) -> bool:
         volume_capabilities=[capability()],
         mutable_parameters=parameters,
     )
-    return bool(of(answer).HasField("confirmed"))
+    return bool(assert_ok(answer).HasField("confirmed"))
 
 
 def test_what_is_not_named_stays_as_it_is() -> None:
     driver = driver_with()
-    of(modify(driver, iops="1", throughput="2"))
-    of(modify(driver, iops="3"))
+    assert_ok(modify(driver, iops="1", throughput="2"))
+    assert_ok(modify(driver, iops="3"))
     assert has(driver, iops="3", throughput="2")
     assert not has(driver, iops="1")
 
@@ -171,7 +171,7 @@ def test_what_is_no_volume_has_no_parameters(volume: str) -> None:
 
 def test_a_volume_is_created_with_them() -> None:
     driver = driver_with()
-    volume = of(driver.create("a", mutable_parameters={"iops": "1"})).volume.volume_id
+    volume = assert_ok(driver.create("a", mutable_parameters={"iops": "1"})).volume.volume_id
     assert has(driver, volume, iops="1")
     assert driver.create("a", mutable_parameters={"iops": "1"}).ok
     assert driver.create("a", mutable_parameters={"iops": "2"}).code == "ALREADY_EXISTS"

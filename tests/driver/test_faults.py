@@ -7,18 +7,18 @@ from typing import Annotated, Any
 import pytest
 
 from csi_spec import csi_pb2
-from mockdriver.cloud import Caller
+from mockdriver.cloud import CallContext
 from mockdriver.driver import fault_layer
 from mockdriver.driver.driver import Driver
 from mockdriver.driver.rpcs import RPCS
 from mockdriver.faults.engine import ActingFault
 from mockdriver.faults.errors import ERROR_DETAILS_KEY
-from mockdriver.faults.fault_model import Does, FaultModel, data_of
+from mockdriver.faults.fault_model import Does, FaultModel, fault_to_dict
 from mockdriver.journal import Entry
-from mockdriver.validation.mistakes import InvalidInput
+from mockdriver.validation.errors import InvalidInput
 from tests.cloud.small_region import SmallRegion
 from tests.driver.racing_driver import RacingDriver
-from tests.driver.small_driver import Peer, SmallDriver, of
+from tests.driver.small_driver import Peer, SmallDriver, assert_ok
 from tests.faults.calls import a_fault, described
 from tests.requests import ids_of, volumes
 
@@ -86,7 +86,7 @@ def test_work_that_a_fault_comes_after_is_done_once() -> None:
 
 def test_a_driver_can_lie_that_it_has_done_the_work() -> None:
     driver = driver_with(a_fault(rpc=PUBLISH, code="OK"))
-    assert of(driver.publish("vol")) == csi_pb2.ControllerPublishVolumeResponse()
+    assert assert_ok(driver.publish("vol")) == csi_pb2.ControllerPublishVolumeResponse()
     assert attached(driver) == []
 
 
@@ -240,15 +240,15 @@ class Shouting(FaultModel):
 def test_a_new_kind_of_fault_is_its_key_and_the_place_where_it_acts(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    def shout(acting: ActingFault, reply: Any, caller: Caller) -> Any:
+    def shout(acting: ActingFault, reply: Any, caller: CallContext) -> Any:
         return type(reply)(name=reply.name.upper())
 
     monkeypatch.setitem(fault_layer.ANSWERS, "shout", shout)
     data = {"name": "f", "rpc": "GetPluginInfo", "when": "after", "shout": True}
     driver = driver_with(Shouting.model_validate(data))
-    assert of(driver.call("GetPluginInfo")).name == "MOCK.CSI.EXAMPLE.COM"
+    assert assert_ok(driver.call("GetPluginInfo")).name == "MOCK.CSI.EXAMPLE.COM"
     assert last(driver).faults == ("f",)
     # What holds for all of them holds for it: it is written as it is read, and answers alone.
-    assert data_of(driver.faults.get("f").fault) == data
+    assert fault_to_dict(driver.faults.get("f").fault) == data
     with pytest.raises(InvalidInput, match=r"at most one of .*, shout$"):
         driver.faults.update(Shouting.model_validate({**data, "code": "ABORTED"}))

@@ -7,7 +7,7 @@ from typing import Any
 
 from csi_spec import csi_pb2
 from mockdriver.driver.capabilities import PUBLISH_UNPUBLISH_VOLUME
-from tests.driver.small_driver import SmallDriver, of
+from tests.driver.small_driver import SmallDriver, assert_ok
 
 
 def driver_with(**options: Any) -> SmallDriver:
@@ -31,9 +31,12 @@ def seen(health: csi_pb2.VolumeHealth) -> list[tuple[str, str, str]]:
 
 def test_a_volume_has_any_number_of_ailments() -> None:
     driver = driver_with()
-    assert seen(of(driver.ask("ControllerGetVolumeHealth", volume_id="vol")).volume_health) == []
+    assert (
+        seen(assert_ok(driver.ask("ControllerGetVolumeHealth", volume_id="vol")).volume_health)
+        == []
+    )
     ail(driver, "vol", Slow="DEGRADED: a drive: is new", Gone="DATA_LOSS")
-    health = of(driver.ask("ControllerGetVolumeHealth", volume_id="vol")).volume_health
+    health = assert_ok(driver.ask("ControllerGetVolumeHealth", volume_id="vol")).volume_health
     assert health.volume_id == "vol"
     assert seen(health) == [("DEGRADED", "Slow", "a drive: is new"), ("DATA_LOSS", "Gone", "")]
     assert driver.ask("ControllerGetVolumeHealth", volume_id="boot").code == "NOT_FOUND"
@@ -47,7 +50,9 @@ def test_the_list_is_of_what_ails_and_comes_in_pages() -> None:
     found: list[str] = []
     token = ""
     while not found or token:
-        page = of(driver.ask("ControllerListVolumeHealth", max_entries=2, starting_token=token))
+        page = assert_ok(
+            driver.ask("ControllerListVolumeHealth", max_entries=2, starting_token=token)
+        )
         found += [entry.volume_id for entry in page.entries]
         token = page.next_token
     assert found == disks
@@ -60,17 +65,17 @@ def test_storage_that_a_node_cannot_reach_ails_all_volumes_there() -> None:
     health = {"Path": "STORAGE_DEGRADED", "Cut": "STORAGE_UNREACHABLE: no link"}
     driver.operator.change_instance("i-1", lambda present: replace(present, health=health))
     name = csi_pb2.StorageHealthErrorType.Name
-    backends = of(driver.ask("NodeGetStorageHealth")).backend_health
+    backends = assert_ok(driver.ask("NodeGetStorageHealth")).backend_health
     assert [(name(item.status), item.reason, item.message) for item in backends] == [
         ("STORAGE_DEGRADED", "Path", ""),
         ("STORAGE_UNREACHABLE", "Cut", "no link"),
     ]
-    assert seen(of(driver.ask("NodeGetVolumeHealth", volume_id="vol")).volume_health) == [
+    assert seen(assert_ok(driver.ask("NodeGetVolumeHealth", volume_id="vol")).volume_health) == [
         ("DEGRADED", "Slow", ""),
         ("DEGRADED", "Path", ""),
         ("INACCESSIBLE", "Cut", "no link"),
     ]
-    controller = of(driver.ask("ControllerGetVolumeHealth", volume_id="vol")).volume_health
+    controller = assert_ok(driver.ask("ControllerGetVolumeHealth", volume_id="vol")).volume_health
     assert seen(controller) == [("DEGRADED", "Slow", "")]
 
 

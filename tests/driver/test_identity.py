@@ -8,7 +8,7 @@ import pytest
 
 from mockdriver.driver.capabilities import ALL, Capability
 from mockdriver.scenario.capability_names import NAMES
-from tests.driver.small_driver import SmallDriver, of
+from tests.driver.small_driver import SmallDriver, assert_ok
 
 ADVERTISED_BY = {
     "plugin": "GetPluginCapabilities",
@@ -20,7 +20,7 @@ ADVERTISED_BY = {
 
 def advertised(driver: SmallDriver, service: str) -> list[str]:
     """Return the names of the capabilities that a service advertises, in its order."""
-    response = of(driver.call(ADVERTISED_BY[service]))
+    response = assert_ok(driver.call(ADVERTISED_BY[service]))
 
     def name(item: Any) -> str:
         holder = getattr(item, item.WhichOneof("type"))
@@ -30,12 +30,12 @@ def advertised(driver: SmallDriver, service: str) -> list[str]:
 
 
 def test_the_plugin_has_a_name_and_a_version() -> None:
-    response = of(SmallDriver().call("GetPluginInfo"))
+    response = assert_ok(SmallDriver().call("GetPluginInfo"))
     assert (response.name, response.vendor_version) == ("mock.csi.example.com", "1.2.3")
 
 
 def test_the_plugin_is_ready_as_soon_as_it_answers() -> None:
-    assert of(SmallDriver().call("Probe")).ready.value is True
+    assert assert_ok(SmallDriver().call("Probe")).ready.value is True
 
 
 def test_all_of_csi_is_advertised_but_that_volumes_grow_only_while_nobody_uses_them() -> None:

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from mockdriver.cloud import Caller, Transition
+from mockdriver.cloud import CallContext, Transition
 from mockdriver.cloud.errors import CallerGone
 from mockdriver.driver.errors import DriverStopped, OperationPending
 from mockdriver.driver.in_flight import InFlight, InFlightKey
@@ -74,7 +74,7 @@ def test_a_driver_stops_when_all_have_ended_who_were_there(seed: int) -> None:
     volumes = driver.region.add_disks(3)
 
     def stop() -> None:
-        driver.driver.stop(Caller(driver.runtime))
+        driver.driver.stop(CallContext(driver.runtime))
         assert driver.codes() == ["UNAVAILABLE"] * 3
 
     codes = driver.run_for_codes(
@@ -87,16 +87,16 @@ def test_a_driver_stops_when_all_have_ended_who_were_there(seed: int) -> None:
 
 def test_whoever_stops_a_driver_can_leave() -> None:
     driver = SmallDriver()
-    driver.driver._calls._callers[Caller(driver.runtime)] = None  # one that never ends
-    impatient = Caller(driver.runtime)
-    impatient.leave()
+    driver.driver._calls._callers[CallContext(driver.runtime)] = None  # one that never ends
+    impatient = CallContext(driver.runtime)
+    impatient.cancel()
     driver.driver.stop(impatient)
 
 
 def test_driver_stop_interrupts_work_whose_caller_has_left() -> None:
-    caller = Caller(VirtualRuntime())
-    caller.leave()
-    caller.leave(DriverStopped())
-    caller.leave(CallerGone("a later reason"))
+    caller = CallContext(VirtualRuntime())
+    caller.cancel()
+    caller.cancel(DriverStopped())
+    caller.cancel(CallerGone("a later reason"))
     with pytest.raises(DriverStopped):
         caller.work_until(3600)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.driver.small_driver import GIB, of
+from tests.driver.small_driver import GIB, assert_ok
 from tests.driver.small_node import BLOCK, SmallNode
 
 KEY = "csi.storage.k8s.io/ephemeral"
@@ -21,14 +21,14 @@ def publish_inline(node, volume="csi-abc", **fields):
 @pytest.mark.parametrize("volume", ["csi-abc", "scratch"])
 def test_inline_volume_exists_from_publish_to_unpublish(node, volume):
     before = node.driver.cloud_calls()
-    of(publish_inline(node, volume))
+    assert_ok(publish_inline(node, volume))
     (node.target / "file").write_text("hello")
-    of(publish_inline(node, volume))
+    assert_ok(publish_inline(node, volume))
 
-    usage = of(node.stats(volume)).usage[0]
+    usage = assert_ok(node.stats(volume)).usage[0]
     assert (usage.total, usage.used) == (GIB, 5)
     assert node.driver.ask("NodeGetVolumeHealth", volume_id=volume).ok
-    of(node.unpublish(volume))
+    assert_ok(node.unpublish(volume))
     assert not node.target.exists()
     assert node.stats(volume).code == "NOT_FOUND"
     assert node.driver.cloud_calls() == before
@@ -36,7 +36,7 @@ def test_inline_volume_exists_from_publish_to_unpublish(node, volume):
 
 
 def test_unpublish_is_idempotent(node):
-    of(publish_inline(node))
+    assert_ok(publish_inline(node))
     assert [node.unpublish("csi-abc").code for _ in range(2)] == ["OK", "OK"]
 
 
@@ -54,7 +54,7 @@ def test_cloud_disk_is_never_inline(node):
 
 def test_block_access_and_expansion_are_rejected(node):
     assert publish_inline(node, wanted=BLOCK).code == "INVALID_ARGUMENT"
-    of(publish_inline(node))
+    assert_ok(publish_inline(node))
     response = node.driver.ask(
         "NodeExpandVolume", volume_id="csi-abc", volume_path=str(node.target)
     )

@@ -15,7 +15,7 @@ from mockdriver.driver.capabilities import (
 )
 from mockdriver.driver.controller import ControllerService
 from mockdriver.driver.rpcs import RPCS, SERVICE_NEEDS
-from tests.driver.small_driver import SmallDriver, of
+from tests.driver.small_driver import SmallDriver, assert_ok
 
 ALL_RPCS = [rpc.name for rpc in RPCS]
 
@@ -121,10 +121,10 @@ def test_an_entry_knows_the_node_that_the_call_arrived_on() -> None:
 
 def test_a_second_driver_over_the_same_cloud_goes_on_where_the_first_one_stopped() -> None:
     first = small_driver()
-    created = of(first.create("pvc-1")).volume
+    created = assert_ok(first.create("pvc-1")).volume
     assert first.publish(created.volume_id).ok
     second = SmallDriver(first.region)
-    assert of(second.create("pvc-1")).volume == created
+    assert assert_ok(second.create("pvc-1")).volume == created
     assert second.publish(created.volume_id).ok
     assert second.publish(created.volume_id, readonly=True).code == "ALREADY_EXISTS"
     assert second.node_info().max_volumes_per_node == 3

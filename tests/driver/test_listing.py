@@ -11,13 +11,13 @@ from hypothesis import strategies as st
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import Disk, Instance, Transition
-from mockdriver.co.calling import Answer
+from mockdriver.co.calling import CallResult
 from mockdriver.driver.capabilities import (
     LIST_VOLUMES_PUBLISHED_NODES,
 )
 from mockdriver.driver.controller import paging
 from tests.cloud.small_region import ZONE, SmallRegion
-from tests.driver.small_driver import SmallDriver, of
+from tests.driver.small_driver import SmallDriver, assert_ok
 
 
 def small_driver(disks: int = 0, **options: Any) -> SmallDriver:
@@ -28,7 +28,7 @@ def small_driver(disks: int = 0, **options: Any) -> SmallDriver:
     return SmallDriver(region, **options)
 
 
-def ask(driver: SmallDriver, max_entries: int = 0, token: str = "") -> Answer:
+def ask(driver: SmallDriver, max_entries: int = 0, token: str = "") -> CallResult:
     request = csi_pb2.ListVolumesRequest(max_entries=max_entries, starting_token=token)
     return driver.call("ListVolumes", request)
 
@@ -37,7 +37,7 @@ def pages(driver: SmallDriver, max_entries: int = 0) -> Iterator[csi_pb2.ListVol
     """Yield page after page, as long as there is a token."""
     token = ""
     while True:
-        page = of(ask(driver, max_entries, token))
+        page = assert_ok(ask(driver, max_entries, token))
         yield page
         token = page.next_token
         if not token:
@@ -57,7 +57,7 @@ def all_ids(driver: SmallDriver, max_entries: int = 0) -> list[str]:
 
 def test_volumes_are_listed_whoever_made_them_in_the_order_of_creation() -> None:
     driver = small_driver(2)
-    created = of(driver.create("pvc-1")).volume
+    created = assert_ok(driver.create("pvc-1")).volume
     driver.region.add_disk("vol-late")
     assert all_ids(driver) == ["vol-1", "vol-2", created.volume_id, "vol-late"]
 
@@ -72,15 +72,17 @@ def test_boot_disks_are_not_listed() -> None:
 # ------------------------------------------------------------------------------- published nodes
 
 
-def get(driver: SmallDriver, volume: str) -> Answer:
+def get(driver: SmallDriver, volume: str) -> CallResult:
     request = csi_pb2.ControllerGetVolumeRequest(volume_id=volume)
     return driver.call("ControllerGetVolume", request)
 
 
 def listed_nodes(driver: SmallDriver, volume: str) -> list[str]:
     """Return the nodes that ListVolumes and ControllerGetVolume tell: they must be the same."""
-    entry = next(entry for entry in of(ask(driver)).entries if entry.volume.volume_id == volume)
-    response = of(get(driver, volume))
+    entry = next(
+        entry for entry in assert_ok(ask(driver)).entries if entry.volume.volume_id == volume
+    )
+    response = assert_ok(get(driver, volume))
     assert response.status.published_node_ids == entry.status.published_node_ids
     assert response.volume == entry.volume
     assert entry.HasField("status")
@@ -90,9 +92,9 @@ def listed_nodes(driver: SmallDriver, volume: str) -> list[str]:
 def test_the_nodes_of_a_volume_are_those_that_it_is_attached_to() -> None:
     driver = small_driver(1)
     assert listed_nodes(driver, "vol-1") == []
-    of(driver.publish("vol-1"))
+    assert_ok(driver.publish("vol-1"))
     assert listed_nodes(driver, "vol-1") == ["i-1"]
-    of(driver.unpublish("vol-1"))
+    assert_ok(driver.unpublish("vol-1"))
     assert listed_nodes(driver, "vol-1") == []
 
 
@@ -121,10 +123,10 @@ def test_a_volume_is_on_a_node_from_the_end_of_attaching_to_the_end_of_detaching
 
 def test_without_its_capability_list_volumes_tells_no_nodes() -> None:
     driver = small_driver(1, switches={LIST_VOLUMES_PUBLISHED_NODES: False})
-    of(driver.publish("vol-1"))
-    (entry,) = of(ask(driver)).entries
+    assert_ok(driver.publish("vol-1"))
+    (entry,) = assert_ok(ask(driver)).entries
     assert not entry.HasField("status")
-    assert list(of(get(driver, "vol-1")).status.published_node_ids) == ["i-1"]
+    assert list(assert_ok(get(driver, "vol-1")).status.published_node_ids) == ["i-1"]
 
 
 @pytest.mark.parametrize("volume", ["vol-no-such", "vol-boot", "VOL-1", "vol-1 "])
@@ -180,10 +182,10 @@ def test_a_token_that_no_page_had_is_aborted(token: str) -> None:
 
 def test_a_token_stays_good_when_the_volume_before_it_goes() -> None:
     driver = small_driver(5)
-    token = of(ask(driver, 2)).next_token
+    token = assert_ok(ask(driver, 2)).next_token
     for volume in ("vol-2", "vol-3"):
-        of(driver.delete(volume))
-    assert ids_of(of(ask(driver, 2, token))) == ["vol-4", "vol-5"]
+        assert_ok(driver.delete(volume))
+    assert ids_of(assert_ok(ask(driver, 2, token))) == ["vol-4", "vol-5"]
 
 
 CHANGES = st.lists(st.sampled_from(["add", "add boot", "delete", "page"]), min_size=1, max_size=40)
@@ -202,14 +204,14 @@ def test_a_volume_that_is_there_all_the_time_is_listed_exactly_once(
         elif change == "add boot":
             driver.region.add_instance(f"i-{number}x", boot_disk=f"boot-{number}")
         elif change == "delete" and there:
-            of(driver.delete(there.pop()))
+            assert_ok(driver.delete(there.pop()))
         elif change == "page" and (token or not started):
-            page = of(ask(driver, max_entries, token))
+            page = assert_ok(ask(driver, max_entries, token))
             started, token = True, page.next_token
             assert len(page.entries) <= max_entries
             listed += ids_of(page)
     while token or not started:
-        page = of(ask(driver, max_entries, token))
+        page = assert_ok(ask(driver, max_entries, token))
         started, token = True, page.next_token
         listed += ids_of(page)
     assert len(listed) == len(set(listed))

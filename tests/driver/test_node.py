@@ -10,7 +10,7 @@ from mockdriver.driver.capabilities import NODE_INFO_FROM_CONTROLLER
 from mockdriver.driver.context import NodeInfoReply
 from mockdriver.driver.node import MISLEADING_LIMIT, MISLEADING_ZONE
 from tests.cloud.small_region import ZONE, SmallRegion
-from tests.driver.small_driver import SmallDriver, of, topology
+from tests.driver.small_driver import SmallDriver, assert_ok, topology
 from tests.requests import ids_of
 
 
@@ -72,7 +72,7 @@ def test_the_plain_limit_is_not_changed_by_what_the_co_attaches() -> None:
     seen = {driver.node_info().max_volumes_per_node}
     for volume in driver.publish_new(8):
         seen.add(driver.node_info().max_volumes_per_node)
-        of(driver.unpublish(volume))
+        assert_ok(driver.unpublish(volume))
         seen.add(driver.node_info().max_volumes_per_node)
     assert seen == {8}
 
@@ -104,7 +104,7 @@ def test_ids_are_those_of_the_cloud_byte_for_byte() -> None:
     region.add_instance(node, slots=3)
     region.operator.add_disk(Disk(id=disk, zone=ZONE))
     driver = SmallDriver(region, node=node)
-    of(driver.publish(disk, node))
+    assert_ok(driver.publish(disk, node))
     assert driver.node_info(node, flagged=True).node_id == node
     assert ids_of(driver.controller_info(node)) == [disk]
 

@@ -16,7 +16,7 @@ from mockdriver.cloud import (
 )
 from mockdriver.cloud.slots import UNTYPED
 from mockdriver.co.registration import effective_limit
-from mockdriver.driver.node_info import controller_flow, plain_flow
+from mockdriver.driver.volume_limits import controller_side_limit, node_side_limit
 from mockdriver.scenario.build import PUBLISHED_TAGS
 
 BOOT = "vol-boot"
@@ -66,13 +66,13 @@ def type_of(slots: int | None, *, shared: bool = True, boot_uses_slot: bool = Tr
 
 
 def test_interfaces_with_slots_of_their_own_do_not_lower_the_limit() -> None:
-    info = controller_flow(describe(interfaces=9), type_of(25, shared=False))
+    info = controller_side_limit(describe(interfaces=9), type_of(25, shared=False))
     assert info.max_volumes_per_node == 25
 
 
 @pytest.mark.parametrize("state", AttachmentState)
 def test_an_attachment_is_listed_in_every_state(state: AttachmentState) -> None:
-    info = controller_flow(describe(csi=2, state=state), type_of(5))
+    info = controller_side_limit(describe(csi=2, state=state), type_of(5))
     assert info.published_volumes == ("csi-0", "csi-1")
 
 
@@ -81,11 +81,11 @@ def test_an_attachment_is_listed_in_every_state(state: AttachmentState) -> None:
 
 @pytest.mark.parametrize(("manual", "limit"), [(0, 4), (1, 3), (3, 1), (4, 1), (9, 1)])
 def test_each_disk_out_of_band_lowers_the_plain_limit_down_to_one(manual: int, limit: int) -> None:
-    assert plain_flow(describe(interfaces=1, manual=manual), type_of(5)) == limit
+    assert node_side_limit(describe(interfaces=1, manual=manual), type_of(5)) == limit
 
 
 def test_without_a_type_the_plain_limit_is_unspecified_too() -> None:
-    assert plain_flow(describe(boot=True, manual=2, csi=2), UNTYPED) == 0
+    assert node_side_limit(describe(boot=True, manual=2, csi=2), UNTYPED) == 0
 
 
 @given(
@@ -108,10 +108,10 @@ def test_both_flows_lead_a_co_to_the_same_limit_but_for_the_clamps(
 ) -> None:
     description = describe(interfaces=interfaces, boot=boot, manual=manual, csi=csi)
     type_ = type_of(slots, shared=shared, boot_uses_slot=boot_uses_slot)
-    info = controller_flow(description, type_)
+    info = controller_side_limit(description, type_)
     of_the_co = {f"csi-{n}" for n in range(csi)}
     limit = effective_limit(info.max_volumes_per_node, info.published_volumes, of_the_co)
-    plain = plain_flow(description, type_)
+    plain = node_side_limit(description, type_)
     assert info.max_volumes_per_node >= 1
     assert limit is not None
     # The plain flow can only say "1" where the controller flow lets the CO compute 0.

@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-from mockdriver.co.calling import Answer
+from mockdriver.co.calling import CallResult
 from tests.driver.racing_driver import Action, RacingDriver
-from tests.driver.small_driver import of
+from tests.driver.small_driver import assert_ok
 from tests.driver.small_node import SmallNode
 
 SEEDS = range(20)
@@ -43,9 +43,9 @@ class Meanwhile:
         monkeypatch: pytest.MonkeyPatch,
         node: SmallNode,
         method: str,
-        *calls: Callable[[], Answer],
+        *calls: Callable[[], CallResult],
     ) -> None:
-        self.answers: list[Answer] = []
+        self.answers: list[CallResult] = []
         targets = node.driver.driver.targets
         original = getattr(targets, method)
 
@@ -65,7 +65,7 @@ def test_a_second_call_on_volume_and_target_is_aborted(
     written: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     node = SmallNode(tmp_path)
-    of(node.stage())
+    assert_ok(node.stage())
     path = written.format(node.target)
     calls = (lambda: node.publish(path=path), lambda: node.unpublish(path=path))
     meanwhile = Meanwhile(monkeypatch, node, "publish", *calls)
@@ -80,8 +80,8 @@ def test_other_nodes_and_the_controller_are_not_kept_waiting(
 ) -> None:
     node = SmallNode(tmp_path)
     node.attach("vol-both", "i-1", "i-2", max_attachments=2)
-    of(node.stage("vol-both"))
-    of(node.stage("vol-both", node="i-2"))
+    assert_ok(node.stage("vol-both"))
+    assert_ok(node.stage("vol-both", node="i-2"))
     calls = (
         lambda: node.unpublish("vol-both", node="i-2"),
         lambda: node.driver.publish("vol-both"),
@@ -97,7 +97,7 @@ def test_other_nodes_and_the_controller_are_not_kept_waiting(
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_same_publishing_many_times_at_once_is_one(seed: int, tmp_path: Path) -> None:
     node, driver = racing_node(tmp_path, seed)
-    of(node.stage())
+    assert_ok(node.stage())
     codes = Counter(codes_of(driver, *[node.publish] * 6))
     assert set(codes) <= CODES
     assert codes["OK"] >= 1
@@ -110,11 +110,11 @@ def test_publishing_and_unpublishing_at_once_end_in_one_or_the_other(
     seed: int, tmp_path: Path
 ) -> None:
     node, driver = racing_node(tmp_path, seed)
-    of(node.stage())
+    assert_ok(node.stage())
     codes = codes_of(driver, node.publish, node.unpublish, node.publish, node.unpublish)
     assert set(codes) <= CODES
     assert node.target.exists() == (node.stats().code == "OK")
-    of(node.unpublish())
+    assert_ok(node.unpublish())
     assert not node.target.exists()
 
 
@@ -123,11 +123,11 @@ def test_of_two_volumes_at_one_target_only_one_gets_it(seed: int, tmp_path: Path
     node, driver = racing_node(tmp_path, seed)
     volumes = ["vol-1", node.attach("vol-2")]
     for volume in volumes:
-        of(node.stage(volume))
+        assert_ok(node.stage(volume))
     codes = codes_of(driver, *[lambda volume=volume: node.publish(volume) for volume in volumes])
     assert sorted(codes) == ["ALREADY_EXISTS", "OK"]
     winner = volumes[codes.index("OK")]
     assert node.stats(winner).ok
     for volume in volumes:
-        of(node.unpublish(volume))
+        assert_ok(node.unpublish(volume))
     assert not node.target.exists()

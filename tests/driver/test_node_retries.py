@@ -4,7 +4,7 @@ import pytest
 
 from mockdriver.cloud.errors import ChangeNotKept
 from tests.driver.mounts.bound_node import wanted
-from tests.driver.small_driver import Mode, of
+from tests.driver.small_driver import Mode, assert_ok
 from tests.driver.small_node import SmallNode
 
 
@@ -15,13 +15,13 @@ def node(tmp_path):
 
 def test_repeated_publish_restores_a_missing_target(node):
     node.use().target.rmdir()
-    of(node.publish())
+    assert_ok(node.publish())
     assert node.target.is_dir()
 
 
 def test_missing_target_is_not_restored_after_a_detach(node):
     node.use().target.rmdir()
-    of(node.driver.unpublish("vol-1"))
+    assert_ok(node.driver.unpublish("vol-1"))
     assert node.publish().code == "FAILED_PRECONDITION"
 
 
@@ -32,7 +32,7 @@ def test_repeated_stage_checks_the_directory(node):
 
 @pytest.mark.parametrize("group", ["2000", ""])
 def test_repeated_stage_accepts_another_group(node, group):
-    of(node.stage(wanted=wanted("folder", group="1000")))
+    assert_ok(node.stage(wanted=wanted("folder", group="1000")))
     assert node.stage(wanted=wanted("folder", group=group)).ok
 
 
@@ -40,7 +40,7 @@ def test_repeated_stage_accepts_another_group(node, group):
 def test_republish_with_new_tokens_keeps_the_files(node, field):
     (node.use().target / "file").write_text("hello")
     for token in ("first", "second"):
-        of(node.publish(**{field: {"csi.storage.k8s.io/serviceAccount.tokens": token}}))
+        assert_ok(node.publish(**{field: {"csi.storage.k8s.io/serviceAccount.tokens": token}}))
     assert (node.target / "file").read_text() == "hello"
 
 
@@ -56,14 +56,14 @@ def test_unpublish_that_cannot_be_saved_keeps_the_target(node):
 
 
 def test_publish_that_cannot_be_saved_creates_no_target(node):
-    of(node.stage())
+    assert_ok(node.stage())
     node.driver.driver.mounts.keep = fail_to_save
     assert node.publish().code == "UNAVAILABLE"
     assert not node.target.exists()
 
 
 def test_failed_publish_is_removed_from_the_saved_state(node):
-    of(node.stage())
+    assert_ok(node.stage())
     saved = {}
     node.driver.driver.mounts.keep = lambda _node, _part, key, entry: saved.update({key: entry})
     node.target.write_text("occupied")
@@ -82,7 +82,7 @@ def test_failed_publish_is_removed_from_the_saved_state(node):
     ],
 )
 def test_expand_requires_a_compatible_capability(node, capability, code):
-    of(node.stage(wanted=wanted("ext4")))
+    assert_ok(node.stage(wanted=wanted("ext4")))
     response = node.driver.ask(
         "NodeExpandVolume",
         volume_id="vol-1",

@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 
 from mockdriver.cloud import Instance, Transition
-from mockdriver.co.calling import Answer
+from mockdriver.co.calling import CallResult
 from mockdriver.driver.capabilities import (
     NODE_SINGLE_NODE_MULTI_WRITER,
     STAGE_UNSTAGE_VOLUME,
 )
 from mockdriver.driver.mounts.targets import Targets
 from tests.cloud.small_region import ZONE, SmallRegion
-from tests.driver.small_driver import AccessMode, Mode, SmallDriver, capability, of
+from tests.driver.small_driver import AccessMode, Mode, SmallDriver, assert_ok, capability
 from tests.driver.small_node import BLOCK, SmallNode
 
 READER = capability(Mode.SINGLE_NODE_READER_ONLY)
@@ -42,7 +42,7 @@ def node(tmp_path: Path) -> SmallNode:
 def test_staging_again_for_something_else_exists_already_and_changes_nothing(
     node: SmallNode,
 ) -> None:
-    of(node.stage())
+    assert_ok(node.stage())
     assert node.stage(wanted=READER).code == "ALREADY_EXISTS"
     assert node.stage(wanted=BLOCK).code == "ALREADY_EXISTS"
     assert node.stage().ok
@@ -57,7 +57,7 @@ def test_a_volume_is_published_from_where_it_is_staged(node: SmallNode) -> None:
     assert answer.message == (
         f"staging_target_path: volume 'vol-1' is not staged at '{node.staging}'"
     )
-    of(node.stage())
+    assert_ok(node.stage())
     assert node.publish(staging=node.pods).code == "FAILED_PRECONDITION"
     assert node.publish().ok
 
@@ -70,7 +70,7 @@ def test_without_the_stage_capability_no_staging_is_needed(tmp_path: Path) -> No
 
 @pytest.mark.parametrize("call", [SmallNode.stage, SmallNode.publish], ids=["stage", "publish"])
 def test_a_volume_that_is_not_attached_here_cannot_be_used(
-    call: Callable[..., Answer], node: SmallNode
+    call: Callable[..., CallResult], node: SmallNode
 ) -> None:
     for volume in (node.attach("vol-there", "i-2"), node.driver.region.add_disk("vol-nowhere")):
         answer = call(node, volume)
@@ -82,9 +82,9 @@ def test_a_volume_that_is_not_attached_here_cannot_be_used(
 
 def test_looks_of_a_node_are_no_calls_of_the_cloud_s_api(node: SmallNode) -> None:
     before = node.driver.cloud_calls()
-    of(node.use().stats())
-    of(node.unpublish())
-    of(node.unstage())
+    assert_ok(node.use().stats())
+    assert_ok(node.unpublish())
+    assert_ok(node.unstage())
     assert node.driver.cloud_calls() == before
 
 
@@ -103,14 +103,14 @@ def test_looks_of_a_node_are_no_calls_of_the_cloud_s_api(node: SmallNode) -> Non
     ids=["stage", "unstage", "publish", "publish-staging", "unpublish"],
 )
 def test_an_invalid_path_comes_before_a_volume_that_does_not_exist(
-    answer_of: Callable[[SmallNode], Answer], node: SmallNode
+    answer_of: Callable[[SmallNode], CallResult], node: SmallNode
 ) -> None:
     assert answer_of(node).code == "INVALID_ARGUMENT"
 
 
 @every_call
 def test_a_volume_that_does_not_exist_is_not_found(
-    call: Callable[[SmallNode, str], Answer], node: SmallNode
+    call: Callable[[SmallNode, str], CallResult], node: SmallNode
 ) -> None:
     answer = call(node, "vol-no-such")
     assert (answer.code, answer.message) == ("NOT_FOUND", "disk 'vol-no-such' does not exist")
@@ -191,7 +191,7 @@ def test_a_volume_that_does_not_exist_is_not_found_at_a_target_of_another(node: 
 
 @every_call
 def test_a_node_service_on_no_instance_has_no_volumes(
-    call: Callable[..., Answer], tmp_path: Path
+    call: Callable[..., CallResult], tmp_path: Path
 ) -> None:
     driver = SmallDriver(node=None)
     driver.operator.add_instance(Instance(id="i-1", zone=ZONE))
@@ -201,7 +201,9 @@ def test_a_node_service_on_no_instance_has_no_volumes(
 
 
 @every_call
-def test_a_boot_disk_is_no_volume(call: Callable[[SmallNode, str], Answer], tmp_path: Path) -> None:
+def test_a_boot_disk_is_no_volume(
+    call: Callable[[SmallNode, str], CallResult], tmp_path: Path
+) -> None:
     region = SmallRegion()
     region.add_instance("i-1", boot_disk="vol-boot")
     assert call(SmallNode(tmp_path, region=region), "vol-boot").code == "NOT_FOUND"
@@ -234,13 +236,13 @@ def test_without_mounts_the_same_is_answered_and_no_file_changes(tmp_path: Path)
     node = SmallNode(tmp_path, targets=Targets())
     before = sorted(tmp_path.rglob("*"))
     nowhere = "/no-such-folder/target"
-    of(node.stage(path="/no-such-folder"))
-    of(node.publish(path=nowhere, staging="/no-such-folder"))
+    assert_ok(node.stage(path="/no-such-folder"))
+    assert_ok(node.publish(path=nowhere, staging="/no-such-folder"))
     assert node.publish(path=nowhere, staging="/no-such-folder").ok
     assert node.publish(path=nowhere, staging="/x", readonly=True).code == "ALREADY_EXISTS"
-    assert of(node.stats(path=nowhere)).usage[0].used == 0
-    of(node.unpublish(path=nowhere))
+    assert assert_ok(node.stats(path=nowhere)).usage[0].used == 0
+    assert_ok(node.unpublish(path=nowhere))
     assert node.stats(path=nowhere).code == "NOT_FOUND"
-    of(node.unstage(path="/no-such-folder"))
+    assert_ok(node.unstage(path="/no-such-folder"))
     assert node.unpublish("vol-no-such", nowhere).code == "NOT_FOUND"
     assert sorted(tmp_path.rglob("*")) == before

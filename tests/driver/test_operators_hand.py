@@ -7,11 +7,11 @@ from dataclasses import replace
 import pytest
 
 from mockdriver.cloud import AttachmentState, Transition
-from mockdriver.co.calling import Answer
+from mockdriver.co.calling import CallResult
 from mockdriver.driver import access, new_volumes
 from tests.cloud.small_region import SmallRegion
 from tests.driver.racing_driver import RacingDriver
-from tests.driver.small_driver import SmallDriver, of
+from tests.driver.small_driver import SmallDriver, assert_ok
 
 HELD = Transition(held=True)
 
@@ -28,7 +28,7 @@ def driver() -> SmallDriver:
 def test_a_tag_of_the_drivers_that_an_operator_takes_away_is_another_use(
     driver: SmallDriver, tag: str
 ) -> None:
-    of(driver.publish("vol"))
+    assert_ok(driver.publish("vol"))
     driver.operator.change_attachment("vol", "i-1", remove_tags=(tag,))
     answer = driver.publish("vol")
     assert answer.code == "ALREADY_EXISTS"
@@ -40,7 +40,7 @@ def test_a_tag_of_the_drivers_that_an_operator_takes_away_is_another_use(
 def test_parameters_that_an_operator_has_broken_fit_no_request(
     driver: SmallDriver, broken: str
 ) -> None:
-    volume = of(driver.create("pvc-1")).volume
+    volume = assert_ok(driver.create("pvc-1")).volume
     driver.operator.change_disk(
         volume.volume_id,
         lambda disk: replace(disk, tags={**disk.tags, new_volumes.PARAMETERS_TAG: broken}),
@@ -56,7 +56,7 @@ def test_an_unpublish_whose_disk_is_put_back_is_no_success(seed: int) -> None:
     driver.region.add_instance("i-1")
     driver.region.add_disk("vol")
     driver.region.publish("vol")
-    answers: list[Answer] = []
+    answers: list[CallResult] = []
 
     def put_back() -> None:
         while not answers:

@@ -6,7 +6,7 @@ import pytest
 
 from mockdriver.driver.errors import InvalidField
 from mockdriver.driver.new_volumes import MANY_ATTACHMENTS, read_max_attachments
-from tests.driver.small_driver import Mode, SmallDriver, capability, of
+from tests.driver.small_driver import Mode, SmallDriver, assert_ok, capability
 
 MULTI_WRITER = [capability(Mode.MULTI_NODE_MULTI_WRITER)]
 
@@ -71,5 +71,5 @@ def test_a_repeat_has_to_have_the_same_parameters(
     first: dict[str, str], second: dict[str, str], code: str
 ) -> None:
     driver = small_driver()
-    of(driver.create("pvc-1", parameters=first))
+    assert_ok(driver.create("pvc-1", parameters=first))
     assert driver.create("pvc-1", parameters=second).code == code

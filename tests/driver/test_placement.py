@@ -3,7 +3,7 @@
 import pytest
 
 from tests.driver.scenario_driver import ScenarioDriver
-from tests.driver.small_driver import GIB, in_zone, of, topology
+from tests.driver.small_driver import GIB, assert_ok, in_zone, topology
 
 ZONE_KEY = "topology.mock.csi.example.com/zone"
 
@@ -25,7 +25,7 @@ def create(driver, name, type_, *zones):
 
 
 def zones_of(answer):
-    return "".join(item.segments[ZONE_KEY] for item in of(answer).volume.accessible_topology)
+    return "".join(item.segments[ZONE_KEY] for item in assert_ok(answer).volume.accessible_topology)
 
 
 def test_parameters_are_opaque_without_disk_types():
@@ -38,7 +38,9 @@ def test_each_disk_type_has_its_own_limit():
     driver = three_zones()
     driver.control("ChangeInstance", id="a", type="t")
     types = ["ssd", "ssd", "hdd"]
-    ids = [of(create(driver, f"v{n}", type_)).volume.volume_id for n, type_ in enumerate(types)]
+    ids = [
+        assert_ok(create(driver, f"v{n}", type_)).volume.volume_id for n, type_ in enumerate(types)
+    ]
     assert [driver.publish(id, "a").code for id in ids] == ["OK", "RESOURCE_EXHAUSTED", "OK"]
     driver.control("ChangeInstanceType", name="t", disk_types={"hdd": 2})
     assert driver.publish(ids[1], "a").code == "INVALID_ARGUMENT"
@@ -51,13 +53,15 @@ def test_regional_disk_attaches_in_each_of_its_zones(wanted, zones):
     driver = three_zones()
     created = create(driver, "v", "mirror", *wanted)
     assert zones_of(created) == zones == zones_of(create(driver, "v", "mirror", zones[1]))
-    id = of(created).volume.volume_id
+    id = assert_ok(created).volume.volume_id
     for zone in "abc":
-        free = of(driver.ask("GetCapacity", accessible_topology=topology(zone))).available_capacity
+        free = assert_ok(
+            driver.ask("GetCapacity", accessible_topology=topology(zone))
+        ).available_capacity
         assert free == (20 if zone in zones else 30) * GIB
         assert driver.control("ListDisks", zone=zone).total == (zone in zones)
         assert driver.publish(id, zone).ok == (zone in zones)
-        of(driver.unpublish(id, zone))
+        assert_ok(driver.unpublish(id, zone))
 
 
 def test_regional_disk_skips_a_full_zone_only_within_the_requirement():
@@ -69,7 +73,7 @@ def test_regional_disk_skips_a_full_zone_only_within_the_requirement():
 
 def test_gcp_selects_regional_disks_with_a_second_parameter():
     parameters = {"type": "pd-ssd", "replication-type": "regional-pd"}
-    volume = of(ScenarioDriver(provider="gcp").create("v", parameters=parameters)).volume
+    volume = assert_ok(ScenarioDriver(provider="gcp").create("v", parameters=parameters)).volume
     assert len(volume.accessible_topology) == 2
     assert "/regions/us-central1/" in volume.volume_id
     one_zone = ScenarioDriver(provider="gcp", zones=["a"])
@@ -78,7 +82,7 @@ def test_gcp_selects_regional_disks_with_a_second_parameter():
 
 def test_replicas_prefer_zones_in_use_to_the_providers_defaults():
     driver = ScenarioDriver(provider="azure", instances=[{"id": z, "zone": z} for z in "ab"])
-    volume = of(driver.create("v", parameters={"skuname": "Premium_ZRS"})).volume
+    volume = assert_ok(driver.create("v", parameters={"skuname": "Premium_ZRS"})).volume
     assert driver.publish(volume.volume_id, "b").code == "OK"
 
 
@@ -88,7 +92,8 @@ def test_extra_keys_are_reported_and_accepted():
     assert reported == driver.node_info("b").accessible_topology
     assert reported.segments["example.com/Rack"] == "r-b"
     assert (
-        of(driver.ask("GetCapacity", accessible_topology=reported)).available_capacity == 30 * GIB
+        assert_ok(driver.ask("GetCapacity", accessible_topology=reported)).available_capacity
+        == 30 * GIB
     )
 
     def require(name, segments):
@@ -107,6 +112,6 @@ def test_zones_restrict_nothing_without_the_topology_capability():
     driver.control("AddDiskSnapshot", id="s", disk="gone", size_gib=30, zones=["c"])
     for name in "uvw":  # each one fills a zone
         created = driver.create(name, volume_content_source={"snapshot": {"snapshot_id": "s"}})
-        of(driver.publish(of(created).volume.volume_id, "b"))
+        assert_ok(driver.publish(assert_ok(created).volume.volume_id, "b"))
     assert len(driver.listed("b")) == 3
     assert not driver.node_info("b").HasField("accessible_topology")

@@ -15,7 +15,7 @@ from hypothesis.stateful import RuleBasedStateMachine
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import (
-    Caller,
+    CallContext,
     CloudApi,
     Disk,
     DiskSnapshot,
@@ -27,7 +27,15 @@ from mockdriver.cloud.core import CloudCore
 from mockdriver.cloud.store import Store
 from mockdriver.cloud.tables import Table
 from mockdriver.co.volume_records import VolumeRecords
-from mockdriver.driver import access, context, controller, new_volumes, node_info, snapshots, status
+from mockdriver.driver import (
+    access,
+    context,
+    controller,
+    new_volumes,
+    snapshots,
+    status,
+    volume_limits,
+)
 from mockdriver.driver.capabilities import Capabilities
 from mockdriver.driver.cloud_client import CloudClient
 from mockdriver.driver.context import NodeInfoReply
@@ -72,7 +80,7 @@ _attach = attaching.attach
 
 
 def check_and_then_attach(
-    api: CloudApi, disk: str, instance: str, caller: Caller, **options: Any
+    api: CloudApi, disk: str, instance: str, caller: CallContext, **options: Any
 ) -> Any:
     """Attach in two steps, as a driver does that counts by itself."""
     with api._core as store:
@@ -146,7 +154,7 @@ def find_nothing(*_: object, **__: object) -> list[object]:
 def let_all_run_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """Take the guard away, where a cloud is slow enough for two calls to meet."""
 
-    def find_slowly(api: CloudApi, tag: str, value: str, caller: Caller) -> list[DiskSnapshot]:
+    def find_slowly(api: CloudApi, tag: str, value: str, caller: CallContext) -> list[DiskSnapshot]:
         found = find(api, tag, value, caller)
         time.sleep(0.001)
         return found
@@ -156,7 +164,9 @@ def let_all_run_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(InFlight, "holding", lambda guard, key: nullcontext())
 
 
-def modify_anew(api: CloudApi, id: str, caller: Caller, *, size_gib: int = 0, **new: Any) -> Disk:
+def modify_anew(
+    api: CloudApi, id: str, caller: CallContext, *, size_gib: int = 0, **new: Any
+) -> Disk:
     """Give a disk what is new, and forget what it has."""
     with api._core as store:
         former = store.disks[id]
@@ -285,7 +295,7 @@ MACHINE_BUGS: dict[str, Plant] = {
     "there is no check of other nodes": replaced(attaching, "_refuse_elsewhere", nothing),
     "a full node is refused before a repeat is seen": replaced(attaching, "attach", fullness_first),
     "the plain flow takes off the CO's own disks": replaced(
-        node_info, "plain_flow", count_all_disks
+        volume_limits, "node_side_limit", count_all_disks
     ),
     "adopting leaves no tags": replaced(
         attaching, "adopt", lambda store, attachment, tags: attachment
@@ -301,7 +311,7 @@ ANY_CALLS_BUGS: dict[str, Plant] = {
     "a volume forgets its source": replaced(
         new_volumes, "source_of", lambda disk: csi_pb2.VolumeContentSource()
     ),
-    "a volume grows past the room in its zone": replaced(CloudCore, "refuse_past_room", nothing),
+    "a volume grows past the room in its zone": replaced(CloudCore, "check_capacity", nothing),
     "a snapshot does not know its group": replaced(snapshots, "GROUP_TAG", "another"),
     "a volume is staged though it is elsewhere": replaced(NodeService, "_require_usable", nothing),
     "a page begins with the last one of the former": replaced(Table, "after", begin_too_early),

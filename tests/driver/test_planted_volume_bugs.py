@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from mockdriver.cloud import Caller, CloudApi, DiskDescription, Page
+from mockdriver.cloud import CallContext, CloudApi, DiskDescription, Page
 from mockdriver.driver import access
 from mockdriver.driver import node as node_service
 from mockdriver.driver.capabilities import STAGE_UNSTAGE_VOLUME, VOLUME_MOUNT_GROUP
@@ -23,7 +23,7 @@ from tests.driver import (
     test_volume_stats,
 )
 from tests.driver.mounts import marks, test_mount_group, test_targets
-from tests.driver.small_driver import Mode, of
+from tests.driver.small_driver import Mode, assert_ok
 from tests.driver.small_node import SmallNode
 from tests.planting import Plant, replaced
 
@@ -49,7 +49,7 @@ def with_staged(test: Callable[[SmallNode], None]) -> Test:
     """Return a test of targets with the node that its fixture makes."""
 
     def run(node: SmallNode, monkeypatch: pytest.MonkeyPatch) -> None:
-        of(node.stage())
+        assert_ok(node.stage())
         test(node)
 
     return run
@@ -68,7 +68,7 @@ def used(test: Callable[[SmallNode], None]) -> Test:
 
 
 def with_boot_disks(
-    api: CloudApi, after: int, limit: int, caller: Caller, **more: bool
+    api: CloudApi, after: int, limit: int, caller: CallContext, **more: bool
 ) -> Page[DiskDescription]:
     page = _list_disks(api, after, limit, caller, **more)
     boot = api.describe_disks(["vol-boot"], caller)[0]

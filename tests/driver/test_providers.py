@@ -6,9 +6,9 @@ import pytest
 
 from mockdriver.scenario.provider_model import provider
 from mockdriver.scenario.providers import FILES
-from mockdriver.validation.mistakes import ScenarioMistakes
+from mockdriver.validation.errors import ScenarioErrors
 from tests.driver.scenario_driver import ScenarioDriver
-from tests.driver.small_driver import of
+from tests.driver.small_driver import assert_ok
 
 # NodeGetInfo's limit with a boot disk and 1, 2 and 3 network interfaces, or one figure for all.
 REAL_LIMITS = {
@@ -58,10 +58,10 @@ def test_every_provider_file_makes_a_working_cloud(name):
     driver.world.cloud.core.run_id = "abcdef-"  # a server's ids are this much longer
     (node,) = driver.world.loaded.instances
     requirement = {"requisite": [driver.controller_info(node).accessible_topology]}
-    volume = of(driver.create("v", accessibility_requirements=requirement)).volume.volume_id
-    of(driver.publish(volume, node))
-    snapshot = of(driver.ask("CreateSnapshot", name="s", source_volume_id=volume)).snapshot
-    of(driver.ask("DeleteSnapshot", snapshot_id=snapshot.snapshot_id))
+    volume = assert_ok(driver.create("v", accessibility_requirements=requirement)).volume.volume_id
+    assert_ok(driver.publish(volume, node))
+    snapshot = assert_ok(driver.ask("CreateSnapshot", name="s", source_volume_id=volume)).snapshot
+    assert_ok(driver.ask("DeleteSnapshot", snapshot_id=snapshot.snapshot_id))
     assert volume in driver.listed(node)
     assert driver.world.loaded.warnings == ()
 
@@ -81,7 +81,7 @@ def test_every_provider_file_makes_a_working_cloud(name):
     ],
 )
 def test_volume_ids_and_topology(name, pattern, key, zone):
-    volume = of(ScenarioDriver(provider=name).create("v")).volume
+    volume = assert_ok(ScenarioDriver(provider=name).create("v")).volume
     assert re.fullmatch(pattern, volume.volume_id)
     assert volume.accessible_topology[0].segments[key] == zone
 
@@ -102,7 +102,7 @@ def test_public_attach_limit_reports(instance, type_, limit):
         instances={"id": "i-1", **instance},
     )
     assert driver.node_info().max_volumes_per_node == limit
-    volumes = [of(driver.create(f"v{n}")).volume.volume_id for n in range(limit + 1)]
+    volumes = [assert_ok(driver.create(f"v{n}")).volume.volume_id for n in range(limit + 1)]
     assert [driver.publish(id).code for id in volumes] == ["OK"] * limit + ["RESOURCE_EXHAUSTED"]
 
 
@@ -133,7 +133,9 @@ def test_azure_rate_limit_is_opt_in_and_per_instance(enabled):
     )
     for n in range(25):
         assert driver.world.runtime.now() == 0
-        of(driver.publish(of(driver.create(f"v{n}")).volume.volume_id, f"i-{n % 2 + 1}"))
+        assert_ok(
+            driver.publish(assert_ok(driver.create(f"v{n}")).volume.volume_id, f"i-{n % 2 + 1}")
+        )
     assert (driver.world.runtime.now() >= 5) == enabled
 
 
@@ -151,5 +153,5 @@ def test_azure_rate_limit_is_opt_in_and_per_instance(enabled):
     ],
 )
 def test_unknown_names_are_reported_at_their_key(cloud, message):
-    with pytest.raises(ScenarioMistakes, match=message):
+    with pytest.raises(ScenarioErrors, match=message):
         ScenarioDriver(provider="aws", **cloud)

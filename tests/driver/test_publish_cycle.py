@@ -13,7 +13,7 @@ from mockdriver.cloud.errors import CloudError
 from mockdriver.co.registration import effective_limit
 from mockdriver.co.volume_records import VolumeRecords
 from tests.cloud.small_region import SmallRegion
-from tests.driver.small_driver import SmallDriver, of
+from tests.driver.small_driver import SmallDriver, assert_ok
 from tests.requests import ids_of
 
 NODES = ("i-1", "i-2")
@@ -68,8 +68,8 @@ class PublishCycle(RuleBasedStateMachine):
         return self._create(name)
 
     def _create(self, name: str) -> str:
-        volume = str(of(self.driver.create(name)).volume.volume_id)
-        assert str(of(self.driver.create(name)).volume.volume_id) == volume
+        volume = str(assert_ok(self.driver.create(name)).volume.volume_id)
+        assert str(assert_ok(self.driver.create(name)).volume.volume_id) == volume
         self.known.add(volume)
         return volume
 

@@ -17,8 +17,8 @@ from tests.driver.small_driver import (
     Mode,
     SmallDriver,
     add_shared_disk,
+    assert_ok,
     capability,
-    of,
 )
 
 SINGLE_NODE_MODES = [
@@ -120,8 +120,8 @@ def test_without_single_node_multi_writer_its_modes_are_an_invalid_argument(
 )
 def test_not_found_comes_before_what_is_attached_where(volume: str, node: str, named: str) -> None:
     driver = small_driver(slots=1)
-    of(driver.publish(driver.region.add_disk("vol-elsewhere"), "i-2"))
-    of(driver.publish(driver.region.add_disk("vol-here"), "i-1"))
+    assert_ok(driver.publish(driver.region.add_disk("vol-elsewhere"), "i-2"))
+    assert_ok(driver.publish(driver.region.add_disk("vol-here"), "i-1"))
     driver.region.add_disk("vol")
     answer = driver.publish(volume, node)
     assert answer.code == "NOT_FOUND"
@@ -130,7 +130,7 @@ def test_not_found_comes_before_what_is_attached_where(volume: str, node: str, n
 
 def _elsewhere(driver: SmallDriver) -> str:
     volume = driver.region.add_disk("vol-elsewhere")
-    of(driver.publish(volume, "i-2"))
+    assert_ok(driver.publish(volume, "i-2"))
     return volume
 
 
@@ -160,7 +160,7 @@ def test_a_shared_disk_is_on_one_node_while_one_of_the_modes_is_for_one(
     volume = add_shared_disk(driver.region, "vol-shared")
     modes = [Mode.Mode.ValueType(mode), Mode.MULTI_NODE_MULTI_WRITER]
     first, second = modes if is_first else reversed(modes)
-    of(driver.publish(volume, "i-2", mode=first))
+    assert_ok(driver.publish(volume, "i-2", mode=first))
     answer = driver.publish(volume, mode=second)
     assert answer.code == "FAILED_PRECONDITION"
     assert "'i-2'" in answer.message
@@ -198,7 +198,7 @@ def test_a_single_writer_is_the_only_node_that_writes(
 ) -> None:
     driver = small_driver()
     volume = add_shared_disk(driver.region, "vol-shared")
-    of(driver.publish(volume, "i-2", mode=first[0], readonly=first[1]))
+    assert_ok(driver.publish(volume, "i-2", mode=first[0], readonly=first[1]))
     assert driver.publish(volume, mode=second[0], readonly=second[1]).code == code
 
 
@@ -212,7 +212,7 @@ def test_a_full_node_is_resource_exhausted_until_a_volume_leaves() -> None:
     answer = driver.publish(volume)
     assert answer.code == "RESOURCE_EXHAUSTED"
     assert answer.message == "instance 'i-1' has no free slot (2 of 2 in use)"
-    of(driver.unpublish(first))
+    assert_ok(driver.unpublish(first))
     assert driver.publish(volume).ok
 
 
@@ -243,7 +243,7 @@ def test_what_is_not_there_or_not_attached_is_unpublished(volume: str, node: str
 def test_an_empty_node_id_means_every_node() -> None:
     driver = small_driver()
     volume = add_shared_disk(driver.region, "vol-shared", max_attachments=3)
-    of(driver.publish(volume, "i-1", mode=Mode.MULTI_NODE_MULTI_WRITER))
+    assert_ok(driver.publish(volume, "i-1", mode=Mode.MULTI_NODE_MULTI_WRITER))
     driver.operator.attach(volume, "i-2")
     other = driver.publish_new(1)
     assert driver.unpublish(volume, "").ok

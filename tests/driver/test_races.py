@@ -12,7 +12,7 @@ from mockdriver.cloud.errors import CloudError
 from mockdriver.co.registration import effective_limit
 from mockdriver.co.volume_records import VolumeRecords
 from tests.driver.racing_driver import Action, RacingDriver
-from tests.driver.small_driver import Peer, of
+from tests.driver.small_driver import Peer, assert_ok
 from tests.requests import ids_of
 
 MOMENT = Transition(after_seconds=0.01)
@@ -135,9 +135,9 @@ def test_a_lookup_never_takes_the_co_s_own_volumes_for_somebody_else_s(seed: int
         def act() -> None:
             for _ in range(3):
                 records.remember("i-1", volume, published=False)
-                of(driver.publish(volume))
+                assert_ok(driver.publish(volume))
                 records.remember("i-1", volume, published=True)
-                of(driver.unpublish(volume))
+                assert_ok(driver.unpublish(volume))
                 records.forget("i-1", volume)
 
         return act

@@ -4,9 +4,9 @@ import random
 
 import pytest
 
-from mockdriver.cloud import Caller
+from mockdriver.cloud import CallContext
 from tests.driver.scenario_driver import ScenarioDriver
-from tests.driver.small_driver import of
+from tests.driver.small_driver import assert_ok
 
 
 def lagging(**cloud):
@@ -15,11 +15,11 @@ def lagging(**cloud):
 
 def advance(driver, seconds):
     runtime = driver.world.runtime
-    Caller(runtime).sleep_until(runtime.now() + seconds)
+    CallContext(runtime).sleep_until(runtime.now() + seconds)
 
 
 def cloud_view(driver):
-    (view,) = driver.world.cloud.api.describe_instances(["i-1"], Caller(driver.world.runtime))
+    (view,) = driver.world.cloud.api.describe_instances(["i-1"], CallContext(driver.world.runtime))
     return [item.disk for item in view.attachments]
 
 
@@ -29,7 +29,7 @@ def test_unpublished_volume_stays_hidden_across_a_driver_restart(node, already_d
     driver = lagging()
     if already_detached:
         driver.control("Detach", instance="i-1", disk="v")
-    of(driver.unpublish("v", node))
+    assert_ok(driver.unpublish("v", node))
     driver.control("State.RestartDriver")
     assert (cloud_view(driver), driver.listed()) == (["v"], [])
     driver.control("State.Reset", parts=["cloud"])
@@ -38,7 +38,7 @@ def test_unpublished_volume_stays_hidden_across_a_driver_restart(node, already_d
 
 def test_slow_stale_response_does_not_outlive_the_record_of_the_write():
     driver = lagging()
-    of(driver.unpublish("v"))
+    assert_ok(driver.unpublish("v"))
     fault = {"cloud_api": "describe_instances", "when": "after", "delay": "15s"}
     driver.control("Faults.CreateFault", fault=fault)
     assert driver.listed() == []
@@ -67,7 +67,7 @@ def test_driver_is_current_while_the_cloud_is_ten_seconds_behind(seed):
     history = [{"v"}] * 10
     for _ in range(100):
         volume = chance.choice("vwx")
-        of(driver.unpublish(volume) if volume in history[-1] else driver.publish(volume))
+        assert_ok(driver.unpublish(volume) if volume in history[-1] else driver.publish(volume))
         history.append(history[-1] ^ {volume})
         assert sorted(driver.listed()) == sorted(history[-1])
         assert sorted(cloud_view(driver)) == sorted(history[-11])

@@ -7,7 +7,7 @@ from mockdriver.driver import health
 from mockdriver.driver.capabilities import ONLINE, PUBLISH_UNPUBLISH_VOLUME
 from mockdriver.driver.topology import TopologyKeys
 from tests.cloud.small_region import ZONE
-from tests.driver.small_driver import GIB, capability, of, topology
+from tests.driver.small_driver import GIB, assert_ok, capability, topology
 from tests.driver.small_node import BLOCK, SmallNode
 
 
@@ -17,15 +17,15 @@ def driver(tmp_path):
 
 
 def test_empty_topology_requirement_counts_as_none(driver):
-    volume = of(driver.create("v", accessibility_requirements={})).volume
-    assert of(driver.create("v", accessibility_requirements={})).volume == volume
+    volume = assert_ok(driver.create("v", accessibility_requirements={})).volume
+    assert assert_ok(driver.create("v", accessibility_requirements={})).volume == volume
     fields = {"name": "s", "source_volume_id": volume.volume_id, "accessibility_requirements": {}}
-    assert not of(driver.ask("CreateSnapshot", **fields)).snapshot.accessible_topology
+    assert not assert_ok(driver.ask("CreateSnapshot", **fields)).snapshot.accessible_topology
 
 
 def test_topology_keys_are_case_insensitive(driver):
     wanted = {"requisite": [{"segments": {"topology.Mock.csi.example.com/Zone": ZONE}}]}
-    volume = of(driver.create("v", accessibility_requirements=wanted)).volume
+    volume = assert_ok(driver.create("v", accessibility_requirements=wanted)).volume
     assert volume.accessible_topology == [topology(ZONE)]
 
 
@@ -45,7 +45,7 @@ def test_any_driver_name_gives_valid_topology_keys(name, prefix):
 @pytest.mark.parametrize("free_gib", [0, 5])
 def test_maximum_volume_size_is_capped_by_free_capacity(driver, free_gib):
     def capacity():
-        return of(driver.ask("GetCapacity", accessible_topology=topology(ZONE)))
+        return assert_ok(driver.ask("GetCapacity", accessible_topology=topology(ZONE)))
 
     size_gib = capacity().available_capacity // GIB - free_gib
     driver.operator.add_disk(Disk(id="big", zone=ZONE, size_gib=size_gib))
@@ -55,8 +55,10 @@ def test_maximum_volume_size_is_capped_by_free_capacity(driver, free_gib):
 
 def test_resizer_metadata_is_ignored(driver):
     parameters = {"iops": "9", "csi.storage.k8s.io/pvc/name": "data"}
-    of(driver.ask("ControllerModifyVolume", volume_id="vol-1", mutable_parameters=parameters))
-    tags = driver.region.cloud.look(lambda store: store.disks["vol-1"].tags)
+    assert_ok(
+        driver.ask("ControllerModifyVolume", volume_id="vol-1", mutable_parameters=parameters)
+    )
+    tags = driver.region.cloud.inspect(lambda store: store.disks["vol-1"].tags)
     assert tags == {"csi-mutable-parameter/iops": "9"}
 
 
@@ -70,10 +72,10 @@ def test_publishing_again_with_another_access_type_fails(driver, first, second):
 
 def test_force_detached_volume_can_be_expanded_and_deleted(tmp_path):
     driver = SmallNode(tmp_path, switches={ONLINE: False}).use().driver
-    of(driver.unpublish("vol-1"))
+    assert_ok(driver.unpublish("vol-1"))
     size = {"required_bytes": 9 * GIB}
-    of(driver.ask("ControllerExpandVolume", volume_id="vol-1", capacity_range=size))
-    of(driver.delete("vol-1"))
+    assert_ok(driver.ask("ControllerExpandVolume", volume_id="vol-1", capacity_range=size))
+    assert_ok(driver.delete("vol-1"))
 
 
 def test_mounted_volume_is_not_deleted_or_expanded_offline(tmp_path):
@@ -83,9 +85,9 @@ def test_mounted_volume_is_not_deleted_or_expanded_offline(tmp_path):
     for tear_down in node.unpublish, node.unstage:
         assert node.driver.delete("vol-1").code == "FAILED_PRECONDITION"
         assert node.driver.ask("ControllerExpandVolume", **grow).code == "FAILED_PRECONDITION"
-        of(tear_down())
-    of(node.driver.ask("ControllerExpandVolume", **grow))
-    of(node.driver.delete("vol-1"))
+        assert_ok(tear_down())
+    assert_ok(node.driver.ask("ControllerExpandVolume", **grow))
+    assert_ok(node.driver.delete("vol-1"))
 
 
 def test_equal_disk_and_storage_conditions_are_merged():

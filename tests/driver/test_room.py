@@ -8,12 +8,20 @@ import pytest
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import Disk
-from mockdriver.co.calling import Answer
+from mockdriver.co.calling import CallResult
 from mockdriver.driver.capabilities import (
     SINGLE_NODE_MULTI_WRITER,
 )
 from tests.cloud.small_region import OTHER_ZONE, ZONE, SmallRegion
-from tests.driver.small_driver import GIB, Mode, SmallDriver, capability, in_zone, of, topology
+from tests.driver.small_driver import (
+    GIB,
+    Mode,
+    SmallDriver,
+    assert_ok,
+    capability,
+    in_zone,
+    topology,
+)
 
 CAPACITY_GIB = 100
 MULTI_WRITER = [capability(Mode.MULTI_NODE_MULTI_WRITER)]
@@ -26,12 +34,12 @@ def two_zones(capacity_gib: int = CAPACITY_GIB, **options: Any) -> SmallDriver:
     return SmallDriver(region, **options)
 
 
-def ask(driver: SmallDriver, **fields: Any) -> Answer:
+def ask(driver: SmallDriver, **fields: Any) -> CallResult:
     return driver.call("GetCapacity", csi_pb2.GetCapacityRequest(**fields))
 
 
 def available_gib(driver: SmallDriver, **fields: Any) -> float:
-    return float(of(ask(driver, **fields)).available_capacity / GIB)
+    return float(assert_ok(ask(driver, **fields)).available_capacity / GIB)
 
 
 def fill(driver: SmallDriver, zone: str, size_gib: int) -> None:
@@ -46,7 +54,7 @@ def fill(driver: SmallDriver, zone: str, size_gib: int) -> None:
 def test_the_room_of_a_zone_is_less_what_its_disks_have(zone: str) -> None:
     driver = two_zones()
     fill(driver, zone, 30)
-    of(driver.create("pvc-1", accessibility_requirements=in_zone(zone)))
+    assert_ok(driver.create("pvc-1", accessibility_requirements=in_zone(zone)))
     assert available_gib(driver, accessible_topology=topology(zone)) == CAPACITY_GIB - 40
     other = OTHER_ZONE if zone == ZONE else ZONE
     assert available_gib(driver, accessible_topology=topology(other)) == CAPACITY_GIB
@@ -54,7 +62,7 @@ def test_the_room_of_a_zone_is_less_what_its_disks_have(zone: str) -> None:
 
 
 def test_the_answer_tells_the_sizes_that_disks_can_have() -> None:
-    response = of(ask(two_zones()))
+    response = assert_ok(ask(two_zones()))
     assert response.maximum_volume_size.value == CAPACITY_GIB * GIB
     assert response.minimum_volume_size.value == GIB
 
@@ -94,7 +102,7 @@ def test_what_cannot_be_created_is_refused_as_create_volume_does(
 def test_a_zone_is_filled_to_the_last_gib() -> None:
     driver = two_zones()
     for number in range(10):
-        of(driver.create(f"pvc-{number}", accessibility_requirements=in_zone(ZONE)))
+        assert_ok(driver.create(f"pvc-{number}", accessibility_requirements=in_zone(ZONE)))
     answer = driver.create("pvc-10", accessibility_requirements=in_zone(ZONE))
     assert answer.code == "RESOURCE_EXHAUSTED"
     assert answer.message == f"zone '{ZONE}' has 0 GiB free, but 10 GiB is needed"
@@ -104,6 +112,6 @@ def test_a_full_preferred_zone_gives_way_to_the_next() -> None:
     driver = two_zones()
     fill(driver, ZONE, CAPACITY_GIB)
     wanted = in_zone(ZONE, OTHER_ZONE)
-    first = of(driver.create("pvc-1", accessibility_requirements=wanted)).volume
+    first = assert_ok(driver.create("pvc-1", accessibility_requirements=wanted)).volume
     assert list(first.accessible_topology) == [topology(OTHER_ZONE)]
-    assert of(driver.create("pvc-1", accessibility_requirements=wanted)).volume == first
+    assert assert_ok(driver.create("pvc-1", accessibility_requirements=wanted)).volume == first

@@ -12,12 +12,12 @@ import pytest
 from google.protobuf.message import Message
 
 from csi_spec import csi_pb2
-from mockdriver.co.calling import Answer
+from mockdriver.co.calling import CallResult
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.field_paths import SERVICE_ACCOUNT_TOKENS
 from mockdriver.faults.targets import rpc_call
 from mockdriver.journal import Entry
-from mockdriver.journal.expectations import counted
+from mockdriver.journal.expectations import check_count
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.log_lines import LogFormat
 from mockdriver.journal.log_writer import LogWriter
@@ -74,7 +74,7 @@ class LoggedDriver:
             for stream, log_format in zip(self._streams, LogFormat, strict=True)
         ]
         self.driver = SmallDriver(region, on_end=self._log)
-        self.answers: list[Answer] = []
+        self.answers: list[CallResult] = []
 
     def _log(self, entry: Entry) -> None:
         for writer in self._writers:
@@ -91,7 +91,7 @@ class LoggedDriver:
             for writer in self._writers:
                 writer.close()
 
-    def call(self, rpc: str, request: Message | bytes) -> Answer:
+    def call(self, rpc: str, request: Message | bytes) -> CallResult:
         body = request if isinstance(request, bytes) else request.SerializeToString()
         answer = self.driver.call_with_bytes(rpc, body)
         self.answers.append(answer)
@@ -125,8 +125,8 @@ def test_mount_flags_can_be_matched_but_mismatches_hide_their_values():
     rpc, request = "ControllerPublishVolume", with_secrets(**mount_flags(f"key={SECRET}", "ro"))
     driver.faults.create(FaultModel(rpc=rpc, request={path: "rw"}, code="INTERNAL"))
     driver.call(rpc, request)
-    assert counted(driver.journal, CallFilter(request={path: f"key={SECRET}"}), 1).met
-    problem = counted(driver.journal, CallFilter(request={path: "rw"}), 1).problem
+    assert check_count(driver.journal, CallFilter(request={path: f"key={SECRET}"}), 1).met
+    problem = check_count(driver.journal, CallFilter(request={path: "rw"}), 1).problem
     assert f'"key={STRIPPED}", "ro"' in problem
     [verdict] = driver.faults.explain(rpc_call(rpc, request))
     assert f"key={STRIPPED}" in verdict.reason

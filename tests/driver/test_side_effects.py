@@ -5,7 +5,7 @@ import pytest
 from mockdriver.cloud import AttachmentState, Quota
 from mockdriver.cloud.errors import ChangeNotKept
 from mockdriver.driver import in_flight
-from tests.driver.small_driver import Peer, add_shared_disk, capability, of, request_class
+from tests.driver.small_driver import Peer, add_shared_disk, assert_ok, capability, request_class
 from tests.driver.test_waiting import HELD, TWO_SECONDS, busy, quiet
 from tests.faults.calls import a_fault
 
@@ -25,7 +25,7 @@ MUTATIONS = {
 
 
 def records(driver):
-    return driver.region.cloud.look(lambda store: [list(table) for table in store.tables])
+    return driver.region.cloud.inspect(lambda store: [list(table) for table in store.tables])
 
 
 @pytest.fixture
@@ -44,7 +44,7 @@ def test_overload_starts_no_transition(overloaded, transition):
     driver = quiet(attach=transition)
     assert_rejected(driver, lambda: driver.publish("vol"))
     driver = quiet(detach=transition)
-    of(driver.publish("vol"))
+    assert_ok(driver.publish("vol"))
     assert_rejected(driver, lambda: driver.unpublish("vol"))
 
 
@@ -95,5 +95,5 @@ def test_full_state_file_delays_an_accepted_attach():
     driver.region.cloud.core.keep = write
     assert driver.run_for_codes(lambda: driver.publish("vol")) == ["OK"]
     assert driver.runtime.now() >= 10
-    attachment = driver.region.cloud.look(lambda store: store.attachments["vol", "i-1"])
+    attachment = driver.region.cloud.inspect(lambda store: store.attachments["vol", "i-1"])
     assert attachment.state is AttachmentState.ATTACHED

@@ -13,7 +13,7 @@ from csi_spec import csi_pb2
 from mockdriver.driver.mounts.blocks import BLOCK_BYTES, allocated, changed
 from mockdriver.driver.mounts.contents import Contents
 from tests.cloud.small_region import SmallRegion
-from tests.driver.small_driver import GIB, Aborted, Peer, SmallDriver, of
+from tests.driver.small_driver import GIB, Aborted, Peer, SmallDriver, assert_ok
 from tests.faults.calls import a_fault
 
 BLOCKS = 600
@@ -106,7 +106,7 @@ def delta(driver: SmallDriver, base: str = "old", target: str = "new", **fields:
 
 
 def told(answer: Any) -> list[int]:
-    response = of(answer)
+    response = assert_ok(answer)
     assert response.volume_capacity_bytes == 10 * GIB
     assert response.block_metadata_type == csi_pb2.VARIABLE_LENGTH
     return blocks_of((item.byte_offset, item.size_bytes) for item in response.block_metadata)

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from mockdriver.cloud import Disk, Transition
-from mockdriver.co.calling import Answer
+from mockdriver.co.calling import CallResult
 from mockdriver.driver.capabilities import (
     CLONE_VOLUME,
     CREATE_DELETE_SNAPSHOT,
@@ -17,7 +17,7 @@ from mockdriver.driver.capabilities import (
 from mockdriver.driver.errors import PathInTheWay
 from mockdriver.driver.mounts.contents import Contents
 from tests.cloud.small_region import OTHER_ZONE, ZONE, SmallRegion
-from tests.driver.small_driver import GIB, SmallDriver, in_zone, of, topology
+from tests.driver.small_driver import GIB, SmallDriver, assert_ok, in_zone, topology
 from tests.driver.test_listing import ids_of as volume_ids_of
 
 
@@ -52,20 +52,22 @@ def contents(driver: SmallDriver) -> dict[str, str]:
     return kept.contents
 
 
-def snapshot(driver: SmallDriver, name: str = "s", volume: str = "vol", **fields: Any) -> Answer:
+def snapshot(
+    driver: SmallDriver, name: str = "s", volume: str = "vol", **fields: Any
+) -> CallResult:
     return driver.ask("CreateSnapshot", source_volume_id=volume, name=name, **fields)
 
 
 def snapshot_id(driver: SmallDriver, name: str = "s", **fields: Any) -> str:
-    return str(of(snapshot(driver, name, **fields)).snapshot.snapshot_id)
+    return str(assert_ok(snapshot(driver, name, **fields)).snapshot.snapshot_id)
 
 
-def restored(driver: SmallDriver, snapshot_id: str, name: str = "new", **fields: Any) -> Answer:
+def restored(driver: SmallDriver, snapshot_id: str, name: str = "new", **fields: Any) -> CallResult:
     source = {"snapshot": {"snapshot_id": snapshot_id}}
     return driver.create(name, volume_content_source=source, **fields)
 
 
-def cloned(driver: SmallDriver, volume_id: str, name: str = "new", **fields: Any) -> Answer:
+def cloned(driver: SmallDriver, volume_id: str, name: str = "new", **fields: Any) -> CallResult:
     return driver.create(name, volume_content_source={"volume": {"volume_id": volume_id}}, **fields)
 
 
@@ -78,17 +80,17 @@ def size(gib: int, limit: int = 0) -> dict[str, int]:
 
 def test_a_snapshot_tells_what_it_is_of() -> None:
     driver = driver_with()
-    taken = of(snapshot(driver)).snapshot
+    taken = assert_ok(snapshot(driver)).snapshot
     assert (taken.source_volume_id, taken.size_bytes, taken.ready_to_use) == ("vol", 7 * GIB, True)
     assert taken.creation_time.ToJsonString() == "2026-01-01T00:00:00Z"
-    assert of(driver.ask("GetSnapshot", snapshot_id=taken.snapshot_id)).snapshot == taken
+    assert assert_ok(driver.ask("GetSnapshot", snapshot_id=taken.snapshot_id)).snapshot == taken
 
 
 def test_a_name_is_one_snapshot_of_one_volume() -> None:
     driver = driver_with()
-    first = of(snapshot(driver))
+    first = assert_ok(snapshot(driver))
     driver.operator.remove_disk("vol")
-    assert of(snapshot(driver)) == first
+    assert assert_ok(snapshot(driver)) == first
     assert snapshot(driver, volume="other").code == "ALREADY_EXISTS"
 
 
@@ -101,17 +103,17 @@ def test_what_is_no_volume_has_no_snapshot(volume: str) -> None:
 
 def test_a_snapshot_is_there_before_it_is_ready() -> None:
     driver = driver_with(snapshot=Transition(after_seconds=5))
-    taken = of(snapshot(driver)).snapshot
+    taken = assert_ok(snapshot(driver)).snapshot
     assert not taken.ready_to_use
     assert restored(driver, taken.snapshot_id).code == "ABORTED"
     driver.runtime.advance(5)
-    assert of(snapshot(driver)).snapshot.ready_to_use
+    assert assert_ok(snapshot(driver)).snapshot.ready_to_use
     assert restored(driver, taken.snapshot_id).ok
 
 
 def test_who_asks_again_and_again_learns_when_it_is_ready() -> None:
     driver = driver_with(snapshot=Transition(after_reads=2))
-    ready = [of(snapshot(driver)).snapshot.ready_to_use for _ in range(4)]
+    ready = [assert_ok(snapshot(driver)).snapshot.ready_to_use for _ in range(4)]
     assert ready == [False, False, False, True]
 
 
@@ -119,9 +121,9 @@ def test_a_snapshot_can_be_held_until_an_operator_lets_it_go() -> None:
     driver = driver_with(snapshot=Transition(held=True))
     snapshot(driver)
     driver.runtime.advance(1_000)
-    assert not of(snapshot(driver)).snapshot.ready_to_use
+    assert not assert_ok(snapshot(driver)).snapshot.ready_to_use
     assert driver.operator.release(disk="vol") == 1
-    assert of(snapshot(driver)).snapshot.ready_to_use
+    assert assert_ok(snapshot(driver)).snapshot.ready_to_use
 
 
 def test_a_snapshot_that_is_gone_is_deleted() -> None:
@@ -136,8 +138,8 @@ def test_a_snapshot_that_is_gone_is_deleted() -> None:
 # -------------------------------------------------------------------------------- listing them
 
 
-def ids_of(answer: Answer) -> list[str]:
-    return [entry.snapshot.snapshot_id for entry in of(answer).entries]
+def ids_of(answer: CallResult) -> list[str]:
+    return [entry.snapshot.snapshot_id for entry in assert_ok(answer).entries]
 
 
 def test_snapshots_are_listed_page_by_page_and_by_what_they_are() -> None:
@@ -148,7 +150,7 @@ def test_snapshots_are_listed_page_by_page_and_by_what_they_are() -> None:
     while True:
         page = driver.ask("ListSnapshots", max_entries=2, starting_token=token)
         found += ids_of(page)
-        token = of(page).next_token
+        token = assert_ok(page).next_token
         if not token:
             break
     assert found == ids
@@ -167,12 +169,12 @@ def test_a_volume_has_what_its_source_had(make: Any) -> None:
     driver = driver_with()
     source = snapshot_id(driver) if make is restored else "vol"
     contents(driver)["vol"] = "hello" if make is cloned else "later"
-    volume = of(make(driver, source)).volume
+    volume = assert_ok(make(driver, source)).volume
     assert contents(driver)[volume.volume_id] == "hello"
     assert volume.capacity_bytes == 7 * GIB
     kind = volume.content_source.WhichOneof("type")
     assert getattr(getattr(volume.content_source, kind), f"{kind}_id") == source
-    assert of(make(driver, source)).volume == volume
+    assert assert_ok(make(driver, source)).volume == volume
     assert make(driver, "another").code == driver.create("new").code == "ALREADY_EXISTS"
     assert make(driver, "another", "newer").code == "NOT_FOUND"
 
@@ -180,9 +182,9 @@ def test_a_volume_has_what_its_source_had(make: Any) -> None:
 def test_a_repeat_is_ok_when_the_source_has_gone() -> None:
     driver = driver_with()
     id = snapshot_id(driver)
-    volume = of(restored(driver, id))
+    volume = assert_ok(restored(driver, id))
     driver.ask("DeleteSnapshot", snapshot_id=id)
-    assert of(restored(driver, id)) == volume
+    assert assert_ok(restored(driver, id)) == volume
 
 
 @pytest.mark.parametrize(
@@ -201,7 +203,7 @@ def test_a_volume_is_never_smaller_than_its_source(wanted: Any, code: str, gib: 
         cloned(driver, "vol", "b", capacity_range=wanted),
     ):
         assert answer.code == code, answer.message
-        assert code != "OK" or of(answer).volume.capacity_bytes == gib * GIB
+        assert code != "OK" or assert_ok(answer).volume.capacity_bytes == gib * GIB
     assert len(contents(driver)) == (4 if code == "OK" else 2)
 
 
@@ -223,7 +225,7 @@ def test_a_copy_that_fails_leaves_nothing() -> None:
     assert snapshot(driver).code == cloned(driver, "vol").code == "FAILED_PRECONDITION"
     assert list(contents(driver)) == ["vol"]
     assert ids_of(driver.ask("ListSnapshots")) == []
-    assert volume_ids_of(of(driver.call("ListVolumes"))) == ["vol"]
+    assert volume_ids_of(assert_ok(driver.call("ListVolumes"))) == ["vol"]
 
 
 # ------------------------------------------------------------------------------ where they are
@@ -232,7 +234,7 @@ def test_a_copy_that_fails_leaves_nothing() -> None:
 def test_a_snapshot_can_be_for_one_zone_only() -> None:
     driver = driver_with()
     there = in_zone(OTHER_ZONE)
-    taken = of(snapshot(driver, accessibility_requirements=there)).snapshot
+    taken = assert_ok(snapshot(driver, accessibility_requirements=there)).snapshot
     assert list(taken.accessible_topology) == [topology(OTHER_ZONE)]
     here = restored(driver, taken.snapshot_id, "a", accessibility_requirements=in_zone(ZONE))
     assert here.code == "RESOURCE_EXHAUSTED"
@@ -240,7 +242,7 @@ def test_a_snapshot_can_be_for_one_zone_only() -> None:
         ("b", {}),
         ("c", {"accessibility_requirements": in_zone(ZONE, OTHER_ZONE)}),
     ):
-        volume = of(restored(driver, taken.snapshot_id, name, **wanted)).volume
+        volume = assert_ok(restored(driver, taken.snapshot_id, name, **wanted)).volume
         assert list(volume.accessible_topology) == [topology(OTHER_ZONE)]
     repeat = snapshot(driver, accessibility_requirements=in_zone(ZONE))
     assert repeat.code == "ALREADY_EXISTS"
@@ -249,23 +251,23 @@ def test_a_snapshot_can_be_for_one_zone_only() -> None:
 def test_a_snapshot_that_is_everywhere_names_no_place() -> None:
     driver = driver_with()
     everywhere = in_zone(ZONE, OTHER_ZONE)
-    assert not of(snapshot(driver, "a")).snapshot.accessible_topology
+    assert not assert_ok(snapshot(driver, "a")).snapshot.accessible_topology
     answer = snapshot(driver, "b", accessibility_requirements=everywhere)
-    assert not of(answer).snapshot.accessible_topology
+    assert not assert_ok(answer).snapshot.accessible_topology
     nowhere = snapshot(driver, "c", accessibility_requirements=in_zone("no-such"))
     assert nowhere.code == "RESOURCE_EXHAUSTED"
 
 
 def test_without_the_capability_a_place_is_not_known() -> None:
     driver = driver_with(switches={SNAPSHOT_ACCESSIBILITY_CONSTRAINTS: False})
-    taken = of(snapshot(driver, accessibility_requirements=in_zone("no-such"))).snapshot
+    taken = assert_ok(snapshot(driver, accessibility_requirements=in_zone("no-such"))).snapshot
     assert not taken.accessible_topology
 
 
 # -------------------------------------------------------------------------------------- groups
 
 
-def group(driver: SmallDriver, *volumes: str, name: str = "g", **fields: Any) -> Answer:
+def group(driver: SmallDriver, *volumes: str, name: str = "g", **fields: Any) -> CallResult:
     return driver.ask("CreateVolumeGroupSnapshot", name=name, source_volume_ids=volumes, **fields)
 
 
@@ -285,7 +287,7 @@ def two_volumes(**options: Any) -> SmallDriver:
 
 def test_a_group_is_taken_at_one_moment() -> None:
     driver = two_volumes(snapshot=Transition(after_seconds=5))
-    taken = of(group(driver, "vol", "vol-2")).group_snapshot
+    taken = assert_ok(group(driver, "vol", "vol-2")).group_snapshot
     assert [item.source_volume_id for item in taken.snapshots] == ["vol", "vol-2"]
     assert {item.group_snapshot_id for item in taken.snapshots} == {taken.group_snapshot_id}
     assert {item.creation_time.ToJsonString() for item in taken.snapshots} == {
@@ -293,8 +295,10 @@ def test_a_group_is_taken_at_one_moment() -> None:
     }
     assert not taken.ready_to_use
     driver.runtime.advance(5)
-    assert of(group(driver, "vol-2", "vol")).group_snapshot.ready_to_use
-    assert of(driver.ask("GetVolumeGroupSnapshot", **members(taken))).group_snapshot.ready_to_use
+    assert assert_ok(group(driver, "vol-2", "vol")).group_snapshot.ready_to_use
+    assert assert_ok(
+        driver.ask("GetVolumeGroupSnapshot", **members(taken))
+    ).group_snapshot.ready_to_use
 
 
 def test_a_group_is_whole_or_not_there() -> None:
@@ -308,7 +312,7 @@ def test_a_group_is_whole_or_not_there() -> None:
 
 def test_a_name_is_one_group_of_the_same_volumes_and_parameters() -> None:
     driver = two_volumes()
-    of(group(driver, "vol"))
+    assert_ok(group(driver, "vol"))
     assert group(driver, "vol", "vol-2").code == "ALREADY_EXISTS"
     assert group(driver, "vol", parameters={"a": "b"}).code == "ALREADY_EXISTS"
     assert group(driver, "vol", "vol", name="other").code == "INVALID_ARGUMENT"
@@ -316,7 +320,7 @@ def test_a_name_is_one_group_of_the_same_volumes_and_parameters() -> None:
 
 def test_a_group_goes_as_a_whole() -> None:
     driver = two_volumes()
-    taken = of(group(driver, "vol", "vol-2")).group_snapshot
+    taken = assert_ok(group(driver, "vol", "vol-2")).group_snapshot
     one = taken.snapshots[0].snapshot_id
     assert driver.ask("DeleteSnapshot", snapshot_id=one).code == "INVALID_ARGUMENT"
     assert restored(driver, one).ok

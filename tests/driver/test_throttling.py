@@ -7,14 +7,14 @@ from collections.abc import Callable
 import pytest
 
 from mockdriver.cloud import Quota
-from mockdriver.co.calling import Answer
-from mockdriver.driver.cloud_client import PATIENCE_SECONDS
+from mockdriver.co.calling import CallResult
+from mockdriver.driver.cloud_client.backoff import RETRY_TIMEOUT_SECONDS
 from tests.cloud.small_region import SmallRegion
 from tests.driver.racing_driver import RacingDriver
-from tests.driver.small_driver import SmallDriver, of
+from tests.driver.small_driver import SmallDriver, assert_ok
 
 NEVER = Quota(burst=0, per_second=0)
-CALLS: list[tuple[str, str, Callable[[SmallDriver], Answer]]] = [
+CALLS: list[tuple[str, str, Callable[[SmallDriver], CallResult]]] = [
     ("describe_instances", "ControllerGetNodeInfo", lambda driver: driver.get_controller_info()),
     ("describe_types", "ControllerGetNodeInfo", lambda driver: driver.get_controller_info()),
     ("describe_instances", "NodeGetInfo", lambda driver: driver.call("NodeGetInfo")),
@@ -34,7 +34,7 @@ def driver_with(api: str, quota: Quota, slots: int = 3) -> SmallDriver:
     region = SmallRegion()
     region.add_instance(slots=slots)
     driver = SmallDriver(region)
-    of(driver.publish(region.add_disk("vol-published")))
+    assert_ok(driver.publish(region.add_disk("vol-published")))
     region.add_disk("vol")
     region.api.set_quota(api, quota)
     return driver
@@ -42,28 +42,28 @@ def driver_with(api: str, quota: Quota, slots: int = 3) -> SmallDriver:
 
 @pytest.mark.parametrize(("api", "call"), [(api, call) for api, _, call in CALLS], ids=IDS)
 def test_throttled_past_the_patience_is_unavailable(
-    api: str, call: Callable[[SmallDriver], Answer]
+    api: str, call: Callable[[SmallDriver], CallResult]
 ) -> None:
     driver = driver_with(api, NEVER)
     before = driver.region.states()
     answer = call(driver)
     assert answer.code == "UNAVAILABLE"
     assert answer.message == (
-        f"the cloud throttled {api} for {PATIENCE_SECONDS:g} s, and the driver gave up"
+        f"the cloud throttled {api} for {RETRY_TIMEOUT_SECONDS:g} s, and the driver gave up"
     )
     assert driver.region.states() == before
 
 
 @pytest.mark.parametrize(("api", "call"), [(api, call) for api, _, call in CALLS], ids=IDS)
 def test_a_bucket_that_refills_in_time_is_waited_for(
-    api: str, call: Callable[[SmallDriver], Answer]
+    api: str, call: Callable[[SmallDriver], CallResult]
 ) -> None:
     # A token every 4 s, of which the first is spent.
     quota = Quota(burst=1, per_second=0.25)
     driver = driver_with(api, quota)
     assert driver.region.api._meters[api].take(quota, driver.runtime.now())
     assert call(driver).ok
-    assert 4 <= driver.runtime.now() < PATIENCE_SECONDS
+    assert 4 <= driver.runtime.now() < RETRY_TIMEOUT_SECONDS
 
 
 @pytest.mark.parametrize("seed", range(8))

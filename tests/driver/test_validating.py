@@ -7,15 +7,15 @@ from typing import Any
 import pytest
 
 from csi_spec import csi_pb2
-from mockdriver.co.calling import Answer
+from mockdriver.co.calling import CallResult
 from mockdriver.driver.capabilities import VOLUME_MOUNT_GROUP
 from tests.driver.small_driver import (
     AccessMode,
     Mode,
     SmallDriver,
     add_shared_disk,
+    assert_ok,
     capability,
-    of,
 )
 
 MULTI_NODE = [
@@ -36,7 +36,7 @@ def small_driver(**options: Any) -> SmallDriver:
     return driver
 
 
-def validate(driver: SmallDriver, volume: str = "vol", **fields: Any) -> Answer:
+def validate(driver: SmallDriver, volume: str = "vol", **fields: Any) -> CallResult:
     fields.setdefault("volume_capabilities", [capability()])
     request = csi_pb2.ValidateVolumeCapabilitiesRequest(volume_id=volume, **fields)
     return driver.call("ValidateVolumeCapabilities", request)
@@ -44,7 +44,7 @@ def validate(driver: SmallDriver, volume: str = "vol", **fields: Any) -> Answer:
 
 def reason(driver: SmallDriver, volume: str = "vol", **fields: Any) -> str:
     """Return why a volume is not confirmed."""
-    response = of(validate(driver, volume, **fields))
+    response = assert_ok(validate(driver, volume, **fields))
     assert not response.HasField("confirmed")
     return str(response.message)
 
@@ -53,7 +53,7 @@ def test_a_field_that_the_driver_does_not_know_is_not_confirmed() -> None:
     wanted = capability()
     newer = csi_pb2.VolumeCapability.FromString(wanted.SerializeToString() + b"\x90\x03\x01")
     assert newer != wanted
-    response = of(validate(small_driver(), volume_capabilities=[newer]))
+    response = assert_ok(validate(small_driver(), volume_capabilities=[newer]))
     assert list(response.confirmed.volume_capabilities) == [wanted]
 
 
@@ -62,7 +62,9 @@ def test_a_mount_group_is_confirmed_by_who_knows_the_field(is_known: bool) -> No
     driver = small_driver(switches={VOLUME_MOUNT_GROUP: is_known})
     wanted = capability()
     wanted.mount.volume_mount_group = "7"
-    (confirmed,) = of(validate(driver, volume_capabilities=[wanted])).confirmed.volume_capabilities
+    (confirmed,) = assert_ok(
+        validate(driver, volume_capabilities=[wanted])
+    ).confirmed.volume_capabilities
     assert confirmed == (wanted if is_known else capability())
 
 
@@ -76,11 +78,11 @@ def test_a_disk_for_one_node_is_not_confirmed_for_several(mode: AccessMode) -> N
 
 def test_a_volume_is_confirmed_with_the_parameters_that_it_has() -> None:
     driver, parameters = small_driver(), {"type": "fast"}
-    volume = of(driver.create("pvc-1", parameters=parameters)).volume.volume_id
-    assert dict(of(validate(driver, volume, parameters=parameters)).confirmed.parameters) == (
-        parameters
-    )
-    assert not of(validate(driver, volume)).confirmed.parameters
+    volume = assert_ok(driver.create("pvc-1", parameters=parameters)).volume.volume_id
+    assert dict(
+        assert_ok(validate(driver, volume, parameters=parameters)).confirmed.parameters
+    ) == (parameters)
+    assert not assert_ok(validate(driver, volume)).confirmed.parameters
     assert reason(driver, volume, parameters={"type": "slow"}) == (
         "parameters: the volume was created with different values"
     )

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from csi_spec import csi_pb2
-from tests.driver.small_driver import GIB, of
+from tests.driver.small_driver import GIB, assert_ok
 from tests.driver.small_node import BLOCK, SmallNode
 
 BYTES, INODES = csi_pb2.VolumeUsage.BYTES, csi_pb2.VolumeUsage.INODES
@@ -23,7 +23,7 @@ def node(tmp_path: Path) -> SmallNode:
 
 def usage(node: SmallNode, path: Path | None = None) -> dict[int, tuple[int, int, int]]:
     """Return used, available and total by unit."""
-    response = of(node.stats(path=path))
+    response = assert_ok(node.stats(path=path))
     return {item.unit: (item.used, item.available, item.total) for item in response.usage}
 
 
@@ -50,10 +50,10 @@ def test_links_are_counted_and_not_followed(node: SmallNode, tmp_path: Path) -> 
 
 def test_a_block_volume_has_its_size_alone(tmp_path: Path) -> None:
     node = SmallNode(tmp_path)
-    of(node.stage(wanted=BLOCK))
-    of(node.publish(wanted=BLOCK))
+    assert_ok(node.stage(wanted=BLOCK))
+    assert_ok(node.publish(wanted=BLOCK))
     for path in (node.target, node.staging):
-        (only,) = of(node.stats(path=path)).usage
+        (only,) = assert_ok(node.stats(path=path)).usage
         assert only == csi_pb2.VolumeUsage(unit=BYTES, total=SIZE_GIB * GIB)
 
 
@@ -95,5 +95,5 @@ def test_a_very_deep_or_very_full_folder_is_counted_in_part_and_soon(node: Small
         (full / str(number)).touch()
     inodes = usage(node)[INODES][0]
     assert 10_000 < inodes <= 12_501
-    of(node.unpublish())
+    assert_ok(node.unpublish())
     assert not node.target.exists()

@@ -9,7 +9,7 @@ import pytest
 from csi_spec import csi_pb2
 from mockdriver.driver.capabilities import VOLUME_ACCESSIBILITY_CONSTRAINTS
 from tests.cloud.small_region import OTHER_ZONE, ZONE
-from tests.driver.small_driver import GIB, SmallDriver, in_zone, of, topology
+from tests.driver.small_driver import GIB, SmallDriver, assert_ok, in_zone, topology
 
 
 def two_zones(**options: Any) -> SmallDriver:
@@ -29,7 +29,7 @@ def capacity_range(required: int = 0, limit: int = 0) -> csi_pb2.CapacityRange:
 
 def test_a_volume_is_a_disk_of_the_cloud() -> None:
     driver = two_zones()
-    volume = of(driver.create("pvc-1", capacity_range=capacity_range(7 * GIB))).volume
+    volume = assert_ok(driver.create("pvc-1", capacity_range=capacity_range(7 * GIB))).volume
     disk = driver.operator.disk(volume.volume_id)
     assert volume.capacity_bytes == 7 * GIB
     assert disk.size_gib == 7
@@ -38,8 +38,8 @@ def test_a_volume_is_a_disk_of_the_cloud() -> None:
 
 def test_the_same_name_gives_the_same_volume() -> None:
     driver = two_zones()
-    first = of(driver.create("pvc-1"))
-    assert of(driver.create("pvc-1")) == first
+    first = assert_ok(driver.create("pvc-1"))
+    assert assert_ok(driver.create("pvc-1")) == first
     assert driver.cloud_calls()["create_disk"] == 1
 
 
@@ -75,7 +75,7 @@ def test_a_size_that_cannot_be_had_makes_no_disk(required: int, limit: int, code
     driver = two_zones()
     answer = driver.create("pvc-1", capacity_range=capacity_range(required, limit))
     assert answer.code == code
-    assert of(driver.create("pvc-1")).volume.volume_id == "vol-00000001"
+    assert assert_ok(driver.create("pvc-1")).volume.volume_id == "vol-00000001"
 
 
 @pytest.mark.parametrize(
@@ -94,7 +94,7 @@ def test_a_repeat_is_judged_by_the_size_that_the_volume_has(
     required: int, limit: int, code: str
 ) -> None:
     driver = two_zones()
-    of(driver.create("pvc-1", capacity_range=capacity_range(7 * GIB)))
+    assert_ok(driver.create("pvc-1", capacity_range=capacity_range(7 * GIB)))
     answer = driver.create("pvc-1", capacity_range=capacity_range(required, limit))
     assert answer.code == code
 
@@ -111,7 +111,7 @@ def test_a_zone_that_does_not_exist_is_refused_with_those_that_do() -> None:
 
 def test_a_repeat_that_requires_another_zone_is_refused() -> None:
     driver = two_zones()
-    of(driver.create("pvc-1", accessibility_requirements=in_zone(ZONE)))
+    assert_ok(driver.create("pvc-1", accessibility_requirements=in_zone(ZONE)))
     for zone in (OTHER_ZONE, "zone-x"):
         answer = driver.create("pvc-1", accessibility_requirements=in_zone(zone))
         assert answer.code == "ALREADY_EXISTS"
@@ -139,7 +139,7 @@ def test_requirements_that_break_a_rule_are_an_invalid_argument(
 ) -> None:
     driver = two_zones()
     if exists:
-        of(driver.create("pvc-1"))
+        assert_ok(driver.create("pvc-1"))
     answer = driver.create("pvc-1", accessibility_requirements=wanted)
     assert answer.code == "INVALID_ARGUMENT"
     assert answer.message.startswith(problem)
@@ -147,7 +147,7 @@ def test_requirements_that_break_a_rule_are_an_invalid_argument(
 
 def test_without_topology_the_requirement_is_not_known_and_none_is_answered() -> None:
     driver = two_zones(switches={VOLUME_ACCESSIBILITY_CONSTRAINTS: False})
-    volume = of(driver.create("pvc-1", accessibility_requirements=in_zone("zone-x"))).volume
+    volume = assert_ok(driver.create("pvc-1", accessibility_requirements=in_zone("zone-x"))).volume
     assert list(volume.accessible_topology) == []
     assert driver.create("pvc-1", accessibility_requirements=in_zone(OTHER_ZONE)).ok
 
@@ -162,5 +162,5 @@ def test_an_attached_volume_cannot_be_deleted() -> None:
     assert answer.code == "FAILED_PRECONDITION"
     assert "'i-1'" in answer.message
     assert driver.operator.has_disk(volume)
-    of(driver.unpublish(volume))
+    assert_ok(driver.unpublish(volume))
     assert driver.delete(volume).ok

@@ -8,7 +8,7 @@ from mockdriver.cloud import IMMEDIATELY, AttachmentState, Quota, Transition
 from mockdriver.driver import in_flight
 from tests.cloud.small_region import SmallRegion
 from tests.driver.racing_driver import RacingDriver
-from tests.driver.small_driver import Mode, Peer, SmallDriver, add_shared_disk, of
+from tests.driver.small_driver import Mode, Peer, SmallDriver, add_shared_disk, assert_ok
 from tests.faults.calls import a_fault
 
 SEEDS = range(8)
@@ -56,7 +56,7 @@ def test_an_attach_that_takes_three_reads_is_read_three_times_and_once_more() ->
 
 def test_a_publish_while_the_volume_is_leaving_this_node_is_aborted() -> None:
     driver = quiet(detach=HELD)
-    of(driver.publish("vol"))
+    assert_ok(driver.publish("vol"))
     driver.operator.detach("vol", "i-1")
     answer = driver.publish("vol")
     assert answer.code == "ABORTED"
@@ -125,7 +125,7 @@ def test_a_publish_goes_on_where_a_caller_who_left_began_it(seed: int) -> None:
 
 def test_a_call_that_does_not_wait_asks_for_no_news_of_its_caller() -> None:
     driver, peer = quiet(), Peer()
-    of(driver.publish("vol", peer=peer))
+    assert_ok(driver.publish("vol", peer=peer))
     assert peer._callbacks == []
 
 

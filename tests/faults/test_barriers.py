@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import pytest
 
-from mockdriver.cloud import Caller
+from mockdriver.cloud import CallContext
 from mockdriver.cloud.errors import CallerGone
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.faults.errors import (
@@ -31,7 +31,7 @@ class Held:
         self.faults: FaultEngine = engine(*faults, runtime=self.runtime)
         self.ends: Counter[str] = Counter()
         self.order: list[int] = []
-        self.callers: dict[int, Caller] = {}
+        self.callers: dict[int, CallContext] = {}
         self.calls = 0
 
     def arrive(self, number: int | None = None) -> Callable[[], None]:
@@ -40,7 +40,7 @@ class Held:
         number = self.calls if number is None else number
 
         def act() -> None:
-            caller = self.callers.setdefault(number, Caller(self.runtime))
+            caller = self.callers.setdefault(number, CallContext(self.runtime))
             try:
                 acting = self.faults.choose(publish())
                 if acting is not None:
@@ -56,12 +56,12 @@ class Held:
         return next((item.held for item in self.faults.barriers() if item.name == barrier), 0)
 
     def wait(self, calls: int, timeout_seconds: float = 60) -> int:
-        caller = Caller(self.runtime)
+        caller = CallContext(self.runtime)
         return self.faults.wait_until_held("b", calls, timeout_seconds, caller).held
 
     def later(self, seconds: float, action: Callable[[], object]) -> Callable[[], None]:
         def act() -> None:
-            Caller(self.runtime).sleep_until(self.runtime.now() + seconds)
+            CallContext(self.runtime).sleep_until(self.runtime.now() + seconds)
             action()
 
         return act
@@ -115,7 +115,7 @@ def test_an_unknown_barrier_is_told_with_those_that_there_are() -> None:
     with pytest.raises(BarrierNotFound, match="barrier 'x' not found; existing: 'b'"):
         race.faults.release("x")
     with pytest.raises(BarrierNotFound):
-        race.faults.wait_until_held("x", 1, 10, Caller(race.runtime))
+        race.faults.wait_until_held("x", 1, 10, CallContext(race.runtime))
 
 
 # ------------------------------------------------------------------------------------- waiting
@@ -145,7 +145,7 @@ def test_a_caller_that_leaves_gives_up_its_place(seed: int, keys: dict[str, obje
     race = Held(seed, fault("a", **keys))
 
     def leave() -> None:
-        race.callers[1].leave()
+        race.callers[1].cancel()
 
     race.run(race.arrive(1), race.later(3, leave))
     assert race.ends == {"CallerGone": 1}

@@ -12,7 +12,7 @@ from mockdriver.faults.errors import (
 )
 from mockdriver.faults.fault_model import MAX_FAULTS
 from mockdriver.runtime import VirtualRuntime
-from mockdriver.validation.mistakes import InvalidInput
+from mockdriver.validation.errors import InvalidInput
 from tests.faults.calls import (
     cloud_call,
     counters,

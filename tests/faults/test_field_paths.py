@@ -16,7 +16,7 @@ from mockdriver.faults.field_paths import (
     never_overridden,
     overridden,
     parse,
-    plain,
+    to_dict,
     wanted,
 )
 
@@ -44,7 +44,7 @@ REQUEST = csi_pb2.CreateVolumeRequest(
 
 
 def texts(path: str, message: Any = REQUEST) -> list[str | None]:
-    return list(parse(path, message.DESCRIPTOR).texts(plain(message)))
+    return list(parse(path, message.DESCRIPTOR).texts(to_dict(message)))
 
 
 @pytest.mark.parametrize(
@@ -146,7 +146,7 @@ def test_what_is_no_path_is_told_with_what_is_allowed(path: str, problem: str) -
 )
 def test_a_value_is_compared_as_text(path: str, value: str, is_met: bool) -> None:
     paths, pattern, _ = wanted(path, value, {"CreateVolume": REQUEST.DESCRIPTOR})
-    found = paths["CreateVolume"].texts(plain(REQUEST))
+    found = paths["CreateVolume"].texts(to_dict(REQUEST))
     assert any(map(pattern.matches, found)) == is_met
 
 
@@ -213,8 +213,8 @@ NODE = csi_pb2.ControllerGetNodeInfoResponse(
 def test_a_value_takes_the_place_of_what_is_there_and_all_else_stays(
     values: dict[str, Any], expected: dict[str, Any]
 ) -> None:
-    whole = {**plain(NODE), **expected}
-    assert plain(overridden(NODE, values)) == {
+    whole = {**to_dict(NODE), **expected}
+    assert to_dict(overridden(NODE, values)) == {
         name: value for name, value in whole.items() if value is not None
     }
 
@@ -227,7 +227,7 @@ def test_what_is_on_the_way_is_made() -> None:
             "entries[0].status.published_node_ids[1]": "i-1",
         },
     )
-    assert plain(found)["entries"] == [
+    assert to_dict(found)["entries"] == [
         {"status": {"published_node_ids": ["", "i-1"]}},
         {"volume": {"accessible_topology": [{"segments": {"zone": "z"}}]}},
     ]
@@ -237,7 +237,7 @@ def test_a_member_of_a_oneof_takes_the_place_of_another() -> None:
     source = csi_pb2.VolumeContentSource
     volume = csi_pb2.Volume(content_source=source(volume=source.VolumeSource(volume_id="v")))
     found = overridden(volume, {"content_source.snapshot.snapshot_id": "s"})
-    assert plain(found) == {"content_source": {"snapshot": {"snapshot_id": "s"}}}
+    assert to_dict(found) == {"content_source": {"snapshot": {"snapshot_id": "s"}}}
 
 
 @pytest.mark.parametrize(

@@ -111,7 +111,7 @@ class FaultMachine(RuleBasedStateMachine):
         assert who_acts(self.real, call) == expected
         assert said == ([] if expected is None else [expected])
         if expected is not None:
-            assert self.real.concerns(rpc)
+            assert self.real.may_match(rpc)
 
     @rule(seconds=st.sampled_from((1.0, 4.0, 5.0)))
     def advance(self, seconds: float) -> None:

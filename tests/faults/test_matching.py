@@ -19,7 +19,7 @@ from mockdriver.faults.matching import (
 )
 from mockdriver.faults.targets import CLOUD_ERRORS, CLOUD_FIELDS, ERROR_NAMES, rpcs
 from mockdriver.journal.filters import CallFilter
-from mockdriver.validation.mistakes import InvalidInput, path_text
+from mockdriver.validation.errors import InvalidInput, path_text
 from tests.faults.calls import a_fault
 
 DETAIL = {"@type": "google.rpc.ErrorInfo"}

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from mockdriver.cloud import Caller
+from mockdriver.cloud import CallContext
 from mockdriver.driver import fault_layer
 from mockdriver.faults import call_numbers
 from mockdriver.faults.engine import ActingFault, FaultEngine
@@ -61,7 +61,7 @@ def enter_silently(waiting: Waiting, wait: Any) -> None:
 
 
 @contextmanager
-def not_aside(_: Caller) -> Iterator[None]:
+def not_aside(_: CallContext) -> Iterator[None]:
     """Wait without regard to the wait around it."""
     yield
 
@@ -122,7 +122,7 @@ RACES: dict[str, tuple[Plant, Callable[[int], object]]] = {
         ),
     ),
     "a look that is slow forgets who woke it": (
-        replaced(Caller, "aside", not_aside),
+        replaced(CallContext, "nested_wait", not_aside),
         lambda seed: (
             test_cloud_faults.test_a_transition_that_ends_while_a_look_is_slow_is_not_missed(
                 seed, "after", {"delay_seconds": 2}

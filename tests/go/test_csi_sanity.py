@@ -124,7 +124,7 @@ def test_all_specs_pass_with_what_a_user_chooses_and_no_secret_is_told(csi_sanit
         assert not {"mount", "staging"} & {path.name for path in server.folder.iterdir()}
         assert server.stop() == 0
         assert "***stripped***" in server.log()
-        assert "hunter2" not in server.log() + server.printed()
+        assert "hunter2" not in server.log() + server.stdout()
 
 
 # Not CREATE_DELETE_VOLUME: csi-sanity creates the volumes of its tests whatever is advertised; and

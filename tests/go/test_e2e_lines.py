@@ -29,7 +29,7 @@ from tests.filled import fill
 from tests.journal.recorded import SmallJournal
 from tests.requests import CAPABILITY, create, publish
 from tests.serving import Serving
-from tests.waiting import PATIENCE_SECONDS
+from tests.waiting import TIMEOUT_SECONDS
 from tools.go_programs import program
 
 pytestmark = pytest.mark.go
@@ -106,7 +106,7 @@ class Recorder:
         method, body = f"/csi.v1.{service}/{rpc}", request.SerializeToString()
         try:
             over_the_wire: Any = self._channel.unary_unary(method)
-            response = over_the_wire(body, timeout=PATIENCE_SECONDS)
+            response = over_the_wire(body, timeout=TIMEOUT_SECONDS)
         except grpc.RpcError as error:
             failed: Any = error  # what is raised is a grpc.Call too
             number = failed.code().value[0]

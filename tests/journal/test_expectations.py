@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from csi_spec import csi_pb2
-from mockdriver.journal.expectations import Verdict, counted, in_this_order
+from mockdriver.journal.expectations import Verdict, check_count, in_this_order
 from mockdriver.journal.filters import CallFilter
 from tests.journal.recorded import SmallJournal
 
@@ -47,7 +47,7 @@ def test_a_count_is_met_within_its_bounds_or_says_what_was_found(
 ) -> None:
     for number, met in enumerate(expected):
         small = journal_of(*["Probe"] * number, "DeleteVolume")
-        verdict = counted(small.journal, PROBE, *bounds)
+        verdict = check_count(small.journal, PROBE, *bounds)
         assert (verdict.met, verdict.count) == (met, number)
         problem = f'expected {words} with rpc="Probe", found {number}; '
         assert verdict.problem.startswith("" if met else problem)
@@ -64,7 +64,7 @@ def test_the_nearest_calls_meet_the_most_conditions_and_then_are_the_newest() ->
     small.call(delete("vol-3"))
     wanted = CallFilter(rpc="DeleteVolume", code="ABORTED", request={"volume_id": "vol-9"})
 
-    verdict = counted(small.journal, wanted, at_least=1)
+    verdict = check_count(small.journal, wanted, at_least=1)
 
     assert shown(verdict) == [2, 4, 1, 3]
     assert verdict.problem == (
@@ -78,16 +78,16 @@ def test_the_nearest_calls_meet_the_most_conditions_and_then_are_the_newest() ->
 
 def test_where_there_are_too_many_those_are_shown() -> None:
     small = journal_of("Probe", "DeleteVolume", "Probe")
-    verdict = counted(small.journal, PROBE, at_most=0)
+    verdict = check_count(small.journal, PROBE, at_most=0)
     assert shown(verdict) == [3, 1]
     assert verdict.problem.endswith("found 2; nearest: call 3, Probe OK; call 1, Probe OK")
 
 
 def test_calls_of_before_are_not_near() -> None:
     small = journal_of("Probe", "DeleteVolume", "DeleteVolume")
-    verdict = counted(small.journal, CallFilter(rpc="Probe", after=2), at_least=1)
+    verdict = check_count(small.journal, CallFilter(rpc="Probe", after=2), at_least=1)
     assert shown(verdict) == [3]
-    verdict = counted(small.journal, CallFilter(rpc="Probe", after=3), at_least=1)
+    verdict = check_count(small.journal, CallFilter(rpc="Probe", after=3), at_least=1)
     assert verdict.problem == (
         'expected at least 1 call with rpc="Probe" after call 3, found 0; there are no other calls'
     )
@@ -97,7 +97,7 @@ def test_what_is_not_there_is_told_as_such() -> None:
     small = SmallJournal()
     small.call(csi_pb2.CreateVolumeRequest(name="v"), "CreateVolume")
     wanted = CallFilter(request={"parameters.type": "ssd"}, fault="flaky")
-    problem = counted(small.journal, wanted, at_least=1).problem
+    problem = check_count(small.journal, wanted, at_least=1).problem
     assert (
         "call 1, CreateVolume OK (its fault is not set, its request.parameters.type is not set)"
         in (problem)
@@ -150,7 +150,7 @@ def test_the_problem_of_an_order_says_which_place_is_missing_and_after_what() ->
 def test_what_must_not_be_there_cannot_be_told_where_calls_have_been_lost() -> None:
     small = journal_of(*["Probe"] * 5, capacity=3)
     for at_most in (0, 9):
-        verdict = counted(small.journal, DELETE, at_most=at_most)
+        verdict = check_count(small.journal, DELETE, at_most=at_most)
         assert not verdict.met
         assert (
             "found 0, but the count may be incomplete (the journal dropped 2 older calls"
@@ -163,7 +163,7 @@ def test_too_few_calls_may_be_too_few_because_some_have_been_lost() -> None:
     small = journal_of(*["Probe"] * 5, capacity=3)
     assert (
         "found 3 (the journal dropped 2 older calls"
-        in counted(small.journal, PROBE, at_least=5).problem
+        in check_count(small.journal, PROBE, at_least=5).problem
     )
     verdict = order(small, *["Probe"] * 5)
     assert "found none (the journal dropped 2 older calls" in verdict.problem
@@ -171,4 +171,4 @@ def test_too_few_calls_may_be_too_few_because_some_have_been_lost() -> None:
 
 def test_lost_calls_of_before_do_not_matter() -> None:
     small = journal_of(*["Probe"] * 5, capacity=3)
-    assert counted(small.journal, CallFilter(rpc="Probe", after=2), at_most=3).met
+    assert check_count(small.journal, CallFilter(rpc="Probe", after=2), at_most=3).met

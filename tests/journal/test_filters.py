@@ -10,7 +10,7 @@ from csi_spec import csi_pb2
 from kubelet_spec import pluginregistration_pb2
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.log_lines import LogFormat, call_line
-from mockdriver.validation.mistakes import InvalidInput
+from mockdriver.validation.errors import InvalidInput
 from tests.journal.recorded import SmallJournal
 from tests.requests import volumes
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from csi_spec import csi_pb2
 from mockdriver.journal.entry import MAX_REQUEST_BYTES
 from mockdriver.journal.filters import CallFilter
-from mockdriver.journal.redaction import plain
+from mockdriver.journal.redaction import to_redacted_dict
 from tests.journal.recorded import SmallJournal
 from tests.requests import CAPABILITY
 
@@ -64,7 +64,7 @@ def test_of_a_request_of_10_mb_the_beginning_and_the_size_are_kept() -> None:
     assert small.journal._bytes == len(entry.request_bytes)
     found = entry.request()
     assert found["name"].startswith("pvc-1xx")
-    assert found["volume_capabilities"][0] == plain(CAPABILITY)
+    assert found["volume_capabilities"][0] == to_redacted_dict(CAPABILITY)
     assert found["parameters"]["key-0"].startswith("x")
     assert found["secrets"] == {"password": "***stripped***"}
     assert found["omitted_bytes"] == request.ByteSize()

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from csi_spec import csi_pb2
-from mockdriver.journal.journal_file import JournalFile, JournalFileMistake
+from mockdriver.journal.journal_file import JournalFile, JournalFileError
 from tests.journal.recorded import SmallJournal
 from tests.journal.test_log_writer import Disk
 
@@ -76,5 +76,5 @@ def test_a_path_that_cannot_be_opened_is_refused_with_the_reason(
     path: str, text: str, tmp_path: Path
 ) -> None:
     (tmp_path / "file").touch()
-    with pytest.raises(JournalFileMistake, match=text):
+    with pytest.raises(JournalFileError, match=text):
         JournalFile(SmallJournal().runtime, tmp_path / path)

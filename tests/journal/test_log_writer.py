@@ -48,7 +48,7 @@ def record(message: str, *args: object) -> logging.LogRecord:
 
 
 def test_calls_and_records_keep_their_order(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(log_writer, "PATIENCE_SECONDS", 10_000)  # of which none is needed
+    monkeypatch.setattr(log_writer, "TIMEOUT_SECONDS", 10_000)  # of which none is needed
     file = io.BytesIO()
     with writer_to(file) as writer:
         for number in range(1000):
@@ -144,7 +144,7 @@ def test_what_waits_for_a_reader_is_bounded_and_the_end_does_not_wait_for_him(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(log_writer, "MAX_WAITING_BYTES", 10_000)
-    monkeypatch.setattr(log_writer, "PATIENCE_SECONDS", 0.01)
+    monkeypatch.setattr(log_writer, "TIMEOUT_SECONDS", 0.01)
     file = Unread()
     with writer_to(file) as writer:
         writer.handle(record("first"))

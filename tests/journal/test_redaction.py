@@ -11,7 +11,7 @@ from google.protobuf.message_factory import GetMessageClass
 
 from csi_spec import csi_pb2
 from mockdriver.faults.field_paths import SERVICE_ACCOUNT_TOKENS
-from mockdriver.journal.redaction import STRIPPED, go_json, plain
+from mockdriver.journal.redaction import STRIPPED, go_json, to_redacted_dict
 from tests.requests import CAPABILITY
 
 Mode = csi_pb2.VolumeCapability.AccessMode
@@ -26,7 +26,7 @@ def test_messages_lists_maps_and_enums_become_plain_data() -> None:
     added = request.volume_capabilities.add()
     added.mount.mount_flags.extend(["ro", "noatime"])
     added.access_mode.mode = Mode.SINGLE_NODE_WRITER
-    assert plain(request) == {
+    assert to_redacted_dict(request) == {
         "name": "pvc-1",
         "capacity_range": {"required_bytes": 1},
         "volume_capabilities": [
@@ -41,14 +41,14 @@ def test_messages_lists_maps_and_enums_become_plain_data() -> None:
 
 def test_secret_values_are_stripped_and_their_keys_stay() -> None:
     request = csi_pb2.DeleteVolumeRequest(secrets={"password": "hunter2", "user": "root"})
-    assert plain(request) == {"secrets": {"password": STRIPPED, "user": STRIPPED}}
+    assert to_redacted_dict(request) == {"secrets": {"password": STRIPPED, "user": STRIPPED}}
 
 
 def test_tokens_of_service_accounts_are_stripped_from_the_volume_context() -> None:
     request = csi_pb2.ControllerPublishVolumeRequest(
         volume_context={SERVICE_ACCOUNT_TOKENS: '{"": {"token": "hunter2"}}', "path": "/a"}
     )
-    assert plain(request) == {
+    assert to_redacted_dict(request) == {
         "volume_context": {SERVICE_ACCOUNT_TOKENS: STRIPPED, "path": "/a"},
     }
 
@@ -56,7 +56,7 @@ def test_tokens_of_service_accounts_are_stripped_from_the_volume_context() -> No
 def test_unknown_fields_are_not_shown() -> None:
     unknown = b"\xfa\x3e\x07hunter2"  # field 1007, seven bytes
     request = csi_pb2.DeleteVolumeRequest.FromString(b"\x0a\x05vol-1" + unknown)
-    assert plain(request) == {"volume_id": "vol-1"}
+    assert to_redacted_dict(request) == {"volume_id": "vol-1"}
 
 
 @pytest.mark.parametrize("name", sorted(csi_pb2.DESCRIPTOR.message_types_by_name))
@@ -65,7 +65,7 @@ def test_every_message_of_csi_becomes_something_that_json_can_write(name: str) -
     for field in message.DESCRIPTOR.fields:
         if field.message_type is None and not field.is_repeated:
             setattr(message, field.name, type(getattr(message, field.name))(1))
-    found = plain(message)
+    found = to_redacted_dict(message)
     assert json.loads(json.dumps(found)) == found
 
 
@@ -131,4 +131,4 @@ def test_what_csi_does_not_have_yet_is_written_as_go_would() -> None:
         "password": STRIPPED,
     }
     assert go_json(kind_()) == {}
-    assert plain(request)["password"] == STRIPPED
+    assert to_redacted_dict(request)["password"] == STRIPPED

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
 from csi_spec import csi_pb2
-from mockdriver.cloud import Caller
+from mockdriver.cloud import CallContext
 from mockdriver.journal import Entry
 from tests.journal.recorded import SmallJournal
 
@@ -94,7 +94,7 @@ class RingMachine(RuleBasedStateMachine):
     @precondition(lambda self: len(self.follows) < 3)
     @rule()
     def somebody_begins_to_follow(self) -> None:
-        stack = self.small.journal.following(Caller(self.small.runtime))
+        stack = self.small.journal.following(CallContext(self.small.runtime))
         remembered, take = stack.__enter__()
         present = list(remembered)
         assert [moment.sequence for moment in present] == [

@@ -10,13 +10,13 @@ from typing import Any
 
 import pytest
 
-from mockdriver.cloud import Caller
+from mockdriver.cloud import CallContext
 from mockdriver.cloud.errors import CallerGone
 from mockdriver.journal import journal
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.waiting import CallsNotSeen, wait_for_calls
 from mockdriver.runtime import VirtualRuntime
-from mockdriver.validation.mistakes import InvalidInput
+from mockdriver.validation.errors import InvalidInput
 from tests.journal.recorded import SmallJournal
 from tests.seeded_runtime import SeededRuntime
 
@@ -30,7 +30,7 @@ class Racing:
     def __init__(self, seed: int = 0, capacity: int = 100) -> None:
         self.runtime = SeededRuntime(seed)
         self.small = SmallJournal(capacity, runtime=self.runtime)
-        self.caller = Caller(self.runtime)
+        self.caller = CallContext(self.runtime)
         self.outcome: list[int] | str = "none"
         self.ended_at: float | None = None
 
@@ -142,7 +142,7 @@ def test_whoever_leaves_does_not_wait_on(seed: int) -> None:
 
     def leave() -> None:
         racing.pause(1)
-        racing.caller.leave()
+        racing.caller.cancel()
 
     assert racing.run(racing.wait(), leave) == "CallerGone: the request was canceled or timed out"
     assert racing.ended_at == 1
@@ -165,13 +165,15 @@ def test_clearing_the_record_takes_nothing_from_a_wait(seed: int) -> None:
 def test_a_count_that_the_record_cannot_hold_is_a_mistake(count: int) -> None:
     small = SmallJournal(capacity=100)
     with pytest.raises(InvalidInput, match=f"count: {count} is not allowed; expected 1 to 100"):
-        wait_for_calls(small.journal, PROBE, Caller(small.runtime), VirtualRuntime(), count=count)
+        wait_for_calls(
+            small.journal, PROBE, CallContext(small.runtime), VirtualRuntime(), count=count
+        )
 
 
 # ------------------------------------------------------------------------------------ far behind
 
 
-class _Slow(Caller):
+class _Slow(CallContext):
     """A caller that finds many calls made when it comes to look."""
 
     def __init__(self, runtime: VirtualRuntime, make_calls: Callable[[], None]) -> None:
@@ -212,5 +214,5 @@ def test_a_wait_on_the_virtual_clock_lets_it_jump_to_its_end() -> None:
     runtime = VirtualRuntime()
     small = SmallJournal(runtime=runtime)
     with runtime.working(), pytest.raises(CallsNotSeen, match="timed out after 3600 s"):
-        wait_for_calls(small.journal, PROBE, Caller(runtime), runtime, timeout_seconds=3600)
+        wait_for_calls(small.journal, PROBE, CallContext(runtime), runtime, timeout_seconds=3600)
     assert runtime.now() == 3600

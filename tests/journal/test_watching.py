@@ -8,7 +8,7 @@ from collections.abc import Callable
 import pytest
 
 from csi_spec import csi_pb2
-from mockdriver.cloud import Caller
+from mockdriver.cloud import CallContext
 from mockdriver.cloud.errors import CallerGone
 from mockdriver.journal import journal
 from mockdriver.journal.entry import CloudCall, Entry
@@ -28,7 +28,7 @@ def shown(moment: Entry) -> Shown:
     return moment.sequence, moment.code
 
 
-class _During(Caller):
+class _During(CallContext):
     """A caller during whose first wait something is done, after which it leaves."""
 
     def __init__(self, runtime: Runtime, *actions: Callable[[], object]) -> None:
@@ -37,7 +37,7 @@ class _During(Caller):
 
     def wait(self, until_seconds: float | None) -> None:
         if not self._actions:
-            self.leave()
+            self.cancel()
         for action in self._actions:
             action()
         self._actions.clear()
@@ -110,7 +110,7 @@ def test_only_what_matches_at_that_moment_is_seen(
 def test_nothing_is_missed_and_nothing_comes_twice(seed: int) -> None:
     runtime = SeededRuntime(seed)
     small = SmallJournal(runtime=runtime)
-    caller = Caller(runtime)
+    caller = CallContext(runtime)
     found: list[Shown] = []
 
     def watch() -> None:
@@ -158,7 +158,7 @@ def test_a_reader_that_is_too_slow_is_told_where_to_go_on(monkeypatch: pytest.Mo
 
 def test_for_a_reader_that_reads_nothing_no_more_bytes_are_kept_than_for_the_record() -> None:
     small = SmallJournal(max_bytes=10_000)
-    with small.journal.following(Caller(small.runtime)) as (_, take):
+    with small.journal.following(CallContext(small.runtime)) as (_, take):
         for _ in range(100):
             small.call(csi_pb2.DeleteVolumeRequest(volume_id="x" * 1_000))
         kept, missed = take()
@@ -167,7 +167,7 @@ def test_for_a_reader_that_reads_nothing_no_more_bytes_are_kept_than_for_the_rec
 
 
 def test_many_readers_of_a_long_record_hold_no_copies_of_it() -> None:
-    small, caller = SmallJournal(), Caller(VirtualRuntime())
+    small, caller = SmallJournal(), CallContext(VirtualRuntime())
     for _ in range(100):
         small.call()
     readers = [
@@ -183,7 +183,7 @@ def test_many_readers_of_a_long_record_hold_no_copies_of_it() -> None:
 def test_watching_does_not_let_the_clock_of_a_story_jump() -> None:
     runtime = VirtualRuntime()
     small = SmallJournal(runtime=runtime)
-    caller = Caller(runtime)
+    caller = CallContext(runtime)
 
     def watch() -> None:
         with pytest.raises(CallerGone):
@@ -200,6 +200,6 @@ def test_watching_does_not_let_the_clock_of_a_story_jump() -> None:
         spin_until(lambda: len(runtime._waiters) == 2 or runtime.now() > 0)
         # This block is work that does not wait.
         assert runtime.now() == 0
-        caller.leave()
+        caller.cancel()
     finish(watcher, waiter)
     assert runtime.now() == 3600

@@ -19,7 +19,7 @@ from mockdriver.runtime import WallRuntime
 from tests.conftest import Serve
 from tests.server.in_process import make
 from tests.serving import environment
-from tests.waiting import PATIENCE_SECONDS
+from tests.waiting import TIMEOUT_SECONDS
 
 
 def get(
@@ -27,7 +27,7 @@ def get(
 ) -> tuple[int, str, str]:
     """Return status, content type and text of an answer."""
     where = urlsplit(url)
-    connection = http.client.HTTPConnection(where.netloc, timeout=PATIENCE_SECONDS)
+    connection = http.client.HTTPConnection(where.netloc, timeout=TIMEOUT_SECONDS)
     with closing(connection):
         connection.request(method, path, headers=headers)
         response = connection.getresponse()
@@ -37,7 +37,7 @@ def get(
 def test_a_server_counts_its_calls_and_says_where(serve: Serve) -> None:
     server = serve("--metrics", "127.0.0.1:0", "--ready-file", "ready.json")
     url = json.loads((server.folder / "ready.json").read_text())["metrics"]
-    assert f", metrics on {url}" in server.printed().splitlines()[0]
+    assert f", metrics on {url}" in server.stdout().splitlines()[0]
     with server.connect() as client:
         request = csi_pb2.ControllerGetNodeInfoRequest(node_id="i-none")
         call(client.controller.ControllerGetNodeInfo, request)
@@ -81,7 +81,7 @@ def without(package: str, *arguments: str) -> subprocess.CompletedProcess[str]:
         env=environment(),
         capture_output=True,
         text=True,
-        timeout=PATIENCE_SECONDS,
+        timeout=TIMEOUT_SECONDS,
         check=False,
     )
 

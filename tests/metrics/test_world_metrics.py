@@ -8,7 +8,7 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 import mockdriver
-from mockdriver.metrics.metrics import MAX_NODES, USERS, WorldMetrics
+from mockdriver.metrics.metrics import MAX_NODES, USERS, StateMetrics
 from mockdriver.server.mock_server import MockServer
 from tests.server.in_process import make
 
@@ -33,7 +33,7 @@ class Scraped:
     def __init__(self, scenario: str) -> None:
         self.server: MockServer = make(scenario)
         self._registry = CollectorRegistry()
-        self._registry.register(WorldMetrics(self.server.world))
+        self._registry.register(StateMetrics(self.server.world))
 
     def value(self, name: str, **labels: str) -> float | None:
         """Return a sample's value now, or None."""

@@ -20,7 +20,7 @@ SMALL = """
 """The `cloud` of most tests: 3 slots are free on i-1, 4 on i-2."""
 
 
-def told(steps: str, cloud: str = SMALL, driver: str = "{}") -> LoadedScenario:
+def load_story(steps: str, cloud: str = SMALL, driver: str = "{}") -> LoadedScenario:
     """Return the scenario with these steps; fails if there are mistakes in it."""
     parts = [
         f"scenario: told\ndriver: {driver}\ncloud:",
@@ -35,14 +35,16 @@ def played(
     steps: str, cloud: str = SMALL, driver: str = "{}", *, impatient: int = 0
 ) -> list[StepResult]:
     """Play the steps; return all results. In so many first ones the CO gives held calls up soon."""
-    story = play(told(steps, cloud, driver))
+    story = play(load_story(steps, cloud, driver))
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(session, "DEADLINE_SECONDS", 1.0)
         results = [next(story) for _ in range(impatient)]
     return [*results, *story]
 
 
-def goes_well(steps: str, cloud: str = SMALL, driver: str = "{}", *, impatient: int = 0) -> None:
+def assert_passes(
+    steps: str, cloud: str = SMALL, driver: str = "{}", *, impatient: int = 0
+) -> None:
     """Play the steps; fails unless each comes to what it expects."""
     wrong = mismatches(steps, cloud, driver, impatient=impatient)
     assert wrong == {}, wrong

@@ -8,7 +8,7 @@ from mockdriver.play import co_verbs
 from mockdriver.play.session import StorySession
 from mockdriver.play.targets import PrivateTarget
 from mockdriver.story.model import Publish
-from tests.play.stories import goes_well, told
+from tests.play.stories import assert_passes, load_story
 
 
 def cloud(attach: str, more: str = "") -> str:
@@ -23,7 +23,7 @@ def cloud(attach: str, more: str = "") -> str:
 
 def test_50_slow_publishes_at_once_need_no_real_time() -> None:
     # A call's deadline is a minute of real time: no call that waited for an hour would be OK.
-    goes_well(
+    assert_passes(
         """
         - publish: {node: i-1, count: 50, concurrent: true}
           expect: {OK: 50}
@@ -36,7 +36,7 @@ def test_50_slow_publishes_at_once_need_no_real_time() -> None:
 
 def seconds_taken(attach: str, arguments: Publish, more: str = "") -> float:
     """Publish; return how far the clock has gone."""
-    scenario = told("- advance: 1s", cloud(attach, more))
+    scenario = load_story("- advance: 1s", cloud(attach, more))
     with StorySession(PrivateTarget(scenario)) as played_on:
         run = co_verbs.publish(played_on, arguments)
         before = played_on.runtime.now()
@@ -66,7 +66,7 @@ def test_what_needs_no_time_takes_none() -> None:
 
 
 def test_the_clock_is_moved_by_advance_alone_when_nothing_waits() -> None:
-    goes_well(
+    assert_passes(
         """
         - detach: {instance: i-2, disk: vol-3, wait: false}
         - refresh: {node: i-2}
@@ -83,7 +83,7 @@ def test_the_clock_is_moved_by_advance_alone_when_nothing_waits() -> None:
 
 
 def test_a_call_that_is_held_ends_at_its_deadline_and_can_be_made_again() -> None:
-    goes_well(
+    assert_passes(
         """
         - publish: {node: i-1, volume: vol-1}
           expect: {code: DEADLINE_EXCEEDED}
@@ -99,7 +99,7 @@ def test_a_call_that_is_held_ends_at_its_deadline_and_can_be_made_again() -> Non
 
 
 def test_a_call_that_is_held_does_not_keep_others_from_moving_the_clock() -> None:
-    goes_well(
+    assert_passes(
         """
         - publish: {node: i-1, count: 3, concurrent: true}
           expect: {DEADLINE_EXCEEDED: 3}
@@ -118,7 +118,7 @@ def test_a_call_that_is_held_does_not_keep_others_from_moving_the_clock() -> Non
 
 @pytest.mark.slow
 def test_more_calls_than_the_server_has_threads_end_well() -> None:
-    goes_well(
+    assert_passes(
         """
         - publish: {node: i-1, count: 1100, concurrent: true}
           expect: {OK: 1100}

@@ -6,13 +6,13 @@ import pytest
 
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.play.targets import NotServed, PrivateTarget
-from tests.play.stories import goes_well, mismatches
+from tests.play.stories import assert_passes, mismatches
 
 PLAIN = "{capabilities: {node: {NODE_INFO_FROM_CONTROLLER: false}}}"
 
 
 def test_register_asks_node_and_controller() -> None:
-    goes_well("""
+    assert_passes("""
         - register: {node: i-2}
           expect:
             node_id: i-2
@@ -27,7 +27,7 @@ def test_register_asks_node_and_controller() -> None:
 
 
 def test_register_without_the_nodes_capability_goes_the_plain_way() -> None:
-    goes_well(
+    assert_passes(
         """
         - attach: {instance: i-1, count: 1}
         - publish: {node: i-1, count: 1}
@@ -53,7 +53,7 @@ THROTTLED = """
 
 
 def test_register_comes_back_until_the_cloud_answers() -> None:
-    goes_well(
+    assert_passes(
         """
         - refresh: {node: i-1}
         - refresh: {node: i-1}
@@ -66,7 +66,7 @@ def test_register_comes_back_until_the_cloud_answers() -> None:
 
 
 def test_only_register_comes_back() -> None:
-    goes_well(
+    assert_passes(
         """
         - refresh: {node: i-1}
         - node_info: {node: i-1}
@@ -77,7 +77,7 @@ def test_only_register_comes_back() -> None:
 
 
 def test_node_info_is_the_plain_flow_whatever_the_capabilities() -> None:
-    goes_well("""
+    assert_passes("""
         - attach: {instance: i-1, count: 1}
         - node_info: {node: i-1}
           expect: {node_id: i-1, max_volumes_per_node: 2, effective_limit: 2}
@@ -87,7 +87,7 @@ def test_node_info_is_the_plain_flow_whatever_the_capabilities() -> None:
 
 
 def test_publish_makes_its_volumes_in_the_nodes_zone_before_it_counts() -> None:
-    goes_well("""
+    assert_passes("""
         - publish: {node: i-2, count: 3}
           expect: {OK: 3, cloud_calls: {create_disk: 0, describe_disks: 0, attach: 3}}
         - refresh: {node: i-2}
@@ -96,7 +96,7 @@ def test_publish_makes_its_volumes_in_the_nodes_zone_before_it_counts() -> None:
 
 
 def test_publish_goes_on_after_a_failure() -> None:
-    goes_well("""
+    assert_passes("""
         - publish: {node: i-2, count: 6}
           expect: {OK: 4, RESOURCE_EXHAUSTED: 2}
         - publish: {node: i-1, count: 7, concurrent: true}
@@ -105,7 +105,7 @@ def test_publish_goes_on_after_a_failure() -> None:
 
 
 def test_publish_takes_a_disk_or_the_name_of_a_volume() -> None:
-    goes_well("""
+    assert_passes("""
         - create_volume: {name: data, zone: a}
           expect: {volume_id: vol-00000001}
         - publish: {node: i-1, volume: data}
@@ -139,7 +139,7 @@ SHARED = """
 
 
 def test_unpublish_leaves_one_node_or_every_node() -> None:
-    goes_well(
+    assert_passes(
         """
         - publish: {node: i-1, volume: vol-shared, access_mode: MULTI_NODE_MULTI_WRITER}
         - publish: {node: i-2, volume: vol-shared, access_mode: MULTI_NODE_MULTI_WRITER}
@@ -163,7 +163,7 @@ def test_unpublish_leaves_one_node_or_every_node() -> None:
 
 
 def test_unpublish_sends_the_reason_that_it_is_told() -> None:
-    goes_well("""
+    assert_passes("""
         - unpublish: {node: i-1, volume: v}
         - unpublish: {volume: v}
         - calls: {request: {node_id: i-1, reason: NODE_CLEANUP_SUCCEEDED}}
@@ -184,7 +184,7 @@ def test_unpublish_sends_the_reason_that_it_is_told() -> None:
 
 
 def test_unpublish_counts_volumes_that_the_co_has_a_record_of() -> None:
-    goes_well("""
+    assert_passes("""
         - publish: {node: i-2, count: 4, concurrent: true}
         - unpublish: {node: i-2, count: 1}
         - unpublish: {node: i-2, count: 2, concurrent: true}
@@ -204,7 +204,7 @@ def test_unpublish_of_more_than_there_are_is_no_pass() -> None:
 
 
 def test_a_volume_has_the_size_and_the_zone_that_are_asked_for() -> None:
-    goes_well("""
+    assert_passes("""
         - create_volume: {name: rounded, required_bytes: 1073741825}
           expect: {capacity_bytes: 2147483648}
         - create_volume: {name: limited, limit_bytes: 1073741824}
@@ -251,7 +251,7 @@ def test_a_server_without_a_controller_is_a_mismatch(monkeypatch: pytest.MonkeyP
 
 def test_call_asks_any_rpc_and_knows_what_it_has_made_by_name() -> None:
     use = "{mount: {}, access_mode: {mode: SINGLE_NODE_WRITER}}"
-    goes_well(f"""
+    assert_passes(f"""
         - create_volume: {{name: data}}
         - call: {{rpc: CreateSnapshot, request: {{name: nightly, source_volume_id: data}}}}
         - call:
@@ -274,7 +274,7 @@ def test_call_asks_any_rpc_and_knows_what_it_has_made_by_name() -> None:
 
 
 def test_call_asks_the_node_that_it_names() -> None:
-    goes_well("""
+    assert_passes("""
         - create_volume: {name: data}
         - publish: {node: i-1, volume: data}
         - call: {rpc: NodeGetVolumeHealth, node: i-1, request: {volume_id: data}}

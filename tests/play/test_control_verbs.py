@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from tests.play.stories import goes_well, mismatches, played
+from tests.play.stories import assert_passes, mismatches, played
 
 
 def cloud(attach: str = "immediately", detach: str = "immediately") -> str:
@@ -20,7 +20,7 @@ def cloud(attach: str = "immediately", detach: str = "immediately") -> str:
 
 
 def test_any_rpc_is_a_verb() -> None:
-    goes_well(
+    assert_passes(
         """
         - add_instance_type: {name: small, slots: 2}
         - change_instance: {id: i-2, type: small}
@@ -36,7 +36,7 @@ def test_any_rpc_is_a_verb() -> None:
 
 
 def test_a_new_cloud_is_known_to_the_co() -> None:
-    goes_well(
+    assert_passes(
         """
         - save_snapshot: before
         - publish: {node: i-1, volume: vol-spare}
@@ -51,7 +51,7 @@ def test_a_new_cloud_is_known_to_the_co() -> None:
 
 
 def test_attach_and_detach_take_a_count() -> None:
-    goes_well(
+    assert_passes(
         """
         - attach: {instance: i-2, count: 2}
         - attach: {instance: i-2, count: 1}
@@ -81,11 +81,11 @@ def test_attach_and_detach_take_a_count() -> None:
     ],
 )
 def test_what_the_cloud_refuses_can_be_expected(step: str, error: str) -> None:
-    goes_well(f"- {step}\n  expect: {{error: {error}}}", cloud())
+    assert_passes(f"- {step}\n  expect: {{error: {error}}}", cloud())
 
 
 def test_attach_and_detach_end_with_their_transition_or_are_left_under_way() -> None:
-    goes_well(
+    assert_passes(
         """
         - attach: {instance: i-1, disk: vol-spare}
         - detach: {instance: i-1, disk: vol-spare}
@@ -121,7 +121,7 @@ def test_a_step_that_would_wait_for_ever_says_so(how: str, needed: str) -> None:
 
 
 def test_release_ends_transitions_and_holds_or_one_of_both() -> None:
-    goes_well(
+    assert_passes(
         """
         - attach: {instance: i-2, disk: vol-spare, wait: false}
         - detach: {instance: i-1, disk: vol-manual, wait: false}
@@ -141,7 +141,7 @@ def test_release_ends_transitions_and_holds_or_one_of_both() -> None:
 
 
 def test_a_new_instance_comes_with_what_is_on_it_and_the_co_knows_what_it_published() -> None:
-    goes_well(
+    assert_passes(
         """
         - add_instance:
             {id: i-new, type: t, network_interfaces: 2, boot_disk: vol-boot, attached: [vol-a],
@@ -166,7 +166,7 @@ def test_a_new_instance_comes_with_what_is_on_it_and_the_co_knows_what_it_publis
 
 
 def test_a_type_can_be_changed_for_all_its_instances_or_for_one() -> None:
-    goes_well(
+    assert_passes(
         """
         - edit_instance_type: {type: small, slots: 10, boot_disk_uses_slot: false}
         - refresh: {node: i-1}
@@ -183,7 +183,7 @@ def test_a_type_can_be_changed_for_all_its_instances_or_for_one() -> None:
 
 
 def test_quotas_can_be_set_and_lifted() -> None:
-    goes_well(
+    assert_passes(
         """
         - set_quota: {describe_instances: {burst: 0, per_second: 0}}
         - refresh: {node: i-1}
@@ -198,7 +198,7 @@ def test_quotas_can_be_set_and_lifted() -> None:
 
 
 def test_a_driver_that_starts_again_keeps_its_cloud_or_loses_its_state() -> None:
-    goes_well(
+    assert_passes(
         """
         - create_volume: {name: data}
         - publish: {node: i-1, volume: data, readonly: true}
@@ -221,7 +221,7 @@ def test_a_driver_that_starts_again_keeps_its_cloud_or_loses_its_state() -> None
 
 
 def test_calls_of_the_cloud_are_counted_from_the_steps_begin() -> None:
-    goes_well(
+    assert_passes(
         """
         - refresh: {node: i-1}
           expect: {cloud_calls: {describe_instances: 1, describe_types: "== 1", attach: 0}}
@@ -239,7 +239,7 @@ def test_calls_of_the_cloud_are_counted_from_the_steps_begin() -> None:
 
 
 def test_faults_are_added_in_their_order_and_cleared() -> None:
-    goes_well(
+    assert_passes(
         """
         - add_fault: {name: late, rpc: ControllerGetNodeInfo, code: ABORTED}
         - add_fault: {rpc: ControllerGetNodeInfo, times: 1, code: INTERNAL, before: late}
@@ -274,7 +274,7 @@ def test_what_cannot_be_done_is_told_in_the_words_of_the_control_api() -> None:
 
 
 def test_a_delay_takes_no_real_time() -> None:
-    goes_well(
+    assert_passes(
         """
         - add_fault: {rpc: ControllerGetNodeInfo, delay: 8h}
         - refresh: {node: i-1}
@@ -285,7 +285,7 @@ def test_a_delay_takes_no_real_time() -> None:
 
 
 def test_a_fault_that_ends_the_process_ends_only_the_call_in_a_story() -> None:
-    goes_well(
+    assert_passes(
         """
         - add_fault: {rpc: ControllerGetNodeInfo, times: 1, exit: 1}
         - refresh: {node: i-1}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.play.stories import goes_well
+from tests.play.stories import assert_passes
 
 CLOUD = """
     instance_types: {t: {slots: 3}}
@@ -14,7 +14,7 @@ CLOUD = """
 
 
 def test_it_knows_what_is_published_when_the_story_begins() -> None:
-    goes_well(
+    assert_passes(
         """
         - refresh: {node: i-1}
           expect: {published_volumes: 3, effective_limit: 2}
@@ -26,7 +26,7 @@ def test_it_knows_what_is_published_when_the_story_begins() -> None:
 
 
 def test_it_remembers_a_volume_that_it_tried_whatever_the_answer() -> None:
-    goes_well(
+    assert_passes(
         """
         - publish: {node: i-1, volume: vol-x}
           expect: {code: RESOURCE_EXHAUSTED}
@@ -46,7 +46,7 @@ def test_it_remembers_a_volume_that_it_tried_whatever_the_answer() -> None:
 
 
 def test_it_remembers_a_volume_by_node() -> None:
-    goes_well(
+    assert_passes(
         """
         - publish: {node: i-1, volume: vol-x}
           expect: {code: RESOURCE_EXHAUSTED}
@@ -59,7 +59,7 @@ def test_it_remembers_a_volume_by_node() -> None:
 
 
 def test_it_forgets_nothing_when_unpublish_fails() -> None:
-    goes_well(
+    assert_passes(
         """
         - set_quota: {detach: {burst: 0, per_second: 0}}
         - unpublish: {node: i-1, volume: vol-1}
@@ -77,7 +77,7 @@ def test_it_forgets_nothing_when_unpublish_fails() -> None:
 
 
 def test_it_forgets_a_volume_on_every_node_when_it_is_unpublished_from_all() -> None:
-    goes_well(
+    assert_passes(
         """
         - unpublish: {node: i-1, volume: vol-1}
         - publish: {node: i-1, volume: vol-shared, access_mode: MULTI_NODE_MULTI_WRITER}
@@ -95,7 +95,7 @@ def test_it_forgets_a_volume_on_every_node_when_it_is_unpublished_from_all() -> 
 
 
 def test_it_remembers_what_somebody_else_detaches() -> None:
-    goes_well(
+    assert_passes(
         """
         - detach: {instance: i-1, disk: vol-1}
         - attach: {instance: i-1, disk: vol-1}
@@ -107,7 +107,7 @@ def test_it_remembers_what_somebody_else_detaches() -> None:
 
 
 def test_it_outlives_a_restart_of_the_driver() -> None:
-    goes_well(
+    assert_passes(
         """
         - publish: {node: i-2, volume: vol-x}
         - unpublish: {node: i-1, volume: vol-1}
@@ -129,7 +129,7 @@ def test_it_outlives_a_restart_of_the_driver() -> None:
 
 
 def test_unpublish_by_count_takes_what_is_published_before_what_was_only_tried() -> None:
-    goes_well(
+    assert_passes(
         """
         - publish: {node: i-1, volume: vol-x}
           expect: {code: RESOURCE_EXHAUSTED}

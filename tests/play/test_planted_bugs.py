@@ -12,7 +12,7 @@ from mockdriver.cloud import InstanceDescription, attaching, slots
 from mockdriver.cloud.core import CloudCore
 from mockdriver.co import registration
 from mockdriver.co.volume_records import VolumeRecords
-from mockdriver.driver import node_info
+from mockdriver.driver import volume_limits
 from mockdriver.driver.cloud_client import CloudClient
 from mockdriver.driver.node import NodeService
 from mockdriver.driver.topology import TopologyKeys
@@ -85,10 +85,10 @@ BUGS: dict[str, tuple[Plant, set[str]]] = {
     ),
     "the plain flow forgets what is out of band": (
         replaced(
-            node_info,
-            "plain_flow",
+            volume_limits,
+            "node_side_limit",
             lambda description, type_: (
-                node_info.controller_flow(description, type_).max_volumes_per_node
+                volume_limits.controller_side_limit(description, type_).max_volumes_per_node
             ),
         ),
         {"boot-disk-outside-budget", "out-of-band-attach", "misleading-node-reply", "three-zones"},

@@ -13,7 +13,7 @@ from mockdriver.play.targets import RemoteTarget
 from mockdriver.scenario import shipped
 from mockdriver.scenario.model import LoadedScenario
 from mockdriver.story.load import load
-from tests.play.stories import told
+from tests.play.stories import load_story
 from tests.serving import Serving, serving
 
 
@@ -51,19 +51,19 @@ ROOM = """
 
 
 def test_the_storys_scenario_is_loaded_first(server: Serving) -> None:
-    story = told("- refresh: {node: i-room}\n  expect: {effective_limit: 3}", ROOM)
+    story = load_story("- refresh: {node: i-room}\n  expect: {effective_limit: 3}", ROOM)
 
     # Whatever was there before is gone, what the last story left too.
     for _ in range(2):
-        assert wrong_at(server, told("- publish: {node: i-room, count: 2}", ROOM)) == []
+        assert wrong_at(server, load_story("- publish: {node: i-room, count: 2}", ROOM)) == []
     assert wrong_at(server, story) == []
 
 
 def test_a_server_keeps_its_state_if_it_is_told_to(server: Serving) -> None:
-    assert wrong_at(server, told("- publish: {node: i-room, count: 1}", ROOM)) == []
+    assert wrong_at(server, load_story("- publish: {node: i-room, count: 1}", ROOM)) == []
 
     # The story knows the instance only; what is published, and by what names, the server tells.
-    story = told(
+    story = load_story(
         """
         - refresh: {node: i-room}
           expect: {max_volumes_per_node: 4, published_volumes: 3, effective_limit: 3}
@@ -77,7 +77,7 @@ def test_a_server_keeps_its_state_if_it_is_told_to(server: Serving) -> None:
 
 
 def test_the_servers_clock_is_moved_and_its_driver_restarted(server: Serving) -> None:
-    story = told(
+    story = load_story(
         """
         - detach: {instance: i-room, disk: vol-hand, wait: false}
         - advance: 59m
@@ -98,7 +98,7 @@ def test_the_servers_clock_is_moved_and_its_driver_restarted(server: Serving) ->
 
 
 def test_a_step_is_left_under_way_there_too(server: Serving) -> None:
-    story = told(
+    story = load_story(
         """
         - hold: {rpc: ControllerGetNodeInfo, barrier: b}
         - refresh: {node: i-room, wait: false}
@@ -119,7 +119,7 @@ def test_a_step_is_left_under_way_there_too(server: Serving) -> None:
 def test_a_call_under_way_that_the_driver_ends_is_collected_with_its_code(
     server: Serving,
 ) -> None:
-    story = told(
+    story = load_story(
         """
         - hold: {rpc: ControllerGetNodeInfo, barrier: b}
         - refresh: {node: i-room, wait: false}
@@ -134,7 +134,7 @@ def test_a_call_under_way_that_the_driver_ends_is_collected_with_its_code(
 
 
 def test_nodes_without_a_socket_of_their_own_are_asked_at_another_one() -> None:
-    story = told(
+    story = load_story(
         """
         - register: {node: i-1}
           expect: {node_id: i-1, effective_limit: 4}
@@ -159,7 +159,7 @@ def test_nodes_without_a_socket_of_their_own_are_asked_at_another_one() -> None:
 
 
 def test_without_any_node_service_the_story_says_so(tmp_path: Path) -> None:
-    story = told("- node_info: {node: i-1}\n- refresh: {node: i-1}", "instances: [{id: i-1}]")
+    story = load_story("- node_info: {node: i-1}\n- refresh: {node: i-1}", "instances: [{id: i-1}]")
     with serving("--role", "controller") as server:
         results = played_at(server, story)
 
@@ -169,7 +169,7 @@ def test_without_any_node_service_the_story_says_so(tmp_path: Path) -> None:
 
 
 def test_a_server_that_is_not_there_ends_the_story(tmp_path: Path) -> None:
-    scenario = told("- refresh: {node: i-1}")
+    scenario = load_story("- refresh: {node: i-1}")
     site = RemoteTarget(str(tmp_path / "none.sock"), scenario, keep_state=False)
 
     with pytest.raises(ControlError, match="cannot reach"):
@@ -180,4 +180,4 @@ def test_a_story_leaves_no_fault_of_another_one(server: Serving) -> None:
     with ControlClient(server.path) as control:
         control.faults.add(rpc="ControllerGetNodeInfo", code="INTERNAL")
 
-    assert wrong_at(server, told("- refresh: {node: i-room}", ROOM)) == []
+    assert wrong_at(server, load_story("- refresh: {node: i-room}", ROOM)) == []

@@ -9,7 +9,7 @@ import pytest
 
 from mockdriver.play import play
 from mockdriver.story.load import load
-from tests.play.stories import goes_well
+from tests.play.stories import assert_passes
 
 FILES = sorted((Path(__file__).resolve().parent.parent.parent / "scenarios").iterdir())
 NAMES = [file.stem for file in FILES]
@@ -29,4 +29,4 @@ def test_a_story_can_be_played_where_temporary_folders_have_long_names(
     folder.mkdir()
     monkeypatch.setattr(tempfile, "tempdir", str(folder))
 
-    goes_well("- register: {node: i-1}")
+    assert_passes("- register: {node: i-1}")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.play.stories import goes_well, played
+from tests.play.stories import assert_passes, played
 
 
 def slow(attach: str) -> str:
@@ -16,7 +16,7 @@ def slow(attach: str) -> str:
 
 
 def test_a_held_call_is_there_when_the_next_step_begins_and_answers_when_it_is_released() -> None:
-    goes_well(
+    assert_passes(
         """
         - hold: {rpc: ControllerGetNodeInfo, barrier: b}
         - refresh: {node: i-1, wait: false}
@@ -30,7 +30,7 @@ def test_a_held_call_is_there_when_the_next_step_begins_and_answers_when_it_is_r
 
 
 def test_what_the_co_processes_meanwhile_counts_as_its_own() -> None:
-    goes_well(
+    assert_passes(
         """
         - hold: {rpc: ControllerGetNodeInfo, barrier: b}
         - refresh: {node: i-1, wait: false}
@@ -45,7 +45,7 @@ def test_what_the_co_processes_meanwhile_counts_as_its_own() -> None:
 
 
 def test_the_clock_stands_still_until_a_step_waits() -> None:
-    goes_well(
+    assert_passes(
         """
         - publish: {node: i-1, volume: vol-1, wait: false}
         # The disk is on its way, whatever else happens.
@@ -67,7 +67,7 @@ def test_the_clock_stands_still_until_a_step_waits() -> None:
 
 
 def test_a_step_that_waits_lets_time_pass_for_what_is_under_way_too() -> None:
-    goes_well(
+    assert_passes(
         """
         - publish: {node: i-1, volume: vol-1, wait: false}
         - advance: 10s
@@ -86,7 +86,7 @@ def test_a_step_that_waits_lets_time_pass_for_what_is_under_way_too() -> None:
 
 
 def test_steps_are_collected_by_name_in_any_order_and_without_one_the_oldest_first() -> None:
-    goes_well(
+    assert_passes(
         """
         - hold: {rpc: "Controller*lishVolume", barrier: b}
         - publish: {node: i-1, volume: vol-1, wait: false, as: first}
@@ -104,7 +104,7 @@ def test_steps_are_collected_by_name_in_any_order_and_without_one_the_oldest_fir
 
 
 def test_every_verb_of_the_co_can_be_left_under_way() -> None:
-    goes_well(
+    assert_passes(
         """
         - register: {node: i-1, wait: false}
         - collect:
@@ -126,7 +126,7 @@ def test_every_verb_of_the_co_can_be_left_under_way() -> None:
 
 
 def test_a_registration_under_way_retries_as_the_clock_allows() -> None:
-    goes_well(
+    assert_passes(
         """
         - add_fault: {rpc: ControllerGetNodeInfo, code: UNAVAILABLE, times: 2}
         - register: {node: i-1, wait: false}
@@ -145,7 +145,7 @@ def test_a_registration_under_way_retries_as_the_clock_allows() -> None:
 
 
 def test_many_calls_at_once_can_be_left_under_way() -> None:
-    goes_well(
+    assert_passes(
         """
         - hold: {rpc: ControllerPublishVolume, barrier: b}
         - publish: {node: i-2, count: 5, concurrent: true, wait: false}
@@ -162,7 +162,7 @@ def test_many_calls_at_once_can_be_left_under_way() -> None:
 
 
 def test_a_second_call_on_the_same_volume_is_aborted_meanwhile() -> None:
-    goes_well(
+    assert_passes(
         """
         - hold: {rpc: ControllerPublishVolume, barrier: b}
         - publish: {node: i-1, volume: vol-1, wait: false}
@@ -176,7 +176,7 @@ def test_a_second_call_on_the_same_volume_is_aborted_meanwhile() -> None:
 
 
 def test_a_call_that_is_held_ends_at_its_deadline_while_others_are_under_way() -> None:
-    goes_well(
+    assert_passes(
         """
         - hold: {rpc: ControllerGetNodeInfo, barrier: b}
         - refresh: {node: i-1, wait: false}

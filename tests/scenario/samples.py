@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from mockdriver.story.load import loads
-from mockdriver.validation.mistakes import ScenarioMistakes
+from mockdriver.validation.errors import ScenarioErrors
 
 WORKED_EXAMPLE = """\
 scenario: kep-6011-worked-example
@@ -118,10 +118,10 @@ story:
 """A scenario with each verb, and with keys that the worked example lacks."""
 
 
-def mistakes_of(text: str) -> list[str]:
+def errors_of(text: str) -> list[str]:
     """Return the lines about a text, without the file's name; none if it has no mistakes."""
     try:
         loads(text, "f")
-    except ScenarioMistakes as mistakes:
+    except ScenarioErrors as mistakes:
         return [line.removeprefix("f:") for line in str(mistakes).splitlines()]
     return []

@@ -11,7 +11,7 @@ from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import build
 from mockdriver.scenario.loader import loads
 from tests.cloud.small_region import CO_TAGS, Console
-from tests.scenario.samples import mistakes_of
+from tests.scenario.samples import errors_of
 
 ONE = "instances: [{id: i-1, type: t}]\n  instance_types: {t: {slots: 2}}"
 
@@ -89,7 +89,7 @@ def test_a_count_begins_where_it_is_told() -> None:
     cloud = cloud_of("instances: {id: 'i-{n}', count: 2, count_from: 7, attached: ['d-{n}']}")
     assert [item.id for item in cloud.core.store.instances] == ["i-7", "i-8"]
     assert Console(cloud.core).has_disk("d-8")
-    (line,) = mistakes_of(file("instances: {id: i-1, count_from: 7}"))
+    (line,) = errors_of(file("instances: {id: i-1, count_from: 7}"))
     assert "count_from requires count" in line
 
 

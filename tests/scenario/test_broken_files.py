@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.scenario.samples import mistakes_of
+from tests.scenario.samples import errors_of
 
 FOLDER = Path(__file__).parent / "broken"
 MARK = "#> "
@@ -21,7 +21,7 @@ def annotated(text: str) -> Iterator[str]:
     """Yield the lines of a file, each with the mistakes that are told of it below."""
     lines = [line for line in text.splitlines() if not line.lstrip().startswith(MARK)]
     found: dict[int, list[str]] = {}
-    for mistake in mistakes_of("\n".join(lines)):
+    for mistake in errors_of("\n".join(lines)):
         line, told = mistake.split(":", 1)
         found.setdefault(int(line), []).append(told)
     for number, line in enumerate(lines, 1):
@@ -56,19 +56,19 @@ def test_each_mistake_is_told_where_it_is(name: str) -> None:
     ],
 )
 def test_a_mistake_makes_no_others(text: str, line: str) -> None:
-    (found,) = mistakes_of(text)
+    (found,) = errors_of(text)
     assert found.startswith(line)
 
 
 def test_many_mistakes_are_given_up_at_a_hundred() -> None:
-    lines = mistakes_of("scenario: x\nstory: [" + "5," * 5000 + "]\n")
+    lines = errors_of("scenario: x\nstory: [" + "5," * 5000 + "]\n")
     assert len(lines) == 101
     assert lines[-1] == " too many errors; validation stopped"
 
 
 def test_a_hundred_slips_have_a_suggestion_each() -> None:
     keys = ",".join(f"atach{n}: {{}}" for n in range(100))
-    lines = mistakes_of(f"scenario: x\ncloud: {{api: {{{keys}}}}}\n")
+    lines = errors_of(f"scenario: x\ncloud: {{api: {{{keys}}}}}\n")
     assert sum('did you mean "attach"?' in line for line in lines) == 100
 
 

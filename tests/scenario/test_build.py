@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from csi_spec import csi_pb2
-from mockdriver.cloud import Caller, Cloud, Disk, InstanceType
+from mockdriver.cloud import CallContext, Cloud, Disk, InstanceType
 from mockdriver.cloud.errors import SlotsExhausted, Throttled, ZoneNotFound
 from mockdriver.driver.access import publish_tags
 from mockdriver.runtime import VirtualRuntime
@@ -13,7 +13,7 @@ from mockdriver.scenario.build import PUBLISHED_TAGS, add_instance, build, plan_
 from mockdriver.scenario.cloud_model import NewInstance
 from mockdriver.scenario.loader import loads
 from tests.cloud.small_region import Console
-from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE, mistakes_of
+from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE, errors_of
 from tests.seeded_runtime import SeededRuntime
 
 
@@ -56,7 +56,7 @@ def test_transitions_and_fixed_zones_hold_from_then_on() -> None:
 
 def test_quotas_hold() -> None:
     cloud = cloud_of("{disks: [{id: d}], api: {describe_disks: {burst: 1, per_second: 0}}}")
-    caller = Caller(cloud.core.runtime)
+    caller = CallContext(cloud.core.runtime)
     cloud.api.describe_disks(["d"], caller)
     with pytest.raises(Throttled):
         cloud.api.describe_disks(["d"], caller)
@@ -166,7 +166,7 @@ def test_what_names_no_zone_has_one(cloud: str, zones: str, instances: str, disk
 def test_a_cloud_of_many_resources_is_refused_before_they_are_made(
     instances: str, count: str
 ) -> None:
-    (line,) = mistakes_of(f"scenario: x\ncloud: {{instances: {instances}}}")
+    (line,) = errors_of(f"scenario: x\ncloud: {{instances: {instances}}}")
     assert line.startswith(f"2:1: cloud: the cloud has {count}")
 
 

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from mockdriver.scenario.document import limits
 from mockdriver.scenario.document.reader import read_document
 from mockdriver.scenario.document.writer import file_text
-from mockdriver.validation.mistakes import InvalidInput, ScenarioMistakes
+from mockdriver.validation.errors import InvalidInput, ScenarioErrors
 
 
 def data_of(text):
@@ -20,7 +20,7 @@ def data_of(text):
 
 def refusal_of(text: str) -> str:
     """Return the error for an invalid document, without the file's name."""
-    with pytest.raises(ScenarioMistakes) as caught:
+    with pytest.raises(ScenarioErrors) as caught:
         read_document(text, "f")
     (line,) = str(caught.value).splitlines()
     return line.removeprefix("f:")

@@ -12,12 +12,12 @@ from hypothesis import strategies as st
 
 from mockdriver.control import messages
 from mockdriver.durations import format_duration, parse_duration
-from mockdriver.faults.fault_model import FaultModel, data_of
+from mockdriver.faults.fault_model import FaultModel, fault_to_dict
 from mockdriver.faults.matching import examine
 from mockdriver.scenario.loader import loads
-from mockdriver.validation.mistakes import InvalidInput, refuse
+from mockdriver.validation.errors import InvalidInput, raise_if_any
 from tests.faults.calls import a_fault
-from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE, mistakes_of
+from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE, errors_of
 
 
 def faults_of(*lines: str) -> tuple[FaultModel, ...]:
@@ -25,7 +25,7 @@ def faults_of(*lines: str) -> tuple[FaultModel, ...]:
 
 
 def mistakes(*lines: str) -> list[str]:
-    return mistakes_of("scenario: x\nfaults:\n" + "".join(f"  - {line}\n" for line in lines))
+    return errors_of("scenario: x\nfaults:\n" + "".join(f"  - {line}\n" for line in lines))
 
 
 # ------------------------------------------------------------------------------------ what is read
@@ -63,7 +63,7 @@ def test_every_key_is_read() -> None:
 @pytest.mark.parametrize("text", [WORKED_EXAMPLE, EVERY_VERB])
 def test_a_fault_is_written_as_it_is_read(text: str) -> None:
     faults = loads(text).faults
-    written = json.dumps({"scenario": "x", "faults": [data_of(fault) for fault in faults]})
+    written = json.dumps({"scenario": "x", "faults": [fault_to_dict(fault) for fault in faults]})
     assert loads(written).faults == faults
 
 
@@ -98,7 +98,7 @@ def test_a_name_is_given_once() -> None:
 
 def test_there_is_a_most_of_faults() -> None:
     many = ", ".join(["{rpc: Probe, code: ABORTED}"] * 1_001)
-    assert mistakes_of(f"scenario: x\nfaults: [{many}]\n") == [
+    assert errors_of(f"scenario: x\nfaults: [{many}]\n") == [
         "2:1: faults: the list has more than 1000 items, which is the limit"
     ]
 
@@ -140,7 +140,7 @@ _data = st.fixed_dictionaries(
 def checked(data: dict[str, Any]) -> FaultModel:
     """Return the fault of a request, as the control API makes it."""
     fault: FaultModel = messages.checked(FaultModel, data)
-    refuse(examine(fault)[1])
+    raise_if_any(examine(fault)[1])
     return fault
 
 
@@ -153,4 +153,4 @@ def test_any_data_is_a_fault_or_its_mistakes_are_told(data: dict[str, Any]) -> N
             assert str(text).isprintable()
             assert not re.search(r"NoneType|Traceback", str(text))
         return
-    assert checked(data_of(fault)) == fault
+    assert checked(fault_to_dict(fault)) == fault

@@ -13,7 +13,7 @@ from mockdriver.story.load import loads
 from mockdriver.story.model import CO_VERBS, Expect, StoryFault
 from mockdriver.story.reader import FAULT_VERBS, VERBS
 from mockdriver.story.shorthands import EXTRA_ARGUMENTS
-from mockdriver.validation.mistakes import ScenarioMistakes
+from mockdriver.validation.errors import ScenarioErrors
 
 ODD: list[Any] = [
     None,
@@ -42,13 +42,13 @@ def names_of(verb: str) -> list[str]:
 
 @pytest.mark.parametrize("value", ODD, ids=repr)
 def test_no_value_ends_in_a_traceback(value: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(report, "MAX_MISTAKES", 10**6)
+    monkeypatch.setattr(report, "MAX_ERRORS", 10**6)
     steps: list[dict[str, Any]] = []
     for verb in VERBS:
         names = names_of(verb)
         steps += [{verb: value}, {verb: dict.fromkeys(names, value)}]
         steps += [{verb: {name: value}} for name in names]
     steps += [{"refresh": {}, "expect": {name: value}} for name in (*Expect.key_spellings(), "OK")]
-    with pytest.raises(ScenarioMistakes) as caught:
+    with pytest.raises(ScenarioErrors) as caught:
         loads(json.dumps({"scenario": "x", "story": steps}), "f")
     assert all(line.isprintable() for line in str(caught.value).splitlines())

@@ -9,7 +9,7 @@ from mockdriver.cloud import Quota, Transition
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import build
 from mockdriver.story.load import load, loads
-from mockdriver.validation.mistakes import ScenarioMistakes
+from mockdriver.validation.errors import ScenarioErrors
 from tests.scenario.said import said
 from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE
 
@@ -58,16 +58,16 @@ def test_the_samples_are_understood() -> None:
 def test_a_file_is_named_in_messages_as_it_was_given(tmp_path: Path) -> None:
     path = tmp_path / "a.yaml"
     path.write_text("scenario: []\n")
-    with pytest.raises(ScenarioMistakes) as caught:
+    with pytest.raises(ScenarioErrors) as caught:
         load(str(path))
     assert str(caught.value).startswith(f"{path}:1:1: scenario: a list is not allowed")
 
 
 def test_the_name_of_a_file_cannot_break_the_line() -> None:
-    with pytest.raises(ScenarioMistakes) as caught:
+    with pytest.raises(ScenarioErrors) as caught:
         loads("", "a\nb\x1b[2J")
     assert str(caught.value).startswith("a\\x0ab\\x1b[2J:1:1: scenario: this key is required")
-    with pytest.raises(ScenarioMistakes) as caught:
+    with pytest.raises(ScenarioErrors) as caught:
         loads("scenario: !x y", "a\nb")
     assert str(caught.value).startswith("a\\x0ab:1:11: scenario: unsupported tag")
 

@@ -2,20 +2,20 @@ from __future__ import annotations
 
 import pytest
 
-from mockdriver.validation.mistakes import (
-    Mistake,
-    ScenarioMistakes,
+from mockdriver.validation.errors import (
+    Diagnostic,
+    ScenarioErrors,
+    describe_value,
     nearest,
     path_text,
     quoted,
-    shown,
     unknown_name,
 )
 
 
 def test_mistakes_are_lines_in_the_order_of_their_positions_and_none_is_there_twice() -> None:
-    first, second, third = (Mistake("f", at, "p", "t") for at in [(1, 9), (2, 1), (10, 1)])
-    assert str(ScenarioMistakes([third, first, second, first])) == (
+    first, second, third = (Diagnostic("f", at, "p", "t") for at in [(1, 9), (2, 1), (10, 1)])
+    assert str(ScenarioErrors([third, first, second, first])) == (
         "f:1:9: p: t\nf:2:1: p: t\nf:10:1: p: t"
     )
 
@@ -51,7 +51,7 @@ def test_quoted_text_is_printable_and_short(text: str, in_quotes: str) -> None:
 
 def test_any_value_can_be_shown() -> None:
     values = [None, True, False, "x", 5, 1.5, [1], {"a": 1}]
-    assert [shown(value) for value in values] == [
+    assert [describe_value(value) for value in values] == [
         "null", "true", "false", '"x"', "5", "1.5", "a list", "a mapping",
     ]  # fmt: skip
 

@@ -17,7 +17,7 @@ from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import build
 from mockdriver.scenario.document.source import decode
 from mockdriver.story.load import loads
-from mockdriver.validation.mistakes import ScenarioMistakes
+from mockdriver.validation.errors import ScenarioErrors
 from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE
 
 TEXTS = (WORKED_EXAMPLE, EVERY_VERB)
@@ -85,7 +85,7 @@ def lines_about(content: bytes) -> list[str]:
     """Return the lines that tell of mistakes in a file; none if it loads and can be built."""
     try:
         scenario = loads(decode(content, "f"), "f")
-    except ScenarioMistakes as mistakes:
+    except ScenarioErrors as mistakes:
         return str(mistakes).splitlines() or ["mistakes without a line"]
     cloud = build(scenario, VirtualRuntime())
     assert len(cloud.core.store.instances) == len(scenario.instances)

@@ -8,7 +8,7 @@ import pytest
 import yaml
 from jsonschema import Draft202012Validator
 
-from mockdriver.scenario.shipped import folder
+from mockdriver.scenario.shipped import directory
 from mockdriver.story.reader import VERBS
 from mockdriver.story.schema import DIALECT, json_schema
 from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE
@@ -67,7 +67,7 @@ def test_the_samples_follow_the_schema(text: str) -> None:
 
 
 def test_the_shipped_scenarios_follow_the_schema() -> None:
-    for file in folder().glob("*.yaml"):
+    for file in directory().glob("*.yaml"):
         assert (file, problems(data_of(file.read_text(encoding="utf-8")), SCHEMA)) == (file, [])
 
 

@@ -7,13 +7,13 @@ import pytest
 import mockdriver
 from mockdriver.scenario import shipped
 from mockdriver.story.load import load
-from mockdriver.validation.mistakes import ScenarioMistakes
+from mockdriver.validation.errors import ScenarioErrors
 
 CHECKOUT = Path(__file__).parents[2]
 
 
 def test_a_checkout_has_its_scenarios_beside_the_package() -> None:
-    assert shipped.folder() == CHECKOUT / "scenarios"
+    assert shipped.directory() == CHECKOUT / "scenarios"
 
 
 def test_an_installed_package_has_its_scenarios_inside(
@@ -42,7 +42,7 @@ def test_every_shipped_scenario_is_named_after_its_file_and_has_a_story() -> Non
 def test_what_looks_like_a_file_is_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     for name in ("kep-6011-example.yaml", "./kep-6011-example", "x.yml"):
-        with pytest.raises(ScenarioMistakes, match=r"No such file or directory$"):
+        with pytest.raises(ScenarioErrors, match=r"No such file or directory$"):
             load(name)
 
 
@@ -55,7 +55,7 @@ def test_a_file_that_is_there_goes_before_a_shipped_name(
 
 
 def test_an_unknown_name_has_the_nearest_known_one() -> None:
-    with pytest.raises(ScenarioMistakes) as caught:
+    with pytest.raises(ScenarioErrors) as caught:
         load("kep-6011-exampel")
     (line,) = str(caught.value).splitlines()
     assert line == (
@@ -66,7 +66,7 @@ def test_an_unknown_name_has_the_nearest_known_one() -> None:
 
 @pytest.mark.parametrize("name", ["", "a" * 5000, "a\0b"])
 def test_a_name_that_no_file_can_have_is_refused_in_one_line(name: str) -> None:
-    with pytest.raises(ScenarioMistakes) as caught:
+    with pytest.raises(ScenarioErrors) as caught:
         load(name)
     (line,) = str(caught.value).splitlines()
     assert ":1:1: file: no such file" in line

@@ -8,14 +8,14 @@ import pytest
 
 from mockdriver.scenario.document.limits import MAX_BYTES
 from mockdriver.scenario.loader import load
-from mockdriver.validation.mistakes import ScenarioMistakes
+from mockdriver.validation.errors import ScenarioErrors
 
 TOO_LARGE = "1:1: file: the document exceeds the limit of 32 MiB"
 
 
 def refusal_of(path: Path | str) -> str:
     """Return the one line that reading a file ends in, without the file's name."""
-    with pytest.raises(ScenarioMistakes) as caught:
+    with pytest.raises(ScenarioErrors) as caught:
         load(str(path))
     (line,) = str(caught.value).splitlines()
     return line.removeprefix(f"{path}:")
@@ -67,7 +67,7 @@ def test_an_unreadable_path_is_an_error(tmp_path):
 
 
 def test_a_name_with_a_nul_byte_is_refused_on_one_line() -> None:
-    with pytest.raises(ScenarioMistakes) as caught:
+    with pytest.raises(ScenarioErrors) as caught:
         load("a\0\n/b.yaml")
     assert (
         str(caught.value)

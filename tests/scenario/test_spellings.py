@@ -4,7 +4,7 @@ import pytest
 
 from mockdriver.play import play
 from mockdriver.story.load import loads
-from tests.scenario.samples import mistakes_of
+from tests.scenario.samples import errors_of
 
 HEAD = "scenario: x\ncloud: {instances: [{id: i-1, attached: [d]}]}\n"
 CAPABILITIES = "volumeCapabilities: [{mount: {}, accessMode: {mode: SINGLE_NODE_WRITER}}]"
@@ -73,7 +73,7 @@ def test_steps(step, canonical):
     ],
 )
 def test_ambiguous_input_is_an_error(text, error):
-    (line,) = mistakes_of(f"scenario: x\n{text}")
+    (line,) = errors_of(f"scenario: x\n{text}")
     assert error in line
 
 

@@ -9,7 +9,7 @@ from mockdriver.story.control_verbs import RPCS
 from mockdriver.story.load import loads
 from mockdriver.story.model import Comparison, Expect, Step
 from mockdriver.story.reader import VERBS
-from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE, mistakes_of
+from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE, errors_of
 
 CLOUD = """\
 scenario: x
@@ -116,8 +116,8 @@ def test_what_tests_a_refusal_may_be_unknown(step: str) -> None:
 
 def test_the_story_of_a_cloud_with_thousands_of_instances_knows_them() -> None:
     text = "scenario: x\ncloud: {instances: {count: 5000, id: 'i-{n}'}}\nstory:\n"
-    assert mistakes_of(f"{text}  - register: {{node: i-5000}}\n") == []
-    (line,) = mistakes_of(f"{text}  - register: {{node: i-5001}}\n")
+    assert errors_of(f"{text}  - register: {{node: i-5000}}\n") == []
+    (line,) = errors_of(f"{text}  - register: {{node: i-5001}}\n")
     assert 'unknown instance "i-5001"' in line
 
 

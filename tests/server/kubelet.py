@@ -10,7 +10,7 @@ from urllib.parse import quote
 import grpc
 
 from kubelet_spec import pluginregistration_pb2, pluginregistration_pb2_grpc
-from tests.requests import answer
+from tests.requests import call_ok
 
 
 class Kubelet:
@@ -35,7 +35,7 @@ class Kubelet:
 
     def get_info(self) -> pluginregistration_pb2.PluginInfo:
         """Ask who the plugin is."""
-        info = answer(self._stub.GetInfo, pluginregistration_pb2.InfoRequest())
+        info = call_ok(self._stub.GetInfo, pluginregistration_pb2.InfoRequest())
         assert isinstance(info, pluginregistration_pb2.PluginInfo)
         return info
 
@@ -44,7 +44,7 @@ class Kubelet:
         status = pluginregistration_pb2.RegistrationStatus(
             plugin_registered=registered, error=error
         )
-        answer(self._stub.NotifyRegistrationStatus, status)
+        call_ok(self._stub.NotifyRegistrationStatus, status)
 
 
 def endpoint_told_at(socket: Path) -> str:

@@ -11,7 +11,7 @@ from mockdriver.control.v1 import cloud_pb2, cloud_pb2_grpc, state_pb2, state_pb
 from mockdriver.endpoint import grpc_target
 from tests.conftest import Serve
 from tests.requests import is_ready
-from tests.waiting import PATIENCE_SECONDS
+from tests.waiting import TIMEOUT_SECONDS
 
 TWO = "{scenario: two, cloud: {instances: [{id: i-1}, {id: i-2}], transitions: {attach: held}}}"
 
@@ -27,12 +27,12 @@ class Control:
         self.state = state_pb2_grpc.StateStub(self.channel)
 
     def instances(self) -> int:
-        answer = self.cloud.GetCloud(cloud_pb2.GetCloudRequest(), timeout=PATIENCE_SECONDS)
+        answer = self.cloud.GetCloud(cloud_pb2.GetCloudRequest(), timeout=TIMEOUT_SECONDS)
         return answer.instances
 
     def server(self) -> state_pb2.Server:
         request = state_pb2.GetServerRequest()
-        return self.state.GetServer(request, timeout=PATIENCE_SECONDS)
+        return self.state.GetServer(request, timeout=TIMEOUT_SECONDS)
 
     def __enter__(self) -> Self:
         return self
@@ -63,14 +63,14 @@ def test_it_is_at_the_endpoint_by_default(serve: Serve) -> None:
 def test_it_can_have_a_socket_of_its_own_without_which_the_server_ends(serve: Serve) -> None:
     server = serve("--control-endpoint", "control.sock", scenario=TWO)
     own = server.folder / "control.sock"
-    assert f"control API on unix://{own}" in server.printed()
+    assert f"control API on unix://{own}" in server.stdout()
     with Control(own) as control, server.connect() as csi:
         assert control.instances() == 2
         assert control.server().control_endpoint == f"unix://{own}"
         assert is_ready(csi)
         # The server looks after its sockets by another clock.
         clock = state_pb2_grpc.ClockStub(control.channel)
-        clock.StopClock(state_pb2.StopClockRequest(), timeout=PATIENCE_SECONDS)
+        clock.StopClock(state_pb2.StopClockRequest(), timeout=TIMEOUT_SECONDS)
     assert answers_for_the_cloud(server.path) == "UNIMPLEMENTED"
     own.unlink()
     assert server.exit_code() == 1

@@ -11,7 +11,7 @@ import pytest
 from click.testing import CliRunner
 
 from mockdriver.cli import main
-from mockdriver.endpoint import MAX_PATH_BYTES, EndpointMistake, parse_endpoint
+from mockdriver.endpoint import MAX_PATH_BYTES, EndpointError, parse_endpoint
 from tests.conftest import Serve
 from tests.requests import is_ready
 from tests.server.in_process import listening
@@ -58,7 +58,7 @@ def test_a_path_is_taken_as_it_is_written(scheme: str, name: str) -> None:
     ],
 )
 def test_what_is_no_endpoint_is_refused_with_the_reason(written: str, reason: str) -> None:
-    with pytest.raises(EndpointMistake, match=reason) as refused:
+    with pytest.raises(EndpointError, match=reason) as refused:
         parse_endpoint(written)
     assert not written or repr(written) in str(refused.value)
 
@@ -81,7 +81,7 @@ def test_a_path_that_is_no_text_is_listened_on_and_printed(serve: Serve) -> None
 
     with server.connect() as client:
         assert is_ready(client)
-    assert name in os.fsencode(server.printed().splitlines()[0])
+    assert name in os.fsencode(server.stdout().splitlines()[0])
     assert server.stop() == 0
 
 
@@ -89,7 +89,7 @@ def test_the_endpoint_can_be_given_as_other_drivers_take_it(folder: Path) -> Non
     path = folder / "a b%41ü#c?d.sock"
 
     with serving(variables={"CSI_ENDPOINT": f"unix://{path}"}) as server:
-        assert server.printed().splitlines()[0].endswith(f"listening on unix://{path}")
+        assert server.stdout().splitlines()[0].endswith(f"listening on unix://{path}")
         assert path.is_socket()
         assert server.stop() == 0
     assert not path.exists()

@@ -28,7 +28,7 @@ from tests.faults.calls import a_fault, described
 from tests.requests import begin_publish, is_ready, published_ids
 from tests.server.in_process import make
 from tests.serving import environment
-from tests.waiting import PATIENCE_SECONDS, wait_until
+from tests.waiting import TIMEOUT_SECONDS, wait_until
 
 HELD = 200
 CLOUD = f"""
@@ -82,7 +82,7 @@ def test_message_and_details_travel_with_the_code(serve: Serve) -> None:
     server = serve(scenario=scenario(full))
     with server.connect() as client:
         with pytest.raises(grpc.RpcError) as caught:
-            client.controller.ControllerGetNodeInfo(GET_INFO, timeout=PATIENCE_SECONDS)
+            client.controller.ControllerGetNodeInfo(GET_INFO, timeout=TIMEOUT_SECONDS)
         error: Any = caught.value
         assert (error.code(), error.details()) == (grpc.StatusCode.RESOURCE_EXHAUSTED, message)
         metadata = dict(error.trailing_metadata())
@@ -137,7 +137,7 @@ def test_past_the_most_calls_that_can_wait_the_next_is_unavailable() -> None:
     slow = a_fault(name="slow", rpc="ControllerGetNodeInfo", hold="gate")
     with served(slow) as (server, client, other):
         method: Any = client.controller.ControllerGetNodeInfo
-        calls = [method.future(GET_INFO, timeout=PATIENCE_SECONDS) for _ in range(MAX_WAITING)]
+        calls = [method.future(GET_INFO, timeout=TIMEOUT_SECONDS) for _ in range(MAX_WAITING)]
         wait_until(lambda: held(server) == MAX_WAITING, "all are held")
 
         refused = call(other.controller.ControllerGetNodeInfo, GET_INFO)
@@ -195,7 +195,7 @@ def test_a_reader_of_the_log_that_has_stalled_does_not_keep_the_process_alive(
                 assert answer.code == ("UNAVAILABLE" if exit_code else "ABORTED")
             if exit_code == 0:
                 process.terminate()
-            assert process.wait(PATIENCE_SECONDS) == exit_code
+            assert process.wait(TIMEOUT_SECONDS) == exit_code
         finally:
             process.kill()
             process.communicate()

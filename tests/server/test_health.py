@@ -14,7 +14,7 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 from mockdriver.driver.driver import Role
 from mockdriver.endpoint import grpc_target
 from tests.server.in_process import make
-from tests.waiting import PATIENCE_SECONDS
+from tests.waiting import TIMEOUT_SECONDS
 
 SERVING = health_pb2.HealthCheckResponse.SERVING
 NOT_SERVING = health_pb2.HealthCheckResponse.NOT_SERVING
@@ -30,7 +30,7 @@ def health_of(path: Path) -> Iterator[Any]:
 def check(health: Any, service: str = "") -> Any:
     """Ask once how a service is."""
     request = health_pb2.HealthCheckRequest(service=service)
-    return health.Check(request, timeout=PATIENCE_SECONDS).status
+    return health.Check(request, timeout=TIMEOUT_SECONDS).status
 
 
 def test_it_tells_of_the_services_of_its_socket_and_of_no_others(tmp_path: Path) -> None:
@@ -48,7 +48,7 @@ def test_it_tells_of_the_services_of_its_socket_and_of_no_others(tmp_path: Path)
             caught.value
         )
 
-        answer = health.List(health_pb2.HealthListRequest(), timeout=PATIENCE_SECONDS)
+        answer = health.List(health_pb2.HealthListRequest(), timeout=TIMEOUT_SECONDS)
         assert {"", "csi.v1.Identity", "csi.v1.Controller"} <= answer.statuses.keys()
         assert "csi.v1.Node" not in answer.statuses
     server.stop(0)

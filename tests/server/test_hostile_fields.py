@@ -19,7 +19,7 @@ from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from google.protobuf.message import Message
 
 from csi_spec import csi_pb2
-from mockdriver.co.calling import Answer, call
+from mockdriver.co.calling import CallResult, call
 from mockdriver.driver.rpcs import RPCS, Rpc
 from mockdriver.endpoint import grpc_target
 from tests.driver.mounts.watched_tree import State, canaries, state_of
@@ -100,7 +100,7 @@ class Target:
     channel: grpc.Channel
     folder: Path
 
-    def send(self, rpc: str, request: Message | bytes) -> Answer:
+    def send(self, rpc: str, request: Message | bytes) -> CallResult:
         """Send a request of an RPC."""
         row = next(row for row in RPCS if row.name == rpc)
         body = request if isinstance(request, bytes) else request.SerializeToString()
@@ -193,7 +193,7 @@ def target() -> Iterator[Target]:
     assert SECRET not in log
 
 
-def judge(rpc: str, field: str, answer: Answer) -> None:
+def judge(rpc: str, field: str, answer: CallResult) -> None:
     """Assert that an answer is one that the spec allows, and names the field if it is refused."""
     assert answer.code in {"OK", "INVALID_ARGUMENT", *CODES.get(rpc, ())}, answer
     if answer.code == "INVALID_ARGUMENT":

@@ -13,7 +13,7 @@ from csi_spec import csi_pb2
 from mockdriver.cli import main
 from mockdriver.co.calling import call
 from tests.conftest import Serve
-from tests.requests import answer, publish
+from tests.requests import call_ok, publish
 from tests.serving import Serving
 
 SCENARIO = "{scenario: small, cloud: {instances: [{id: i-1}], disks: [{id: vol-1}]}}"
@@ -23,9 +23,9 @@ SECRET = "swordfish"
 def make_calls(server: Serving) -> None:
     """Make three calls, of which the last one fails."""
     with server.connect() as client:
-        answer(client.identity.GetPluginInfo, csi_pb2.GetPluginInfoRequest())
+        call_ok(client.identity.GetPluginInfo, csi_pb2.GetPluginInfoRequest())
         request = publish("vol-1", "i-1", secrets={"password": SECRET})
-        answer(client.controller.ControllerPublishVolume, request)
+        call_ok(client.controller.ControllerPublishVolume, request)
         call(client.controller.ControllerPublishVolume, publish("vol-1", "i-none"))
 
 

@@ -19,7 +19,7 @@ from csi_spec import csi_pb2
 from kubelet_spec import pluginregistration_pb2
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.driver.driver import Role
-from mockdriver.endpoint import EndpointMistake
+from mockdriver.endpoint import EndpointError
 from mockdriver.runtime import WallRuntime
 from mockdriver.server.kubelet_registration import (
     Registration,
@@ -30,11 +30,11 @@ from mockdriver.server.kubelet_registration import (
 )
 from mockdriver.server.listening import Listening, ListeningPlan
 from tests.conftest import Serve
-from tests.requests import CAPABILITY, answer, begin_publish, is_ready, published_ids
+from tests.requests import CAPABILITY, begin_publish, call_ok, is_ready, published_ids
 from tests.server.in_process import make
 from tests.server.kubelet import Kubelet, answers, endpoint_told_at
 from tests.serving import Serving
-from tests.waiting import PATIENCE_SECONDS, wait_until
+from tests.waiting import TIMEOUT_SECONDS, wait_until
 
 DRIVER = "mock.csi.example.com"
 NAME = f"{DRIVER}-reg.sock"
@@ -113,7 +113,7 @@ def test_the_nodes_that_have_sockets_are_registered() -> None:
 def test_what_cannot_be_registered_is_refused(
     plan: ListeningPlan, options: dict[str, str], reason: str
 ) -> None:
-    with pytest.raises(EndpointMistake, match=reason) as refused:
+    with pytest.raises(EndpointError, match=reason) as refused:
         planned(plan, **options)
     assert str(refused.value).startswith("--kubelet-")
 
@@ -141,7 +141,7 @@ def test_a_kubelet_is_told_the_plain_path_that_it_sees(written: str) -> None:
 def test_a_path_that_is_no_text_cannot_be_told_to_a_kubelet() -> None:
     plan = ListeningPlan(Path(os.fsdecode(b"/run/\xff.sock")), Role.ALL, "i-1")
 
-    with pytest.raises(EndpointMistake, match="requires a UTF-8 path"):
+    with pytest.raises(EndpointError, match="requires a UTF-8 path"):
         planned(plan)
     assert planned(plan, csi_socket="/csi.sock")[0].endpoint == "/csi.sock"
 
@@ -202,7 +202,7 @@ def test_bytes_that_are_no_message_are_an_invalid_argument(
 ) -> None:
     with Kubelet(folder / NAME) as kubelet:
         method: Any = kubelet.channel.unary_unary("/pluginregistration.Registration/GetInfo")
-        call = method.future(b"\xff", timeout=PATIENCE_SECONDS)
+        call = method.future(b"\xff", timeout=TIMEOUT_SECONDS)
 
         assert call.code() is grpc.StatusCode.INVALID_ARGUMENT
         assert "1 bytes is not a valid pluginregistration." in call.details()
@@ -321,7 +321,7 @@ def test_each_of_many_nodes_has_its_own_registration(serve: Serve, folder: Path)
     for name in ("i-1", "i-2", "rack~2F3"):
         csi_socket = Path(endpoint_told_at(folder / f"kubelet-{name}" / NAME))
         with CsiClient(csi_socket) as client:
-            ids[name] = answer(client.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest()).node_id
+            ids[name] = call_ok(client.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest()).node_id
     assert ids == {"i-1": "i-1", "i-2": "i-2", "rack~2F3": "rack/3"}
     assert server.stop() == 0
     assert [path for path in folder.rglob("*") if not path.is_dir()] == []
@@ -380,5 +380,5 @@ def test_a_kubelet_is_refused_a_block_volume_that_would_be_a_file(
     )
     request.volume_capability.block.SetInParent()
     with server.connect() as csi, pytest.raises(grpc.RpcError, match="--node-mounts bind"):
-        answer(csi.node.NodePublishVolume, request)
+        call_ok(csi.node.NodePublishVolume, request)
     assert not (folder / "target").exists()

@@ -19,7 +19,7 @@ from grpc_reflection.v1alpha.proto_reflection_descriptor_database import (
 from csi_spec import csi_pb2
 from mockdriver.client import ControlClient
 from mockdriver.co.csi_client import CsiClient
-from mockdriver.endpoint import EndpointMistake, grpc_target
+from mockdriver.endpoint import EndpointError, grpc_target
 from mockdriver.runtime import Thread, WallRuntime
 from mockdriver.server import threads
 from tests.conftest import Serve
@@ -94,7 +94,7 @@ def test_a_server_does_not_begin_with_too_few_threads() -> None:
     runtime = Sparse()
     threads.require_threads(runtime)
     runtime.left = 20
-    with pytest.raises(EndpointMistake, match="cannot start 32 threads"):
+    with pytest.raises(EndpointError, match="cannot start 32 threads"):
         threads.require_threads(runtime)
 
 

@@ -14,7 +14,7 @@ from mockdriver.co.csi_client import CsiClient
 from tests.conftest import Serve
 from tests.requests import create
 from tests.serving import environment
-from tests.waiting import PATIENCE_SECONDS
+from tests.waiting import TIMEOUT_SECONDS
 
 TIME = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z"
 
@@ -123,6 +123,6 @@ def test_a_log_that_nobody_reads_holds_up_neither_calls_nor_the_end(tmp_path: Pa
                     call(client.controller.DeleteVolume, request)
             process.terminate()
 
-            assert process.wait(PATIENCE_SECONDS) == 0
+            assert process.wait(TIMEOUT_SECONDS) == 0
         finally:
             process.kill()

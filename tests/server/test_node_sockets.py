@@ -20,7 +20,7 @@ from mockdriver.server.listening import (
     choose_nodes,
 )
 from tests.conftest import Serve
-from tests.requests import CAPABILITY, answer, is_ready
+from tests.requests import CAPABILITY, call_ok, is_ready
 from tests.serving import Serving
 
 LONG = "i" * 256
@@ -43,7 +43,7 @@ def index_in(folder: Path) -> dict[str, Path]:
 def node_id_at(path: Path) -> str:
     """Return the id that the node on a socket has of itself."""
     with CsiClient(path) as client:
-        info = answer(client.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest())
+        info = call_ok(client.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest())
     return str(info.node_id)
 
 
@@ -69,7 +69,7 @@ def test_each_node_has_a_socket_and_the_index_tells_which(serve: Serve, folder: 
     assert [path.name for path in index.values()] == [f"{n}.sock" for n in range(len(IDS))]
     assert {path.parent for path in index.values()} == {folder}
     assert [node_id_at(path) for path in index.values()] == IDS
-    assert f"{len(IDS)} nodes in {folder}, see index.json" in server.printed().splitlines()[0]
+    assert f"{len(IDS)} nodes in {folder}, see index.json" in server.stdout().splitlines()[0]
 
     assert server.stop() == 0
     assert names_in(folder) == []
@@ -82,7 +82,7 @@ def test_a_socket_of_a_node_has_no_controller(serve: Serve, folder: Path) -> Non
         request = csi_pb2.ControllerGetCapabilitiesRequest()
         assert call(client.controller.ControllerGetCapabilities, request).code == "UNIMPLEMENTED"
     with server.connect() as client:
-        answer(client.controller.ControllerGetCapabilities, request)
+        call_ok(client.controller.ControllerGetCapabilities, request)
         assert call(client.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest()).code == "UNIMPLEMENTED"
 
 
@@ -109,7 +109,7 @@ def test_nodes_alone_have_no_other_endpoint(serve: Serve, folder: Path) -> None:
     server = serve(
         *("--node-socket-dir", "nodes", "--role", "node"), scenario=SCENARIO, told_where=False
     )
-    printed = server.printed().splitlines()
+    printed = server.stdout().splitlines()
     assert len(printed) == 1
     assert "listening on" not in printed[0]
     assert node_id_at(index_in(server.folder / "nodes")["i-2"]) == "i-2"
@@ -202,8 +202,8 @@ def test_publishing_makes_a_folder_unless_it_is_told_not_to(
     publish = csi_pb2.NodePublishVolumeRequest(target_path=str(target), **staged)
     unpublish = csi_pb2.NodeUnpublishVolumeRequest(volume_id="vol-1", target_path=str(target))
     with server.connect() as client:
-        answer(client.node.NodeStageVolume, csi_pb2.NodeStageVolumeRequest(**staged))
-        answer(client.node.NodePublishVolume, publish)
+        call_ok(client.node.NodeStageVolume, csi_pb2.NodeStageVolumeRequest(**staged))
+        call_ok(client.node.NodePublishVolume, publish)
         assert target.exists() == (mounts == "directory")
-        answer(client.node.NodeUnpublishVolume, unpublish)
+        call_ok(client.node.NodeUnpublishVolume, unpublish)
     assert names_in(folder) == []

@@ -13,10 +13,10 @@ import pytest
 import mockdriver
 from csi_spec import csi_pb2
 from mockdriver.co.csi_client import CsiClient
-from mockdriver.endpoint import EndpointMistake
-from mockdriver.server.own_files import ReadyFile
+from mockdriver.endpoint import EndpointError
+from mockdriver.server.runtime_files import ReadyFile
 from tests.conftest import Serve
-from tests.requests import answer, begin_publish, is_ready, published_ids
+from tests.requests import begin_publish, call_ok, is_ready, published_ids
 from tests.waiting import wait_until
 
 ZONES = "three-zones"
@@ -67,7 +67,7 @@ def test_who_finds_the_file_can_connect_to_all_that_it_names(serve: Serve, tmp_p
     assert list(said["node_endpoints"]) == ["i-a", "i-b", "i-c"]
     for node_id, url in said["node_endpoints"].items():
         with CsiClient(socket(url)) as client:
-            info = answer(client.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest())
+            info = call_ok(client.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest())
             assert info.node_id == node_id
     assert server.stop() == 0
 
@@ -87,7 +87,7 @@ def test_the_file_goes_before_calls_in_flight_have_finished_and_at_a_second_sign
 
         wait_until(lambda: not (server.folder / "ready.json").exists(), "the file to go")
         assert not publishing.done()
-        assert server.insist(signal.SIGTERM) == 128 + signal.SIGTERM
+        assert server.signal_until_exit(signal.SIGTERM) == 128 + signal.SIGTERM
 
 
 def test_a_file_that_another_server_has_put_there_stays(tmp_path: Path) -> None:
@@ -127,7 +127,7 @@ def test_a_file_that_no_server_has_written_is_left_alone(content: str, tmp_path:
     path = tmp_path / "thesis.txt"
     path.write_text(content, encoding="utf-8")
 
-    with pytest.raises(EndpointMistake, match="is not a ready file"):
+    with pytest.raises(EndpointError, match="is not a ready file"):
         ReadyFile(path, {})
 
     assert path.read_text(encoding="utf-8") == content
@@ -146,6 +146,6 @@ def test_mistakes_in_the_path_are_told_before_anything_is_opened(tmp_path: Path)
         Path("/dev/null"): "is not a ready file",
     }
     for path, reason in reasons.items():
-        with pytest.raises(EndpointMistake, match=reason) as refused:
+        with pytest.raises(EndpointError, match=reason) as refused:
             ReadyFile(path, {})
         assert str(refused.value).startswith("--ready-file ")

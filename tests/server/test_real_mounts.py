@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from csi_spec import csi_pb2
-from tests.control.test_kept_state import KeptWorld
+from tests.control.test_persistence import PersistedServer
 from tests.driver.mounts.bound_node import own_mounts, read, wanted, write
-from tests.requests import answer, create, publish
+from tests.requests import call_ok, create, publish
 from tests.serving import Serving, serving
 
 pytestmark = pytest.mark.mounts
@@ -43,10 +43,10 @@ def test_a_killed_server_is_followed_by_one_that_has_its_volumes(kind: str, tmp_
     )
     with start(state) as server:
         with server.connect() as csi:
-            volume = answer(csi.controller.CreateVolume, create("pvc")).volume
+            volume = call_ok(csi.controller.CreateVolume, create("pvc")).volume
             request.volume_id = volume.volume_id
-            answer(csi.controller.ControllerPublishVolume, publish(volume.volume_id, "i-worker-1"))
-            answer(csi.node.NodePublishVolume, request)
+            call_ok(csi.controller.ControllerPublishVolume, publish(volume.volume_id, "i-worker-1"))
+            call_ok(csi.node.NodePublishVolume, request)
         write(file, "hello")
         server.send(signal.SIGKILL)
         server.exit_code()
@@ -55,13 +55,13 @@ def test_a_killed_server_is_followed_by_one_that_has_its_volumes(kind: str, tmp_
         stats = csi_pb2.NodeGetVolumeStatsRequest(
             volume_id=volume.volume_id, volume_path=str(target)
         )
-        assert answer(csi.node.NodeGetVolumeStats, stats).usage[0].total > 9 * 1024**3
+        assert call_ok(csi.node.NodeGetVolumeStats, stats).usage[0].total > 9 * 1024**3
         unpublish = csi_pb2.NodeUnpublishVolumeRequest(
             volume_id=volume.volume_id, target_path=str(target)
         )
-        answer(csi.node.NodeUnpublishVolume, unpublish)
+        call_ok(csi.node.NodeUnpublishVolume, unpublish)
         assert not target.exists()
-        answer(csi.node.NodePublishVolume, request)
+        call_ok(csi.node.NodePublishVolume, request)
         assert read(file) == "hello"
         assert server.stop() == 0
     with start(state, "--reset-state"):
@@ -89,7 +89,7 @@ def test_start_deletes_volumes_only_on_request(tmp_path, owner, flags, starts, k
         return str(tmp_path / word) if word.endswith(".db") else word
 
     for name in ("a.db", "b.db"):
-        KeptWorld(tmp_path / name).state.close()
+        PersistedServer(tmp_path / name).state.close()
     volumes = tmp_path / "volumes"
     volumes.mkdir(mode=0o700)
     for name in ("vol-1/files", "notes/mine"):

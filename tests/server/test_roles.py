@@ -101,7 +101,7 @@ def test_the_role_is_chosen_at_the_start(
     with server.connect() as client:
         found = unimplemented(client)
     assert {name for name, is_missing in found.items() if is_missing} == missing
-    first, *lines = server.printed().splitlines()
+    first, *lines = server.stdout().splitlines()
     assert says in first
     # The lines to copy are about a socket that has everything.
     assert bool(lines) == (not missing)

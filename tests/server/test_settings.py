@@ -15,7 +15,7 @@ from mockdriver.co.calling import call
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.scenario.capability_names import NAMES
 from tests.conftest import Serve
-from tests.requests import answer
+from tests.requests import call_ok
 
 ZONES = """
 scenario: zones
@@ -58,9 +58,9 @@ def test_every_flag_can_be_given_by_environment(command: str, option: click.Opti
 def identity(server: Any) -> tuple[str, csi_pb2.NodeGetInfoResponse]:
     """Return the plugin's name and what its node answers to the flag."""
     with server.connect() as client:
-        info = answer(client.identity.GetPluginInfo, csi_pb2.GetPluginInfoRequest())
+        info = call_ok(client.identity.GetPluginInfo, csi_pb2.GetPluginInfoRequest())
         flagged = csi_pb2.NodeGetInfoRequest(controller_get_node_info=True)
-        return info.name, answer(client.node.NodeGetInfo, flagged)
+        return info.name, call_ok(client.node.NodeGetInfo, flagged)
 
 
 def test_without_flags_the_scenario_decides_and_the_first_instance_is_the_node(
@@ -71,7 +71,7 @@ def test_without_flags_the_scenario_decides_and_the_first_instance_is_the_node(
 
     assert (name, info.node_id) == ("of.the.scenario", "i-1")
     assert info.accessible_topology.segments["topology.of.the.scenario/zone"] == "a"
-    assert server.printed().splitlines()[0] == (
+    assert server.stdout().splitlines()[0] == (
         f"mockdriver {mockdriver.__version__} is ready: scenario zones, node i-1, "
         f"listening on unix://{server.path}"
     )
@@ -149,10 +149,10 @@ cloud: {{instance_types: {{t: {{slots: 9}}}}, instances: [{{id: i-1, type: t}}]}
 def advertised(client: CsiClient) -> dict[str, set[str]]:
     """Return the names of the capabilities that controller and node advertise."""
     answers = {
-        "controller": answer(
+        "controller": call_ok(
             client.controller.ControllerGetCapabilities, csi_pb2.ControllerGetCapabilitiesRequest()
         ),
-        "node": answer(client.node.NodeGetCapabilities, csi_pb2.NodeGetCapabilitiesRequest()),
+        "node": call_ok(client.node.NodeGetCapabilities, csi_pb2.NodeGetCapabilitiesRequest()),
     }
     return {
         service: {item.rpc.Type.Name(item.rpc.type) for item in found.capabilities}
@@ -178,8 +178,8 @@ def test_what_is_off_is_as_if_it_had_never_been_written(serve: Serve) -> None:
         assert "controller.GET_NODE_INFO" in refusal.message
         # The flag is one of the things that had never been written: the node answers in full.
         flagged = csi_pb2.NodeGetInfoRequest(controller_get_node_info=True)
-        info = answer(client.node.NodeGetInfo, flagged)
-        assert info == answer(client.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest())
+        info = call_ok(client.node.NodeGetInfo, flagged)
+        assert info == call_ok(client.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest())
         assert info.max_volumes_per_node == 9
 
 

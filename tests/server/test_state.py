@@ -13,19 +13,19 @@ from csi_spec import csi_pb2
 from mockdriver.client import ControlClient
 from soak.__main__ import Run
 from soak.attacks import many_kills
-from tests.control.test_kept_state import KeptWorld
-from tests.requests import answer, create
+from tests.control.test_persistence import PersistedServer
+from tests.requests import call_ok, create
 from tests.serving import Serving, serving
 
 
 def create_volume(server: Serving, name: str) -> str:
     with server.connect() as csi:
-        return str(answer(csi.controller.CreateVolume, create(name)).volume.volume_id)
+        return str(call_ok(csi.controller.CreateVolume, create(name)).volume.volume_id)
 
 
 def volumes(server: Serving) -> set[str]:
     with server.connect() as csi:
-        listed = answer(csi.controller.ListVolumes, csi_pb2.ListVolumesRequest())
+        listed = call_ok(csi.controller.ListVolumes, csi_pb2.ListVolumesRequest())
         return {entry.volume.volume_id for entry in listed.entries}
 
 
@@ -40,7 +40,7 @@ def test_a_killed_server_is_followed_by_one_that_knows_all(tmp_path: Path) -> No
         server.exit_code()
     with serving("--state", state, "--scenario", "three-zones") as server:
         assert create_volume(server, "pvc-1") == volume_id
-        assert f'"volume_id": "{volume_id}", "node_id": "i-worker-1"' in server.printed()
+        assert f'"volume_id": "{volume_id}", "node_id": "i-worker-1"' in server.stdout()
         assert server.stop() == 0
         assert "state.db instead of the cloud of scenario three-zones" in server.log()
     with serving("--state", state, "--reset-state") as server:
@@ -88,7 +88,7 @@ def test_what_clients_were_told_is_there_after_each_of_20_kills() -> None:
     ids=" ".join,
 )
 def test_refused_start_changes_nothing(tmp_path, state, flags):
-    KeptWorld(tmp_path / "old.db").state.close()
+    PersistedServer(tmp_path / "old.db").state.close()
     before = (tmp_path / "old.db").read_bytes()
     with serving(
         *("--state", tmp_path / state, "--reset-state", "--journal", tmp_path / "calls.jsonl"),

@@ -114,7 +114,7 @@ def test_a_second_signal_ends_the_server_at_once(
         server.send(first)
         wait_until(lambda: "shutting down" in server.log(), "the first signal has arrived")
 
-        assert server.insist(second) == 128 + second
+        assert server.signal_until_exit(second) == 128 + second
         assert publishing.code() is Code.UNAVAILABLE
     assert not server.path.exists()
 

@@ -12,7 +12,7 @@ from mockdriver.endpoint import grpc_target
 from mockdriver.server.mock_server import DriverOverrides
 from tests.driver.test_snapshot_metadata import Images, write
 from tests.server.in_process import make
-from tests.waiting import PATIENCE_SECONDS
+from tests.waiting import TIMEOUT_SECONDS
 
 SCENARIO = """
 scenario: one-snapshot
@@ -44,7 +44,7 @@ def test_parts_come_before_an_error(tmp_path: Path) -> None:
             stub = csi_pb2_grpc.SnapshotMetadataStub(channel)
             request = csi_pb2.GetMetadataAllocatedRequest(snapshot_id="snap-1", max_results=1)
             ask = stub.GetMetadataAllocated
-            ended = [received(ask(request, timeout=PATIENCE_SECONDS)) for _ in range(3)]
+            ended = [received(ask(request, timeout=TIMEOUT_SECONDS)) for _ in range(3)]
     finally:
         server.stop(0)
     whole = [4096, 3 * 4096, 5 * 4096]

@@ -14,7 +14,7 @@ import grpc
 import pytest
 
 from mockdriver.co.csi_client import CsiClient
-from mockdriver.endpoint import EndpointMistake
+from mockdriver.endpoint import EndpointError
 from mockdriver.server.sockets import make_way, name_to_bind
 from tests.conftest import Serve
 from tests.requests import begin_publish, is_ready, published_ids
@@ -115,7 +115,7 @@ def test_a_listener_that_is_too_busy_to_accept_is_in_use(folder: Path) -> None:
             client.setblocking(False)
             client.connect_ex(str(path))
 
-        with pytest.raises(EndpointMistake, match="in use"):
+        with pytest.raises(EndpointError, match="in use"):
             make_way(path)
         assert path.is_socket()
 
@@ -140,7 +140,7 @@ def test_what_is_no_socket_is_refused_and_left_alone(
     put(path)
     before = os.lstat(path)
 
-    with pytest.raises(EndpointMistake, match="the path exists and is not a socket"):
+    with pytest.raises(EndpointError, match="the path exists and is not a socket"):
         make().listen(path, None)
 
     after = os.lstat(path)
@@ -159,13 +159,13 @@ def test_a_folder_that_cannot_be_used_is_named(folder: Path) -> None:
         "file/s": f"'{folder}/file' is not a directory",
         "file/inner/s": "cannot be used: Not a directory",
     }.items():
-        with pytest.raises(EndpointMistake, match=reason):
+        with pytest.raises(EndpointError, match=reason):
             make_way(folder / path)
     folder.chmod(0o555)
 
     with (
         as_nobody(),
-        pytest.raises(EndpointMistake, match=f"this user cannot write to the directory '{folder}'"),
+        pytest.raises(EndpointError, match=f"this user cannot write to the directory '{folder}'"),
     ):
         make_way(folder / "csi.sock")
 
@@ -196,7 +196,7 @@ def test_a_server_that_still_drains_makes_room_and_keeps_away(serve: Serve, fold
 
         second = serve(endpoint=path)
 
-        assert draining.insist(signal.SIGTERM) == 128 + signal.SIGTERM
+        assert draining.signal_until_exit(signal.SIGTERM) == 128 + signal.SIGTERM
         assert held.code() is grpc.StatusCode.UNAVAILABLE
         assert answers(path)
         assert second.stop() == 0

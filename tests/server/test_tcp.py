@@ -6,7 +6,7 @@ from click.testing import CliRunner
 
 from mockdriver.cli import main
 from mockdriver.client import ControlClient, ControlError
-from mockdriver.endpoint import EndpointMistake, parse_address
+from mockdriver.endpoint import EndpointError, parse_address
 from tests.agent.cluster import free_address
 
 
@@ -17,7 +17,7 @@ def test_clients_reach_a_tcp_endpoint(serve):
     for command in (["wait"], ["ctl", "instances"], ["play", "kep-6011-example"]):
         result = CliRunner().invoke(main, [*command, "--endpoint", endpoint])
         assert result.exit_code == 0, result.output
-    assert f"listening on {endpoint}" in server.printed()
+    assert f"listening on {endpoint}" in server.stdout()
 
     second = serve("--endpoint", endpoint, ready=False)
     assert second.exit_code() == 1
@@ -26,7 +26,7 @@ def test_clients_reach_a_tcp_endpoint(serve):
 
 @pytest.mark.parametrize("host", ["0.0.0.0", "[::]", "192.0.2.1", "example.com"])
 def test_tcp_endpoint_must_be_on_loopback(host):
-    with pytest.raises(EndpointMistake, match="must use a loopback address"):
+    with pytest.raises(EndpointError, match="must use a loopback address"):
         parse_address(f"tcp://{host}:9000")
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from tests.conftest import Serve
 from tests.requests import is_ready
 from tests.serving import environment
-from tests.waiting import PATIENCE_SECONDS, wait_until
+from tests.waiting import TIMEOUT_SECONDS, wait_until
 
 STARTER = """
 import subprocess, sys, threading
@@ -59,7 +59,7 @@ def started(folder: Path) -> Iterator[subprocess.Popen[bytes]]:
 
 def test_a_server_ends_well_when_standard_input_is_closed(tmp_path: Path) -> None:
     with started(tmp_path) as process:
-        _, log = process.communicate(timeout=PATIENCE_SECONDS)  # closes standard input
+        _, log = process.communicate(timeout=TIMEOUT_SECONDS)  # closes standard input
 
     assert process.returncode == 0
     assert b"standard input is closed" in log

@@ -8,17 +8,17 @@ import pytest
 
 from mockdriver.cloud import CloudSnapshot
 from mockdriver.cloud.store import Store
-from mockdriver.state import kept_state
+from mockdriver.state import persistence
 from mockdriver.state.agent_registry import RECORD_TYPES
-from tests.control.small_world import SmallWorld
-from tests.control.test_kept_state import KeptWorld
+from tests.control.small_server import SmallServer
+from tests.control.test_persistence import PersistedServer
 from tests.state.records import consistent_store, value_of
 
 STORED_TYPES = [
     *(table.type for table in Store().tables),
-    *kept_state._MOUNTED.values(),
+    *persistence._MOUNTED.values(),
     *RECORD_TYPES.values(),
-    kept_state._Head,
+    persistence._Head,
 ]
 
 
@@ -26,7 +26,7 @@ STORED_TYPES = [
 def test_record_keeps_its_values_and_their_types(kind):
     for seed in range(50):
         record = value_of(kind, Random(seed))
-        assert repr(kept_state._record(kind, kept_state._text(record))) == repr(record)
+        assert repr(persistence._record(kind, persistence._text(record))) == repr(record)
 
 
 def contents(world):
@@ -42,13 +42,13 @@ def contents(world):
 def test_cloud_survives_a_restart_and_an_export(tmp_path, seed):
     store = consistent_store(Random(seed))
     assert all(map(len, store.tables)), "add the new record type to consistent_store"
-    world = KeptWorld(tmp_path / "state.db", "scenario: empty")
+    world = PersistedServer(tmp_path / "state.db", "scenario: empty")
     world.cloud.load(CloudSnapshot(0.0, store, []))
 
-    restarted = KeptWorld(world.crash(), "scenario: empty")
+    restarted = PersistedServer(world.crash(), "scenario: empty")
     assert repr(restarted.seen()) == repr(world.seen())
     for name in ("Apis", "Instances", "InstanceTypes", "Disks", "Attachments", "DiskSnapshots"):
         assert restarted.call(f"Cloud.List{name}") == world.call(f"Cloud.List{name}")
 
     exported = restarted.call("State.ExportScenario").yaml
-    assert contents(SmallWorld(exported)) == contents(world)
+    assert contents(SmallServer(exported)) == contents(world)

@@ -25,7 +25,7 @@ with mockdriver.testing.start() as driver:
     for _ in range(2):
         try:
             driver.csi
-        except mockdriver.testing.CsiStubsCollide as error:
+        except mockdriver.testing.CsiStubsConflict as error:
             print(error)
 """
 """What still works for such a project, and what it is told of the rest."""

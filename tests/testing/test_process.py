@@ -15,7 +15,7 @@ import pytest
 from csi_spec import csi_pb2, csi_pb2_grpc
 from mockdriver.client import ControlClient, ControlError, CsiError
 from mockdriver.testing import Scenario, StartFailed, start
-from tests.waiting import PATIENCE_SECONDS, wait_until
+from tests.waiting import TIMEOUT_SECONDS, wait_until
 
 TWO_NODES = {"scenario": "two", "cloud": {"instances": [{"id": "i-1"}, {"id": "i-2"}]}}
 
@@ -104,7 +104,7 @@ def test_other_nodes_have_sockets_of_their_own() -> None:
         assert set(driver.node_sockets) == {"i-1", "i-2"}
         assert driver.csi.node_of("i-2").NodeGetInfo().node_id == "i-2"
         stub = csi_pb2_grpc.NodeStub(driver.channel("i-2"))
-        answer = stub.NodeGetInfo(csi_pb2.NodeGetInfoRequest(), timeout=PATIENCE_SECONDS)
+        answer = stub.NodeGetInfo(csi_pb2.NodeGetInfoRequest(), timeout=TIMEOUT_SECONDS)
         assert answer.node_id == "i-2"
         with pytest.raises(LookupError, match=r"node 'i-3' has no socket; .*: i-1, i-2"):
             driver.csi.node_of("i-3")
@@ -159,7 +159,7 @@ def test_the_end_of_a_server_that_ends_by_itself_can_be_waited_for() -> None:
         assert driver.pid is not None
         os.kill(driver.pid, signal.SIGTERM)
 
-        assert driver.wait(PATIENCE_SECONDS) == 0
+        assert driver.wait(TIMEOUT_SECONDS) == 0
 
 
 def test_a_mock_that_nobody_holds_any_more_is_gone() -> None:

@@ -7,7 +7,7 @@ from contextlib import closing
 
 import pytest
 
-from mockdriver.web.addresses import HttpMistake, is_loopback, listen
+from mockdriver.web.addresses import HttpError, is_loopback, listen
 
 
 @pytest.mark.parametrize(
@@ -19,7 +19,7 @@ from mockdriver.web.addresses import HttpMistake, is_loopback, listen
     ],
 )
 def test_what_is_no_address_is_refused_with_what_is_allowed(text: str) -> None:
-    with pytest.raises(HttpMistake) as caught:
+    with pytest.raises(HttpError) as caught:
         listen("--metrics", text)
 
     assert str(caught.value).startswith("--metrics ")
@@ -47,7 +47,7 @@ def test_a_free_port_is_found_and_no_other_server_gets_it(host: str) -> None:
         assert bound.is_loopback == (host != "0.0.0.0")
         assert bound.url("/metrics") == f"http://{host}:{bound.port}/metrics"
         socket.create_connection((bound.host, bound.port), timeout=10).close()
-        with pytest.raises(HttpMistake, match=f":{bound.port}': the port is in use"):
+        with pytest.raises(HttpError, match=f":{bound.port}': the port is in use"):
             listen("--x", f"{host}:{bound.port}")
 
 
@@ -60,5 +60,5 @@ def test_a_free_port_is_found_and_no_other_server_gets_it(host: str) -> None:
     ],
 )
 def test_a_host_that_is_not_here_is_told(host: str, reason: str) -> None:
-    with pytest.raises(HttpMistake, match=reason):
+    with pytest.raises(HttpError, match=reason):
         listen("--x", f"{host}:0")

@@ -16,7 +16,7 @@ from mockdriver.runtime import WallRuntime
 from mockdriver.web import http_server
 from mockdriver.web.addresses import Bound, listen
 from mockdriver.web.http_server import HttpServer
-from tests.waiting import PATIENCE_SECONDS, wait_until
+from tests.waiting import TIMEOUT_SECONDS, wait_until
 
 
 @pytest.fixture
@@ -29,13 +29,13 @@ def bound() -> Iterator[Bound]:
 
 
 def connect(bound: Bound) -> socket.socket:
-    return socket.create_connection((bound.host, bound.port), timeout=PATIENCE_SECONDS)
+    return socket.create_connection((bound.host, bound.port), timeout=TIMEOUT_SECONDS)
 
 
 def answers(bound: Bound) -> bool:
     """Tell whether a new connection is answered."""
     with closing(
-        http.client.HTTPConnection(bound.host, bound.port, timeout=PATIENCE_SECONDS)
+        http.client.HTTPConnection(bound.host, bound.port, timeout=TIMEOUT_SECONDS)
     ) as one:
         try:
             one.request("GET", "/")
@@ -59,7 +59,7 @@ def test_so_many_can_be_connected_and_no_more(
 def test_who_says_nothing_for_long_is_left(
     begun: bytes, bound: Bound, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(http_server, "PATIENCE_SECONDS", 0.05)
+    monkeypatch.setattr(http_server, "TIMEOUT_SECONDS", 0.05)
     with connect(bound) as silent:
         silent.sendall(begun)
         with suppress(ConnectionResetError):

@@ -27,7 +27,7 @@ from mockdriver.cli.ctl.session import (
 )
 from mockdriver.endpoint import DEFAULT_ENDPOINT
 from mockdriver.scenario.document.source import read_text
-from mockdriver.validation.mistakes import printable, unknown_name
+from mockdriver.validation.errors import printable, unknown_name
 
 Words = Sequence[str]
 
@@ -144,7 +144,7 @@ def _ask(session: Session, name: str, words: Words) -> dict[str, Any]:
     method: Any = session.rpc(name)
     request = requests.read(method, words, _PLACES.get(name, ()))
     in_parts = getattr(request, "page_size", 0) or getattr(request, "page_token", "")
-    return views.plain(method(request) if in_parts else method.all(request))
+    return views.to_dict(method(request) if in_parts else method.all(request))
 
 
 def _call(session: Session, name: str, words: Words) -> None:
@@ -157,7 +157,7 @@ def _call(session: Session, name: str, words: Words) -> None:
 def _follow(session: Session, words: Words) -> None:
     method: Any = session.rpc("WatchCalls")
     with method(requests.read(method, words)) as answers:
-        views.follow(map(views.plain, answers), _output())
+        views.follow(map(views.to_dict, answers), _output())
 
 
 def _is_one_id(words: Words) -> bool:

@@ -8,7 +8,7 @@ from collections.abc import Collection, Mapping, Sequence
 
 import click
 
-from mockdriver.validation.mistakes import quoted, unknown_name
+from mockdriver.validation.errors import quoted, unknown_name
 
 COMMANDS: Mapping[str, Mapping[str, str]] = {
     "attach": {"": "attach instance= disk="},

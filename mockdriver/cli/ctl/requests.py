@@ -18,7 +18,7 @@ import click
 
 from mockdriver.cli.ctl.session import Session, setting
 from mockdriver.descriptors import is_repeated
-from mockdriver.validation.mistakes import quoted, unknown_name
+from mockdriver.validation.errors import quoted, unknown_name
 
 Data = dict[str, Any]
 Method: TypeAlias = Any
@@ -174,7 +174,7 @@ def complete(
     ctx: click.Context, words: Sequence[str], incomplete: str, rpc: str, places: Sequence[str] = ()
 ) -> list[str]:
     """Return what can follow in a request: fields, and values that the running server knows."""
-    from mockdriver.client import CallFailed, EndpointMistake  # noqa: PLC0415 - not for help
+    from mockdriver.client import CallFailed, EndpointError  # noqa: PLC0415 - not for help
 
     session = Session(setting(ctx, "endpoint"), _PATIENCE_SECONDS)
     # bash takes "=" for a word of its own, and completes only what is behind it.
@@ -198,7 +198,7 @@ def complete(
             more = _values(session, method, found[0][:-1], "") or ["..."]
             found += [found[0] + value for value in more]
         return found
-    except (CallFailed, EndpointMistake, click.UsageError):
+    except (CallFailed, EndpointError, click.UsageError):
         return []
     finally:
         session.close()

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import click
 
 from mockdriver.endpoint import DEFAULT_ENDPOINT
-from mockdriver.validation.mistakes import printable, unknown_name
+from mockdriver.validation.errors import printable, unknown_name
 
 if TYPE_CHECKING:
     from mockdriver.client import CallFailed
@@ -47,7 +47,7 @@ class Session:
 
     @cached_property
     def rpcs(self) -> Mapping[str, Any]:
-        """All RPCs by service and name, as in `Cloud.Attach`; raises EndpointMistake."""
+        """All RPCs by service and name, as in `Cloud.Attach`; raises EndpointError."""
         from mockdriver.client import (  # noqa: PLC0415 - see above
             ControlError,
             CsiError,
@@ -106,11 +106,11 @@ def connected() -> Iterator[Session]:
 
 
 def _end(failed: CallFailed) -> NoReturn:
-    from mockdriver.client.errors import ControlError, why_unreachable  # noqa: PLC0415 - see above
+    from mockdriver.client.errors import ControlError, unreachable_reason  # noqa: PLC0415 - see above
 
     code = failed.code.name
     if not isinstance(failed, ControlError):
-        why = why_unreachable(failed.endpoint) if code == "UNAVAILABLE" else None
+        why = unreachable_reason(failed.endpoint) if code == "UNAVAILABLE" else None
         raise Failed(why or f"{code}: {failed.message}", UNREACHABLE if why else REFUSED)
     exit_codes = {"INVALID_ARGUMENT": USAGE, "DEADLINE_EXCEEDED": TOO_LATE}
     raise Failed(failed.message, exit_codes.get(code, REFUSED if failed.error else UNREACHABLE))

@@ -15,10 +15,10 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from mockdriver.control.v1 import is_answered
+from mockdriver.control.v1 import is_response_field
 from mockdriver.descriptors import is_repeated
 from mockdriver.faults import call_numbers
-from mockdriver.validation.mistakes import plural, printable
+from mockdriver.validation.errors import plural, printable
 
 if TYPE_CHECKING:
     from google.protobuf.message import Message
@@ -52,7 +52,7 @@ def _yaml_text(value: object) -> str:
     return yaml.safe_dump(value, sort_keys=False).removesuffix("\n")
 
 
-def plain(message: Message) -> dict[str, Any]:
+def to_dict(message: Message) -> dict[str, Any]:
     """Return a message as plain data, with the field names of the proto.
 
     Fields that are empty are there too, but for those that are optional or messages: programs need
@@ -62,7 +62,7 @@ def plain(message: Message) -> dict[str, Any]:
     return {
         field.name: _value(field, getattr(message, field.name))
         for field in message.DESCRIPTOR.fields
-        if (not field.has_presence or message.HasField(field.name)) and is_answered(field)
+        if (not field.has_presence or message.HasField(field.name)) and is_response_field(field)
     }
 
 
@@ -85,7 +85,7 @@ def _item(field: Any, value: Any) -> Any:
         return value.hex() if isinstance(value, bytes) else value
     if field.message_type.file.package == "google.protobuf":
         return whole_and_sorted(MessageToDict(value))
-    return plain(value)
+    return to_dict(value)
 
 
 # ----------------------------------------------------------------------------------- any answer

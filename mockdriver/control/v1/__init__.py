@@ -35,11 +35,11 @@ _ONLY_IN_ANSWERS = frozenset(
 )
 
 
-def is_answered(field: Any) -> bool:
+def is_response_field(field: Any) -> bool:
     """Tell whether an answer can have a field, which is given by its descriptor."""
     return f"{field.containing_type.name}.{field.name}" not in _ONLY_IN_REQUESTS
 
 
-def is_asked(field: Any) -> bool:
+def is_request_field(field: Any) -> bool:
     """Tell whether a request can have a field."""
     return f"{field.containing_type.name}.{field.name}" not in _ONLY_IN_ANSWERS

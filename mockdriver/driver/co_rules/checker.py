@@ -10,7 +10,7 @@ from mockdriver.driver.co_rules.history import RECORDED_RPCS, History
 from mockdriver.driver.co_rules.retries import Retries
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.errors import DriverError, PathInTheWay
-from mockdriver.driver.status import cut
+from mockdriver.driver.status import truncate
 from mockdriver.journal import Entry, Journal
 from mockdriver.journal.entry import decoded
 from mockdriver.journal.violations import Rule
@@ -55,7 +55,7 @@ class RuleChecker:
     def failed(self, entry: Entry, error: Exception, code: str) -> None:
         request = decoded(entry.request_type, entry.request_bytes)
         if rule := _rule_behind(error, request, injected=bool(entry.faults)):
-            self._journal.note(entry, rule, cut(str(error)))
+            self._journal.note(entry, rule, truncate(str(error)))
         if request is not None and not entry.omitted_bytes:
             call = _call(entry, request)
             with self._lock:

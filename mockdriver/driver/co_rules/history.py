@@ -54,7 +54,9 @@ def step_of(call: Call) -> Step:
     state = _SETUP.get(call.rpc) or _TEARDOWN[call.rpc]
     if state == ATTACHED:
         return Step(state, call.node_id)
-    return Step(state, call.node_id, safe_path.normal(getattr(call.request, _PATH_FIELDS[state])))
+    return Step(
+        state, call.node_id, safe_path.normalize(getattr(call.request, _PATH_FIELDS[state]))
+    )
 
 
 @dataclass(slots=True)
@@ -107,7 +109,7 @@ class History:
         """Record the successful response to one of RECORDED_RPCS."""
         if call.rpc == "NodeGetInfo":
             if not self.node_ids:  # Other nodes may have registered with an earlier process.
-                self.node_ids = self._cloud.look(lambda store: {i.id for i in store.instances})
+                self.node_ids = self._cloud.inspect(lambda store: {i.id for i in store.instances})
             self.node_ids.add(response.node_id)
         elif call.rpc == "CreateVolume":
             volume = self._volume(response.volume.volume_id)
@@ -137,7 +139,7 @@ class History:
             step = step_of(call)
             if volume.steps.get(step) is False and not self._exists(volume_id, step, or_soon=True):
                 del volume.steps[step]
-            if not volume.steps and self._cloud.look(lambda store: volume_id not in store.disks):
+            if not volume.steps and self._cloud.inspect(lambda store: volume_id not in store.disks):
                 del self.volumes[volume_id]
 
     def _set_up(self, call: Call, response: Any) -> None:
@@ -174,7 +176,7 @@ class History:
     def _exists(self, volume_id: str, step: Step, *, or_soon: bool = False) -> bool:
         if step.state != ATTACHED:
             return step in self._actual_mounts(volume_id, step.node_id)
-        found = self._cloud.look(lambda store: store.attachments.get((volume_id, step.node_id)))
+        found = self._cloud.inspect(lambda store: store.attachments.get((volume_id, step.node_id)))
         if found is None or is_out_of_band(found.tags):
             return False
         return or_soon or found.state is not AttachmentState.ATTACHING

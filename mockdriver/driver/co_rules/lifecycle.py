@@ -24,7 +24,7 @@ def _node_id(call: Call, history: History, driver: DriverContext) -> Findings:
     if (
         history.node_ids
         and call.node_id not in history.node_ids
-        and driver.cloud.look(lambda store: call.node_id not in store.instances)
+        and driver.cloud.inspect(lambda store: call.node_id not in store.instances)
     ):
         yield Rule.NODE_ID, f"NodeGetInfo never returned the node_id {quoted(call.node_id)}"
 
@@ -65,7 +65,7 @@ def _setup_order(call: Call, history: History, driver: DriverContext) -> Finding
     ):
         yield Rule.SETUP_ORDER, "ControllerPublishVolume has not succeeded for this volume and node"
     if call.rpc == "NodePublishVolume" and can.STAGE_UNSTAGE_VOLUME in capabilities:
-        path = safe_path.normal(request.staging_target_path)
+        path = safe_path.normalize(request.staging_target_path)
         if not request.staging_target_path:
             yield Rule.REQUIRED_FIELD, "staging_target_path is required with STAGE_UNSTAGE_VOLUME"
         elif not history.is_done(request.volume_id, Step(STAGED, call.node_id, path)):
@@ -108,7 +108,7 @@ def _delete_order(call: Call, history: History, driver: DriverContext) -> Findin
 def _remaining_use(call: Call, history: History, driver: DriverContext) -> str | None:
     """Describe a mount that the CO has not torn down, on a node that still exists."""
     mounts = history.mounts(call.request.volume_id, call.node_id)
-    live = mounts and driver.cloud.look(
+    live = mounts and driver.cloud.inspect(
         lambda store: [step for step in mounts if step.node_id in store.instances]
     )
     if not live:
@@ -121,7 +121,7 @@ def _foreign_volume(call: Call, history: History, driver: DriverContext) -> Find
     volume_id = call.request.volume_id
     if volume_id in history.volumes:
         return
-    disk, attachments = driver.cloud.look(
+    disk, attachments = driver.cloud.inspect(
         lambda store: (store.disks.get(volume_id), store.attachments_of(volume_id))
     )
     attachments = [item for item in attachments if call.node_id in ("", item.instance)]

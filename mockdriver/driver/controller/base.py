@@ -31,7 +31,9 @@ class ControllerBase:
         if self._context.has_topology:
             name = disk.type
             type_ = (
-                self._context.cloud.look(lambda store: store.disk_types.get(name)) if name else None
+                self._context.cloud.inspect(lambda store: store.disk_types.get(name))
+                if name
+                else None
             )
             for zone in disk.zones:
                 volume.accessible_topology.append(

@@ -43,7 +43,7 @@ def requested(cloud: Cloud, request: Any, table: str) -> tuple[int, int]:
         return 0, limit
     if token.isascii() and token.isdecimal() and len(token) <= _MOST_DIGITS:
         place = int(token)
-        last_place = cloud.look(lambda store: getattr(store, table).last_place)
+        last_place = cloud.inspect(lambda store: getattr(store, table).last_place)
         if 0 < place <= last_place and str(place) == token:
             return place, limit
     raise InvalidToken(f"starting_token: {quoted(token)} was not issued by this driver")

@@ -34,14 +34,14 @@ from mockdriver.driver.errors import (
     NoAccessibleZone,
     NotUsable,
 )
-from mockdriver.driver.in_flight import RpcCaller
+from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.new_volumes import DEFAULT_SIZE_GIB, choose_size_gib
 from mockdriver.journal.violations import Rule
 
 
 class ProvisioningRpcs(ControllerBase):
     def CreateVolume(
-        self, request: csi_pb2.CreateVolumeRequest, caller: RpcCaller
+        self, request: csi_pb2.CreateVolumeRequest, caller: RpcContext
     ) -> csi_pb2.CreateVolumeResponse:
         """Create a disk, or answer with the one that this name has created before.
 
@@ -63,11 +63,11 @@ class ProvisioningRpcs(ControllerBase):
         return csi_pb2.CreateVolumeResponse(volume=self._volume_of(disk))
 
     def DeleteVolume(
-        self, request: csi_pb2.DeleteVolumeRequest, caller: RpcCaller
+        self, request: csi_pb2.DeleteVolumeRequest, caller: RpcContext
     ) -> csi_pb2.DeleteVolumeResponse:
         """Delete a disk unless it is in use. A missing disk counts as deleted."""
         nodes = self._mounted_on(request.volume_id)
-        if len(nodes) > 0 and self._context.cloud.look(
+        if len(nodes) > 0 and self._context.cloud.inspect(
             lambda store: request.volume_id in store.disks
         ):
             raise NotUsable(
@@ -109,7 +109,7 @@ class ProvisioningRpcs(ControllerBase):
             placement.check(self._context, request.accessibility_requirements)
 
     def _create(
-        self, request: csi_pb2.CreateVolumeRequest, max_attachments: int, caller: RpcCaller
+        self, request: csi_pb2.CreateVolumeRequest, max_attachments: int, caller: RpcContext
     ) -> Disk:
         """Create the disk in the first of the zones that will do; raises the last one's refusal.
 
@@ -119,7 +119,7 @@ class ProvisioningRpcs(ControllerBase):
         if source is not None:
             self._context.contents.check(request.volume_capabilities, source.id)
         context = self._context
-        type_, count = context.cloud.look(
+        type_, count = context.cloud.inspect(
             lambda store: disk_types.choose(store, request.parameters)
         )
         candidates = list(self._zones_for(request, source))
@@ -155,7 +155,7 @@ class ProvisioningRpcs(ControllerBase):
                     raise
 
     def _source(
-        self, request: csi_pb2.CreateVolumeRequest, caller: RpcCaller
+        self, request: csi_pb2.CreateVolumeRequest, caller: RpcContext
     ) -> Disk | DiskSnapshot | None:
         source = request.volume_content_source
         match source.WhichOneof("type"):
@@ -180,7 +180,7 @@ class ProvisioningRpcs(ControllerBase):
         if isinstance(source, DiskSnapshot) and source.zones and self._context.has_topology:
             return source.zones
         cloud = self._context.cloud
-        first = cloud.look(lambda store: next(store.instances.after(0), None))
+        first = cloud.inspect(lambda store: next(store.instances.after(0), None))
         zones = list(dict.fromkeys([*([first[1].zone] if first else []), *cloud.zones()]))
         if not zones:
             raise NoAccessibleZone("the cloud has no zone to create a volume in")
@@ -215,7 +215,7 @@ class ProvisioningRpcs(ControllerBase):
         return bool(placement.accessible(self._context, disk.zones, allowed))
 
     def ControllerExpandVolume(
-        self, request: csi_pb2.ControllerExpandVolumeRequest, caller: RpcCaller
+        self, request: csi_pb2.ControllerExpandVolumeRequest, caller: RpcContext
     ) -> csi_pb2.ControllerExpandVolumeResponse:
         """Let a disk grow; one that is large enough is expanded already."""
         new_volumes.check_range(request.capacity_range)
@@ -242,7 +242,7 @@ class ProvisioningRpcs(ControllerBase):
         )
 
     def ControllerModifyVolume(
-        self, request: csi_pb2.ControllerModifyVolumeRequest, caller: RpcCaller
+        self, request: csi_pb2.ControllerModifyVolumeRequest, caller: RpcContext
     ) -> csi_pb2.ControllerModifyVolumeResponse:
         """Give a volume other mutable parameters; those that are not named stay as they are."""
         self._check_mutable(request.mutable_parameters)

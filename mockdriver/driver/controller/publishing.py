@@ -17,26 +17,27 @@ from mockdriver.cloud.errors import (
     NotAttached,
     quoted,
 )
-from mockdriver.driver import access, node_info, recent_writes
+from mockdriver.driver import access, volume_limits
 from mockdriver.driver.capabilities import (
     PUBLISH_READONLY,
 )
+from mockdriver.driver.cloud_client import recent_writes
 from mockdriver.driver.controller.base import ControllerBase
 from mockdriver.driver.errors import (
     IncompatibleRepeat,
 )
-from mockdriver.driver.in_flight import RpcCaller
+from mockdriver.driver.in_flight import RpcContext
 
 
 class PublishingRpcs(ControllerBase):
     def ControllerGetNodeInfo(
-        self, request: csi_pb2.ControllerGetNodeInfoRequest, caller: RpcCaller
+        self, request: csi_pb2.ControllerGetNodeInfoRequest, caller: RpcContext
     ) -> csi_pb2.ControllerGetNodeInfoResponse:
         batch = self._context.config.batch_lookups
         writes = recent_writes.of_node(self._context.cloud, request.node_id)
         description = self._client.describe_instance(request.node_id, caller, batch=batch)
         type_ = self._client.type_of(description.instance, caller, batch=batch)
-        info = node_info.controller_flow(recent_writes.apply(writes, description), type_)
+        info = volume_limits.controller_side_limit(recent_writes.apply(writes, description), type_)
         response = csi_pb2.ControllerGetNodeInfoResponse(
             max_volumes_per_node=info.max_volumes_per_node,
             accessible_topology=self._context.node_topology(description.instance, type_),
@@ -47,7 +48,7 @@ class PublishingRpcs(ControllerBase):
         return response
 
     def ControllerPublishVolume(
-        self, request: csi_pb2.ControllerPublishVolumeRequest, caller: RpcCaller
+        self, request: csi_pb2.ControllerPublishVolumeRequest, caller: RpcContext
     ) -> csi_pb2.ControllerPublishVolumeResponse:
         """Attach a disk and wait until it is attached.
 
@@ -100,7 +101,7 @@ class PublishingRpcs(ControllerBase):
         return csi_pb2.ControllerPublishVolumeResponse()
 
     def ControllerUnpublishVolume(
-        self, request: csi_pb2.ControllerUnpublishVolumeRequest, caller: RpcCaller
+        self, request: csi_pb2.ControllerUnpublishVolumeRequest, caller: RpcContext
     ) -> csi_pb2.ControllerUnpublishVolumeResponse:
         """Detach a disk and wait until it is gone; without node_id from every node.
 
@@ -120,7 +121,7 @@ class PublishingRpcs(ControllerBase):
         return csi_pb2.ControllerUnpublishVolumeResponse()
 
     def _nodes_to_leave(
-        self, request: csi_pb2.ControllerUnpublishVolumeRequest, caller: RpcCaller
+        self, request: csi_pb2.ControllerUnpublishVolumeRequest, caller: RpcContext
     ) -> list[str]:
         if request.node_id:
             return [request.node_id]

@@ -21,7 +21,7 @@ from mockdriver.driver.controller.base import ControllerBase
 from mockdriver.driver.errors import (
     InvalidField,
 )
-from mockdriver.driver.in_flight import RpcCaller
+from mockdriver.driver.in_flight import RpcContext
 
 _INT64_MAX = 2**63 - 1
 
@@ -33,14 +33,14 @@ class QueryRpcs(ControllerBase):
         self._pages: dict[tuple[int, int], tuple[Page[DiskDescription], bytes]] = {}
 
     def ControllerGetCapabilities(
-        self, request: csi_pb2.ControllerGetCapabilitiesRequest, caller: RpcCaller
+        self, request: csi_pb2.ControllerGetCapabilitiesRequest, caller: RpcContext
     ) -> csi_pb2.ControllerGetCapabilitiesResponse:
         return self._capabilities.advertised(
             "controller", csi_pb2.ControllerGetCapabilitiesResponse()
         )
 
     def ValidateVolumeCapabilities(
-        self, request: csi_pb2.ValidateVolumeCapabilitiesRequest, caller: RpcCaller
+        self, request: csi_pb2.ValidateVolumeCapabilitiesRequest, caller: RpcContext
     ) -> csi_pb2.ValidateVolumeCapabilitiesResponse:
         """Tell whether the volume is all that the request says it is.
 
@@ -81,7 +81,7 @@ class QueryRpcs(ControllerBase):
         return None
 
     def ControllerGetVolume(
-        self, request: csi_pb2.ControllerGetVolumeRequest, caller: RpcCaller
+        self, request: csi_pb2.ControllerGetVolumeRequest, caller: RpcContext
     ) -> csi_pb2.ControllerGetVolumeResponse:
         description = self._context.describe_volume(request.volume_id, caller)
         return csi_pb2.ControllerGetVolumeResponse(
@@ -91,7 +91,7 @@ class QueryRpcs(ControllerBase):
             ),
         )
 
-    def ListVolumes(self, request: csi_pb2.ListVolumesRequest, caller: RpcCaller) -> bytes:
+    def ListVolumes(self, request: csi_pb2.ListVolumesRequest, caller: RpcContext) -> bytes:
         """Answer with a page of all volumes, also of those that others have made.
 
         A token is the place in the order of creation after which the next page begins, so it
@@ -121,13 +121,13 @@ class QueryRpcs(ControllerBase):
         return entry
 
     def ControllerGetVolumeHealth(
-        self, request: csi_pb2.ControllerGetVolumeHealthRequest, caller: RpcCaller
+        self, request: csi_pb2.ControllerGetVolumeHealthRequest, caller: RpcContext
     ) -> csi_pb2.ControllerGetVolumeHealthResponse:
         disk = self._context.describe_volume(request.volume_id, caller).disk
         return csi_pb2.ControllerGetVolumeHealthResponse(volume_health=health.of_volume(disk))
 
     def ControllerListVolumeHealth(
-        self, request: csi_pb2.ControllerListVolumeHealthRequest, caller: RpcCaller
+        self, request: csi_pb2.ControllerListVolumeHealthRequest, caller: RpcContext
     ) -> csi_pb2.ControllerListVolumeHealthResponse:
         """Answer with a page of the volumes that something ails."""
         after, limit = paging.requested(self._context.cloud, request, "disks")
@@ -140,7 +140,7 @@ class QueryRpcs(ControllerBase):
         )
 
     def GetCapacity(
-        self, request: csi_pb2.GetCapacityRequest, caller: RpcCaller
+        self, request: csi_pb2.GetCapacityRequest, caller: RpcContext
     ) -> csi_pb2.GetCapacityResponse:
         """Answer with the room that is left in the zones, and with the sizes that disks have.
 
@@ -152,11 +152,11 @@ class QueryRpcs(ControllerBase):
             request.parameters, access.wants_many_nodes(request.volume_capabilities)
         )
         cloud = self._context.cloud
-        cloud.look(lambda store: disk_types.choose(store, request.parameters))
+        cloud.inspect(lambda store: disk_types.choose(store, request.parameters))
         zones = cloud.zones()
         if request.HasField("accessible_topology") and self._context.has_topology:
             zones = placement.accessible(self._context, zones, [request.accessible_topology])
-        free = cloud.look(lambda store: list(map(store.available_bytes, zones)))
+        free = cloud.inspect(lambda store: list(map(store.available_bytes, zones)))
         response = csi_pb2.GetCapacityResponse(
             available_capacity=min(sum(free), _INT64_MAX // GIB * GIB)
         )

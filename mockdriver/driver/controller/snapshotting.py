@@ -20,13 +20,13 @@ from mockdriver.driver.errors import (
     IncompatibleRepeat,
     InvalidField,
 )
-from mockdriver.driver.in_flight import RpcCaller
+from mockdriver.driver.in_flight import RpcContext
 from mockdriver.journal.violations import Rule
 
 
 class SnapshotRpcs(ControllerBase):
     def CreateSnapshot(
-        self, request: csi_pb2.CreateSnapshotRequest, caller: RpcCaller
+        self, request: csi_pb2.CreateSnapshotRequest, caller: RpcContext
     ) -> csi_pb2.CreateSnapshotResponse:
         """Take a snapshot, or answer with the one that this name has taken before.
 
@@ -65,7 +65,7 @@ class SnapshotRpcs(ControllerBase):
         return zones if len(zones) < len(self._context.cloud.zones()) else ()
 
     def DeleteSnapshot(
-        self, request: csi_pb2.DeleteSnapshotRequest, caller: RpcCaller
+        self, request: csi_pb2.DeleteSnapshotRequest, caller: RpcContext
     ) -> csi_pb2.DeleteSnapshotResponse:
         """Delete a snapshot; one that is gone is deleted, one of a group goes with that only."""
         with suppress(DiskSnapshotNotFound):
@@ -80,13 +80,13 @@ class SnapshotRpcs(ControllerBase):
         return csi_pb2.DeleteSnapshotResponse()
 
     def GetSnapshot(
-        self, request: csi_pb2.GetSnapshotRequest, caller: RpcCaller
+        self, request: csi_pb2.GetSnapshotRequest, caller: RpcContext
     ) -> csi_pb2.GetSnapshotResponse:
         snapshot = self._ask(self._api.describe_snapshot, request.snapshot_id, caller=caller)
         return csi_pb2.GetSnapshotResponse(snapshot=snapshots.message_of(self._context, snapshot))
 
     def ListSnapshots(
-        self, request: csi_pb2.ListSnapshotsRequest, caller: RpcCaller
+        self, request: csi_pb2.ListSnapshotsRequest, caller: RpcContext
     ) -> csi_pb2.ListSnapshotsResponse:
         """Answer with a page of all snapshots, of those of one volume, or with one."""
         after, limit = paging.requested(self._context.cloud, request, "snapshots")

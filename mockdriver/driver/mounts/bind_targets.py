@@ -13,7 +13,7 @@ from mockdriver.driver.mounts import file_systems, loop_devices, mount_api, moun
 from mockdriver.driver.mounts.directory_targets import DirectoryTargets, group_number, real_path
 from mockdriver.driver.mounts.file_tree import give_to_group
 from mockdriver.driver.mounts.safe_path import Place, closing, opened
-from mockdriver.driver.mounts.targets import Amount, Identity, Target, Use
+from mockdriver.driver.mounts.targets import Amount, Identity, Target, VolumeAccess
 from mockdriver.driver.mounts.volume_data import (
     BLOCK,
     FILES,
@@ -45,7 +45,9 @@ class BindTargets(DirectoryTargets):
             return target.made
         try:
             with self._mounted(target) as (mount, attributes), ExitStack() as undo:
-                made = super().publish(target._replace(use=Use(b"", 0, block=target.use.block)))
+                made = super().publish(
+                    target._replace(use=VolumeAccess(b"", 0, block=target.use.block))
+                )
                 undo.callback(super().unpublish, target._replace(made=made))
                 undo.callback(self._volumes.release_device, real_path(target))
                 self._attach(target, mount, attributes)

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple, TypeVar
 from mockdriver.cloud.errors import ChangeNotKept, CloudError
 from mockdriver.driver import inline_volumes
 from mockdriver.driver.errors import DriverError
-from mockdriver.driver.mounts.targets import Identity, Target, Targets, Use
+from mockdriver.driver.mounts.targets import Identity, Target, Targets, VolumeAccess
 from mockdriver.runtime import Lock, Runtime
 
 
@@ -18,7 +18,7 @@ class Published(NamedTuple):
     """A volume at a target path. `made` is what appeared there."""
 
     volume_id: str
-    use: Use
+    use: VolumeAccess
     made: Identity | None
     follow_symlinks: bool = False
 
@@ -82,7 +82,7 @@ class MountTable:
 
     def __init__(self, lock: Lock, keep: Callable[[str, Any, Any], None], index: _Index) -> None:
         self.lock = lock
-        self.staged = _Entries[tuple[str, str], Use](partial(keep, "staged"), index)
+        self.staged = _Entries[tuple[str, str], VolumeAccess](partial(keep, "staged"), index)
         self.published = _Entries[str, Published](partial(keep, "published"), index)
 
     def targets_of(self, volume_id: str) -> list[str]:
@@ -90,7 +90,7 @@ class MountTable:
         return [path for path, found in list(self.published.items()) if found[0] == volume_id]
 
 
-TableState = tuple[dict[tuple[str, str], Use], dict[str, Published]]
+TableState = tuple[dict[tuple[str, str], VolumeAccess], dict[str, Published]]
 
 MountsState = Mapping[str, TableState]
 """What was staged and published at one moment, by node_id."""
@@ -168,7 +168,7 @@ class MountTables:
                     found[node_id] = dict(table.staged), dict(table.published)
         return found
 
-    def put_back(
+    def restore(
         self, state: MountsState, targets: Targets, size_of: Callable[[str], int] = lambda _: 0
     ) -> None:
         """Let be staged and published what `state` says, and nothing else, on the disk too.

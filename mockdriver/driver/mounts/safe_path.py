@@ -40,7 +40,7 @@ class Place(NamedTuple):
             return None
 
 
-def checked(field: str, path: str) -> str:
+def validate(field: str, path: str) -> str:
     """Return `path` without what means nothing in it (`//`, `/./`, a slash at the end).
 
     Raises InvalidField unless it is absolute, has no `..`, no zero byte and no name that is too
@@ -60,10 +60,10 @@ def checked(field: str, path: str) -> str:
             raise InvalidField(
                 field, f"a path component must be at most {NAME_BYTES} bytes, got {quoted(name)}"
             )
-    return normal(path)
+    return normalize(path)
 
 
-def normal(path: str) -> str:
+def normalize(path: str) -> str:
     """Return an absolute path without what means nothing in it; any other one as it is."""
     return "/" + "/".join(_names(path)) if path.startswith("/") else path
 

@@ -16,7 +16,7 @@ Identity = tuple[int, int]
 """Device and inode number. Identifies a target on file systems without extended attributes."""
 
 
-class Use(NamedTuple):
+class VolumeAccess(NamedTuple):
     """How a volume is used at a path: a serialized VolumeCapability and its relevant fields."""
 
     capability: bytes
@@ -39,7 +39,7 @@ class Target(NamedTuple):
 
     path: str
     volume_id: str
-    use: Use = Use(b"", 0)
+    use: VolumeAccess = VolumeAccess(b"", 0)
     size_bytes: int = 0
     made: Identity | None = None
     """The result of an earlier `publish` at this path."""

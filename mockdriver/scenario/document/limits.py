@@ -2,7 +2,7 @@
 
 import re
 
-from mockdriver.validation.mistakes import InvalidInput
+from mockdriver.validation.errors import InvalidInput
 
 MAX_BYTES = 32 * 1024 * 1024
 MAX_VALUES = 2_000_000

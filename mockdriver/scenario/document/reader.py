@@ -14,8 +14,8 @@ import yaml
 from mockdriver.scenario.document import syntax
 from mockdriver.scenario.document.limits import check_size, check_text
 from mockdriver.scenario.document.tags import NULLS, apply_tag
+from mockdriver.validation.errors import InvalidInput, Path, Position, fatal_error, quoted
 from mockdriver.validation.keys import by_fold, fold
-from mockdriver.validation.mistakes import InvalidInput, Path, Position, quoted, refusal
 from mockdriver.validation.scalars import JSON_LITERAL, Unquoted
 
 _PROSE = ["about"]
@@ -72,13 +72,13 @@ def _written_key(data: object, part: str | int) -> str | int | None:
 
 
 def read_document(text: str, file: str) -> Document:
-    """Read the only non-empty document in `text`. Raises ScenarioMistakes at the first error."""
+    """Read the only non-empty document in `text`. Raises ScenarioErrors at the first error."""
     reader = _Reader(text, file)
     try:
         check_text(text)
         return Document(reader.read())
     except InvalidInput as error:
-        raise refusal(file, str(error), reader.position, tuple(reader.path)) from None
+        raise fatal_error(file, str(error), reader.position, tuple(reader.path)) from None
 
 
 class _Anchor(NamedTuple):

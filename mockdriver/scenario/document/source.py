@@ -5,7 +5,7 @@ from __future__ import annotations
 import codecs
 
 from mockdriver.scenario.document.limits import MAX_BYTES, check_size
-from mockdriver.validation.mistakes import InvalidInput, Position, refusal
+from mockdriver.validation.errors import InvalidInput, Position, fatal_error
 
 STDIN = "-"
 
@@ -17,30 +17,30 @@ _BYTE_ORDER_MARKS = {
 
 
 def read_text(path: str, name: str) -> str:
-    """Return the text at `path`. Raises ScenarioMistakes, which calls the file `name`."""
+    """Return the text at `path`. Raises ScenarioErrors, which calls the file `name`."""
     try:
         with open(0 if path == STDIN else path, "rb", closefd=path != STDIN) as file:
             content = file.read(MAX_BYTES + 1)
     except OSError as error:
-        raise refusal(name, f"cannot read the file: {error.strerror}") from None
+        raise fatal_error(name, f"cannot read the file: {error.strerror}") from None
     except ValueError:
-        raise refusal(name, "cannot read the file: its name contains a NUL byte") from None
+        raise fatal_error(name, "cannot read the file: its name contains a NUL byte") from None
     return decode(content, name)
 
 
 def decode(content: bytes, name: str) -> str:
-    """Decode UTF-8, or the encoding that a byte order mark selects. Raises ScenarioMistakes."""
+    """Decode UTF-8, or the encoding that a byte order mark selects. Raises ScenarioErrors."""
     marked = (codec for codec, marks in _BYTE_ORDER_MARKS.items() if content.startswith(marks))
     encoding = next(marked, "UTF-8")
     try:
         check_size(size=len(content))
         return content.decode(encoding).removeprefix("\ufeff")
     except InvalidInput as error:
-        raise refusal(name, str(error)) from None
+        raise fatal_error(name, str(error)) from None
     except UnicodeDecodeError as error:
         before = content[: error.start].decode(encoding, "replace")
         text = f"byte 0x{content[error.start]:02x} is not valid {encoding}; save the file as UTF-8"
-        raise refusal(name, text, position_at(before, len(before))) from None
+        raise fatal_error(name, text, position_at(before, len(before))) from None
 
 
 def position_at(text: str, index: int) -> Position:

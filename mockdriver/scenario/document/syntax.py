@@ -12,7 +12,7 @@ import yaml
 
 from mockdriver.scenario.document.limits import MAX_VALUES
 from mockdriver.scenario.document.source import position_at
-from mockdriver.validation.mistakes import ScenarioMistakes, printable, refusal
+from mockdriver.validation.errors import ScenarioErrors, fatal_error, printable
 
 _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # some platforms lack libyaml
 
@@ -33,7 +33,7 @@ _JSON_TOKEN = re.compile(r'"(?:[^"\\]++|\\.)*+"|[][{}\n]|[^][{},:\s]+')
 
 
 def parse(text: str, file: str) -> Iterator[Any]:
-    """Yield the events of a YAML stream or JSON object. Raises ScenarioMistakes."""
+    """Yield the events of a YAML stream or JSON object. Raises ScenarioErrors."""
     try:
         yield from _json_events(text, file) if _is_json(text) else yaml.parse(text, _LOADER)
     except (yaml.YAMLError, UnicodeEncodeError) as error:
@@ -56,25 +56,25 @@ def _odd_space(character: str) -> str:
     return f"found a {name} (U+{ord(character):04X}); use a regular space, or quote the value"
 
 
-def _explain(error: Exception, text: str, file: str) -> ScenarioMistakes:
+def _explain(error: Exception, text: str, file: str) -> ScenarioErrors:
     if isinstance(error, yaml.MarkedYAMLError) and (mark := error.problem_mark):
         lines = text.split("\n", mark.line + 1)
         # The parser may notice a problem one line late.
         for number in range(max(mark.line - 1, 0), min(mark.line + 1, len(lines))):
             line = lines[number].partition("#")[0]
             if match := re.search(_ODD_SPACE, line):
-                return refusal(file, _odd_space(match[0]), (number + 1, match.start() + 1))
+                return fatal_error(file, _odd_space(match[0]), (number + 1, match.start() + 1))
             for start, cause in _CAUSES.items():
                 if line.lstrip(" ").startswith(start):
-                    return refusal(file, cause, (number + 1, line.index(start) + 1))
+                    return fatal_error(file, cause, (number + 1, line.index(start) + 1))
         problem = f"invalid YAML: {printable(str(error.problem))}"
         if error.context and re.search("alias|block scalar", error.context):
             problem += '; quote values that start with "*" or ">"'
-        return refusal(file, problem, (mark.line + 1, mark.column + 1))
+        return fatal_error(file, problem, (mark.line + 1, mark.column + 1))
     if match := yaml.reader.Reader.NON_PRINTABLE.search(text):
         problem = f"invalid YAML: the character U+{ord(match[0]):04X} is not allowed"
-        return refusal(file, problem, position_at(text, match.start()))
-    return refusal(file, f"invalid YAML: {printable(str(error))}")
+        return fatal_error(file, problem, position_at(text, match.start()))
+    return fatal_error(file, f"invalid YAML: {printable(str(error))}")
 
 
 def _is_json(text: str) -> bool:
@@ -109,6 +109,8 @@ def _json_events(text: str, file: str) -> Iterator[yaml.Event]:
         elif not lexeme.startswith('"'):
             yield yaml.ScalarEvent(None, None, (True, False), lexeme, mark)
         elif re.search("[\ud800-\udfff]", value := json.loads(lexeme)):
-            raise refusal(file, "the string has an unpaired surrogate", (line + 1, mark.column + 1))
+            raise fatal_error(
+                file, "the string has an unpaired surrogate", (line + 1, mark.column + 1)
+            )
         else:
             yield yaml.ScalarEvent(None, None, (False, True), value, mark)

@@ -7,9 +7,9 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any
 
-from mockdriver.validation.kinds import Int64, UtcTime
-from mockdriver.validation.mistakes import InvalidInput, quoted, shown
-from mockdriver.validation.models import checked
+from mockdriver.validation.errors import InvalidInput, describe_value, quoted
+from mockdriver.validation.field_types import Int64, UtcTime
+from mockdriver.validation.models import validate
 
 NULLS = frozenset({"", "~", "null", "Null", "NULL"})
 
@@ -26,11 +26,11 @@ def apply_tag(tag: str, value: Any) -> Any:
             return convert(value) if convert else value
     except ValueError:
         pass
-    raise InvalidInput((), f"{shown(value)} is not a valid {name}")
+    raise InvalidInput((), f"{describe_value(value)} is not a valid {name}")
 
 
 def _text_of(type_: object, text: str) -> str:
-    checked(type_, text)
+    validate(type_, text)
     return text
 
 
@@ -44,7 +44,7 @@ def _binary(text: str) -> str:
 
 
 def _ordered_map(pairs: list[Any]) -> dict[str, Any]:
-    entries = [entry for pair in checked(list[dict[str, Any]], pairs) for entry in pair.items()]
+    entries = [entry for pair in validate(list[dict[str, Any]], pairs) for entry in pair.items()]
     if len(mapping := dict(entries)) != len(entries):
         raise ValueError("duplicate key")
     return mapping

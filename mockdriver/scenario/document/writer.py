@@ -14,7 +14,7 @@ import yaml
 
 from mockdriver.scenario.document.limits import check_size
 from mockdriver.scenario.document.syntax import lookalike_problem
-from mockdriver.validation.mistakes import printable
+from mockdriver.validation.errors import printable
 
 _DUMPER = getattr(yaml, "CSafeDumper", yaml.SafeDumper)  # some platforms lack libyaml
 _RESOLVER: Any = yaml.resolver.Resolver()

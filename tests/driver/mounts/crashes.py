@@ -17,7 +17,7 @@ from types import FrameType
 
 from mockdriver.driver.mounts import loop_devices
 from mockdriver.driver.mounts.bind_targets import BindTargets
-from mockdriver.driver.mounts.targets import Target, Use
+from mockdriver.driver.mounts.targets import Target, VolumeAccess
 from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
 from tests.driver.mounts.bound_node import own_mounts, wanted
 
@@ -57,7 +57,7 @@ def main(folder: Path, kind: str) -> None:
     volumes, target = folder / "volumes", folder / "pods" / "target"
     target.parent.mkdir()
     capability = wanted(kind, group="77")
-    use = Use(capability.SerializeToString(), 1, mount_group="77", block=kind == "block")
+    use = VolumeAccess(capability.SerializeToString(), 1, mount_group="77", block=kind == "block")
     file = target if kind == "block" else target / "file"
 
     def cycle() -> None:

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from mockdriver.co.calling import Answer
+from mockdriver.co.calling import CallResult
 from mockdriver.driver.mounts import loop_devices, mount_api
 from tests.driver.mounts.bound_node import BoundNode, read, wanted, write
 from tests.driver.mounts.watched_tree import canaries, state_of
-from tests.driver.small_driver import GIB, Mode, of
+from tests.driver.small_driver import GIB, Mode, assert_ok
 from tests.waiting import wait_until
 
 pytestmark = pytest.mark.mounts
@@ -27,14 +27,14 @@ def use(
 ) -> Path:
     """Stage and publish `vol-1`, and return a path to write to."""
     capability = wanted(kind, *mount_flags, group=group)
-    of(node.stage(wanted=capability))
-    of(node.publish(wanted=capability, readonly=readonly))
+    assert_ok(node.stage(wanted=capability))
+    assert_ok(node.publish(wanted=capability, readonly=readonly))
     return node.target if kind == "block" else node.target / "file"
 
 
 def put_away(node: BoundNode) -> None:
-    of(node.unpublish())
-    of(node.unstage())
+    assert_ok(node.unpublish())
+    assert_ok(node.unstage())
 
 
 # ------------------------------------------------------------------------------------- what is kept
@@ -54,9 +54,9 @@ def test_what_one_pod_writes_is_there_for_the_next(kind: str, node: BoundNode) -
 def test_it_is_gone_after_delete_volume(kind: str, node: BoundNode) -> None:
     write(use(node, kind), "hello")
     put_away(node)
-    of(node.driver.unpublish("vol-1"))
+    assert_ok(node.driver.unpublish("vol-1"))
     assert list(node.folder.glob("volumes/*")) != []
-    of(node.driver.delete("vol-1"))
+    assert_ok(node.driver.delete("vol-1"))
     assert [path.name for path in (node.folder / "volumes").iterdir()] == [".mockdriver"]
 
 
@@ -65,12 +65,12 @@ def test_two_targets_see_the_same(kind: str, node: BoundNode) -> None:
     capability = wanted(kind, mode=Mode.MULTI_NODE_MULTI_WRITER)
     volume, there = node.attach("vol-3", "i-1", "i-2", max_attachments=2), node.pods / "there"
     for target, at in ((node.target, "i-1"), (node.pods / "here", "i-1"), (there, "i-2")):
-        of(node.stage(volume, wanted=capability, node=at))
-        of(node.publish(volume, target, wanted=capability, node=at))
+        assert_ok(node.stage(volume, wanted=capability, node=at))
+        assert_ok(node.publish(volume, target, wanted=capability, node=at))
     inner = "" if kind == "block" else "file"
     write(node.target / inner, "hello")
     assert read(there / inner) == "hello"
-    of(node.unpublish(volume))
+    assert_ok(node.unpublish(volume))
     assert read(there / inner) == read(node.pods / "here" / inner) == "hello"
 
 
@@ -102,7 +102,7 @@ def test_a_block_volume_is_a_device_of_the_disk_s_size_and_is_freed(node: BoundN
     image = node.contents.image("vol-1")
     assert image is not None
     assert len(loop_devices.numbers(image)) == 1
-    of(node.unpublish())
+    assert_ok(node.unpublish())
     # Somebody else may look at the device this moment.
     wait_until(lambda: loop_devices.numbers(image) == [], "the device is free")
 
@@ -213,8 +213,8 @@ def test_the_group_reaches_all_that_is_there(kind: str, node: BoundNode, tmp_pat
 # -------------------------------------------------------------------------------------------- sizes
 
 
-def amounts(answer: Answer) -> list[tuple[int, int, int]]:
-    return [(item.total, item.used, item.available) for item in of(answer).usage]
+def amounts(answer: CallResult) -> list[tuple[int, int, int]]:
+    return [(item.total, item.used, item.available) for item in assert_ok(answer).usage]
 
 
 def test_sizes_of_a_file_system_are_its_own(node: BoundNode) -> None:
@@ -238,7 +238,7 @@ def test_sizes_of_a_folder_are_the_disk_s_and_what_is_used(node: BoundNode) -> N
 
 def test_what_others_have_mounted_stays(node: BoundNode) -> None:
     use(node, "folder")
-    of(node.unpublish())
+    assert_ok(node.unpublish())
     node.target.mkdir()
     subprocess.run(["mount", "--bind", node.staging, node.target], check=True)
     assert node.publish().code == "FAILED_PRECONDITION"
@@ -256,7 +256,7 @@ def test_what_others_have_mounted_over_a_target_stays(node: BoundNode) -> None:
     )
     assert node.mounts() == ["pods/target", "pods/target"]
     subprocess.run(["umount", node.target], check=True)
-    of(node.unpublish())
+    assert_ok(node.unpublish())
     assert node.mounts() == []
 
 
@@ -267,12 +267,12 @@ def test_a_target_in_use_stays_until_it_is_not(node: BoundNode) -> None:
         assert answer.message == (
             f"target_path: '{node.target}' cannot be used: Device or resource busy"
         )
-    of(node.unpublish())
+    assert_ok(node.unpublish())
 
 
 def test_no_link_is_followed(node: BoundNode) -> None:
     birds = canaries(node.folder)
-    of(node.stage())
+    assert_ok(node.stage())
     before = state_of(birds)
     for target in (birds / "to-the-full", birds / "to-the-full" / "target"):
         assert node.publish(path=target).code == "INVALID_ARGUMENT"
@@ -285,7 +285,7 @@ def test_a_link_that_takes_a_parent_s_place_leads_nowhere(
 ) -> None:
     birds, moved = canaries(node.folder), node.folder / "moved"
     (birds / "target").mkdir()
-    of(node.stage())
+    assert_ok(node.stage())
     real = mount_api.attach
 
     def swapping(made: int, place: int) -> None:
@@ -294,5 +294,5 @@ def test_a_link_that_takes_a_parent_s_place_leads_nowhere(
         real(made, place)
 
     monkeypatch.setattr(mount_api, "attach", swapping)
-    of(node.publish())
+    assert_ok(node.publish())
     assert node.mounts() == ["moved/target"]

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 
 from mockdriver.cloud import Disk
-from mockdriver.driver.mounts.targets import Target, Use
+from mockdriver.driver.mounts.targets import Target, VolumeAccess
 from tests.cloud.small_region import ZONE
 from tests.driver.mounts.bound_node import BoundNode, own_mounts, read, wanted, write
-from tests.driver.small_driver import GIB, of
+from tests.driver.small_driver import GIB, assert_ok
 
 pytestmark = pytest.mark.mounts
 
@@ -23,14 +23,14 @@ every_kind = pytest.mark.parametrize("kind", ["folder", "ext4", "xfs", "block"])
 def use(node: BoundNode, kind: str, volume: str = "vol-1") -> Path:
     """Stage and publish a volume, and return a path to write to."""
     target = node.pods / volume
-    of(node.stage(volume, wanted=wanted(kind)))
-    of(node.publish(volume, target, wanted=wanted(kind)))
+    assert_ok(node.stage(volume, wanted=wanted(kind)))
+    assert_ok(node.publish(volume, target, wanted=wanted(kind)))
     return target if kind == "block" else target / "file"
 
 
 def put_away(node: BoundNode, volume: str = "vol-1") -> None:
-    of(node.unpublish(volume, node.pods / volume))
-    of(node.unstage(volume))
+    assert_ok(node.unpublish(volume, node.pods / volume))
+    assert_ok(node.unstage(volume))
 
 
 # ------------------------------------------------------------------------------------------ copies
@@ -152,7 +152,7 @@ def test_a_volume_grows_while_it_is_used(kind: str, node: BoundNode) -> None:
 def test_a_volume_grows_while_it_is_staged(kind: str, node: BoundNode) -> None:
     write(use(node, kind), "hello")
     put_away(node)
-    of(node.stage(wanted=wanted(kind)))
+    assert_ok(node.stage(wanted=wanted(kind)))
     node.targets.grow(Target(str(node.staging), "vol-1", size_bytes=5 * 2**30))
     file = use(node, kind)
     if kind != "folder":
@@ -209,7 +209,7 @@ def test_a_disk_that_goes_while_it_is_mounted_leaves_nothing(kind: str, node: Bo
         node.contents.remove("vol-1")
         node.contents.remove("vol-1")
         assert node.mounts() == []
-    of(node.unpublish("vol-1", node.pods / "vol-1"))
+    assert_ok(node.unpublish("vol-1", node.pods / "vol-1"))
     assert list(node.pods.iterdir()) == []
 
 
@@ -225,7 +225,7 @@ def test_only_what_the_cloud_knows_is_kept(node: BoundNode) -> None:
 @pytest.mark.parametrize("id", ["..", ".", ".mockdriver", "a/b", "\u0434" * 64, "%2E", "x" * 255])
 def test_any_id_has_a_folder_of_its_own(id: str, node: BoundNode) -> None:
     before = sorted(node.folder.iterdir())
-    use = Use(b"", 0)
+    use = VolumeAccess(b"", 0)
     node.attach(id)
     for volume in (id, "vol-2"):
         node.targets.publish(Target(str(node.pods / "x"), volume, use))

@@ -10,7 +10,7 @@ from mockdriver.testing import ControlError, start
 from tests.driver.mounts.bound_node import BoundNode, own_mounts, read, wanted, write
 from tests.driver.mounts.test_contents import use
 from tests.driver.mounts.test_snapshots import ask, restored, snapshot
-from tests.driver.small_driver import GIB, of
+from tests.driver.small_driver import GIB, assert_ok
 
 pytestmark = pytest.mark.mounts
 
@@ -77,7 +77,7 @@ def test_group_snapshot_is_retried_after_a_write(node, kind, monkeypatch):
     write_after_each_copy(node, kind, monkeypatch, times=1)
     first, second = (
         read(restored(node, kind, snapshot={"snapshot_id": member.snapshot_id}))
-        for member in of(snapshot_group(node)).group_snapshot.snapshots
+        for member in assert_ok(snapshot_group(node)).group_snapshot.snapshots
     )
     assert first == second == "n=000"
 

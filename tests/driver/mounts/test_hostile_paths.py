@@ -11,7 +11,7 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from tests.driver.mounts.watched_tree import canaries, state_of
-from tests.driver.small_driver import of
+from tests.driver.small_driver import assert_ok
 from tests.driver.small_node import BLOCK, SmallNode
 
 ALLOWED = {
@@ -45,8 +45,8 @@ PATHS = st.builds(
 def watched(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SmallNode]:
     """Return a node in a watched folder, with `vol-1` staged and `vol-block` staged for block."""
     node = SmallNode(tmp_path_factory.mktemp("watched"))
-    of(node.stage())
-    of(node.stage(node.attach("vol-block"), wanted=BLOCK))
+    assert_ok(node.stage())
+    assert_ok(node.stage(node.attach("vol-block"), wanted=BLOCK))
     canaries(node.folder)
     yield node
     assert node.driver.keys_in_flight() == 0
@@ -120,7 +120,7 @@ def test_no_other_call_changes_anything(template: str, watched: SmallNode) -> No
     ):
         assert answer.code in ALLOWED
     assert state_of(watched.folder) == before
-    of(watched.stage())
+    assert_ok(watched.stage())
 
 
 @pytest.mark.parametrize(

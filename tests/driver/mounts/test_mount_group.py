@@ -12,7 +12,7 @@ import pytest
 
 from csi_spec import csi_pb2
 from mockdriver.driver.capabilities import VOLUME_MOUNT_GROUP
-from tests.driver.small_driver import AccessMode, Mode, of
+from tests.driver.small_driver import AccessMode, Mode, assert_ok
 from tests.driver.small_node import SmallNode
 
 GROUP = 54_321 if os.geteuid() == 0 else max(os.getgroups())
@@ -42,18 +42,18 @@ def for_group(
 
 def published(node: SmallNode, group: str | int, **fields: Any) -> os.stat_result:
     """Publish a volume for a group and look at the target."""
-    of(node.stage(wanted=for_group(group)))
-    of(node.publish(wanted=for_group(group), **fields))
+    assert_ok(node.stage(wanted=for_group(group)))
+    assert_ok(node.publish(wanted=for_group(group), **fields))
     return node.target.stat()
 
 
 def modes_of(node: SmallNode) -> tuple[int, int]:
     """Return the permissions and the group that a target has without any volume_mount_group."""
-    of(node.stage())
-    of(node.publish())
+    assert_ok(node.stage())
+    assert_ok(node.publish())
     found = node.target.stat()
-    of(node.unpublish())
-    of(node.unstage())
+    assert_ok(node.unpublish())
+    assert_ok(node.unstage())
     return stat.S_IMODE(found.st_mode), found.st_gid
 
 
@@ -74,7 +74,7 @@ def test_what_a_workload_makes_belongs_to_the_group(node: SmallNode) -> None:
     (node.target / "folder" / "file").touch()
 
     assert (node.target / "folder" / "file").stat().st_gid == GROUP
-    of(node.unpublish())
+    assert_ok(node.unpublish())
     assert not node.target.exists()
 
 

@@ -8,11 +8,11 @@ import pytest
 
 from mockdriver.driver.mounts.directory_targets import DirectoryTargets
 from mockdriver.driver.mounts.mount_table import MountTables, Published
-from mockdriver.driver.mounts.targets import Target, Use
+from mockdriver.driver.mounts.targets import Target, VolumeAccess
 from mockdriver.runtime import VirtualRuntime
 
-FOLDER = Use(b"", 1)
-FILE = Use(b"block", 1, block=True)
+FOLDER = VolumeAccess(b"", 1)
+FILE = VolumeAccess(b"block", 1, block=True)
 
 
 class Node:
@@ -23,7 +23,7 @@ class Node:
         self.tables = MountTables(VirtualRuntime())
         self.targets = DirectoryTargets()
 
-    def mount(self, name: str, volume_id: str = "vol", use: Use = FOLDER) -> Path:
+    def mount(self, name: str, volume_id: str = "vol", use: VolumeAccess = FOLDER) -> Path:
         path = self.folder / name
         made = self.targets.publish(Target(str(path), volume_id, use))
         self.tables.of_node("i-1").published[str(path)] = Published(volume_id, use, made)
@@ -49,7 +49,7 @@ def test_what_was_mounted_since_is_gone_from_table_and_disk(node: Node) -> None:
     state = node.tables.state()
     paths = [node.mount("a"), node.mount("b", use=FILE)]
     (paths[0] / "data").write_text("x")
-    node.tables.put_back(state, node.targets)
+    node.tables.restore(state, node.targets)
     assert node.published() == {}
     assert not any(path.exists() for path in paths)
     assert node.tables.of_node("i-1").targets_of("vol") == []
@@ -60,7 +60,7 @@ def test_what_was_unmounted_since_is_there_again(node: Node) -> None:
     state = node.tables.state()
     node.unmount("a")
     node.unmount("b")
-    node.tables.put_back(state, node.targets)
+    node.tables.restore(state, node.targets)
     assert node.published() == {"a": "vol", "b": "vol"}
     assert (folder.is_dir(), file.is_file()) == (True, True)
     node.unmount("a")
@@ -72,7 +72,7 @@ def test_what_cannot_be_mounted_again_is_forgotten(node: Node) -> None:
     state = node.tables.state()
     node.unmount("a")
     (node.folder / "a").write_text("somebody else's")
-    node.tables.put_back(state, node.targets)
+    node.tables.restore(state, node.targets)
     assert node.published() == {}
     assert (node.folder / "a").read_text() == "somebody else's"
 

@@ -8,10 +8,10 @@ import subprocess
 import pytest
 
 from mockdriver.driver.mounts.safe_path import closing
-from mockdriver.driver.mounts.targets import Target, Use
+from mockdriver.driver.mounts.targets import Target, VolumeAccess
 from tests.driver.mounts.bound_node import BoundNode, own_mounts, read, wanted, write
 from tests.driver.mounts.test_bound_files import put_away, use
-from tests.driver.small_driver import Mode, of
+from tests.driver.small_driver import Mode, assert_ok
 from tests.driver.test_inline_volumes import publish_inline
 
 pytestmark = pytest.mark.mounts
@@ -24,31 +24,31 @@ READ_ONLY = "Read-only file system|Operation not permitted"
 @pytest.mark.parametrize("mode", [Mode.SINGLE_NODE_READER_ONLY, Mode.MULTI_NODE_READER_ONLY])
 def test_reader_modes_reject_writes(node, kind, mode):
     volume, capability = node.attach_shared(), wanted(kind, "rw", mode=mode)
-    of(node.stage(volume, wanted=capability))
-    of(node.publish(volume, wanted=capability))
+    assert_ok(node.stage(volume, wanted=capability))
+    assert_ok(node.publish(volume, wanted=capability))
     with pytest.raises(OSError, match=READ_ONLY):
         write(node.target if kind == "block" else node.target / "file", "hello")
 
 
 def test_readonly_attachment_rejects_writes(node):
-    of(node.driver.publish("vol-1", readonly=True))
+    assert_ok(node.driver.publish("vol-1", readonly=True))
     with pytest.raises(OSError, match=READ_ONLY):
         write(use(node, "folder"), "hello")
 
 
 def test_readonly_device_sees_new_data_with_direct_io_or_at_a_new_target(node):
     capability, reader = wanted("block", mode=Mode.SINGLE_NODE_MULTI_WRITER), node.pods / "reader"
-    of(node.stage(wanted=capability))
-    of(node.publish(wanted=capability))
+    assert_ok(node.stage(wanted=capability))
+    assert_ok(node.publish(wanted=capability))
     write(node.target, "older")
-    of(node.publish(path=reader, wanted=capability, readonly=True))
+    assert_ok(node.publish(path=reader, wanted=capability, readonly=True))
     assert read(reader) == "older"
     with closing(os.open(node.target, os.O_WRONLY | os.O_SYNC)) as device:
         os.write(device, b"newer")
     with closing(os.open(reader, os.O_DIRECT)) as device, mmap.mmap(-1, 4096) as aligned:
         os.readv(device, [aligned])
         assert aligned[:5] == b"newer"
-    of(node.publish(path=node.pods / "late", wanted=capability, readonly=True))
+    assert_ok(node.publish(path=node.pods / "late", wanted=capability, readonly=True))
     assert read(node.pods / "late") == "newer"
 
 
@@ -86,7 +86,7 @@ def test_rejected_stage_does_not_format_the_volume(node):
 
 def test_rejected_publish_changes_no_data(node):
     use(node, "folder")
-    of(node.unpublish())
+    assert_ok(node.unpublish())
     node.target.write_text("occupied")
     assert node.publish(wanted=wanted("folder", group="77")).code == "FAILED_PRECONDITION"
     assert publish_inline(node).code == "FAILED_PRECONDITION"
@@ -98,13 +98,13 @@ def test_rejected_publish_changes_no_data(node):
 def test_inline_data_survives_a_restart_and_is_deleted_by_unpublish(tmp_path, kind):
     with own_mounts():
         node = BoundNode(tmp_path)
-        of(publish_inline(node, wanted=wanted(kind)))
+        assert_ok(publish_inline(node, wanted=wanted(kind)))
         write(node.target / "file", "hello")
         node = node.restarted()
         node.contents.keep_only(())
         assert read(node.target / "file") == "hello"
         assert node.stats("csi-abc").ok
-        of(node.unpublish("csi-abc"))
+        assert_ok(node.unpublish("csi-abc"))
         assert node.mounts() == list(tmp_path.glob("volumes/csi-*")) == []
         node.end()
 
@@ -113,7 +113,7 @@ def test_inline_data_survives_a_restart_and_is_deleted_by_unpublish(tmp_path, ki
 @pytest.mark.parametrize("size", [1, 2**30 + 1, 10**10])
 def test_any_size_can_be_mounted_below_a_symlink(node, kind, size):
     (node.folder / "link").symlink_to(node.pods)
-    how = Use(wanted(kind).SerializeToString(), 1, block=kind == "block")
+    how = VolumeAccess(wanted(kind).SerializeToString(), 1, block=kind == "block")
     target = Target(f"{node.folder}/link/target", "v", how, size, follow_symlinks=True)
     node.targets.publish(target)
     node.targets.grow(target)

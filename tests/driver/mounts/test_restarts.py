@@ -14,7 +14,7 @@ from mockdriver.driver.mounts import loop_devices
 from mockdriver.driver.mounts.volume_mounts import CannotMount
 from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
 from tests.driver.mounts.bound_node import BoundNode, own_mounts, read, wanted, write
-from tests.driver.small_driver import of
+from tests.driver.small_driver import assert_ok
 from tests.packaging.tree import ROOT
 
 pytestmark = pytest.mark.mounts
@@ -44,26 +44,26 @@ def test_a_driver_can_be_killed_between_any_two_steps(kind: str, tmp_path: Path)
 def test_a_new_driver_finds_what_is_published(kind: str, tmp_path: Path) -> None:
     node = BoundNode(tmp_path)
     capability = wanted(kind)
-    of(node.stage(wanted=capability))
-    of(node.publish(wanted=capability))
+    assert_ok(node.stage(wanted=capability))
+    assert_ok(node.publish(wanted=capability))
     file = node.target if kind == "block" else node.target / "file"
     write(file, "hello")
     node = node.restarted()
     assert read(file) == "hello"
-    assert of(node.stats()).usage[0].total > 0
-    of(node.stage(wanted=capability))
-    of(node.publish(wanted=capability))
+    assert assert_ok(node.stats()).usage[0].total > 0
+    assert_ok(node.stage(wanted=capability))
+    assert_ok(node.publish(wanted=capability))
     assert node.mounts() == ["pods/target"]
     node = node.restarted()
-    of(node.unpublish())
+    assert_ok(node.unpublish())
     assert (node.mounts(), node.target.exists()) == ([], False)
     node.end()
 
 
 def test_a_device_that_is_somebody_else_s_by_now_is_shown_no_more(tmp_path: Path) -> None:
     node = BoundNode(tmp_path)
-    of(node.stage(wanted=wanted("block")))
-    of(node.publish(wanted=wanted("block")))
+    assert_ok(node.stage(wanted=wanted("block")))
+    assert_ok(node.publish(wanted=wanted("block")))
     image = node.contents.image("vol-1")
     assert image is not None
     (number,) = loop_devices.numbers(image)
@@ -75,8 +75,8 @@ def test_a_device_that_is_somebody_else_s_by_now_is_shown_no_more(tmp_path: Path
     try:
         node = BoundNode(tmp_path, node.driver.region)
         assert node.mounts() == []
-        of(node.stage(wanted=wanted("block")))
-        of(node.publish(wanted=wanted("block")))
+        assert_ok(node.stage(wanted=wanted("block")))
+        assert_ok(node.publish(wanted=wanted("block")))
         assert read(node.target) == "\0" * 5
         node.end()
     finally:

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from mockdriver.driver.errors import InvalidField, PathInTheWay
-from mockdriver.driver.mounts.safe_path import checked, normal, opened
+from mockdriver.driver.mounts.safe_path import normalize, opened, validate
 
 MISSING = (
     "the directory '{}/no-such' does not exist; create it, or set "
@@ -52,13 +52,13 @@ def looked_at(path: Path | str) -> os.stat_result | None:
 )
 def test_a_path_that_cannot_be_meant_is_refused(path: str, problem: str) -> None:
     with pytest.raises(InvalidField) as refused:
-        checked(FIELD, path)
+        validate(FIELD, path)
     assert str(refused.value).startswith(f"{FIELD}: {problem}")
 
 
 @pytest.mark.parametrize("path", ["/a/b", "//a/b", "/a//b", "/a/b/", "/./a/./b/.", "/a/b//./"])
 def test_what_means_nothing_is_left_out(path: str) -> None:
-    assert checked(FIELD, path) == normal(path) == "/a/b"
+    assert validate(FIELD, path) == normalize(path) == "/a/b"
 
 
 # ------------------------------------------------------------------------------------- the walk

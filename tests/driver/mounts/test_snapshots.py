@@ -12,13 +12,13 @@ import pytest
 from mockdriver.driver.mounts.blocks import BLOCK_BYTES
 from tests.driver.mounts.bound_node import BoundNode, read, wanted, write
 from tests.driver.mounts.test_contents import every_kind, use
-from tests.driver.small_driver import GIB, of
+from tests.driver.small_driver import GIB, assert_ok
 
 pytestmark = pytest.mark.mounts
 
 
 def ask(node: BoundNode, rpc: str, **fields: Any) -> Any:
-    return of(node.driver.ask(rpc, **fields))
+    return assert_ok(node.driver.ask(rpc, **fields))
 
 
 def snapshot(node: BoundNode, name: str, volume: str = "vol-1") -> str:
@@ -31,8 +31,8 @@ def restored(node: BoundNode, kind: str, **source: Any) -> Path:
     made = node.driver.create(
         f"of-{source}", volume_capabilities=[wanted(kind)], volume_content_source=source
     )
-    volume = str(of(made).volume.volume_id)
-    of(node.driver.publish(volume))
+    volume = str(assert_ok(made).volume.volume_id)
+    assert_ok(node.driver.publish(volume))
     return use(node, kind, volume)
 
 

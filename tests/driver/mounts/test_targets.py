@@ -13,10 +13,10 @@ import pytest
 from csi_spec import csi_pb2
 from mockdriver.driver.mounts import directory_targets
 from mockdriver.driver.mounts.directory_targets import DirectoryTargets
-from mockdriver.driver.mounts.targets import Target, Use
+from mockdriver.driver.mounts.targets import Target, VolumeAccess
 from tests.driver.mounts import marks
 from tests.driver.mounts.watched_tree import canaries, state_of
-from tests.driver.small_driver import capability, of
+from tests.driver.small_driver import assert_ok, capability
 from tests.driver.small_node import BLOCK, SmallNode
 
 MOUNT = capability()
@@ -34,7 +34,7 @@ def node(
     else:
         marks.remove_functions(monkeypatch)
     node = SmallNode(tmp_path)
-    of(node.stage())
+    assert_ok(node.stage())
     return node
 
 
@@ -43,7 +43,7 @@ def marked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SmallNode:
     """Return a node with `vol-1` staged, on a file system with attributes."""
     marks.provide(monkeypatch, tmp_path)
     node = SmallNode(tmp_path)
-    of(node.stage())
+    assert_ok(node.stage())
     return node
 
 
@@ -52,8 +52,8 @@ def mode_of(path: Path) -> int:
 
 
 def staged_for_block(node: SmallNode) -> SmallNode:
-    of(node.unstage())
-    of(node.stage(wanted=BLOCK))
+    assert_ok(node.unstage())
+    assert_ok(node.stage(wanted=BLOCK))
     return node
 
 
@@ -62,20 +62,20 @@ def staged_for_block(node: SmallNode) -> SmallNode:
 
 def test_publish_makes_a_folder_and_unpublish_removes_it(node: SmallNode) -> None:
     before = state_of(node.folder)
-    of(node.publish())
+    assert_ok(node.publish())
     assert node.target.is_dir()
     assert list(node.target.iterdir()) == []
-    of(node.unpublish())
+    assert_ok(node.unpublish())
     assert state_of(node.folder) == before
 
 
 def test_for_block_access_it_is_an_empty_file(node: SmallNode) -> None:
     staged_for_block(node)
     before = state_of(node.folder)
-    of(node.publish(wanted=BLOCK))
+    assert_ok(node.publish(wanted=BLOCK))
     assert stat.S_ISREG(node.target.lstat().st_mode)
     assert node.target.read_bytes() == b""
-    of(node.unpublish())
+    assert_ok(node.unpublish())
     assert state_of(node.folder) == before
 
 
@@ -83,20 +83,20 @@ def test_for_block_access_it_is_an_empty_file(node: SmallNode) -> None:
 def test_a_readonly_target_cannot_be_written_to(
     wanted: csi_pb2.VolumeCapability, node: SmallNode
 ) -> None:
-    of(node.unstage())
-    of(node.stage(wanted=wanted))
-    of(node.publish(wanted=wanted, readonly=True))
+    assert_ok(node.unstage())
+    assert_ok(node.stage(wanted=wanted))
+    assert_ok(node.publish(wanted=wanted, readonly=True))
     assert mode_of(node.target) & 0o222 == 0
-    of(node.unpublish())
-    of(node.publish(wanted=wanted))
+    assert_ok(node.unpublish())
+    assert_ok(node.publish(wanted=wanted))
     assert mode_of(node.target) & 0o200
-    of(node.unpublish())
+    assert_ok(node.unpublish())
     assert not node.target.exists()
 
 
 def test_a_kubelet_gets_no_file_for_a_device_but_a_reason(tmp_path: Path) -> None:
     node = SmallNode(tmp_path, targets=DirectoryTargets(for_kubelet=True))
-    of(node.stage(wanted=BLOCK))
+    assert_ok(node.stage(wanted=BLOCK))
     answer = node.publish(wanted=BLOCK)
     assert answer.code == "INVALID_ARGUMENT"
     assert answer.message == (
@@ -143,8 +143,8 @@ def test_nothing_else_gives_way_to_a_folder(
 def test_a_link_at_the_target_is_refused_and_left(
     wanted: csi_pb2.VolumeCapability, to: str, node: SmallNode
 ) -> None:
-    of(node.unstage())
-    of(node.stage(wanted=wanted))
+    assert_ok(node.unstage())
+    assert_ok(node.stage(wanted=wanted))
     canaries(node.folder)
     node.target.symlink_to(node.folder / to)
     before = state_of(node.folder)
@@ -213,7 +213,7 @@ def test_a_staging_path_must_be_a_folder(
 
 
 def test_what_took_the_place_of_a_target_is_left(node: SmallNode) -> None:
-    of(node.publish())
+    assert_ok(node.publish())
     node.target.rename(node.pods / "moved")
     full_folder(node.target)
     before = state_of(node.folder)
@@ -226,9 +226,9 @@ def test_what_took_the_place_of_a_target_is_left(node: SmallNode) -> None:
 
 def test_a_new_driver_removes_what_the_old_one_made(marked: SmallNode) -> None:
     before = state_of(marked.folder)
-    of(marked.publish())
+    assert_ok(marked.publish())
     (marked.target / "data").touch()
-    of(marked.restarted().unpublish())
+    assert_ok(marked.restarted().unpublish())
     assert state_of(marked.folder) == before
 
 
@@ -250,7 +250,7 @@ def test_the_mark_decides_and_not_the_inode_that_may_be_given_twice(
 ) -> None:
     marks.provide(monkeypatch, tmp_path)
     path = tmp_path / "target"
-    assert DirectoryTargets().publish(Target(str(path), "vol-1", Use(b"", 1))) is None
+    assert DirectoryTargets().publish(Target(str(path), "vol-1", VolumeAccess(b"", 1))) is None
     made = (path.stat().st_dev, path.stat().st_ino)
     assert not DirectoryTargets().unpublish(Target(str(path), "vol-2", made=made))
     assert path.is_dir()
@@ -276,7 +276,7 @@ def test_a_parent_that_becomes_a_link_between_look_and_use_leads_nowhere(
         real(path, *arguments, **options)
 
     monkeypatch.setattr(os, "mkdir", swapping)
-    of(marked.publish())
+    assert_ok(marked.publish())
     assert (moved / "target").is_dir()
     assert state_of(birds) == before
 
@@ -289,7 +289,7 @@ def test_a_parent_that_becomes_a_link_before_the_removal_leads_nowhere(
     (birds / "target").mkdir()
     (birds / "target" / "bird").touch()
     before = state_of(birds)
-    of(marked.publish())
+    assert_ok(marked.publish())
     real = getattr(directory_targets, function)
 
     def swapping(*arguments: Any, **options: Any) -> Any:
@@ -298,6 +298,6 @@ def test_a_parent_that_becomes_a_link_before_the_removal_leads_nowhere(
         return real(*arguments, **options)
 
     monkeypatch.setattr(directory_targets, function, swapping)
-    of(marked.unpublish())
+    assert_ok(marked.unpublish())
     assert not (moved / "target").exists()
     assert state_of(birds) == before

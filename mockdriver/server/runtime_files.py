@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from mockdriver.cloud.errors import quoted
-from mockdriver.endpoint import EndpointMistake
+from mockdriver.endpoint import EndpointError
 
 MAX_FORMER_BYTES = 1024 * 1024
 """A ready file has less than this, so what is larger is somebody else's."""
@@ -61,7 +61,7 @@ class AnnouncedFile:
         self._file: OwnFile | None = None
 
     def open(self) -> None:
-        """Write the file so that readers find all of it or none; raises EndpointMistake."""
+        """Write the file so that readers find all of it or none; raises EndpointError."""
         draft = self._path.with_name(f".{self._path.name}.{os.getpid()}")
         try:
             # Made anew, so that no link that somebody has put there is followed.
@@ -72,7 +72,7 @@ class AnnouncedFile:
         except OSError as error:
             with contextlib.suppress(OSError):
                 draft.unlink()
-            raise EndpointMistake(f"{self._name} cannot be written: {error.strerror}") from None
+            raise EndpointError(f"{self._name} cannot be written: {error.strerror}") from None
         self._file = OwnFile(self._path)
 
     def close(self) -> None:
@@ -95,13 +95,13 @@ class ReadyFile(AnnouncedFile):
     """What an earlier server has left there is removed at once: who waits must not read it."""
 
     def __init__(self, path: Path, contents: Mapping[str, Any]) -> None:
-        """Make way for the file; raises EndpointMistake."""
+        """Make way for the file; raises EndpointError."""
         # An absolute path: whoever removes it later may be in another folder.
         path = Path(os.path.abspath(path))  # noqa: PTH100 - Path.absolute() keeps `..`
         super().__init__(path, contents, f"--ready-file {quoted(str(path))}:")
         problem = _make_way(path)
         if problem is not None:
-            raise EndpointMistake(f"{self._name} {problem}")
+            raise EndpointError(f"{self._name} {problem}")
 
 
 def _make_way(path: Path) -> str | None:

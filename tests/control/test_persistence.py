@@ -13,25 +13,25 @@ from typing import Any
 
 import pytest
 
-from mockdriver.cloud import Caller
+from mockdriver.cloud import CallContext
 from mockdriver.cloud.errors import ChangeNotKept
 from mockdriver.driver.mounts.mount_table import Published
-from mockdriver.driver.mounts.targets import Use
+from mockdriver.driver.mounts.targets import VolumeAccess
 from mockdriver.runtime import VirtualRuntime
-from mockdriver.state.kept_state import KeptState
-from mockdriver.state.state_file import FORMAT, StateFileMistake
-from tests.control.small_world import SCENARIO, SmallWorld
+from mockdriver.state.persistence import StatePersister
+from mockdriver.state.state_file import FORMAT, StateFileError
+from tests.control.small_server import SCENARIO, SmallServer
 
-USE = Use(b"\xff\x00", 1, mount_group="7")
+USE = VolumeAccess(b"\xff\x00", 1, mount_group="7")
 
 
-class KeptWorld(SmallWorld):
+class PersistedServer(SmallServer):
     """A mock with a state; `crash` leaves what a killed process would leave."""
 
     def __init__(self, path: Path, scenario: str = SCENARIO, *, start_over: bool = False) -> None:
         super().__init__(scenario, VirtualRuntime())
         self.path = path
-        self.state = KeptState(path, self.server.world, start_over=start_over)
+        self.state = StatePersister(path, self.server.world, start_over=start_over)
         self.state.open()
         self.state.follow()
         self._crashes = count(1)
@@ -71,41 +71,41 @@ STEPS: list[tuple[str, dict[str, Any]]] = [
 
 
 @pytest.fixture
-def world(tmp_path: Path) -> KeptWorld:
-    return KeptWorld(tmp_path / "state.db")
+def world(tmp_path: Path) -> PersistedServer:
+    return PersistedServer(tmp_path / "state.db")
 
 
-def test_the_next_process_goes_on_after_any_change(world: KeptWorld) -> None:
+def test_the_next_process_goes_on_after_any_change(world: PersistedServer) -> None:
     for rpc, fields in STEPS:
         world.call(rpc, **fields)
-        assert KeptWorld(world.crash(), "scenario: other").seen() == world.seen(), rpc
+        assert PersistedServer(world.crash(), "scenario: other").seen() == world.seen(), rpc
 
 
-def test_what_is_mounted_is_kept_too(world: KeptWorld, tmp_path: Path) -> None:
+def test_what_is_mounted_is_kept_too(world: PersistedServer, tmp_path: Path) -> None:
     table, target = world.server.world.mounts.of_node("i-1"), str(tmp_path / "target")
     table.staged["pvc", "/staging"] = USE
     table.published[target] = Published("pvc", USE, None)
-    after = KeptWorld(world.crash())
+    after = PersistedServer(world.crash())
     assert after.seen() == world.seen()
     assert Path(target).is_dir(), "what the table says is there"
     del table.published[target]
-    assert KeptWorld(world.crash()).seen() == world.seen() != after.seen()
+    assert PersistedServer(world.crash()).seen() == world.seen() != after.seen()
 
 
-def test_time_goes_on_while_nobody_is_there(world: KeptWorld) -> None:
+def test_time_goes_on_while_nobody_is_there(world: PersistedServer) -> None:
     world.call("Cloud.SetTransitions", detach="after 10s", snapshot="after 20s")
     world.call("Cloud.Detach", instance="i-1", disk="pvc")
     world.call("Cloud.AddDiskSnapshot", id="snap", disk="free")
     world.runtime.advance(4)
     world.call("Cloud.AddZone", name="later")
-    after = KeptWorld(world.crash())
+    after = PersistedServer(world.crash())
     assert after.call("Cloud.GetAttachment", instance="i-1", disk="pvc").waits_for == "6s"
     assert after.call("Cloud.GetDiskSnapshot", id="snap").waits_for == "16s"
 
 
-def test_an_id_is_never_given_twice(world: KeptWorld) -> None:
-    def new_disk(world: SmallWorld) -> str:
-        caller = Caller(world.runtime)
+def test_an_id_is_never_given_twice(world: PersistedServer) -> None:
+    def new_disk(world: SmallServer) -> str:
+        caller = CallContext(world.runtime)
         disk = world.cloud.api.create_disk("zone-a", 1, caller)
         world.cloud.api.delete_disk(disk.id, caller)
         return disk.id
@@ -113,30 +113,30 @@ def test_an_id_is_never_given_twice(world: KeptWorld) -> None:
     given = [new_disk(world)]
     world.call("State.Reset")
     given.append(new_disk(world))
-    given.append(new_disk(KeptWorld(world.crash())))
+    given.append(new_disk(PersistedServer(world.crash())))
     assert len(set(given)) == 3, given
 
 
-def test_a_reset_goes_back_to_the_scenario(world: KeptWorld) -> None:
+def test_a_reset_goes_back_to_the_scenario(world: PersistedServer) -> None:
     at_first = world.data("State.ExportScenario")["yaml"]
     world.call("Cloud.Attach", instance="i-2", disk="new")
-    after = KeptWorld(world.crash())
+    after = PersistedServer(world.crash())
     after.call("State.Reset")
     assert after.data("State.ExportScenario")["yaml"] == at_first
 
 
-def test_starting_over_drops_what_was_there(world: KeptWorld) -> None:
+def test_starting_over_drops_what_was_there(world: PersistedServer) -> None:
     at_first = world.seen()
     world.call("Cloud.Attach", instance="i-2", disk="new")
     left = world.crash()
     left.write_bytes(left.read_bytes()[:5000])  # however damaged it is
-    assert KeptWorld(left, start_over=True).seen() == at_first
+    assert PersistedServer(left, start_over=True).seen() == at_first
 
 
 # ------------------------------------------------------------------------------- what is refused
 
 
-def test_a_damaged_file_is_what_once_was_true_or_refused(world: KeptWorld) -> None:
+def test_a_damaged_file_is_what_once_was_true_or_refused(world: PersistedServer) -> None:
     once_true = [world.seen()]
     many = [("Cloud.AddDisk", {"id": f"disk-{number}"}) for number in range(400)]
     for rpc, fields in (*STEPS, *many):
@@ -146,7 +146,7 @@ def test_a_damaged_file_is_what_once_was_true_or_refused(world: KeptWorld) -> No
     for number in range(200):
         left, victims = world.crash(), ["", "-wal"]
         if number % 2:
-            KeptWorld(left).state.close()  # so all is in the file itself
+            PersistedServer(left).state.close()  # so all is in the file itself
             victims = [""]
         victim = Path(f"{left}{random.choice(victims)}")
         content = bytearray(victim.read_bytes())
@@ -158,8 +158,8 @@ def test_a_damaged_file_is_what_once_was_true_or_refused(world: KeptWorld) -> No
         victim.write_bytes(content)
         before = {path: path.read_bytes() for path in left.parent.glob(f"{left.name}*")}
         try:
-            seen = KeptWorld(left).seen()
-        except StateFileMistake:
+            seen = PersistedServer(left).seen()
+        except StateFileError:
             outcomes["refused"] += 1
             after = {path: path.read_bytes() for path in left.parent.glob(f"{left.name}*")}
             assert after == before, "a refused file stays as it is"
@@ -174,7 +174,7 @@ def _another_programs(path: Path) -> None:
 
 
 def _newer(path: Path) -> None:
-    KeptWorld(path).state.close()
+    PersistedServer(path).state.close()
     sqlite3.connect(path).execute(f"pragma user_version = {FORMAT + 1}").connection.commit()
 
 
@@ -191,8 +191,8 @@ def test_a_file_that_is_no_state_is_refused(
     tmp_path: Path, make: Callable[[Path], object], problem: str
 ) -> None:
     make(tmp_path / "file")
-    with pytest.raises(StateFileMistake, match=problem):
-        KeptWorld(tmp_path / "file")
+    with pytest.raises(StateFileError, match=problem):
+        PersistedServer(tmp_path / "file")
 
 
 def _foreign_database_in_its_log(path):
@@ -208,8 +208,8 @@ def _foreign_database_in_its_log(path):
 def test_reset_leaves_foreign_files_unchanged(tmp_path, make):
     make(tmp_path / "file")
     before = {path: path.read_bytes() for path in tmp_path.iterdir()}
-    with pytest.raises(StateFileMistake, match="is not a mockdriver state file"):
-        KeptWorld(tmp_path / "file", start_over=True)
+    with pytest.raises(StateFileError, match="is not a mockdriver state file"):
+        PersistedServer(tmp_path / "file", start_over=True)
     assert {path: path.read_bytes() for path in tmp_path.iterdir()} == before
 
 
@@ -217,7 +217,7 @@ def test_reset_leaves_foreign_files_unchanged(tmp_path, make):
 def test_database_without_tables_counts_as_new(world, tmp_path, start_over):
     with closing(sqlite3.connect(tmp_path / "file")) as database:
         database.execute("pragma journal_mode = wal")
-    assert KeptWorld(tmp_path / "file", start_over=start_over).seen() == world.seen()
+    assert PersistedServer(tmp_path / "file", start_over=start_over).seen() == world.seen()
 
 
 def test_file_is_complete_without_its_log(world):
@@ -225,7 +225,7 @@ def test_file_is_complete_without_its_log(world):
         world.call(rpc, **fields)
         copy = world.crash()
         Path(f"{copy}-wal").unlink()
-        assert KeptWorld(copy).seen() == world.seen(), rpc
+        assert PersistedServer(copy).seen() == world.seen(), rpc
 
 
 def test_interrupted_checkpoint_recovers_from_the_log_or_is_refused(world):
@@ -237,27 +237,27 @@ def test_interrupted_checkpoint_recovers_from_the_log_or_is_refused(world):
         with_log, without_log = world.crash(), world.path.with_name("copy")
         for path in (with_log, without_log):
             path.write_bytes(after[:written] + before[written:])
-        assert KeptWorld(with_log).seen() == world.seen()
-        with pytest.raises(StateFileMistake, match="is damaged"):
-            KeptWorld(without_log)
+        assert PersistedServer(with_log).seen() == world.seen()
+        with pytest.raises(StateFileError, match="is damaged"):
+            PersistedServer(without_log)
 
 
 def test_record_with_an_unknown_field_is_refused(world):
     world.state._file.write({("zone", 1): '{"name":"zone-a","future":1}'})
-    with pytest.raises(StateFileMistake, match=r"(?s)cannot read.*future"):
-        KeptWorld(world.crash())
+    with pytest.raises(StateFileError, match=r"(?s)cannot read.*future"):
+        PersistedServer(world.crash())
 
 
 @pytest.mark.parametrize("start_over", [False, True])
-def test_a_file_in_use_is_refused(world: KeptWorld, start_over: bool) -> None:
+def test_a_file_in_use_is_refused(world: PersistedServer, start_over: bool) -> None:
     # SQLite knows the connections of its own process apart only by their locks.
-    with pytest.raises(StateFileMistake, match="is in use by another process"):
-        KeptWorld(world.path, start_over=start_over)
+    with pytest.raises(StateFileError, match="is in use by another process"):
+        PersistedServer(world.path, start_over=start_over)
     world.call("Cloud.AddZone", name="zone-c")
 
 
 def test_a_change_that_cannot_be_written_has_not_happened(
-    world: KeptWorld, monkeypatch: pytest.MonkeyPatch
+    world: PersistedServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def refuse(*_: object) -> None:
         raise ChangeNotKept("database or disk is full")
@@ -272,4 +272,4 @@ def test_a_change_that_cannot_be_written_has_not_happened(
     monkeypatch.undo()
     assert len(world.call("Faults.ListFaults").faults) == 1
     assert world.seen() == before
-    assert KeptWorld(world.crash()).seen() == before
+    assert PersistedServer(world.crash()).seen() == before

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from mockdriver.cli.first_steps import ctl_lines
+from mockdriver.cli.banner import ctl_lines
 from tests.conftest import Serve
 from tests.serving import Serving
 from tools.go_programs import program
@@ -22,7 +22,7 @@ pytestmark = pytest.mark.go
 
 def copied(server: Serving, grpcurl: Path) -> list[dict[str, Any]]:
     """Run each printed line in a shell that finds grpcurl on its PATH; return the answers."""
-    lines = [line for line in server.printed().splitlines() if line.startswith("  grpcurl ")]
+    lines = [line for line in server.stdout().splitlines() if line.startswith("  grpcurl ")]
     return [
         json.loads(shell(line, PATH=f"{grpcurl.parent}:{os.environ['PATH']}")) for line in lines
     ]
@@ -54,7 +54,7 @@ def test_they_walk_through_the_keps_flow_and_a_publish(grpcurl: Path, serve: Ser
 
 def ctl(server: Serving) -> list[str]:
     """Return the lines that call mockdriver."""
-    return [line for line in server.printed().splitlines() if " ctl " in line]
+    return [line for line in server.stdout().splitlines() if " ctl " in line]
 
 
 def test_they_show_the_slots_let_a_publish_fail_and_follow_the_calls(
@@ -141,7 +141,7 @@ def test_csi_sanity_commands_pass(serve, tcp):
     with socket.create_server(("127.0.0.1", 0)) as unused:
         flags = ["--endpoint", f"tcp://127.0.0.1:{unused.getsockname()[1]}"]
     server = serve(*flags) if tcp else serve()
-    *_, load, run = server.printed().splitlines()
+    *_, load, run = server.stdout().splitlines()
     shell(load)
     path = f"{program('csi-sanity').parent}:{os.environ['PATH']}"
     assert "0 Failed" in shell(run, PATH=path, TMPDIR=str(server.folder))

@@ -14,12 +14,12 @@ from mockdriver.cloud import API_NAMES, CloudSnapshot
 from mockdriver.cloud.quotas import Meter
 from mockdriver.cloud.store import Store
 from mockdriver.driver.mounts.mount_table import MountsState, Published, TableState
-from mockdriver.driver.mounts.targets import Use
+from mockdriver.driver.mounts.targets import VolumeAccess
 from mockdriver.state.agent_registry import RECORD_TYPES, Changes
-from mockdriver.state.state_file import Key, StateFile, StateFileMistake
-from mockdriver.state.world import World
+from mockdriver.state.server_state import ServerState
+from mockdriver.state.state_file import Key, StateFile, StateFileError
 
-_MOUNTED: dict[str, Any] = {"staged": Use, "published": Published}
+_MOUNTED: dict[str, Any] = {"staged": VolumeAccess, "published": Published}
 """The parts of a node's mount table, by their names there."""
 
 # Unknown fields come from a newer version, and would be lost if they were ignored.
@@ -38,13 +38,13 @@ class _Head:
     last_places: dict[str, int]
 
 
-class KeptState:
+class StatePersister:
     """Begins where a former process stopped; once it follows, no change counts that is not kept."""
 
-    def __init__(self, path: Path, world: World, *, start_over: bool = False) -> None:
+    def __init__(self, path: Path, world: ServerState, *, start_over: bool = False) -> None:
         """Replace the scenario's cloud with the one in the file, if there is one.
 
-        Nothing on disk changes before `open`. Raises StateFileMistake.
+        Nothing on disk changes before `open`. Raises StateFileError.
         """
         self._world = world
         self._file = StateFile(path, world.runtime.lock(), start_over=start_over)
@@ -57,7 +57,7 @@ class KeptState:
                 self._go_on()
             except (ValueError, TypeError, KeyError) as error:
                 text = f"{path} has a record that this version of mockdriver cannot read: {error}"
-                raise StateFileMistake(text) from None
+                raise StateFileError(text) from None
 
     def _go_on(self) -> None:
         head, runtime = _record(_Head, self._file.head), self._world.runtime
@@ -90,7 +90,7 @@ class KeptState:
         return found
 
     def open(self) -> None:
-        """Create, reset or reopen the file. Raises StateFileMistake."""
+        """Create, reset or reopen the file. Raises StateFileError."""
         self._file.open()
 
     def follow(self) -> None:
@@ -100,7 +100,7 @@ class KeptState:
         with core:  # which writes what differs from what was read
             pass
         driver = self._world.driver
-        mounts.put_back(self._mounted, driver.targets, driver.size_of)
+        mounts.restore(self._mounted, driver.targets, driver.size_of)
         there: dict[Key, str | None] = {}
         for node_id, (staged, published) in mounts.state().items():
             for place, use in staged.items():

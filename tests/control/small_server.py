@@ -7,7 +7,7 @@ from typing import Any
 from google.protobuf import json_format, message_factory
 from google.protobuf.message import Message
 
-from mockdriver.cloud import Caller, Cloud
+from mockdriver.cloud import CallContext, Cloud
 from mockdriver.control.services import DESCRIPTORS
 from mockdriver.runtime import Runtime, VirtualRuntime
 from mockdriver.scenario.build import build
@@ -27,7 +27,7 @@ cloud:
 """
 
 
-class SmallWorld:
+class SmallServer:
     """A server that does not listen, on a virtual clock. `call` makes calls of its control API."""
 
     def __init__(self, scenario: str = SCENARIO, runtime: Runtime | None = None) -> None:
@@ -37,11 +37,11 @@ class SmallWorld:
         self.server = make_server(self.loaded, self.cloud, self.runtime, DriverOverrides())
         self.control = self.server.control
 
-    def call(self, rpc: str, caller: Caller | None = None, **fields: Any) -> Any:
+    def call(self, rpc: str, caller: CallContext | None = None, **fields: Any) -> Any:
         """Make a call, as in `call("Cloud.Attach", instance="i-1", disk="vol")`."""
         service, _, name = rpc.partition(".")
         request = request_of(rpc, **fields)
-        return self.control.call(service, name, request, caller or Caller(self.runtime))
+        return self.control.call(service, name, request, caller or CallContext(self.runtime))
 
     def data(self, rpc: str, **fields: Any) -> dict[str, Any]:
         """Make a call; return its response as plain data, with numbers of 64 bits as text."""

@@ -17,7 +17,7 @@ class Peer(Protocol):
         """Run `callback` when the call ends; False if it has ended."""
 
 
-class Caller:
+class CallContext:
     """One call's way to wait. It leaves when its `peer` hangs up or has no more time."""
 
     def __init__(self, runtime: Runtime, peer: Peer | None = None) -> None:
@@ -36,16 +36,16 @@ class Caller:
         for event in self._events:
             event.set()
 
-    def leave(self, reason: CallerGone | None = None) -> None:
+    def cancel(self, reason: CallerGone | None = None) -> None:
         """Mark the caller as gone and end its wait, with `reason` if it is given."""
         self._reason = self._reason or reason
         self.gone = True
         self.wake()
 
-    def begin_to_wait(self) -> None:
+    def watch_peer(self) -> None:
         """Learn from now on whether the peer hangs up. Most calls never wait, and need not know."""
-        if self.peer is not None and not self.peer.add_callback(self.leave):
-            self.leave()
+        if self.peer is not None and not self.peer.add_callback(self.cancel):
+            self.cancel()
 
     def reserve(self) -> None:
         """Claim the right to wait, which an overloaded server refuses by raising.
@@ -53,7 +53,7 @@ class Caller:
         Call this before committing a change that will be waited for.
         """
         if not self._events:
-            self.begin_to_wait()
+            self.watch_peer()
             self._events = (self._runtime.event(),)
 
     def prepare(self) -> None:
@@ -63,7 +63,7 @@ class Caller:
         """
         self.reserve()
         self._events[-1].clear()
-        self.raise_if_gone()
+        self.raise_if_canceled()
 
     def wait(self, until_seconds: float | None) -> None:
         """Wait until woken or until the clock reads `until_seconds`.
@@ -72,7 +72,7 @@ class Caller:
         """
         assert self._events, "prepare() comes first"
         self._runtime.wait(self._events[-1], until_seconds)
-        self.raise_if_gone()
+        self.raise_if_canceled()
 
     def sleep_until(self, moment_seconds: float) -> None:
         """Let time pass until the clock reads `moment_seconds`; raises CallerGone."""
@@ -91,7 +91,7 @@ class Caller:
         self.abandoned = self.gone
 
     @contextmanager
-    def aside(self) -> Iterator[None]:
+    def nested_wait(self) -> Iterator[None]:
         """Let the caller wait for something else in the midst of another wait, after its look.
 
         Wake-ups that come while the block runs end the other wait too: without that, `prepare()`
@@ -106,6 +106,6 @@ class Caller:
             if outer:  # else nothing around the block has looked at anything yet
                 self._events = outer
 
-    def raise_if_gone(self) -> None:
+    def raise_if_canceled(self) -> None:
         if self.gone:
             raise self._reason or CallerGone("the request was canceled or timed out")

@@ -15,14 +15,14 @@ import grpc
 from google.protobuf.message import Message
 
 from csi_spec import csi_pb2
-from mockdriver.cloud import Caller
-from mockdriver.cloud.caller import Peer
+from mockdriver.cloud import CallContext
+from mockdriver.cloud.call_context import Peer
 from mockdriver.driver import fault_layer
 from mockdriver.driver.co_rules.checker import RuleChecker
 from mockdriver.driver.context import DriverConfig
 from mockdriver.driver.errors import DriverStopped, NotImplementedRpc
 from mockdriver.driver.field_checks import RequestParser
-from mockdriver.driver.in_flight import InFlight, RpcCaller, WaitingCalls
+from mockdriver.driver.in_flight import InFlight, RpcContext, WaitingCalls
 from mockdriver.driver.rpcs import BY_NAME, SERVICE_NEEDS, Rpc
 from mockdriver.driver.status import codes_of, status_of
 from mockdriver.driver.streams import Stream, StreamHandler, streaming
@@ -48,14 +48,14 @@ Handler = Callable[[bytes, Any], bytes]
 Handlers = dict[str, Any]
 """By the names of RPCs: each is a Handler, those of streams are a StreamHandler."""
 
-Method = Callable[[Any, RpcCaller], Message | bytes]
+Method = Callable[[Any, RpcContext], Message | bytes]
 """An RPC of a service. It returns bytes if it keeps them for whoever asks the same."""
 
 EndProcess = Callable[[str, int], None]
 """Ends the process for a fault of this name, with this exit code, as a crash would."""
 
 
-class Calls:
+class RpcPipeline:
     """Makes handlers of the methods of services, and knows the calls in flight."""
 
     def __init__(
@@ -78,10 +78,10 @@ class Calls:
         self._codes = codes_of(config.error_mapping)
         self._max_volume_id_bytes = config.max_volume_id_bytes
         # No lock: each change is one step of a dict, as is each look.
-        self._callers: dict[Caller, None] = {}
+        self._callers: dict[CallContext, None] = {}
         self._waiting = WaitingCalls(runtime)
         self._is_stopped = False
-        self._stopping: Caller | None = None
+        self._stopping: CallContext | None = None
 
     def handlers(self, service: str, servicer: object, node_id: str | None) -> Handlers:
         """Return a handler for each RPC of a CSI service, by name.
@@ -106,20 +106,20 @@ class Calls:
         faults, journal, runtime = self._faults, self._journal, self._runtime
         callers, waiting = self._callers, self._waiting
 
-        def handle(body: bytes, context: PeerContext, relayed: RpcCaller | None = None) -> bytes:
+        def handle(body: bytes, context: PeerContext, relayed: RpcContext | None = None) -> bytes:
             entry = journal.begin(rpc.service, rpc.name, request_type, response_type, body, node_id)
-            caller = relayed or RpcCaller(runtime, context)
+            caller = relayed or RpcContext(runtime, context)
             caller.bind(entry, waiting)
             callers[caller] = None
             try:
                 self._admit(refusal, node_id)
                 request = parser.parse(body)
                 call = self._rules.before(entry, request)
-                work = faulty if faults.concerns(rpc.name) else method
+                work = faulty if faults.may_match(rpc.name) else method
                 with _HOLDING_NOTHING if rpc.key is None else guard.holding(rpc.key(request)):
                     response = work(request, caller)
                 if caller.abandoned:  # The journal must not show an OK that nobody received.
-                    caller.raise_if_gone()
+                    caller.raise_if_canceled()
                 if not isinstance(response, bytes):
                     response = response.SerializeToString()
                 self._rules.succeeded(entry, call, response)
@@ -135,7 +135,7 @@ class Calls:
                 if self._stopping is not None:
                     self._stopping.wake()
 
-        def faulty(request: Any, caller: RpcCaller) -> Message | bytes:
+        def faulty(request: Any, caller: RpcContext) -> Message | bytes:
             acting = faults.choose(rpc_call(rpc.name, request, node_id))
             if acting is not None:
                 sends = acting.fault.acts_after and not acting.fault.reply
@@ -144,7 +144,7 @@ class Calls:
             response: Message | bytes = method(request, caller)
             return response
 
-        def message(request: Any, caller: RpcCaller, *, sends: bool) -> Message:
+        def message(request: Any, caller: RpcContext, *, sends: bool) -> Message:
             response = method(request, caller)
             if isinstance(response, bytes):
                 response = response_type.FromString(response)
@@ -166,7 +166,7 @@ class Calls:
         if refusal is not None:
             raise NotImplementedRpc(refusal)
 
-    def stop(self, caller: Caller) -> None:
+    def stop(self, caller: CallContext) -> None:
         """Take no more calls, end those that wait with DriverStopped, return when all have ended.
 
         One that waits for nothing is answered as ever. Raises CallerGone if `caller` leaves before.
@@ -174,7 +174,7 @@ class Calls:
         self._is_stopped, self._stopping = True, caller
         stopped = list(self._callers)
         for other in stopped:
-            other.leave(DriverStopped())
+            other.cancel(DriverStopped())
         while True:
             caller.prepare()
             if self._callers.keys().isdisjoint(stopped):
@@ -188,7 +188,7 @@ class Calls:
                 return f"{rpc.name} needs the capability {needed}, which is off"
         return None
 
-    def _refuse(self, caller: RpcCaller, context: PeerContext, error: Exception) -> NoReturn:
+    def _refuse(self, caller: RpcContext, context: PeerContext, error: Exception) -> NoReturn:
         entry, end_process = caller.entry, caller.end_process or self._end_process
         code, message = status_of(error, entry.rpc, self._codes)
         self._rules.failed(entry, error, code.name)

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from mockdriver.validation.scalars import Unquoted
 from mockdriver.validation.status_codes import STATUS_CODES
 
-MAX_MISTAKES = 100
+MAX_ERRORS = 100
 """Validation stops after this many errors."""
 
 SHOWN_CHARACTERS = 100
@@ -75,14 +75,14 @@ class InvalidInput(ValueError):
 _SHOWN_PROBLEMS = 5
 
 
-def refuse(problems: Iterable[Problem], *place: str | int) -> None:
+def raise_if_any(problems: Iterable[Problem], *place: str | int) -> None:
     """Raise InvalidInput below `place` if there are any problems."""
     found = list(problems)
     if found:
         raise InvalidInput(*found[0], *found[1:]).inside(*place)
 
 
-class Mistake(NamedTuple):
+class Diagnostic(NamedTuple):
     """An error or warning at a position in a file."""
 
     file: str
@@ -95,24 +95,26 @@ class Mistake(NamedTuple):
         return f"{self.file}:{line}:{column}: {self.path}: {self.text}"
 
 
-class ScenarioMistakes(Exception):
+class ScenarioErrors(Exception):
     """The errors in one file, sorted by position and printed one per line."""
 
-    def __init__(self, mistakes: Iterable[Mistake]) -> None:
+    def __init__(self, mistakes: Iterable[Diagnostic]) -> None:
         found = dict.fromkeys(mistakes)
-        self.mistakes = tuple(sorted(found, key=lambda item: item.position))
-        super().__init__(self.mistakes)
+        self.errors = tuple(sorted(found, key=lambda item: item.position))
+        super().__init__(self.errors)
 
     def __str__(self) -> str:
-        lines = [str(mistake) for mistake in self.mistakes]
-        if len(lines) >= MAX_MISTAKES:
-            lines.append(f"{self.mistakes[0].file}: too many errors; validation stopped")
+        lines = [str(mistake) for mistake in self.errors]
+        if len(lines) >= MAX_ERRORS:
+            lines.append(f"{self.errors[0].file}: too many errors; validation stopped")
         return "\n".join(lines)
 
 
-def refusal(file: str, text: str, position: Position = (1, 1), path: Path = ()) -> ScenarioMistakes:
+def fatal_error(
+    file: str, text: str, position: Position = (1, 1), path: Path = ()
+) -> ScenarioErrors:
     """Return a single error that prevents further reading."""
-    return ScenarioMistakes([Mistake(printable(file), position, path_text(path), text)])
+    return ScenarioErrors([Diagnostic(printable(file), position, path_text(path), text)])
 
 
 def path_text(path: Path) -> str:
@@ -147,7 +149,7 @@ def quoted(text: str) -> str:
     return f'"{printable(shown)}"{rest}'
 
 
-def shown(value: object) -> str:
+def describe_value(value: object) -> str:
     """Describe an input value for an error message."""
     match value:
         case None:
@@ -170,21 +172,23 @@ def plural(count: int, noun: str) -> str:
 
 
 def not_allowed(value: object, allowed: str) -> str:
-    return f"{shown(value)} is not allowed; expected {allowed}"
+    return f"{describe_value(value)} is not allowed; expected {allowed}"
 
 
-def not_among(kind: str, name: str, known: Iterable[str]) -> UnknownName:
+def unknown_name_error(kind: str, name: str, known: Iterable[str]) -> UnknownName:
     return UnknownName(f"unknown {kind} {quoted(name)}", name, tuple(islice(known, COMPARED_NAMES)))
 
 
 def unknown_name(kind: str, name: str, known: Iterable[str]) -> str:
-    """Return the message of `not_among` as a string."""
-    return str(not_among(kind, name, known))
+    """Return the message of `unknown_name_error` as a string."""
+    return str(unknown_name_error(kind, name, known))
 
 
 def unknown_code(value: object, *others: str) -> UnknownName:
     """Return the error for an invalid status code. `others` are additional valid names."""
-    return UnknownName(f"{shown(value)} is not a status code", str(value), (*STATUS_CODES, *others))
+    return UnknownName(
+        f"{describe_value(value)} is not a status code", str(value), (*STATUS_CODES, *others)
+    )
 
 
 def nearest(name: str, known: Iterable[str]) -> str | None:

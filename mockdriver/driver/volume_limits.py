@@ -15,7 +15,7 @@ class NodeInfo(NamedTuple):
     published_volumes: tuple[str, ...]
 
 
-def controller_flow(description: InstanceDescription, type_: InstanceType) -> NodeInfo:
+def controller_side_limit(description: InstanceDescription, type_: InstanceType) -> NodeInfo:
     """Return what ControllerGetNodeInfo answers.
 
     KEP-6011, "volume classification": the limit accounts for network interfaces only, and every
@@ -27,7 +27,7 @@ def controller_flow(description: InstanceDescription, type_: InstanceType) -> No
     )
 
 
-def plain_flow(description: InstanceDescription, type_: InstanceType) -> int:
+def node_side_limit(description: InstanceDescription, type_: InstanceType) -> int:
     """Return the limit that NodeGetInfo reports without the flag.
 
     There the SP must subtract what is attached out of band by itself: attachments without the

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from mockdriver.driver.errors import PatienceExhausted
 
-PATIENCE_SECONDS = 20.0
+RETRY_TIMEOUT_SECONDS = 20.0
 """How long a throttled call is retried."""
 
 FIRST_PAUSE_SECONDS = 0.1
@@ -31,5 +31,5 @@ class Backoff:
 
 def gave_up(api: str) -> PatienceExhausted:
     return PatienceExhausted(
-        f"the cloud throttled {api} for {PATIENCE_SECONDS:g} s, and the driver gave up"
+        f"the cloud throttled {api} for {RETRY_TIMEOUT_SECONDS:g} s, and the driver gave up"
     )

@@ -14,7 +14,7 @@ from tools.bare_machine import CACHE
 
 
 @contextmanager
-def one_at_a_time(subject: str) -> Iterator[None]:
+def file_lock(subject: str) -> Iterator[None]:
     """Wait until no other process is inside this block for `subject`, then keep others out."""
     CACHE.mkdir(parents=True, exist_ok=True)
     with (CACHE / f"{subject}.lock").open("w") as file:

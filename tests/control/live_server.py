@@ -17,11 +17,11 @@ from mockdriver.runtime import Runtime, WallRuntime
 from mockdriver.scenario.build import build
 from mockdriver.scenario.loader import loads
 from mockdriver.server.mock_server import NO_OVERRIDES, DriverOverrides, MockServer, make_server
-from tests.control.small_world import SCENARIO, request_of
+from tests.control.small_server import SCENARIO, request_of
 from tests.waiting import wait_until
 
 
-class LiveWorld:
+class LiveServer:
     """A server on a socket. `csi` is the CO's connection, `call` calls the control API."""
 
     def __init__(self, server: MockServer, runtime: Runtime, path: Path, csi: CsiClient) -> None:
@@ -77,7 +77,7 @@ def live_world(
     node_id: str | None = "i-1",
     follow: bool = True,
     overrides: DriverOverrides = NO_OVERRIDES,
-) -> Iterator[LiveWorld]:
+) -> Iterator[LiveServer]:
     """Serve a scenario while the block runs."""
     runtime = WallRuntime()
     loaded = loads(scenario)
@@ -87,7 +87,7 @@ def live_world(
         server.world.endpoints.node_id = node_id
         server.listen(path, node_id, follow=follow)
         with CsiClient(path) as csi:
-            world = LiveWorld(server, runtime, path, csi)
+            world = LiveServer(server, runtime, path, csi)
             with world.channel:
                 yield world
     finally:

@@ -25,15 +25,15 @@ from pydantic_core import CoreSchema, core_schema
 from mockdriver import durations
 from mockdriver.cloud import Transition
 from mockdriver.validation import quantities
-from mockdriver.validation.keys import by_fold, respell
-from mockdriver.validation.mistakes import (
+from mockdriver.validation.errors import (
     InvalidInput,
     not_allowed,
-    not_among,
     plural,
     quoted,
     unknown_code,
+    unknown_name_error,
 )
+from mockdriver.validation.keys import by_fold, respell
 from mockdriver.validation.status_codes import STATUS_CODES, code_name
 
 MAX_ID_BYTES = 256
@@ -81,7 +81,7 @@ class OneOf:
 
     def validate(self, name: str) -> str:
         if name not in self.names:
-            raise InvalidInput((), not_among(self.noun, name, self.names))
+            raise InvalidInput((), unknown_name_error(self.noun, name, self.names))
         return name
 
 

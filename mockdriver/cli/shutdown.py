@@ -14,7 +14,7 @@ from typing import NoReturn
 from mockdriver.runtime import Runtime, WallRuntime
 from mockdriver.server.config import ServerConfig
 from mockdriver.server.listening import Listening
-from mockdriver.server.own_files import remove_own_files
+from mockdriver.server.runtime_files import remove_own_files
 
 STOP_SIGNALS = {signal.SIGTERM, signal.SIGINT, signal.SIGHUP}
 """The last one comes when the terminal is closed."""

@@ -12,11 +12,11 @@ import pytest
 from csi_spec import csi_pb2
 from mockdriver.driver.mounts.contents import Contents
 from mockdriver.server.mock_server import DriverOverrides
-from tests.control.live_world import LiveWorld, live_world
+from tests.control.live_server import LiveServer, live_world
 from tests.requests import (
     CAPABILITY,
-    answer,
     begin_publish,
+    call_ok,
     create,
     is_ready,
     publish,
@@ -34,13 +34,13 @@ cloud:
 
 
 @pytest.fixture
-def world(tmp_path: Path) -> Iterator[LiveWorld]:
+def world(tmp_path: Path) -> Iterator[LiveServer]:
     with live_world(tmp_path) as world:
         yield world
 
 
 @pytest.fixture
-def mounting(tmp_path: Path) -> Iterator[LiveWorld]:
+def mounting(tmp_path: Path) -> Iterator[LiveServer]:
     with live_world(tmp_path, NO_STAGING) as world:
         yield world
 
@@ -50,12 +50,12 @@ def code_of(call: Any) -> str:
     return "OK" if error is None else str(error.code().name)
 
 
-def mount(world: LiveWorld, path: Path, volume_id: str = "pvc", *, block: bool = False) -> None:
+def mount(world: LiveServer, path: Path, volume_id: str = "pvc", *, block: bool = False) -> None:
     capability = csi_pb2.VolumeCapability()
     capability.CopyFrom(CAPABILITY)
     if block:
         capability.block.SetInParent()
-    answer(
+    call_ok(
         world.csi.node.NodePublishVolume,
         csi_pb2.NodePublishVolumeRequest(
             volume_id=volume_id, target_path=str(path), volume_capability=capability
@@ -63,8 +63,8 @@ def mount(world: LiveWorld, path: Path, volume_id: str = "pvc", *, block: bool =
     )
 
 
-def unmount(world: LiveWorld, path: Path, volume_id: str = "pvc") -> None:
-    answer(
+def unmount(world: LiveServer, path: Path, volume_id: str = "pvc") -> None:
+    call_ok(
         world.csi.node.NodeUnpublishVolume,
         csi_pb2.NodeUnpublishVolumeRequest(volume_id=volume_id, target_path=str(path)),
     )
@@ -73,13 +73,13 @@ def unmount(world: LiveWorld, path: Path, volume_id: str = "pvc") -> None:
 # -------------------------------------------------------------------------------------- reset
 
 
-def test_a_reset_goes_back_to_the_loaded_scenario(world: LiveWorld) -> None:
+def test_a_reset_goes_back_to_the_loaded_scenario(world: LiveServer) -> None:
     world.call("Cloud.RemoveInstance", id="i-1")
     world.call("Cloud.AddInstance", id="i-9")
     world.call("Cloud.SetTransitions", attach="held")
     world.call("Faults.CreateFault", fault={"name": "f", "rpc": "Probe", "code": "INTERNAL"})
     world.call("Clock.StopClock")
-    answer(world.csi.controller.CreateVolume, create("pvc-1"))
+    call_ok(world.csi.controller.CreateVolume, create("pvc-1"))
     world.call("State.Reset")
     assert [item.id for item in world.call("Cloud.ListInstances").instances] == [
         "i-1", "i-2", "i-3",
@@ -92,7 +92,7 @@ def test_a_reset_goes_back_to_the_loaded_scenario(world: LiveWorld) -> None:
 
 
 @pytest.mark.parametrize("part", ["cloud", "driver", "faults", "journal", "clock"])
-def test_a_reset_can_be_of_one_part(world: LiveWorld, part: str) -> None:
+def test_a_reset_can_be_of_one_part(world: LiveServer, part: str) -> None:
     world.call("Cloud.RemoveInstance", id="i-2")
     world.call("Faults.CreateFault", fault={"name": "f", "rpc": "GetCapacity", "code": "INTERNAL"})
     is_ready(world.csi)
@@ -106,7 +106,7 @@ def test_a_reset_can_be_of_one_part(world: LiveWorld, part: str) -> None:
     assert (world.server.world.driver is not driver) == (part == "driver")
 
 
-def test_an_unknown_part_is_refused_and_nothing_is_reset(world: LiveWorld) -> None:
+def test_an_unknown_part_is_refused_and_nothing_is_reset(world: LiveServer) -> None:
     world.call("Cloud.RemoveInstance", id="i-2")
     code, message, name = world.refused("State.Reset", parts=["cloud", "clok"])
     assert (code, name) == ("INVALID_ARGUMENT", "InvalidInput")
@@ -118,7 +118,7 @@ def test_an_unknown_part_is_refused_and_nothing_is_reset(world: LiveWorld) -> No
 # ----------------------------------------------------------------------------- calls in flight
 
 
-def test_a_reset_ends_the_calls_that_wait(world: LiveWorld) -> None:
+def test_a_reset_ends_the_calls_that_wait(world: LiveServer) -> None:
     world.call("Cloud.SetTransitions", attach="held")
     calls = [begin_publish(world.csi, "free", "i-2")]
     world.wait_until_in_flight("ControllerPublishVolume")
@@ -128,7 +128,7 @@ def test_a_reset_ends_the_calls_that_wait(world: LiveWorld) -> None:
     assert published_ids(world.csi, "i-2") == []
 
 
-def test_calls_held_at_a_barrier_do_nothing_to_the_state_after(world: LiveWorld) -> None:
+def test_calls_held_at_a_barrier_do_nothing_to_the_state_after(world: LiveServer) -> None:
     fault = {"name": "f", "rpc": "ControllerPublishVolume", "hold": "gate"}
     world.call("Faults.CreateFault", fault=fault)
     call = begin_publish(world.csi, "free", "i-2")
@@ -139,7 +139,7 @@ def test_calls_held_at_a_barrier_do_nothing_to_the_state_after(world: LiveWorld)
     assert [entry.rpc for entry in world.entries()] == ["ControllerGetNodeInfo"]
 
 
-def test_an_operators_wait_ends_with_the_state(world: LiveWorld) -> None:
+def test_an_operators_wait_ends_with_the_state(world: LiveServer) -> None:
     world.call("Cloud.SetTransitions", attach="held", detach="held")
     attaching = world.begin("Cloud.Attach", instance="i-2", disk="new", wait=True)
     detaching = world.begin("Cloud.Detach", instance="i-1", disk="pvc", wait=True)
@@ -158,7 +158,7 @@ def test_an_operators_wait_ends_with_the_state(world: LiveWorld) -> None:
 # ------------------------------------------------------------------------------------- driver
 
 
-def test_calls_in_flight_of_the_old_driver_end_with_unavailable(world: LiveWorld) -> None:
+def test_calls_in_flight_of_the_old_driver_end_with_unavailable(world: LiveServer) -> None:
     world.call("Cloud.SetTransitions", attach="held")
     calls = [begin_publish(world.csi, f"d-{n}", "i-3") for n in range(5)]
     for n in range(5):
@@ -175,7 +175,7 @@ def test_calls_in_flight_of_the_old_driver_end_with_unavailable(world: LiveWorld
 
 
 def test_a_call_that_waits_for_nothing_is_answered_while_the_driver_restarts(
-    world: LiveWorld,
+    world: LiveServer,
 ) -> None:
     for _ in range(20):
         restart = world.begin("State.RestartDriver")
@@ -189,10 +189,10 @@ def test_a_call_that_waits_for_nothing_is_answered_while_the_driver_restarts(
 # ---------------------------------------------------------------------------------- snapshots
 
 
-def test_a_snapshot_is_put_back_whole(world: LiveWorld) -> None:
+def test_a_snapshot_is_put_back_whole(world: LiveServer) -> None:
     world.call("Faults.CreateFault", fault={"name": "f", "rpc": "GetCapacity", "code": "INTERNAL"})
     saved = world.call("State.SaveSnapshot", name="before")
-    answer(world.csi.controller.ControllerPublishVolume, publish("free", "i-2"))
+    call_ok(world.csi.controller.ControllerPublishVolume, publish("free", "i-2"))
     world.call("Cloud.RemoveInstance", id="i-1")
     world.call("Faults.ClearFaults")
     restored = world.call("State.RestoreSnapshot", name="before")
@@ -203,7 +203,7 @@ def test_a_snapshot_is_put_back_whole(world: LiveWorld) -> None:
     assert world.call("Journal.CountCalls").count == 2
 
 
-def test_snapshots_have_names_and_a_new_one_replaces_the_old(world: LiveWorld) -> None:
+def test_snapshots_have_names_and_a_new_one_replaces_the_old(world: LiveServer) -> None:
     world.call("State.SaveSnapshot", name="a")
     world.call("State.SaveSnapshot", name="b")
     world.call("Cloud.RemoveInstance", id="i-1")
@@ -227,7 +227,7 @@ def test_snapshots_have_names_and_a_new_one_replaces_the_old(world: LiveWorld) -
 # -------------------------------------------------------------------------------------- mounts
 
 
-def test_a_reset_leaves_no_mount_and_no_folder_behind(mounting: LiveWorld, tmp_path: Path) -> None:
+def test_a_reset_leaves_no_mount_and_no_folder_behind(mounting: LiveServer, tmp_path: Path) -> None:
     target = tmp_path / "target"
     mount(mounting, target)
     (target / "data").write_text("x")
@@ -238,13 +238,13 @@ def test_a_reset_leaves_no_mount_and_no_folder_behind(mounting: LiveWorld, tmp_p
 
 
 def test_a_restore_unmounts_what_is_new_and_mounts_what_has_gone(
-    mounting: LiveWorld, tmp_path: Path
+    mounting: LiveServer, tmp_path: Path
 ) -> None:
     old, new = tmp_path / "old", tmp_path / "new"
     mount(mounting, old)
     mounting.call("State.SaveSnapshot", name="a")
     unmount(mounting, old)
-    answer(mounting.csi.controller.ControllerPublishVolume, publish("vol", "i-1"))
+    call_ok(mounting.csi.controller.ControllerPublishVolume, publish("vol", "i-1"))
     mount(mounting, new, "vol")
     mounting.call("State.RestoreSnapshot", name="a")
     assert (old.is_dir(), new.exists()) == (True, False)
@@ -252,7 +252,7 @@ def test_a_restore_unmounts_what_is_new_and_mounts_what_has_gone(
     assert not old.exists()
 
 
-def test_a_machine_that_goes_takes_its_mounts_with_it(mounting: LiveWorld, tmp_path: Path) -> None:
+def test_a_machine_that_goes_takes_its_mounts_with_it(mounting: LiveServer, tmp_path: Path) -> None:
     mount(mounting, tmp_path / "target")
     mounting.call("Cloud.RemoveInstance", id="i-1")
     assert not (tmp_path / "target").exists()
@@ -292,7 +292,7 @@ def test_what_volumes_hold_goes_with_their_disks(tmp_path: Path) -> None:
 # ------------------------------------------------------------------------------------ scenarios
 
 
-def test_a_scenario_takes_the_place_of_everything(world: LiveWorld) -> None:
+def test_a_scenario_takes_the_place_of_everything(world: LiveServer) -> None:
     world.call("State.SaveSnapshot", name="a")
     is_ready(world.csi)
     world.call("Clock.StopClock")
@@ -310,20 +310,20 @@ def test_a_scenario_takes_the_place_of_everything(world: LiveWorld) -> None:
     assert world.call("Cloud.GetCloud").instances == 1
 
 
-def test_the_driver_follows_the_scenario_and_so_does_its_node(world: LiveWorld) -> None:
+def test_the_driver_follows_the_scenario_and_so_does_its_node(world: LiveServer) -> None:
     request = csi_pb2.NodeGetInfoRequest()
-    assert answer(world.csi.node.NodeGetInfo, request).node_id == "i-1"
+    assert call_ok(world.csi.node.NodeGetInfo, request).node_id == "i-1"
     world.call(
         "State.LoadScenario",
         yaml="scenario: other\n"
         "driver: {name: other.example.com, capabilities: {controller: {GET_CAPACITY: false}}}\n"
         "cloud: {instances: [{id: n-1}]}\n",
     )
-    info = answer(world.csi.identity.GetPluginInfo, csi_pb2.GetPluginInfoRequest())
+    info = call_ok(world.csi.identity.GetPluginInfo, csi_pb2.GetPluginInfoRequest())
     assert info.name == "other.example.com"
-    assert answer(world.csi.node.NodeGetInfo, request).node_id == "n-1"
+    assert call_ok(world.csi.node.NodeGetInfo, request).node_id == "n-1"
     with pytest.raises(grpc.RpcError) as refusal:
-        answer(world.csi.controller.GetCapacity, csi_pb2.GetCapacityRequest())
+        call_ok(world.csi.controller.GetCapacity, csi_pb2.GetCapacityRequest())
     assert refusal.value.code() is grpc.StatusCode.UNIMPLEMENTED
     server = world.call("State.GetServer")
     assert (server.driver_name, server.scenario, server.node_id) == (
@@ -341,7 +341,7 @@ def test_the_command_line_keeps_beating_the_scenario(tmp_path: Path) -> None:
         )
         assert world.call("State.GetServer").driver_name == "mine.example.com"
         with pytest.raises(grpc.RpcError) as refusal:
-            answer(world.csi.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest())
+            call_ok(world.csi.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest())
         assert refusal.value.code() is grpc.StatusCode.NOT_FOUND
         assert loaded.name == "other"
         assert list(loaded.warnings) == [
@@ -368,7 +368,7 @@ def test_the_command_line_keeps_beating_the_scenario(tmp_path: Path) -> None:
     ],
 )
 def test_a_scenario_with_mistakes_changes_nothing(
-    world: LiveWorld, given: dict[str, Any], name: str, problem: str
+    world: LiveServer, given: dict[str, Any], name: str, problem: str
 ) -> None:
     code, message, error = world.refused("State.LoadScenario", **given)
     assert (code, error) == ("INVALID_ARGUMENT", name)
@@ -380,9 +380,9 @@ def test_a_scenario_with_mistakes_changes_nothing(
 # --------------------------------------------------------------------------------------- export
 
 
-def test_an_exported_state_is_loaded_again_and_equals(world: LiveWorld, tmp_path: Path) -> None:
-    answer(world.csi.controller.CreateVolume, create('pvc "1"\n'))
-    answer(world.csi.controller.ControllerPublishVolume, publish("free", "i-2"))
+def test_an_exported_state_is_loaded_again_and_equals(world: LiveServer, tmp_path: Path) -> None:
+    call_ok(world.csi.controller.CreateVolume, create('pvc "1"\n'))
+    call_ok(world.csi.controller.ControllerPublishVolume, publish("free", "i-2"))
     world.call("Cloud.SetTransitions", attach="held", detach="after 2s")
     world.call("Cloud.Attach", instance="i-3", disk="slow")
     world.call("Cloud.SetQuota", api="attach", quota={"burst": 9, "per_second": 0.25})
@@ -398,12 +398,12 @@ def test_an_exported_state_is_loaded_again_and_equals(world: LiveWorld, tmp_path
     assert (
         first_lines[1:] == [line for line in second.yaml.splitlines() if "lifetime" not in line][1:]
     )
-    again = answer(world.csi.controller.CreateVolume, create('pvc "1"\n')).volume
+    again = call_ok(world.csi.controller.CreateVolume, create('pvc "1"\n')).volume
     assert again.volume_id == "vol-00000001"
     assert world.call("Cloud.GetAttachment", instance="i-3", disk="slow").waits_for == "held"
 
 
-def test_an_export_says_what_it_cannot_keep(mounting: LiveWorld, tmp_path: Path) -> None:
+def test_an_export_says_what_it_cannot_keep(mounting: LiveServer, tmp_path: Path) -> None:
     mount(mounting, tmp_path / "target")
     mounting.call("Faults.CreateFault", fault={"name": "f", "rpc": "Probe", "code": "INTERNAL"})
     with pytest.raises(grpc.RpcError):
@@ -419,7 +419,7 @@ def test_an_export_says_what_it_cannot_keep(mounting: LiveWorld, tmp_path: Path)
     ]
 
 
-def test_a_state_that_no_file_can_say_is_refused(world: LiveWorld) -> None:
+def test_a_state_that_no_file_can_say_is_refused(world: LiveServer) -> None:
     long_id = "i" * 256
     world.call("Cloud.AddInstance", id=long_id, network_interface_count=2)
     world.call("Cloud.RemoveNetworkInterface", instance=long_id, id=f"{long_id}-eni-1")
@@ -431,7 +431,7 @@ def test_a_state_that_no_file_can_say_is_refused(world: LiveWorld) -> None:
 # ---------------------------------------------------------------------------------------- clock
 
 
-def test_a_stopped_clock_keeps_waits_waiting_until_it_is_moved(world: LiveWorld) -> None:
+def test_a_stopped_clock_keeps_waits_waiting_until_it_is_moved(world: LiveServer) -> None:
     world.call("Clock.StopClock")
     world.call("Cloud.SetTransitions", attach="after 1h")
     call = begin_publish(world.csi, "free", "i-2")
@@ -443,7 +443,7 @@ def test_a_stopped_clock_keeps_waits_waiting_until_it_is_moved(world: LiveWorld)
     assert code_of(call) == "OK"
 
 
-def test_a_duration_that_is_none_is_refused(world: LiveWorld) -> None:
+def test_a_duration_that_is_none_is_refused(world: LiveServer) -> None:
     for by in ("", "1", "-1s", "9000h", "x" * 10_000):
         code, message, name = world.refused("Clock.AdvanceClock", by=by)
         assert (code, name) == ("INVALID_ARGUMENT", "InvalidInput")

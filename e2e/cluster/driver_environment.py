@@ -16,7 +16,7 @@ from e2e.cluster.node import HollowNodes, Node, NodeKind
 from e2e.cluster.processes import Processes
 from e2e.cluster.programs import Programs
 from e2e.cluster.real_nodes import RealNodes
-from e2e.cluster.run_folder import RunFolder
+from e2e.cluster.run_directory import RunFolder
 from e2e.cluster.sidecars import Sidecar
 from e2e.cluster.users import NODE_INFO_SIDECAR
 from mockdriver.server.kubelet_registration import INDEX, NODE, path_component
@@ -27,7 +27,7 @@ _RESTARTS = 100
 """How often all programs together are started again before this is taken for a mistake."""
 
 
-class Bench:
+class DriverEnvironment:
     """What has been started for one driver. `name` is also that of the namespace."""
 
     def __init__(

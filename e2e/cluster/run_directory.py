@@ -17,7 +17,7 @@ from pathlib import Path
 
 from e2e.cluster import cgroups, loop_devices
 from e2e.cluster.signals import held_back
-from mockdriver.endpoint import temporary_place
+from mockdriver.endpoint import socket_temp_root
 from tools.bare_machine import CACHE
 
 KEPT_LOGS = CACHE / "kubernetes" / "logs"
@@ -73,7 +73,7 @@ def run_folder() -> Iterator[RunFolder]:
 
 
 def _parent() -> Path:
-    return Path(temporary_place(_LONGEST_PARENT_BYTES))
+    return Path(socket_temp_root(_LONGEST_PARENT_BYTES))
 
 
 def _sweep(parent: Path) -> None:

@@ -21,8 +21,8 @@ from mockdriver.cloud.errors import (
     Throttled,
     TooManyIds,
 )
-from mockdriver.driver.backoff import PATIENCE_SECONDS, Backoff, gave_up
-from mockdriver.driver.in_flight import RpcCaller
+from mockdriver.driver.cloud_client.backoff import RETRY_TIMEOUT_SECONDS, Backoff, gave_up
+from mockdriver.driver.in_flight import RpcContext
 from mockdriver.journal import CloudCall
 from mockdriver.runtime import Runtime
 
@@ -34,7 +34,7 @@ _Result = TypeVar("_Result")
 @dataclass(eq=False, slots=True)
 class _Lookup(Generic[_Result]):
     id: str
-    caller: RpcCaller
+    caller: RpcContext
     outcome: _Result | Exception | None = None
     give_up_at: float | None = None
     """Set when the lookup is first held up by throttling."""
@@ -52,7 +52,7 @@ class Batcher(Generic[_Result]):
         self,
         runtime: Runtime,
         api: str,
-        describe: Callable[[Sequence[str], RpcCaller], Sequence[_Result]],
+        describe: Callable[[Sequence[str], RpcContext], Sequence[_Result]],
         max_ids: Callable[[], int],
         backoff: Backoff,
     ) -> None:
@@ -66,7 +66,7 @@ class Batcher(Generic[_Result]):
         self._calls_in_flight = 0
         self._retry_at = 0.0
 
-    def get(self, id: str, caller: RpcCaller) -> _Result:
+    def get(self, id: str, caller: RpcContext) -> _Result:
         """Look up one id. Raises its not-found error, PatienceExhausted or CallerGone."""
         lookup: _Lookup[_Result] = _Lookup(id, caller)
         caller.is_batched = True
@@ -103,7 +103,7 @@ class Batcher(Generic[_Result]):
         else:
             self._send(batch, lookup.caller)
 
-    def _send(self, batch: _Batch[_Result], sender: RpcCaller) -> None:
+    def _send(self, batch: _Batch[_Result], sender: RpcContext) -> None:
         lookups = [lookup for same_id in batch.values() for lookup in same_id]
         began_at, results, failure = self._runtime.now(), {}, None
         # The sender's deadline must not cancel a call that others depend on.
@@ -168,7 +168,7 @@ class Batcher(Generic[_Result]):
         self._retry_at = now + self._backoff.next_seconds() / speedup
         for lookup in [lookup for same_id in self._queue.values() for lookup in same_id]:
             if lookup.give_up_at is None:
-                lookup.give_up_at = now + PATIENCE_SECONDS
+                lookup.give_up_at = now + RETRY_TIMEOUT_SECONDS
             elif lookup.give_up_at < self._retry_at:
                 self._fail(lookup, gave_up(self._api))
 

@@ -15,13 +15,13 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from e2e.cluster.bench import Bench
 from e2e.cluster.cluster import Cluster, running_cluster
+from e2e.cluster.driver_environment import DriverEnvironment
 from e2e.cluster.installation import DRIVER_NAME, Installation
 from e2e.cluster.processes import EndedEarly
 from e2e.cluster.programs import NoSuchProgram, Programs
 from e2e.cluster.published_volumes import create_published_volumes, is_dns_label
-from e2e.cluster.run_folder import RunFolder, run_folder
+from e2e.cluster.run_directory import RunFolder, run_folder
 from e2e.cluster.signals import interrupt_at_ending_signals
 from e2e.cluster.waiting import NotSeen, wait_until
 from e2e.objects.volumes import csi_driver, storage_class
@@ -29,7 +29,7 @@ from mockdriver import testing
 from mockdriver.scenario import shipped
 from mockdriver.scenario.loader import load
 from mockdriver.scenario.model import LoadedScenario
-from mockdriver.validation.mistakes import ScenarioMistakes
+from mockdriver.validation.errors import ScenarioErrors
 from tools.go_programs import BINARIES
 from tools.node_images import DEBIAN
 from tools.real_node import what_is_missing
@@ -70,7 +70,7 @@ def main(arguments: list[str]) -> int:
                 folder.keep_logs()
                 print(f"logs of all programs: {folder.move_logs()}", file=sys.stderr)
                 raise
-    except (EndedEarly, NotSeen, NoSuchProgram, ScenarioMistakes) as problem:
+    except (EndedEarly, NotSeen, NoSuchProgram, ScenarioErrors) as problem:
         print(f"cluster: {problem}", file=sys.stderr)
         return 1
     except KeyboardInterrupt:
@@ -130,7 +130,7 @@ def _fits_manifests(scenario: LoadedScenario) -> bool:
     )
 
 
-def _wait_for_registration(bench: Bench) -> None:
+def _wait_for_registration(bench: DriverEnvironment) -> None:
     def all_registered() -> bool:
         bench.go_on()
         return all(node.registered(bench.driver_name) for node in bench.nodes)
@@ -139,7 +139,7 @@ def _wait_for_registration(bench: Bench) -> None:
         wait_until(all_registered, "all nodes are registered", _REGISTRATION_SECONDS)
 
 
-def _start_on_host(bench: Bench, scenario: Path, *, hollow: bool) -> None:
+def _start_on_host(bench: DriverEnvironment, scenario: Path, *, hollow: bool) -> None:
     name, instances = bench.driver_name, list(bench.node_names)
     bench.namespace.create(csi_driver(name, nodeAllocatableUpdatePeriodSeconds=PERIOD_SECONDS))
     bench.namespace.create(storage_class(BENCH, driver=name))
@@ -154,7 +154,11 @@ def _start_on_host(bench: Bench, scenario: Path, *, hollow: bool) -> None:
 
 
 def _what_to_try(
-    cluster: Cluster, bench: Bench, scenario: LoadedScenario, socket: Path, missing: str | None
+    cluster: Cluster,
+    bench: DriverEnvironment,
+    scenario: LoadedScenario,
+    socket: Path,
+    missing: str | None,
 ) -> str:
     nodes = bench.nodes
     kubectl = Path(cluster.programs.command("kubectl")[0])

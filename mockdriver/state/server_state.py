@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 
-from mockdriver.cloud import Caller, Cloud, CloudSnapshot
+from mockdriver.cloud import CallContext, Cloud, CloudSnapshot
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.context import DriverConfig
 from mockdriver.driver.driver import Driver
@@ -24,7 +24,7 @@ from mockdriver.runtime import Runtime
 from mockdriver.scenario.joining import CannotJoin, ensure_instance
 from mockdriver.scenario.model import LoadedScenario
 from mockdriver.state.agent_registry import AgentRegistry
-from mockdriver.validation.mistakes import InvalidInput, not_among
+from mockdriver.validation.errors import InvalidInput, unknown_name_error
 
 PARTS = ("cloud", "driver", "faults", "journal", "clock")
 """What a reset can be limited to."""
@@ -64,7 +64,7 @@ class Endpoints:
 
 
 @dataclass(frozen=True, slots=True)
-class WorldSnapshot:
+class StateSnapshot:
     """Cloud, mounts and faults at one moment; `taken_seconds` is on the runtime's clock."""
 
     taken_seconds: float
@@ -73,7 +73,7 @@ class WorldSnapshot:
     faults: FaultsSnapshot
 
 
-class World:
+class ServerState:
     """What the control API reads and changes.
 
     Cloud, mount tables, faults and journal outlive the driver in front of them.
@@ -104,7 +104,7 @@ class World:
         self._joining = runtime.lock()
         self._local_nodes: list[str] = []
         self._start = self._snapshot()
-        self._snapshots: dict[str, WorldSnapshot] = {}
+        self._snapshots: dict[str, StateSnapshot] = {}
 
     def on_switch(self, switch: Switch) -> None:
         self._switches.append(switch)
@@ -118,13 +118,13 @@ class World:
             else:
                 self._local_nodes.append(node)
 
-    def load(self, loaded: LoadedScenario, caller: Caller) -> None:
+    def load(self, loaded: LoadedScenario, caller: CallContext) -> None:
         """Let a scenario take the place of everything: all snapshots are forgotten, too."""
         self._require_no_agent_mounts()
         with self._changing, self._driver_stopped(loaded, caller):
             self.cloud.load(loaded.start)
             self.driver.rules.reset()
-            self.mounts.put_back({}, self.driver.targets)
+            self.mounts.restore({}, self.driver.targets)
             self.driver.contents.keep_only(())
             self.faults.load(loaded.faults)
             self.journal.clear()
@@ -133,7 +133,7 @@ class World:
             self._snapshots.clear()
             self._rejoin(loaded)
 
-    def reset(self, parts: Collection[str], caller: Caller) -> None:
+    def reset(self, parts: Collection[str], caller: CallContext) -> None:
         """Go back to the loaded scenario, by part if any are named; raises InvalidInput.
 
         The mount tables are part of the cloud. The clock goes on if it was stopped; it never goes
@@ -141,7 +141,7 @@ class World:
         """
         for index, part in enumerate(parts):
             if part not in PARTS:
-                raise InvalidInput(("parts", index), not_among("part", part, PARTS))
+                raise InvalidInput(("parts", index), unknown_name_error("part", part, PARTS))
         wanted = frozenset(parts or PARTS)
         if "cloud" in wanted:
             self._require_no_agent_mounts()
@@ -149,7 +149,7 @@ class World:
             if "driver" in wanted:
                 stack.enter_context(self._driver_stopped(self.loaded, caller))
             if "cloud" in wanted:  # First, because writing the state file can fail.
-                self.go_on_from(self._start.cloud, self._start.mounts)
+                self.restore_cloud(self._start.cloud, self._start.mounts)
                 self.driver.contents.keep_only(())
             if "faults" in wanted:
                 self.faults.restore(self._start.faults)
@@ -158,7 +158,7 @@ class World:
             if "clock" in wanted:
                 self.runtime.start_clock()
 
-    def save(self, name: str) -> WorldSnapshot:
+    def save(self, name: str) -> StateSnapshot:
         """Keep the present state under a name; raises TooManySnapshots."""
         with self._changing:
             if name not in self._snapshots and len(self._snapshots) >= MAX_SNAPSHOTS:
@@ -168,7 +168,7 @@ class World:
             self._snapshots[name] = self._snapshot()
             return self._snapshots[name]
 
-    def restore(self, name: str, caller: Caller) -> WorldSnapshot:
+    def restore(self, name: str, caller: CallContext) -> StateSnapshot:
         """Put a kept state in the place of the present one; raises SnapshotNotFound.
 
         The record of calls begins anew. The clock stays as it is.
@@ -177,17 +177,17 @@ class World:
             snapshot = self._kept(name)
             self._require_no_agent_mounts()
             with self._driver_stopped(self.loaded, caller):
-                self.go_on_from(snapshot.cloud, snapshot.mounts)
+                self.restore_cloud(snapshot.cloud, snapshot.mounts)
                 self.faults.restore(snapshot.faults)
                 self.journal.clear()
             return snapshot
 
-    def present(self) -> tuple[WorldSnapshot, LoadedScenario, DriverConfig]:
+    def present(self) -> tuple[StateSnapshot, LoadedScenario, DriverConfig]:
         """Return the present state, of which scenario and with which driver it is."""
         with self._changing:
             return self._snapshot(), self.loaded, self.driver.config
 
-    def snapshots(self) -> dict[str, WorldSnapshot]:
+    def snapshots(self) -> dict[str, StateSnapshot]:
         """Return what is kept, by name, oldest first."""
         with self._changing:
             return dict(self._snapshots)
@@ -197,13 +197,13 @@ class World:
             self._kept(name)
             del self._snapshots[name]
 
-    def go_on_from(self, cloud: CloudSnapshot, mounts: MountsState) -> None:
+    def restore_cloud(self, cloud: CloudSnapshot, mounts: MountsState) -> None:
         """Replace the cloud and the mount tables with an earlier state."""
         self.cloud.restore(cloud)
         self.driver.rules.reset()
         self._rejoin(self.loaded)
         local = {node: table for node, table in mounts.items() if node not in self.agents.nodes}
-        self.mounts.put_back(local, self.driver.targets, self.driver.size_of)
+        self.mounts.restore(local, self.driver.targets, self.driver.size_of)
         self.drop_contents()
 
     def drop_contents(self) -> None:
@@ -212,17 +212,17 @@ class World:
 
     def content_ids(self) -> list[str]:
         """Return the IDs of everything that can hold data."""
-        there = self.cloud.look(lambda store: [*store.disks, *store.snapshots])
+        there = self.cloud.inspect(lambda store: [*store.disks, *store.snapshots])
         return [item.id for item in there]
 
-    def restart_driver(self, caller: Caller) -> None:
+    def restart_driver(self, caller: CallContext) -> None:
         """Stop the driver and start another one over the same cloud."""
         with self._changing, self._driver_stopped(self.loaded, caller):
             pass
 
     def stop_driver(self) -> None:
         with self._changing:
-            self.driver.stop(Caller(self.runtime))
+            self.driver.stop(CallContext(self.runtime))
 
     def _rejoin(self, loaded: LoadedScenario) -> None:
         """Recreate the instances of joined nodes, because kubelets do not register again."""
@@ -240,14 +240,14 @@ class World:
                 f"{quoted(nodes[0])}; delete the pods first, or reset only faults and journal"
             )
 
-    def _kept(self, name: str) -> WorldSnapshot:
+    def _kept(self, name: str) -> StateSnapshot:
         snapshot = self._snapshots.get(name)
         if snapshot is None:
             raise SnapshotNotFound(f"there is no state snapshot named {quoted(name)}")
         return snapshot
 
-    def _snapshot(self) -> WorldSnapshot:
-        return WorldSnapshot(
+    def _snapshot(self) -> StateSnapshot:
+        return StateSnapshot(
             taken_seconds=self.runtime.now(),
             cloud=self.cloud.snapshot(),
             mounts=self.mounts.state(),
@@ -255,7 +255,7 @@ class World:
         )
 
     @contextmanager
-    def _driver_stopped(self, loaded: LoadedScenario, caller: Caller) -> Iterator[None]:
+    def _driver_stopped(self, loaded: LoadedScenario, caller: CallContext) -> Iterator[None]:
         """Stop the driver for the length of the block; then another one serves, for `loaded`.
 
         If the block fails, it is for the scenario of before.

@@ -18,10 +18,15 @@ from mockdriver.cloud import (
 from mockdriver.cloud.api import MUTATING_APIS, ClientToken
 from mockdriver.cloud.errors import ChangeNotKept, DiskNotFound, Throttled, quoted
 from mockdriver.driver import fault_layer
-from mockdriver.driver.backoff import LONGEST_PAUSE_SECONDS, PATIENCE_SECONDS, Backoff, gave_up
-from mockdriver.driver.batcher import Batcher
+from mockdriver.driver.cloud_client.backoff import (
+    LONGEST_PAUSE_SECONDS,
+    RETRY_TIMEOUT_SECONDS,
+    Backoff,
+    gave_up,
+)
+from mockdriver.driver.cloud_client.batcher import Batcher
 from mockdriver.driver.errors import AttachmentChanged
-from mockdriver.driver.in_flight import RpcCaller
+from mockdriver.driver.in_flight import RpcContext
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.faults.errors import InjectedFailure
 from mockdriver.faults.targets import cloud_call
@@ -120,14 +125,14 @@ class CloudClient:
         ids: tuple[str, ...],
         fields: Mapping[str, str],
         attempt: Callable[[], _Answer],
-        caller: RpcCaller,
+        caller: RpcContext,
     ) -> _Answer:
         """Repeat `attempt` while it is throttled. Faults match on `api` and `fields`."""
         give_up_at, backoff, records = None, None, caller.entry.cloud_calls
         while True:
             began_at, error_name, recorded = self._runtime.now(), "", len(records)
             try:
-                if self._faults.concerns(api):
+                if self._faults.may_match(api):
                     return self._with_faults(api, fields, attempt, caller)
                 return attempt()
             except Throttled:
@@ -142,7 +147,7 @@ class CloudClient:
                 if len(records) == recorded:  # A batcher records its own attempts.
                     records.append(CloudCall(api, ids, now - began_at, error_name))
             if give_up_at is None:
-                give_up_at = now + PATIENCE_SECONDS
+                give_up_at = now + RETRY_TIMEOUT_SECONDS
             backoff = backoff or Backoff(self._jitter.uniform)
             resume_at = now + backoff.next_seconds()
             if resume_at > give_up_at:
@@ -150,16 +155,16 @@ class CloudClient:
             caller.sleep_until(resume_at)
 
     def describe_instance(
-        self, id: str, caller: RpcCaller, *, batch: bool = False
+        self, id: str, caller: RpcContext, *, batch: bool = False
     ) -> InstanceDescription:
         """Describe an instance. With `batch`, concurrent lookups may share a cloud call."""
         return self._describe(self._api.describe_instance, id, caller, batch=batch)
 
     def _describe(
         self,
-        method: Callable[[str, RpcCaller], _Answer],
+        method: Callable[[str, RpcContext], _Answer],
         id: str,
-        caller: RpcCaller,
+        caller: RpcContext,
         *,
         batch: bool,
     ) -> _Answer:
@@ -175,7 +180,7 @@ class CloudClient:
         return DEFAULT_BATCH_SIZE if max_ids is None else max(1, max_ids)
 
     def _with_faults(
-        self, api: str, fields: Mapping[str, str], call: Callable[[], _Answer], caller: RpcCaller
+        self, api: str, fields: Mapping[str, str], call: Callable[[], _Answer], caller: RpcContext
     ) -> _Answer:
         """Make a call unless a fault acts on it: then it counts as one that the cloud got."""
         acting = self._faults.choose(cloud_call(api, fields))
@@ -197,7 +202,7 @@ class CloudClient:
                 self._api.count_call(api)
 
     def type_of(
-        self, instance: Instance, caller: RpcCaller, *, batch: bool = False
+        self, instance: Instance, caller: RpcContext, *, batch: bool = False
     ) -> InstanceType:
         """Return an instance's type; one without limit where it has none.
 
@@ -208,13 +213,15 @@ class CloudClient:
         if name is None:
             return slots.UNTYPED
         kept = self._types.get(name)
-        if kept is None or kept != self._cloud.look(lambda store: store.instance_types.get(name)):
+        if kept is None or kept != self._cloud.inspect(
+            lambda store: store.instance_types.get(name)
+        ):
             kept = self._types[name] = self._describe(
                 self._api.describe_type, name, caller, batch=batch
             )
         return kept
 
-    def wait_until_attached(self, attachment: Attachment, caller: RpcCaller) -> None:
+    def wait_until_attached(self, attachment: Attachment, caller: RpcContext) -> None:
         """Wait for the end of attaching; raises AttachmentChanged if somebody detaches it."""
         if attachment.pending is not None:
             present = self._wait_until_settled(attachment, AttachmentState.DETACHING, caller)
@@ -224,7 +231,7 @@ class CloudClient:
                     f"{quoted(attachment.instance)} while this call waited for it"
                 )
 
-    def wait_until_detached(self, attachment: Attachment | None, caller: RpcCaller) -> None:
+    def wait_until_detached(self, attachment: Attachment | None, caller: RpcContext) -> None:
         """Wait until an attachment that is leaving is gone; None is gone already.
 
         Raises AttachmentChanged if somebody keeps it from leaving.
@@ -238,7 +245,7 @@ class CloudClient:
                 )
 
     def _wait_until_settled(
-        self, attachment: Attachment, end_at: AttachmentState, caller: RpcCaller
+        self, attachment: Attachment, end_at: AttachmentState, caller: RpcContext
     ) -> Attachment | None:
         """Look at the attachment until its transition is over, or it is in the state `end_at`.
 
@@ -262,7 +269,7 @@ class CloudClient:
                     next_look_at = self._runtime.now() + _BETWEEN_READS_SECONDS
                 caller.wait(next_look_at)
 
-    def _look(self, attachment: Attachment, caller: RpcCaller) -> Attachment | None:
+    def _look(self, attachment: Attachment, caller: RpcContext) -> Attachment | None:
         try:
             description = self.call(self._api.describe_disk, attachment.disk, caller=caller)
         except DiskNotFound:
