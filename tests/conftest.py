@@ -11,12 +11,18 @@ from typing import Any, Protocol
 import pytest
 from hypothesis import HealthCheck, settings
 
+from tests.seeds import examples
 from tests.serving import RUNNING, Serving, serving
 
 _SHOWN_CHARACTERS = 10_000
 
 # A machine that stalls is no mistake of what is tested.
-settings.register_profile("stalls", deadline=None, suppress_health_check=[HealthCheck.too_slow])
+settings.register_profile(
+    "stalls",
+    deadline=None,
+    max_examples=examples(100),
+    suppress_health_check=[HealthCheck.too_slow],
+)
 settings.load_profile("stalls")
 
 
