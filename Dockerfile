@@ -4,7 +4,7 @@
 #   docker run --rm --volume /run/mockdriver:/run/mockdriver mockdriver
 #
 # The directory must be writable by user 65532. BASE can be any Debian-based image with
-# a `python` of version 3.11 or newer that has the module venv.
+# Python 3.11 or newer, installed as `python` with the venv module.
 
 ARG BASE=python:3.13-slim
 
@@ -20,7 +20,7 @@ RUN /opt/build/bin/python -m hatchling build --target wheel --directory /opt/whe
 RUN /opt/build/bin/python -m pip --python /opt/mockdriver install --no-cache-dir --no-index --no-deps --find-links /opt/wheel mockdriver
 
 FROM $BASE
-# For `--node-mounts bind`: volumes with a file system of their own.
+# `--node-mounts bind` uses these to format ext4 and xfs volumes.
 RUN apt-get update && apt-get install --yes --no-install-recommends e2fsprogs xfsprogs && rm -r /var/lib/apt/lists
 COPY --from=build /opt/mockdriver /opt/mockdriver
 USER 65532:65532

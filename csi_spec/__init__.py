@@ -1,5 +1,5 @@
-"""The Container Storage Interface as Python modules, compiled from csi.proto when installed.
+"""The Container Storage Interface as Python modules, compiled from csi.proto at install time.
 
-`from csi_spec import csi_pb2, csi_pb2_grpc` is all a user needs. Nothing is imported here, so
-that whoever wants only the messages does not pay for gRPC: both names are submodules.
+Use `from csi_spec import csi_pb2, csi_pb2_grpc`. This file imports neither submodule, so a program
+that needs only the messages does not load gRPC.
 """

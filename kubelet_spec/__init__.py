@@ -1,4 +1,4 @@
-"""The kubelet's plugin registration API as Python modules, compiled from its proto when installed.
+"""The kubelet's plugin registration API as Python modules, compiled at install time.
 
-`from kubelet_spec import pluginregistration_pb2, pluginregistration_pb2_grpc` is all a user needs.
+Use `from kubelet_spec import pluginregistration_pb2, pluginregistration_pb2_grpc`.
 """
