@@ -40,6 +40,7 @@ class NodeStorage:
     def perform(
         self, operation: pb.Operation, call: pb.Call, is_active: Callable[[], bool]
     ) -> pb.Result:
+        """Run an operation that the controller's `RemoteTargets` sent during `call`."""
         try:
             return self._perform(operation, call, is_active)
         except Exception as error:
@@ -58,8 +59,19 @@ class NodeStorage:
             if not is_active():
                 raise NodeUnavailable("the call ended before the operation started")
             had_data = bool(self._volumes and self._volumes.mounts.data(target.volume_id).kind)
-            value = getattr(self._targets, operation.name)(target)
+            value = self._dispatch(operation.name, target)
         return pb.Result(value=serializer.dump_json(value), had_data=had_data)
+
+    def _dispatch(self, name: str, target: Target) -> object:
+        methods: dict[str, Callable[[Target], object]] = {
+            "stage": self._targets.stage,
+            "publish": self._targets.publish,
+            "unpublish": self._targets.unpublish,
+            "is_published": self._targets.is_published,
+            "usage": self._targets.usage,
+            "grow": self._targets.grow,
+        }
+        return methods[name](target)
 
     def reclaim(self, ids: Iterable[str]) -> list[str]:
         """Remove the data of deleted volumes, and return the IDs for which that succeeded."""

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator
-from functools import partial
-from typing import Any
+from typing import Any, cast
 
 import grpc
 
 from mockdriver.cloud.errors import CallerGone, quoted
 from mockdriver.driver import errors
 from mockdriver.driver.in_flight import RpcContext, WaitingCalls
-from mockdriver.driver.mounts.targets import Target, Targets
+from mockdriver.driver.mounts.targets import Amount, Identity, Target, Targets
 from mockdriver.journal import Entry
 from mockdriver.relay import relay_pb2 as pb
 from mockdriver.relay.protocol import RESULTS, TARGET
@@ -26,11 +25,32 @@ _ERRORS = {kind.__name__: kind for kind in errors.DriverError.__subclasses__()}
 
 
 class RemoteTargets(Targets):
-    """Forwards every method of Targets to one function."""
+    """Runs each operation on the agent that relayed the call.
 
-    def __init__(self, perform: Callable[[str, Target], Any]) -> None:
-        for name in RESULTS:
-            setattr(self, name, partial(perform, name))
+    `NodeStorage.perform` in mockdriver/agent/storage.py receives it. The operation names are part
+    of the wire protocol.
+    """
+
+    def __init__(self, call: RelayedContext) -> None:
+        self._call = call
+
+    def stage(self, target: Target) -> None:
+        self._call.perform("stage", target)
+
+    def publish(self, target: Target) -> Identity | None:
+        return cast("Identity | None", self._call.perform("publish", target))
+
+    def unpublish(self, target: Target) -> bool:
+        return cast("bool", self._call.perform("unpublish", target))
+
+    def is_published(self, target: Target) -> bool | None:
+        return cast("bool | None", self._call.perform("is_published", target))
+
+    def usage(self, target: Target) -> list[Amount]:
+        return cast("list[Amount]", self._call.perform("usage", target))
+
+    def grow(self, target: Target) -> None:
+        self._call.perform("grow", target)
 
 
 class RelayedContext(RpcContext):
@@ -51,7 +71,7 @@ class RelayedContext(RpcContext):
         self._node = node
         self._registry = registry
         self._awaits_agent = False
-        self.targets = RemoteTargets(self._perform)
+        self.targets = RemoteTargets(self)
         self.end_process = self._end_agent
 
     def bind(self, entry: Entry, waiting: WaitingCalls) -> None:
@@ -66,7 +86,8 @@ class RelayedContext(RpcContext):
     def _end_agent(self, fault: str, exit_code: int) -> None:
         self._send(pb.ControllerMessage(exit=pb.Exit(fault=fault, code=exit_code)))
 
-    def _perform(self, name: str, target: Target) -> Any:
+    def perform(self, name: str, target: Target) -> Any:
+        """Run an operation on the agent, and return its result or raise its error."""
         # The data of an inline volume is removed when it is unpublished.
         stores_data = name in ("stage", "publish") and not target.use.ephemeral
         registry = self._registry if stores_data else None

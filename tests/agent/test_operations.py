@@ -1,0 +1,43 @@
+"""Each method of `RemoteTargets` reaches the same method on the agent."""
+
+from queue import SimpleQueue
+from unittest.mock import Mock
+
+import pytest
+
+from csi_spec import csi_pb2
+from mockdriver.agent.storage import NodeStorage
+from mockdriver.driver.mounts.targets import Amount, Target, Targets
+from mockdriver.relay import relay_pb2 as pb
+from mockdriver.relay.protocol import RESULTS
+from mockdriver.relay.relayed_call import RelayedContext
+from mockdriver.runtime import WallRuntime
+
+RETURN_VALUES = {
+    "stage": None,
+    "publish": (7, 42),
+    "unpublish": True,
+    "is_published": False,
+    "usage": [Amount(10, 3, 7)],
+    "grow": None,
+}
+
+
+@pytest.mark.parametrize("name", RESULTS)
+def test_operation_runs_on_the_agent_and_returns_its_result(name):
+    runtime, target = WallRuntime(), Target("/target", "vol", size_bytes=10)
+    request = csi_pb2.NodePublishVolumeRequest(target_path=target.path)
+    call = pb.Call(rpc="NodePublishVolume", request=request.SerializeToString())
+    local = Mock(spec=Targets)
+    getattr(local, name).return_value = RETURN_VALUES[name]
+    storage, results = NodeStorage(runtime, local), SimpleQueue()
+
+    def send(message):
+        assert message.operation.name == name
+        results.put(pb.AgentMessage(result=storage.perform(message.operation, call, lambda: True)))
+
+    context = Mock(**{"time_remaining.return_value": 60})
+    remote = RelayedContext(runtime, context, iter(results.get, None), send, "a", None).targets
+
+    assert getattr(remote, name)(target) == RETURN_VALUES[name]
+    assert local.mock_calls == [(name, (target,), {})]
