@@ -25,9 +25,9 @@ Path = tuple[str | int, ...]
 """A location in the input: mapping keys and zero-based list indexes."""
 
 Position = tuple[int, int]
-"""Line and column, both from 1."""
+"""A one-based line and column."""
 
-_PLAIN_KEY = re.compile(r"[A-Za-z0-9_-]+")
+_BARE_KEY = re.compile(r"[A-Za-z0-9_-]+")
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,9 +39,9 @@ class UnknownName:
     known: tuple[str, ...]
 
     def __str__(self) -> str:
-        near = nearest(self.name, self.known)
-        if near is not None:
-            return f"{self.text}, did you mean {quoted(near)}?"
+        suggestion = nearest(self.name, self.known)
+        if suggestion is not None:
+            return f"{self.text}, did you mean {quoted(suggestion)}?"
         more = " …" if len(self.known) > SHOWN_NAMES else ""
         shown = ", ".join(printable(item) for item in self.known[:SHOWN_NAMES])
         return f"{self.text}; expected one of: {shown}{more}" if shown else self.text
@@ -66,20 +66,20 @@ class InvalidInput(ValueError):
         more = len(self.problems) - _SHOWN_PROBLEMS
         return "; ".join(lines) + (f"; and {more} more" if more > 0 else "")
 
-    def inside(self, *place: str | int) -> InvalidInput:
-        """Return the same errors with `place` prepended to their paths."""
-        first, *others = [((*place, *path), message) for path, message in self.problems]
+    def inside(self, *prefix: str | int) -> InvalidInput:
+        """Return the same errors with `prefix` prepended to their paths."""
+        first, *others = [((*prefix, *path), message) for path, message in self.problems]
         return InvalidInput(*first, *others)
 
 
 _SHOWN_PROBLEMS = 5
 
 
-def raise_if_any(problems: Iterable[Problem], *place: str | int) -> None:
-    """Raise InvalidInput below `place` if there are any problems."""
-    found = list(problems)
-    if found:
-        raise InvalidInput(*found[0], *found[1:]).inside(*place)
+def raise_if_any(problems: Iterable[Problem], *prefix: str | int) -> None:
+    """Raise InvalidInput below `prefix` if there are any problems."""
+    errors = list(problems)
+    if errors:
+        raise InvalidInput(*errors[0], *errors[1:]).inside(*prefix)
 
 
 class Diagnostic(NamedTuple):
@@ -98,13 +98,13 @@ class Diagnostic(NamedTuple):
 class ScenarioErrors(Exception):
     """The errors in one file, sorted by position and printed one per line."""
 
-    def __init__(self, mistakes: Iterable[Diagnostic]) -> None:
-        found = dict.fromkeys(mistakes)
-        self.errors = tuple(sorted(found, key=lambda item: item.position))
+    def __init__(self, diagnostics: Iterable[Diagnostic]) -> None:
+        unique = dict.fromkeys(diagnostics)
+        self.errors = tuple(sorted(unique, key=lambda item: item.position))
         super().__init__(self.errors)
 
     def __str__(self) -> str:
-        lines = [str(mistake) for mistake in self.errors]
+        lines = [str(error) for error in self.errors]
         if len(lines) >= MAX_ERRORS:
             lines.append(f"{self.errors[0].file}: too many errors; validation stopped")
         return "\n".join(lines)
@@ -123,7 +123,7 @@ def path_text(path: Path) -> str:
     for element in path:
         if isinstance(element, int):
             text += f"[{element}]"
-        elif _PLAIN_KEY.fullmatch(element) and len(element) <= SHOWN_CHARACTERS:
+        elif _BARE_KEY.fullmatch(element) and len(element) <= SHOWN_CHARACTERS:
             text += f".{element}" if text else element
         else:
             text += f"[{quoted(element)}]"
@@ -143,7 +143,7 @@ def _escaped(character: str) -> str:
 
 
 def quoted(text: str) -> str:
-    """Return `text` in quotes, on one line, cut after 100 characters."""
+    """Return `text` in quotes, on one line, truncated to 100 characters."""
     shown = text[:SHOWN_CHARACTERS].replace("\\", "\\\\").replace('"', '\\"')
     rest = "" if len(text) <= SHOWN_CHARACTERS else f"… ({len(text)} characters)"
     return f'"{printable(shown)}"{rest}'
@@ -200,8 +200,8 @@ def nearest(name: str, known: Iterable[str]) -> str | None:
         for item in islice(known, COMPARED_NAMES)
         if len(item) <= COMPARED_CHARACTERS
     }
-    found = get_close_matches(_folded(name), compared, n=1)
-    return compared[found[0]] if found else None
+    matches = get_close_matches(_folded(name), compared, n=1)
+    return compared[matches[0]] if matches else None
 
 
 def _folded(name: str) -> str:

@@ -56,8 +56,8 @@ def message_json(descriptor: Any, data: object) -> dict[str, Any]:
             raise InvalidInput((), unknown_name_error("field", name, fields))
         return None if value is None else field_json(fields[name], value)
 
-    given = respell(validate(dict[str, Any], data), by_fold(fields))
-    converted = _collect((name, partial(convert, name, value)) for name, value in given.items())
+    values = respell(validate(dict[str, Any], data), by_fold(fields))
+    converted = _collect((name, partial(convert, name, value)) for name, value in values.items())
     return {name: value for name, value in converted.items() if value is not None}
 
 
@@ -68,7 +68,9 @@ def field_json(field: Any, value: object) -> Any:
         return _collect((key, partial(item_json, field, item)) for key, item in entries)
     if is_repeated(field):
         items = enumerate(validate(list[Any], value))
-        return list(_collect((at, partial(item_json, field, item)) for at, item in items).values())
+        return list(
+            _collect((index, partial(item_json, field, item)) for index, item in items).values()
+        )
     return item_json(field, value)
 
 

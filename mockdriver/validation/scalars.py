@@ -1,4 +1,4 @@
-"""Scalars keep their source text until a field's type says what they mean.
+"""Scalars stay strings until they are validated against a field's type.
 
 This is how `0755` and `1.10` survive in a string field, and why `"28"` works in an integer field.
 """
@@ -31,5 +31,5 @@ def as_json(value: Any) -> Any:
 
 
 def as_text(value: Any) -> Any:
-    """Return the text of a number or boolean, and any other value unchanged."""
+    """Return a number or boolean as a string, and any other value unchanged."""
     return json.dumps(value) if isinstance(value, bool | int | float) else value

@@ -1,4 +1,4 @@
-"""The status codes of gRPC, and the ways in which people write them."""
+"""gRPC status code names and their accepted spellings."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ STATUS_CODES = (
     "DATA_LOSS",
     "UNAUTHENTICATED",
 )
-"""Their names, in the order of their numbers."""
+"""The canonical names, indexed by numeric value."""
 
 _GO_NAMES = {OK: "OK", "CANCELLED": "Canceled"}
 
@@ -34,18 +34,18 @@ def go_name(code: str) -> str:
 
 
 def spellings(code: str) -> tuple[str, ...]:
-    """Return what a code may be called: RESOURCE_EXHAUSTED, ResourceExhausted, … and 8."""
+    """Return a code's accepted spellings, such as NOT_FOUND, NotFound, not_found and 5."""
     return code, go_name(code), code.lower(), str(STATUS_CODES.index(code))
 
 
 _NAMES = {spelling: code for code in STATUS_CODES for spelling in spellings(code)}
 
 
-def code_name(given: object) -> str:
-    """Return the name of the code that is meant; what means none stays as it is.
+def code_name(value: object) -> str:
+    """Return the canonical name of a status code. Unrecognized input is returned as a string.
 
-    So does a `!` in front, by which filters mean any other code.
+    A leading `!`, which negates the code in a call filter, is preserved.
     """
-    text = str(given)
+    text = str(value)
     bare = text.removeprefix("!")
     return text.removesuffix(bare) + _NAMES.get(bare, bare)
