@@ -42,7 +42,7 @@ class Request(NamedTuple):
 
 
 class Form(NamedTuple):
-    """One meaning of a verb: an RPC, the fields behind renamed arguments, and default values."""
+    """One variant of a verb: its RPC, a map from argument names to fields, and default values."""
 
     rpc: str
     fields: Mapping[str, str] = {}
@@ -93,18 +93,18 @@ def arguments_of(verb: str) -> Mapping[str, FieldDescriptor]:
     return arguments
 
 
-def named_arguments(verb: str, given: object) -> dict[str, Any]:
+def named_arguments(verb: str, arguments: object) -> dict[str, Any]:
     """Return a step's arguments under their canonical names. Raises InvalidInput.
 
     A verb's only argument needs no name, as in `advance: 30s`. Null omits an argument, unless the
     request has a field such as `no_slots` that clears it.
     """
     fields, names = arguments_of(verb), _argument_names(verb)
-    if len(fields) == 1 and not isinstance(given, dict):
-        given = {names[0]: given}
+    if len(fields) == 1 and not isinstance(arguments, dict):
+        arguments = {names[0]: arguments}
     return {
         name: value
-        for name, value in respell(validate(dict[str, Any], given), by_fold(names)).items()
+        for name, value in respell(validate(dict[str, Any], arguments), by_fold(names)).items()
         if value is not None or f"no_{name}" in fields or name not in names
     }
 

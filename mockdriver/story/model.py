@@ -195,7 +195,7 @@ class CallRpc(CoStep):
 
     @field_validator("request")
     @classmethod
-    def _fits_the_rpc(cls, request: dict[str, Any], info: ValidationInfo) -> dict[str, Any]:
+    def _validate_request(cls, request: dict[str, Any], info: ValidationInfo) -> dict[str, Any]:
         if "rpc" not in info.data:
             return request
         message = getattr(csi_pb2, f"{info.data['rpc']}Request")()
@@ -246,8 +246,8 @@ class Comparison:
     sign: str
     number: int
 
-    def holds(self, counted: int) -> bool:
-        return _SIGNS[self.sign](counted, self.number)
+    def holds(self, actual: int) -> bool:
+        return _SIGNS[self.sign](actual, self.number)
 
     def __str__(self) -> str:
         return f"{self.sign} {self.number}"

@@ -1,7 +1,7 @@
 """Validates story steps, individually and against the cloud and earlier steps.
 
-Names that a story may get wrong on purpose are not checked: `refresh`, `publish` and `unpublish`
-use unknown IDs to test NOT_FOUND, and so may any step that expects an error.
+Names that may be deliberately invalid are not checked: `refresh`, `publish` and `unpublish` use
+unknown IDs to test NOT_FOUND, and so may any step that expects an error.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ _CREATES = {
     "add_instance_type": ("instance type", "name"),
     "add_zone": ("zone", "name"),
 }
-"""Verbs that create something that later steps can name: its kind, and the naming argument."""
+"""Verbs that create a resource, with the resource's kind and the argument that names it."""
 
 
 class StoryReader:
@@ -80,29 +80,31 @@ class StoryReader:
         return tuple(steps)
 
     def _step(self, step_path: Path, data: Any) -> Step:
-        verb, given, expected = _split(data)
+        verb, raw_arguments, expected = _split(data)
         path, expect_path = (*step_path, verb), (*step_path, "expect")
         expect = self._report.validate(Expect, expected, expect_path) or Expect()
         arguments, requests = None, tuple[Request, ...]()
         with self._report.catching(path):
             if verb in CO_VERBS:
-                arguments = validate(CO_VERBS[verb], given)
+                arguments = validate(CO_VERBS[verb], raw_arguments)
                 self._check_names(verb, vars(arguments), path, expect)
-            elif verb in FAULT_VERBS and not (isinstance(given, dict) and "fault" in given):
-                requests = (self._fault(verb, given, path),)
+            elif verb in FAULT_VERBS and not (
+                isinstance(raw_arguments, dict) and "fault" in raw_arguments
+            ):
+                requests = (self._fault(verb, raw_arguments, path),)
             else:
-                given = named_arguments(verb, given)
-                self._check_names(verb, given, path, expect)
-                requests = requests_of(verb, given)
+                raw_arguments = named_arguments(verb, raw_arguments)
+                self._check_names(verb, raw_arguments, path, expect)
+                requests = requests_of(verb, raw_arguments)
         if requests:
             self._check_selectors(requests[0].message, path)
         name, result_verb = self._track_background(verb, arguments, path)
         self._check_expect(result_verb, expect, expect_path)
         _, (line, column) = self._report.document.locate(step_path)
-        return Step(verb, as_json(given), expect, line, column, arguments, requests, name)
+        return Step(verb, as_json(raw_arguments), expect, line, column, arguments, requests, name)
 
-    def _fault(self, verb: str, given: Any, path: Path) -> Request:
-        fault = validate(StoryFault, given)
+    def _fault(self, verb: str, raw_arguments: Any, path: Path) -> Request:
+        fault = validate(StoryFault, raw_arguments)
         barrier = fault.barrier or fault.hold or (fault.rpc if verb == "hold" else None)
         fault = fault.model_copy(update={"hold": barrier})
         self._report.add_all(path, examine(fault)[1])
@@ -110,22 +112,24 @@ class StoryReader:
         return Request("create_fault", message)
 
     def _check_selectors(self, request: Any, path: Path) -> None:
-        for inside, selector in selectors(request):
+        for subpath, selector in selectors(request):
             if "instance" in self._names:
-                self._report.node_references += node_references(selector, *path, *inside)
-            if inside != ("fault",):
-                with self._report.catching((*path, *inside)):
+                self._report.node_references += node_references(selector, *path, *subpath)
+            if subpath != ("fault",):
+                with self._report.catching((*path, *subpath)):
                     CallFilter(**to_dict(selector))
 
-    def _check_names(self, verb: str, given: Mapping[str, Any], path: Path, expect: Expect) -> None:
+    def _check_names(
+        self, verb: str, raw_arguments: Mapping[str, Any], path: Path, expect: Expect
+    ) -> None:
         """Record the names that a step creates, and report unknown ones that it uses."""
         if verb == "load_scenario":
             self._names.clear()
         elif verb in _CREATES:
             kind, key = _CREATES[verb]
-            self._names.get(kind, {})[str(given.get(key))] = None
-        for key, kind in _references(verb, given, expect).items():
-            name, known = given.get(key), self._names.get(kind)
+            self._names.get(kind, {})[str(raw_arguments.get(key))] = None
+        for key, kind in _references(verb, raw_arguments, expect).items():
+            name, known = raw_arguments.get(key), self._names.get(kind)
             if isinstance(name, str) and known is not None and name not in known:
                 self._report.add((*path, key), unknown_name_error(kind, name, known))
 
@@ -180,10 +184,10 @@ def _split(step: object) -> tuple[str, Any, Any]:
     return verb, {} if arguments is None else arguments, expect
 
 
-def _references(verb: str, given: Mapping[str, Any], expect: Expect) -> dict[str, str]:
+def _references(verb: str, arguments: Mapping[str, Any], expect: Expect) -> dict[str, str]:
     """Return the arguments that must name an existing resource, with the resource's kind."""
     if verb in CO_VERBS:
-        needs_node = verb in ("register", "node_info", "call") or given.get("count")
+        needs_node = verb in ("register", "node_info", "call") or arguments.get("count")
         return {"node": "instance"} if needs_node else {}
     codes = {expect.code, *(code for code, count in expect.codes.items() if count)}
     if expect.error or codes - {None, "OK"} or verb.startswith(("list_", "get_")):

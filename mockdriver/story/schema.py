@@ -63,8 +63,8 @@ def _request(verb: str) -> dict[str, Any]:
     """Describe the arguments of a control API verb: a mapping, null, or its only value."""
     arguments = arguments_of(verb)
     properties = {name: _field(field) for name, field in arguments.items()}
-    more = _reference(QuotaModel) if verb == "set_quota" else {}
-    properties |= dict.fromkeys(EXTRA_ARGUMENTS.get(verb, ()), more)
+    extra_schema = _reference(QuotaModel) if verb == "set_quota" else {}
+    properties |= dict.fromkeys(EXTRA_ARGUMENTS.get(verb, ()), extra_schema)
     rpc = RPCS[forms_of(verb)[0].rpc]
     others: list[dict[str, Any]] = [{"type": "null"}]
     if len(arguments) == 1:
