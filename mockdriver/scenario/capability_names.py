@@ -1,4 +1,4 @@
-"""The capabilities of CSI by service and by name, as its enums have them."""
+"""CSI capability enum values, by service and name."""
 
 from __future__ import annotations
 

@@ -27,7 +27,7 @@ _ErrorName = Annotated[str, OneOf("cloud error", ERROR_NAMES)]
 
 
 class Provider(Model):
-    """What distinguishes one cloud and its CSI driver from another."""
+    """The defaults that imitate one cloud provider and its CSI driver."""
 
     source: str
     """Where the figures come from."""
@@ -47,28 +47,30 @@ class Provider(Model):
     error_codes: dict[_ErrorName, StatusCode] = Field(default_factory=dict)
     """Where the real driver deviates from the CSI spec; used by `driver.error_mapping`."""
 
-    def instance_type(self, name: str, own: InstanceTypeModel | None = None) -> InstanceTypeModel:
-        return _merged(self.slot_rules, self.cloud.instance_types.get(name), own)
+    def instance_type(
+        self, name: str, overrides: InstanceTypeModel | None = None
+    ) -> InstanceTypeModel:
+        return _merged(self.slot_rules, self.cloud.instance_types.get(name), overrides)
 
-    def disk_type(self, name: str, own: DiskTypeModel | None = None) -> DiskTypeModel:
-        return _merged(DiskTypeModel(), self.cloud.disk_types.get(name), own)
+    def disk_type(self, name: str, overrides: DiskTypeModel | None = None) -> DiskTypeModel:
+        return _merged(DiskTypeModel(), self.cloud.disk_types.get(name), overrides)
 
-    def complete(self, own: CloudModel) -> CloudModel:
+    def complete(self, overrides: CloudModel) -> CloudModel:
         """Fill in everything that a scenario's `cloud` section leaves to the provider."""
-        cloud = _merged(self.cloud, own)
+        cloud = _merged(self.cloud, overrides)
         limits = self.rate_limits if cloud.provider_rate_limits else {}
         update: dict[str, object] = {
             "instance_types": {
-                name: self.instance_type(name, own.instance_types.get(name))
-                for name in self.cloud.instance_types | own.instance_types
+                name: self.instance_type(name, overrides.instance_types.get(name))
+                for name in self.cloud.instance_types | overrides.instance_types
             },
             "disk_types": {
-                name: self.disk_type(name, own.disk_types.get(name))
-                for name in self.cloud.disk_types | own.disk_types
+                name: self.disk_type(name, overrides.disk_types.get(name))
+                for name in self.cloud.disk_types | overrides.disk_types
             },
             "api": {
-                name: _merged(QuotaModel(), limits.get(name), own.api.get(name))
-                for name in limits | own.api
+                name: _merged(QuotaModel(), limits.get(name), overrides.api.get(name))
+                for name in limits | overrides.api
             },
         }
         if not cloud.zones:

@@ -26,7 +26,7 @@ _Model = TypeVar("_Model", bound=Model)
 
 
 class Report:
-    """A parsed file and the findings about it.
+    """A parsed file with its errors and warnings.
 
     `node_references` are compared with `nodes` only at the end, because a fault may name a node
     that the story adds later.
@@ -49,8 +49,8 @@ class Report:
             raise ScenarioErrors(self.errors)
 
     def add_all(self, path: Path, problems: Iterable[Problem]) -> None:
-        for inside, text in problems:
-            self.add((*path, *inside), text)
+        for subpath, text in problems:
+            self.add((*path, *subpath), text)
 
     @contextmanager
     def catching(self, path: Path) -> Iterator[None]:

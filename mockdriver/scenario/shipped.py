@@ -15,8 +15,8 @@ DEFAULT = "kep-6011-example"
 
 def directory() -> Path:
     package = Path(mockdriver.__file__).parent
-    inside = package / "scenarios"
-    return inside if inside.is_dir() else package.parent / "scenarios"
+    installed = package / "scenarios"
+    return installed if installed.is_dir() else package.parent / "scenarios"
 
 
 def names() -> list[str]:

@@ -1,4 +1,4 @@
-"""Texts of scenarios that several tests use, and the mistakes of a text."""
+"""Shared sample scenarios, and a function that lists a scenario's validation errors."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ about: Two network interfaces and two disks that Kubernetes does not know leave 
 driver:
   name: mock.csi.example.com
   capabilities: {controller: {GET_NODE_INFO: true}, node: {NODE_INFO_FROM_CONTROLLER: true}}
-  node_info_reply: omit            # omit | full | misleading: what a flagged NodeGetInfo answers
+  node_info_reply: omit            # omit | full | misleading: the NodeGetInfo response
 cloud:
   provider: generic
   region: region-1
@@ -41,7 +41,7 @@ story:
   - refresh: {node: i-worker-1}
     expect: {effective_limit: 22, published_volumes: 22}
 """
-"""The example of the format's description."""
+"""The worked example from docs/scenarios.md."""
 
 EVERY_VERB = """\
 scenario: every verb
@@ -119,9 +119,9 @@ story:
 
 
 def errors_of(text: str) -> list[str]:
-    """Return the lines about a text, without the file's name; none if it has no mistakes."""
+    """Return a scenario's error messages without the file name, or [] if it is valid."""
     try:
         loads(text, "f")
-    except ScenarioErrors as mistakes:
-        return [line.removeprefix("f:") for line in str(mistakes).splitlines()]
+    except ScenarioErrors as errors:
+        return [line.removeprefix("f:") for line in str(errors).splitlines()]
     return []

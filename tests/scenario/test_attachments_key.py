@@ -1,5 +1,7 @@
-"""`attachments`, `tags`, `boot`, `count_from`, `zones_are_fixed`, `default_zone`: what files say
-when the lists of instances cannot."""
+"""The keys `attachments`, `tags`, `boot`, `count_from`, `zones_are_fixed` and `default_zone`.
+
+They describe state that the disk lists of an instance cannot.
+"""
 
 from __future__ import annotations
 
@@ -13,15 +15,15 @@ from mockdriver.scenario.loader import loads
 from tests.cloud.small_region import CO_TAGS, Console
 from tests.scenario.samples import errors_of
 
-ONE = "instances: [{id: i-1, type: t}]\n  instance_types: {t: {slots: 2}}"
+ONE_INSTANCE = "instances: [{id: i-1, type: t}]\n  instance_types: {t: {slots: 2}}"
 
 
-def file(*lines: str) -> str:
+def scenario_text(*lines: str) -> str:
     return "\n  ".join(["scenario: x\ncloud:", *lines]) + "\n"
 
 
 def cloud_of(*lines: str) -> Cloud:
-    return build(loads(file(*lines)), VirtualRuntime())
+    return build(loads(scenario_text(*lines)), VirtualRuntime())
 
 
 def states(cloud: Cloud, instance: str = "i-1") -> dict[str, str]:
@@ -29,17 +31,17 @@ def states(cloud: Cloud, instance: str = "i-1") -> dict[str, str]:
 
 
 @pytest.mark.parametrize("state", ["attaching", "detaching", "busy"])
-def test_another_state_is_held_unless_it_says_otherwise(state: str) -> None:
-    cloud = cloud_of(ONE, f"attachments: [{{disk: a, instance: i-1, state: {state}}}]")
+def test_transitional_state_is_held_by_default(state: str) -> None:
+    cloud = cloud_of(ONE_INSTANCE, f"attachments: [{{disk: a, instance: i-1, state: {state}}}]")
     cloud.core.runtime.advance(1e6)
     assert states(cloud) == {"a": state}
     cloud.operator.release()
     assert states(cloud) == ({} if state == "detaching" else {"a": "attached"})
 
 
-def test_what_is_under_way_ends_after_its_time() -> None:
+def test_transition_finishes_after_waits_for() -> None:
     cloud = cloud_of(
-        ONE, "attachments: [{disk: a, instance: i-1, state: detaching, waits_for: 1.5s}]"
+        ONE_INSTANCE, "attachments: [{disk: a, instance: i-1, state: detaching, waits_for: 1.5s}]"
     )
     cloud.core.runtime.advance(1.4)
     assert states(cloud) == {"a": "detaching"}
@@ -47,15 +49,15 @@ def test_what_is_under_way_ends_after_its_time() -> None:
     assert states(cloud) == {}
 
 
-def test_a_published_one_has_the_drivers_tags_and_those_that_are_given() -> None:
+def test_published_attachment_merges_driver_tags_with_listed_tags() -> None:
     cloud = cloud_of(
-        ONE, "attachments: [{disk: a, instance: i-1, published: true, tags: {owner: me}}]"
+        ONE_INSTANCE, "attachments: [{disk: a, instance: i-1, published: true, tags: {owner: me}}]"
     )
     (attachment,) = Console(cloud.core).attachments("i-1")
     assert dict(attachment.tags) == {**CO_TAGS, "owner": "me"}
 
 
-def test_interfaces_do_not_keep_a_disk_out() -> None:
+def test_network_interfaces_do_not_block_listed_attachments() -> None:
     cloud = cloud_of(
         "instances: [{id: i-1, type: t, network_interfaces: 2}]",
         "instance_types: {t: {slots: 2, network_interfaces_share_slots: true}}",
@@ -64,7 +66,7 @@ def test_interfaces_do_not_keep_a_disk_out() -> None:
     assert Console(cloud.core).slot_users("i-1") == 4
 
 
-def test_force_allows_what_is_refused_otherwise() -> None:
+def test_force_bypasses_slot_and_zone_checks() -> None:
     cloud = cloud_of(
         "instances: [{id: i-1, type: t, attached: [a, b]}, {id: i-2, zone: z}]",
         "instance_types: {t: {slots: 2}}",
@@ -76,7 +78,7 @@ def test_force_allows_what_is_refused_otherwise() -> None:
     assert states(cloud, "i-2") == {"a": "attached"}
 
 
-def test_a_boot_disk_outside_of_the_slots_is_not_counted() -> None:
+def test_boot_disk_uses_no_slot_if_the_type_exempts_it() -> None:
     lines = (
         "instances: [{id: i-1, type: t, attached: [b, c]}]",
         "instance_types: {t: {slots: 1, boot_disk_uses_slot: false}}",
@@ -85,26 +87,26 @@ def test_a_boot_disk_outside_of_the_slots_is_not_counted() -> None:
     assert Console(cloud_of(*lines).core).slot_users("i-1") == 1
 
 
-def test_a_count_begins_where_it_is_told() -> None:
+def test_count_from_sets_the_first_instance_number() -> None:
     cloud = cloud_of("instances: {id: 'i-{n}', count: 2, count_from: 7, attached: ['d-{n}']}")
     assert [item.id for item in cloud.core.store.instances] == ["i-7", "i-8"]
     assert Console(cloud.core).has_disk("d-8")
-    (line,) = errors_of(file("instances: {id: i-1, count_from: 7}"))
+    (line,) = errors_of(scenario_text("instances: {id: i-1, count_from: 7}"))
     assert "count_from requires count" in line
 
 
-def test_zones_can_be_given_and_still_be_open() -> None:
+def test_zones_are_fixed_overrides_its_default() -> None:
     lines = ("zones: [a, b]", "zones_are_fixed: false", "instances: [{id: i-1, zone: c}]")
     cloud = cloud_of(*lines)
     assert cloud.zones() == ["a", "b", "c"]
     cloud.operator.add_zone("d")
-    closed = cloud_of("zones_are_fixed: true", "instances: [{id: i-1, zone: c}]")
-    assert closed.zones() == ["c"]
+    fixed = cloud_of("zones_are_fixed: true", "instances: [{id: i-1, zone: c}]")
+    assert fixed.zones() == ["c"]
     with pytest.raises(ZoneNotFound):
-        closed.core.require_zone_if_fixed("d")
+        fixed.core.require_zone_if_fixed("d")
 
 
-def test_what_names_no_zone_goes_where_the_file_says() -> None:
+def test_resources_without_a_zone_use_default_zone() -> None:
     lines = ("zones: [a, b]", "default_zone: b", "instances: [{id: i-1}]", "disks: [{id: d}]")
     cloud = cloud_of(*lines)
     assert Console(cloud.core).instance("i-1").zone == "b"

@@ -1,7 +1,7 @@
-"""Files with mistakes, and the lines that tell of them: nothing is left out, nothing made up.
+"""Golden-file tests for the validation errors of the invalid scenarios in `broken/`.
 
-Below each wrong line of the files in `broken` stand the mistakes in it, each after `#>` with its
-column. `python -m tests.scenario.test_broken_files` writes them anew, for whoever reads the change.
+Each invalid line is followed by its expected errors, as `#> COLUMN: MESSAGE` comments. To
+regenerate them, run `python -m tests.scenario.test_broken_files` and review the diff.
 """
 
 from __future__ import annotations
@@ -13,25 +13,25 @@ import pytest
 
 from tests.scenario.samples import errors_of
 
-FOLDER = Path(__file__).parent / "broken"
+DIRECTORY = Path(__file__).parent / "broken"
 MARK = "#> "
 
 
 def annotated(text: str) -> Iterator[str]:
-    """Yield the lines of a file, each with the mistakes that are told of it below."""
+    """Yield each line of a file, followed by comments with its actual errors."""
     lines = [line for line in text.splitlines() if not line.lstrip().startswith(MARK)]
-    found: dict[int, list[str]] = {}
-    for mistake in errors_of("\n".join(lines)):
-        line, told = mistake.split(":", 1)
-        found.setdefault(int(line), []).append(told)
+    errors_by_line: dict[int, list[str]] = {}
+    for error in errors_of("\n".join(lines)):
+        line, message = error.split(":", 1)
+        errors_by_line.setdefault(int(line), []).append(message)
     for number, line in enumerate(lines, 1):
         yield line
-        yield from (f"{MARK}{told}" for told in found.get(number, ()))
+        yield from (f"{MARK}{message}" for message in errors_by_line.get(number, ()))
 
 
-@pytest.mark.parametrize("name", sorted(path.stem for path in FOLDER.iterdir()))
-def test_each_mistake_is_told_where_it_is(name: str) -> None:
-    text = (FOLDER / f"{name}.yaml").read_text(encoding="utf-8")
+@pytest.mark.parametrize("name", sorted(path.stem for path in DIRECTORY.iterdir()))
+def test_each_error_is_reported_at_its_position(name: str) -> None:
+    text = (DIRECTORY / f"{name}.yaml").read_text(encoding="utf-8")
 
     assert list(annotated(text)) == text.splitlines()
 
@@ -55,24 +55,24 @@ def test_each_mistake_is_told_where_it_is(name: str) -> None:
         ),
     ],
 )
-def test_a_mistake_makes_no_others(text: str, line: str) -> None:
+def test_one_invalid_value_causes_no_cascading_errors(text: str, line: str) -> None:
     (found,) = errors_of(text)
     assert found.startswith(line)
 
 
-def test_many_mistakes_are_given_up_at_a_hundred() -> None:
+def test_validation_stops_after_100_errors() -> None:
     lines = errors_of("scenario: x\nstory: [" + "5," * 5000 + "]\n")
     assert len(lines) == 101
     assert lines[-1] == " too many errors; validation stopped"
 
 
-def test_a_hundred_slips_have_a_suggestion_each() -> None:
+def test_each_of_100_typos_gets_a_suggestion() -> None:
     keys = ",".join(f"atach{n}: {{}}" for n in range(100))
     lines = errors_of(f"scenario: x\ncloud: {{api: {{{keys}}}}}\n")
     assert sum('did you mean "attach"?' in line for line in lines) == 100
 
 
 if __name__ == "__main__":
-    for path in FOLDER.iterdir():
-        written = "\n".join(annotated(path.read_text(encoding="utf-8")))
-        path.write_text(f"{written}\n", encoding="utf-8")
+    for path in DIRECTORY.iterdir():
+        updated = "\n".join(annotated(path.read_text(encoding="utf-8")))
+        path.write_text(f"{updated}\n", encoding="utf-8")

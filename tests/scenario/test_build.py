@@ -1,4 +1,4 @@
-"""The cloud that a file describes. What is refused stands in `broken/refused.yaml`."""
+"""Building a cloud from a scenario. `broken/rejected.yaml` covers the error cases."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.seeded_runtime import SeededRuntime
 
 
 def cloud_of(text: str) -> Cloud:
-    """Return the cloud of a file, or of a `cloud` part alone."""
+    """Return the cloud of a file, or of a `cloud` section alone."""
     return build(loads(text if "\n" in text else f"scenario: x\ncloud: {text}"), VirtualRuntime())
 
 
@@ -41,20 +41,20 @@ def test_the_worked_example_has_ten_disks_and_two_interfaces_in_25_slots() -> No
     assert [dict(item.tags) for item in attachments] == [{}, {}] + [PUBLISHED_TAGS] * 8
 
 
-def test_transitions_and_fixed_zones_hold_from_then_on() -> None:
+def test_transitions_and_fixed_zones_apply_after_loading() -> None:
     operator = cloud_of(EVERY_VERB).operator
     attachment = operator.attach("vol-free", "i-a")
     assert attachment.pending is not None
     assert attachment.pending.held
-    leaving = operator.detach("vol-p", "i-a")
-    assert leaving is not None
-    assert leaving.pending is not None
-    assert leaving.pending.reads_left == 3
+    detaching = operator.detach("vol-p", "i-a")
+    assert detaching is not None
+    assert detaching.pending is not None
+    assert detaching.pending.reads_left == 3
     with pytest.raises(ZoneNotFound):
         operator.add_disk(Disk("d", "zone-3"))
 
 
-def test_quotas_hold() -> None:
+def test_rate_limits_apply_after_loading() -> None:
     cloud = cloud_of("{disks: [{id: d}], api: {describe_disks: {burst: 1, per_second: 0}}}")
     caller = CallContext(cloud.core.runtime)
     cloud.api.describe_disks(["d"], caller)
@@ -62,7 +62,7 @@ def test_quotas_hold() -> None:
         cloud.api.describe_disks(["d"], caller)
 
 
-def test_interfaces_beyond_the_slots_are_made_and_warned_about() -> None:
+def test_interfaces_over_the_slot_limit_are_created_with_a_warning() -> None:
     lines = (
         "{instance_types: {t: {slots: 2, network_interfaces_share_slots: true}}, "
         "instances: [{id: a, type: t, network_interfaces: 3, boot_disk: b, attached: 1}]}"
@@ -98,15 +98,15 @@ def test_an_instance_can_be_added_later() -> None:
         )
 
 
-def test_what_a_scenario_lists_as_published_has_the_tags_that_the_driver_leaves() -> None:
+def test_published_tags_match_those_that_the_driver_sets() -> None:
     mode = csi_pb2.VolumeCapability.AccessMode.SINGLE_NODE_WRITER
     assert publish_tags(mode, readonly=False) == PUBLISHED_TAGS
 
 
-# ------------------------------------------------------------------------------------ what is short
+# --------------------------------------------------------------------------------------- shorthands
 
 
-def test_numbers_name_what_they_count() -> None:
+def test_device_counts_generate_ids() -> None:
     store = cloud_of("{instances: [{id: a/b, attached: 1, published: 2}, {}]}").core.store
     assert [item.disk for item in store.attachments_on("a/b")] == [
         *("a/b-attached-1", "a/b-published-1", "a/b-published-2")
@@ -119,7 +119,7 @@ def test_a_default_id_is_the_position_among_all_instances() -> None:
     assert [item.id for item in store.instances] == ["i-1", "a", "i-3", "i-4", "i-5"]
 
 
-def test_the_number_goes_into_every_id_of_a_template() -> None:
+def test_number_placeholder_expands_in_every_id() -> None:
     store = cloud_of(
         '{instances: {count: 2, id: "i-{n}", boot_disk: "b-{n}", network_interfaces: ["e-{n}"], '
         'attached: ["a-{n}", "c-{n}"], published: ["p-{n}"]}}'
@@ -128,7 +128,7 @@ def test_the_number_goes_into_every_id_of_a_template() -> None:
     assert [item.disk for item in store.attachments_on("i-2")] == ["b-2", "a-2", "c-2", "p-2"]
 
 
-def test_without_a_count_braces_are_only_braces() -> None:
+def test_number_placeholder_is_literal_without_count() -> None:
     store = cloud_of('{instances: [{id: "i-{n}", boot_disk: "b-{n}"}]}').core.store
     assert [item.disk for item in store.attachments_on("i-{n}")] == ["b-{n}"]
 
@@ -145,14 +145,16 @@ def test_without_a_count_braces_are_only_braces() -> None:
         ("{}", "region-1a", "", ""),
     ],
 )
-def test_what_names_no_zone_has_one(cloud: str, zones: str, instances: str, disks: str) -> None:
+def test_resources_without_a_zone_get_a_default(
+    cloud: str, zones: str, instances: str, disks: str
+) -> None:
     store = cloud_of(cloud).core.store
     assert [zone.name for zone in store.zones] == zones.split()
     assert [item.zone for item in store.instances] == instances.split()
     assert [item.zone for item in store.disks] == disks.split()
 
 
-# ------------------------------------------------------------------------------------ what is large
+# -------------------------------------------------------------------------------------- size limits
 
 
 @pytest.mark.parametrize(
@@ -163,13 +165,12 @@ def test_what_names_no_zone_has_one(cloud: str, zones: str, instances: str, disk
         ("{count: 50000, attached: [a, b, c], boot_disk: d}", "300000 resources"),
     ],
 )
-def test_a_cloud_of_many_resources_is_refused_before_they_are_made(
-    instances: str, count: str
-) -> None:
+def test_oversized_cloud_is_rejected_before_it_is_built(instances: str, count: str) -> None:
     (line,) = errors_of(f"scenario: x\ncloud: {{instances: {instances}}}")
     assert line.startswith(f"2:1: cloud: the cloud has {count}")
 
 
-def test_as_many_resources_as_are_allowed_are_made() -> None:
+@pytest.mark.slow
+def test_cloud_at_the_resource_limit_is_built() -> None:
     store = cloud_of("{instances: {count: 4000, network_interfaces: 9, published: 40}}").core.store
     assert len(store.instances) + len(store.network_interfaces) + len(store.disks) == 200_000

@@ -1,4 +1,4 @@
-"""What a file says of a cloud makes the same cloud again, whatever was done to it."""
+"""Exporting a cloud and loading the result reproduces the cloud."""
 
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ from mockdriver.scenario.document.writer import file_text
 from mockdriver.scenario.loader import loads
 from tests.cloud.operator_machine import OperatorMachine
 from tests.cloud.small_region import CO_TAGS, Console
-from tests.scenario.said import said
+from tests.scenario.exportable_state import exportable_state
+from tests.seeds import examples
 
 quotas = st.builds(
     Quota,
@@ -30,65 +31,65 @@ quotas = st.builds(
 
 
 class ExportMachine(OperatorMachine):
-    """The operator's cloud, and a second one that is built of what a file says of it."""
+    """Applies administrator operations, and checks after each that an export round-trips."""
 
     @rule(name=st.sampled_from(API_NAMES), quota=quotas)
     def set_quota(self, name: str, quota: Quota) -> None:
         self.region.api.set_quota(name, quota)
 
     @invariant()
-    def a_file_says_all_of_it(self) -> None:
+    def export_round_trips(self) -> None:
         notes: list[str] = []
-        text = written(self.region.cloud, notes)
-        assert said(loaded(text)) == said(self.region.cloud), text
+        text = export(self.region.cloud, notes)
+        assert exportable_state(load_cloud(text)) == exportable_state(self.region.cloud), text
 
 
 TestExport = pytest.mark.slow(ExportMachine.TestCase)
 TestExport.settings = settings(
-    derandomize=True, deadline=None, max_examples=30, stateful_step_count=25
+    derandomize=True, deadline=None, max_examples=examples(30), stateful_step_count=25
 )
 
 
-def written(cloud: Cloud, notes: list[str]) -> str:
+def export(cloud: Cloud, notes: list[str]) -> str:
     return file_text({"scenario": "x", "cloud": cloud_data(cloud.snapshot(), notes)})
 
 
-def loaded(text: str) -> Cloud:
+def load_cloud(text: str) -> Cloud:
     return build(loads(text), VirtualRuntime())
 
 
 def cloud_of(lines: str) -> Cloud:
-    return loaded(f"scenario: x\ncloud:\n  {lines}")
+    return load_cloud(f"scenario: x\ncloud:\n  {lines}")
 
 
 def lines_of(cloud: Cloud) -> list[str]:
-    """Return what the file says below `cloud:`."""
-    return [line.strip() for line in written(cloud, []).split("cloud:\n")[1].splitlines()]
+    """Return the exported lines below `cloud:`."""
+    return [line.strip() for line in export(cloud, []).split("cloud:\n")[1].splitlines()]
 
 
-def again(cloud: Cloud) -> Cloud:
-    """Return the cloud that the file makes; it must be the same."""
-    second = loaded(written(cloud, []))
-    assert said(second) == said(cloud)
-    return second
+def assert_round_trips(cloud: Cloud) -> None:
+    """Assert that exporting and loading the cloud reproduces it."""
+    second = load_cloud(export(cloud, []))
+    assert exportable_state(second) == exportable_state(cloud)
 
 
-# ---------------------------------------------------------------------------------- what is short
+# ----------------------------------------------------------------------------------- compact output
 
 
-def test_what_is_the_default_is_not_said() -> None:
+def test_export_omits_defaults() -> None:
     cloud = cloud_of("instances: [{id: i-1, attached: 2, published: 1, boot_disk: b}]")
     assert lines_of(cloud) == [
         "instances:", "- {id: i-1, boot_disk: b, attached: 2, published: 1}",
     ]  # fmt: skip
 
 
-def test_an_empty_cloud_says_nothing() -> None:
-    text = written(loaded("scenario: x"), [])
+def test_empty_cloud_exports_an_empty_mapping() -> None:
+    text = export(load_cloud("scenario: x"), [])
     assert text == "scenario: x\ncloud: {}\n"
 
 
-def test_instances_that_are_alike_are_one_line() -> None:
+@pytest.mark.slow
+def test_similar_instances_are_merged_into_one_entry() -> None:
     cloud = cloud_of(
         "instances: {count: 5000, id: 'node-{n}', boot_disk: 'boot-{n}', published: 2}"
     )
@@ -99,10 +100,10 @@ def test_instances_that_are_alike_are_one_line() -> None:
         "- {id: node-77, boot_disk: boot-77, attached: [manual], published: 2}",
         "- {id: 'node-{n}', boot_disk: 'boot-{n}', published: 2, count: 4923, count_from: 78}",
     ]
-    again(cloud)
+    assert_round_trips(cloud)
 
 
-def test_a_row_that_is_broken_goes_on_with_its_number() -> None:
+def test_interrupted_instance_range_resumes_with_count_from() -> None:
     cloud = cloud_of("instances: {count: 10, id: 'i-{n}'}")
     cloud.operator.add_network_interfaces("i-4")
     assert lines_of(cloud)[1:] == [
@@ -110,10 +111,10 @@ def test_a_row_that_is_broken_goes_on_with_its_number() -> None:
         "- {id: i-4, network_interfaces: 2}",
         "- {id: 'i-{n}', count: 6, count_from: 5}",
     ]
-    again(cloud)
+    assert_round_trips(cloud)
 
 
-# --------------------------------------------------------------------------------- what is rare
+# --------------------------------------------------------------------------------------- edge cases
 
 
 @pytest.mark.parametrize(
@@ -133,13 +134,13 @@ def test_a_row_that_is_broken_goes_on_with_its_number() -> None:
         "a\nb\t\\\"'",
     ],
 )
-def test_any_text_comes_back_as_it_was(text: str) -> None:
+def test_ambiguous_tag_values_round_trip(text: str) -> None:
     cloud = cloud_of("instances: [{id: i-1}]")
     cloud.operator.add_disk(Disk("vol", "region-1a", tags={"key": text}))
-    again(cloud)
+    assert_round_trips(cloud)
 
 
-def test_a_disk_on_two_instances_stands_in_the_list_of_attachments() -> None:
+def test_multi_attached_disk_is_exported_under_attachments() -> None:
     cloud = cloud_of("instances: [{id: i-1, boot_disk: b, attached: [a]}, {id: i-2}]")
     cloud.operator.add_disk(Disk("shared", "region-1a", max_attachments=2))
     cloud.operator.attach("shared", "i-2")
@@ -149,10 +150,10 @@ def test_a_disk_on_two_instances_stands_in_the_list_of_attachments() -> None:
         "- {disk: shared, instance: i-1}",
         "- {disk: shared, instance: i-2}",
     ]
-    again(cloud)
+    assert_round_trips(cloud)
 
 
-def test_what_is_under_way_goes_on_for_as_long() -> None:
+def test_pending_transitions_keep_their_remaining_wait() -> None:
     cloud = cloud_of("instances: [{id: i-1, attached: [a, b, c, d]}]")
     for disk, transition in (
         ("a", Transition(held=True)),
@@ -167,10 +168,10 @@ def test_what_is_under_way_goes_on_for_as_long() -> None:
         "- {disk: b, instance: i-1, state: detaching, waits_for: 2 reads}",
         "- {disk: c, instance: i-1, state: detaching, waits_for: 1.25s}",
     ]
-    again(cloud)
+    assert_round_trips(cloud)
 
 
-def test_tags_beside_the_drivers_are_said_and_other_ones_too() -> None:
+def test_custom_attachment_tags_are_exported() -> None:
     cloud = cloud_of("instances: [{id: i-1, published: [a, b]}]")
     cloud.operator.change_attachment("a", "i-1", set_tags={"owner": "me"})
     cloud.operator.change_attachment("b", "i-1", remove_tags=tuple(CO_TAGS), set_tags={"x": "z"})
@@ -178,10 +179,10 @@ def test_tags_beside_the_drivers_are_said_and_other_ones_too() -> None:
         *("- disk: a", "instance: i-1", "published: true", "tags: {owner: me}"),
         *("- disk: b", "instance: i-1", "tags: {x: z}"),
     ]
-    again(cloud)
+    assert_round_trips(cloud)
 
 
-def test_what_is_past_the_slots_is_forced() -> None:
+def test_attachments_over_the_slot_limit_are_exported_with_force() -> None:
     cloud = cloud_of(
         "instance_types: {t: {slots: 3}}\n  instances: [{id: i-1, type: t, attached: 3}]"
     )
@@ -190,15 +191,15 @@ def test_what_is_past_the_slots_is_forced() -> None:
         "- {disk: i-1-attached-2, instance: i-1, force: true}",
         "- {disk: i-1-attached-3, instance: i-1, force: true}",
     ]
-    again(cloud)
+    assert_round_trips(cloud)
 
 
-def test_what_was_removed_while_in_use_is_noted() -> None:
+def test_export_notes_types_and_zones_removed_while_in_use() -> None:
     cloud = cloud_of("zones: [a, b]\n  instance_types: {t: {}}\n  instances: [{id: i-1, type: t}]")
     cloud.operator.remove_zone("a", force=True)
     cloud.operator.remove_instance_type("t", force=True)
     notes: list[str] = []
-    second = loaded(written(cloud, notes))
+    second = load_cloud(export(cloud, notes))
     assert notes == [
         "the removed type t of instance i-1",
         "the removal of zone a, which still has resources",

@@ -1,4 +1,4 @@
-"""Names that CSI forbids are allowed, and warned of."""
+"""Names that CSI forbids are accepted with a warning."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ KUBERNETES_KEYS = "{zone: topology.kubernetes.io/zone, region: topology.kubernet
 
 
 def warnings(text: str) -> list[str]:
-    """Return place and first words of each warning about a scenario."""
+    """Return the path and first clause of each warning about a scenario."""
     found = loads(f"scenario: x\n{text}\n").warnings
     return [f"{item.path}: {str(item.text).split(';')[0]}" for item in found]
 
@@ -29,16 +29,16 @@ def test_names_of_shipped_scenarios_are_valid(name: str) -> None:
         "driver: {topology_keys: {zone: zone}}",
         f"driver: {{name: {'n' * 63}, topology_keys: {{zone: {'p' * 63}/{'N' * 63}}}}}",
         f"cloud: {{zones: [A_b.c-1, {'z' * 63}]}}",
-        # No region is told.
+        # The region is not reported, so its name does not matter.
         "driver: {topology_keys: {zone: zone}}\ncloud: {region: a b, default_zone: a}",
     ],
 )
-def test_valid_names_are_nothing_to_warn_about(text: str) -> None:
+def test_valid_names_cause_no_warning(text: str) -> None:
     assert warnings(text) == []
 
 
 @pytest.mark.parametrize("zone", ["a b", "-a", "a.", "é", "z" * 64])
-def test_a_zone_that_is_no_value_of_a_topology_is_told_once(zone: str) -> None:
+def test_invalid_zone_name_warns_once(zone: str) -> None:
     text = f"cloud:\n  instances: [{{zone: {zone}}}, {{zone: {zone}}}]\n  disks: [{{id: v}}]"
     assert warnings(text) == [f'cloud: "{zone}" is not a valid topology value']
 
@@ -46,7 +46,7 @@ def test_a_zone_that_is_no_value_of_a_topology_is_told_once(zone: str) -> None:
 @pytest.mark.parametrize(
     "key", ["a b/zone", "Example.com/zone", "a..b/zone", "a/b/zone", "/zone", "a/", f"{'p' * 64}/z"]
 )
-def test_a_key_that_is_none_of_a_topology_is_told(key: str) -> None:
+def test_invalid_topology_key_warns(key: str) -> None:
     assert warnings(f'driver: {{topology_keys: {{zone: "{key}"}}}}') == [
         f'driver.topology_keys.zone: "{key}" is not a valid topology key'
     ]
@@ -57,7 +57,7 @@ def test_invalid_health_reason_warns():
     assert warnings(text) == ['cloud: "a-b" is not a valid health reason']
 
 
-def test_the_name_of_the_driver_is_a_domain_name_and_part_of_its_keys() -> None:
+def test_driver_name_is_checked_as_domain_and_topology_key_prefix() -> None:
     assert warnings("driver: {name: my_driver}") == [
         'driver.name: "my_driver" is not a domain name',
         'driver.name: "topology.my_driver/zone" is not a valid topology key',

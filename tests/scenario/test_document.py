@@ -12,13 +12,14 @@ from mockdriver.scenario.document import limits
 from mockdriver.scenario.document.reader import read_document
 from mockdriver.scenario.document.writer import file_text
 from mockdriver.validation.errors import InvalidInput, ScenarioErrors
+from tests.seeds import examples
 
 
 def data_of(text):
     return read_document(text, "f").data
 
 
-def refusal_of(text: str) -> str:
+def error_of(text: str) -> str:
     """Return the error for an invalid document, without the file's name."""
     with pytest.raises(ScenarioErrors) as caught:
         read_document(text, "f")
@@ -53,7 +54,7 @@ def test_scalars_keep_their_text_and_structure_is_resolved(text, data):
 DATA = st.dictionaries(st.text(), st.none() | st.text() | st.lists(st.text()), min_size=1)
 
 
-@settings(max_examples=50, derandomize=True)
+@settings(max_examples=examples(50), derandomize=True)
 @given(DATA, st.booleans(), st.sampled_from([None, "\t"]))
 def test_json_and_written_yaml_round_trip(data, ascii_only, indent):
     assert data_of(json.dumps(data, ensure_ascii=ascii_only, indent=indent)) == data
@@ -101,36 +102,36 @@ def test_paths_are_located():
     ],
 )
 def test_an_error_names_its_cause_and_position(text, line):
-    assert refusal_of(text).startswith(line)
+    assert error_of(text).startswith(line)
 
 
 @pytest.fixture
-def few_values(monkeypatch):
+def low_value_limit(monkeypatch):
     monkeypatch.setattr(limits, "MAX_VALUES", 900)
     return "exceeds the limit of 900 keys and values"
 
 
 @pytest.mark.parametrize("piece", ["a,", "[],", "{},", "&a ,", "'',"])
-def test_values_are_counted_while_composing(piece: str, few_values: str) -> None:
-    assert refusal_of("[" + piece * 900).endswith(f": [899]: the document {few_values}")
+def test_value_limit_is_enforced_while_parsing(piece: str, low_value_limit: str) -> None:
+    assert error_of("[" + piece * 900).endswith(f": [899]: the document {low_value_limit}")
     assert len(data_of("[" + "a," * 899 + "]")) == 899
 
 
-def test_oversized_text_is_rejected_before_parsing(few_values):
-    assert refusal_of("- {a: b}\n" * 500) == f"1:1: file: the document {few_values}"
+def test_oversized_text_is_rejected_before_parsing(low_value_limit):
+    assert error_of("- {a: b}\n" * 500) == f"1:1: file: the document {low_value_limit}"
     assert data_of(f"'{',' * 1000}' # {',' * 1000}") == "," * 1000
 
 
-def test_keys_are_counted_too(few_values: str) -> None:
-    assert refusal_of("{" + ",".join(f"k{n}: v" for n in range(1000))).endswith(few_values)
+def test_keys_count_toward_the_value_limit(low_value_limit: str) -> None:
+    assert error_of("{" + ",".join(f"k{n}: v" for n in range(1000))).endswith(low_value_limit)
 
 
-def test_an_alias_counts_as_what_it_stands_for(few_values: str) -> None:
+def test_alias_counts_as_its_expanded_values(low_value_limit: str) -> None:
     lines = ["a: &a [x,x,x,x,x,x,x,x,x]"]
     lines += [f"{b}: &{b} [{','.join([f'*{a}'] * 9)}]" for a, b in pairwise("abcdefghi")]
-    line = refusal_of("\n".join(lines))
+    line = error_of("\n".join(lines))
     assert line.startswith("3:")
-    assert line.endswith(few_values)
+    assert line.endswith(low_value_limit)
 
 
 @pytest.mark.parametrize(
@@ -144,18 +145,18 @@ def test_an_alias_counts_as_what_it_stands_for(few_values: str) -> None:
     ],
     ids=["lists", "mappings", "blocks", "lines", "aliases"],
 )
-def test_depth_is_counted_while_composing(text: str) -> None:
-    assert refusal_of(text).endswith("the limit of 40 nesting levels")
+def test_depth_limit_is_enforced_while_parsing(text: str) -> None:
+    assert error_of(text).endswith("the limit of 40 nesting levels")
 
 
-def test_as_deep_as_is_allowed_is_composed() -> None:
+def test_document_at_the_depth_limit_is_accepted() -> None:
     assert data_of("[" * limits.MAX_DEPTH + "]" * limits.MAX_DEPTH)
 
 
 def test_aliases_of_a_long_string_count_toward_the_size_limit():
-    assert refusal_of(f"[&a {'x' * 2**20}{', *a' * 40}]").endswith("the limit of 32 MiB")
+    assert error_of(f"[&a {'x' * 2**20}{', *a' * 40}]").endswith("the limit of 32 MiB")
 
 
-def test_the_writer_stops_at_the_limit(few_values):
-    with pytest.raises(InvalidInput, match=few_values):
+def test_the_writer_stops_at_the_limit(low_value_limit):
+    with pytest.raises(InvalidInput, match=low_value_limit):
         file_text({"a": [1] * 900})

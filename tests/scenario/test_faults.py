@@ -1,4 +1,4 @@
-"""The `faults` of scenario files, and the verbs of stories that are about faults and calls."""
+"""Parsing and validation of the `faults` section of a scenario."""
 
 from __future__ import annotations
 
@@ -7,28 +7,29 @@ import re
 from typing import Any
 
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from mockdriver.control import messages
 from mockdriver.durations import format_duration, parse_duration
 from mockdriver.faults.fault_model import FaultModel, fault_to_dict
 from mockdriver.faults.matching import examine
 from mockdriver.scenario.loader import loads
 from mockdriver.validation.errors import InvalidInput, raise_if_any
+from mockdriver.validation.models import validate
 from tests.faults.calls import a_fault
 from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE, errors_of
+from tests.seeds import examples
 
 
 def faults_of(*lines: str) -> tuple[FaultModel, ...]:
     return loads("scenario: x\nfaults:\n" + "".join(f"  - {line}\n" for line in lines)).faults
 
 
-def mistakes(*lines: str) -> list[str]:
+def fault_errors(*lines: str) -> list[str]:
     return errors_of("scenario: x\nfaults:\n" + "".join(f"  - {line}\n" for line in lines))
 
 
-# ------------------------------------------------------------------------------------ what is read
+# ------------------------------------------------------------------------------------------ parsing
 
 
 def test_every_key_is_read() -> None:
@@ -61,22 +62,23 @@ def test_every_key_is_read() -> None:
 
 
 @pytest.mark.parametrize("text", [WORKED_EXAMPLE, EVERY_VERB])
-def test_a_fault_is_written_as_it_is_read(text: str) -> None:
+def test_fault_serialization_round_trips(text: str) -> None:
     faults = loads(text).faults
     written = json.dumps({"scenario": "x", "faults": [fault_to_dict(fault) for fault in faults]})
     assert loads(written).faults == faults
 
 
+@settings(max_examples=examples(100))
 @given(st.floats(0, 8760 * 3600).map(lambda seconds: round(seconds, 9)))
-def test_a_duration_is_written_as_it_is_read(seconds: float) -> None:
+def test_duration_formatting_round_trips(seconds: float) -> None:
     assert parse_duration(format_duration(seconds)) == seconds
 
 
-# --------------------------------------------------------------------------------------- mistakes
+# ------------------------------------------------------------------------------------------- errors
 
 
-def test_a_field_that_there_is_not_is_told_at_its_key_with_the_nearest_one() -> None:
-    assert mistakes("{rpc: DeleteVolume, request: {volume: v}, code: ABORTED}") == [
+def test_unknown_request_field_gets_a_suggestion() -> None:
+    assert fault_errors("{rpc: DeleteVolume, request: {volume: v}, code: ABORTED}") == [
         (
             '3:35: faults[0].request.volume: unknown DeleteVolumeRequest field "volume", '
             'did you mean "volume_id"?'
@@ -84,26 +86,26 @@ def test_a_field_that_there_is_not_is_told_at_its_key_with_the_nearest_one() -> 
     ]
 
 
-def test_a_value_that_cannot_be_is_told_at_its_field() -> None:
-    assert mistakes("{rpc: NodePublishVolume, request: {readonly: maybe}, code: ABORTED}") == [
+def test_invalid_request_value_is_reported_at_its_field() -> None:
+    assert fault_errors("{rpc: NodePublishVolume, request: {readonly: maybe}, code: ABORTED}") == [
         '3:40: faults[0].request.readonly: "maybe" is not allowed; expected true or false'
     ]
 
 
-def test_a_name_is_given_once() -> None:
-    assert mistakes(
+def test_duplicate_fault_name_is_rejected() -> None:
+    assert fault_errors(
         "{name: a, rpc: Probe, code: ABORTED}", "{name: a, rpc: Probe, code: ABORTED}"
     ) == ['4:6: faults[1].name: another fault is already named "a"']
 
 
-def test_there_is_a_most_of_faults() -> None:
+def test_more_than_1000_faults_are_rejected() -> None:
     many = ", ".join(["{rpc: Probe, code: ABORTED}"] * 1_001)
     assert errors_of(f"scenario: x\nfaults: [{many}]\n") == [
         "2:1: faults: the list has more than 1000 items, which is the limit"
     ]
 
 
-_odd = st.one_of(
+_scalars = st.one_of(
     st.none(),
     st.booleans(),
     st.integers(-(2**70), 2**70),
@@ -115,7 +117,7 @@ _odd = st.one_of(
     st.sampled_from(("first 2", "5s", "volume_capabilities[0].mount.fs_type", 'parameters["a"]')),
 )
 _values = st.recursive(
-    _odd,
+    _scalars,
     lambda inner: (
         st.lists(inner, max_size=3) | st.dictionaries(st.text(max_size=8), inner, max_size=3)
     ),
@@ -131,26 +133,27 @@ _data = st.fixed_dictionaries(
         **dict.fromkeys(("probability", "seed", "when", "code", "message", "error"), _values),
         **dict.fromkeys(("delay", "hold", "no_answer", "exit", "lifetime", "enabled"), _values),
         "details": st.lists(st.dictionaries(st.sampled_from(("@type", "reason")), _values)),
-        "request": st.dictionaries(_paths, _odd) | _values,
+        "request": st.dictionaries(_paths, _scalars) | _values,
         "reply": st.dictionaries(_paths | st.just("volume.accessible_topology"), _values) | _values,
     },
 )
 
 
-def checked(data: dict[str, Any]) -> FaultModel:
-    """Return the fault of a request, as the control API makes it."""
-    fault: FaultModel = messages.checked(FaultModel, data)
+def validated_fault(data: dict[str, Any]) -> FaultModel:
+    """Validate a fault as the control API does."""
+    fault = validate(FaultModel, data)
     raise_if_any(examine(fault)[1])
     return fault
 
 
+@settings(max_examples=examples(100))
 @given(_data)
-def test_any_data_is_a_fault_or_its_mistakes_are_told(data: dict[str, Any]) -> None:
+def test_arbitrary_data_round_trips_or_gives_readable_errors(data: dict[str, Any]) -> None:
     try:
-        fault = checked(data)
-    except InvalidInput as mistake:
-        for _, text in mistake.problems:
+        fault = validated_fault(data)
+    except InvalidInput as error:
+        for _, text in error.problems:
             assert str(text).isprintable()
             assert not re.search(r"NoneType|Traceback", str(text))
         return
-    assert checked(fault_to_dict(fault)) == fault
+    assert validated_fault(fault_to_dict(fault)) == fault

@@ -10,15 +10,15 @@ from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import build
 from mockdriver.story.load import load, loads
 from mockdriver.validation.errors import ScenarioErrors
-from tests.scenario.said import said
+from tests.scenario.exportable_state import exportable_state
 from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE
 
 
 def cloud_of(text: str) -> dict[str, Any]:
-    return said(build(loads(text), VirtualRuntime()))
+    return exportable_state(build(loads(text), VirtualRuntime()))
 
 
-def test_every_key_but_the_name_is_optional() -> None:
+def test_only_the_scenario_name_is_required() -> None:
     loaded = loads("scenario: x\n")
     assert loaded.name == "x"
     assert (loaded.about, loaded.story, loaded.warnings) == ("", (), ())
@@ -29,17 +29,17 @@ def test_every_key_but_the_name_is_optional() -> None:
 
 
 @pytest.mark.parametrize("key", ["about", "driver", "cloud", "story"])
-def test_a_key_without_a_value_counts_as_not_written(key: str) -> None:
+def test_null_section_is_treated_as_omitted(key: str) -> None:
     assert cloud_of(f"scenario: x\n{key}:\n") == cloud_of("scenario: x\n")
 
 
 @pytest.mark.parametrize("key", ["type", "zone", "id", "boot_disk", "attached", "count"])
-def test_a_key_of_an_instance_without_a_value_counts_as_not_written(key: str) -> None:
+def test_null_instance_key_is_treated_as_omitted(key: str) -> None:
     with_key = cloud_of(f"scenario: x\ncloud: {{instances: [{{{key}: }}]}}\n")
     assert with_key == cloud_of("scenario: x\ncloud: {instances: [{}]}\n")
 
 
-def test_the_samples_are_understood() -> None:
+def test_sample_scenarios_load_with_expected_values() -> None:
     loaded = loads(WORKED_EXAMPLE)
     assert loaded.name == "kep-6011-worked-example"
     assert list(loaded.driver.capabilities.switches()) == [
@@ -55,7 +55,7 @@ def test_the_samples_are_understood() -> None:
     assert quotas["delete_disk"] == Quota(delay_seconds=90.0)
 
 
-def test_a_file_is_named_in_messages_as_it_was_given(tmp_path: Path) -> None:
+def test_errors_use_the_file_name_as_given(tmp_path: Path) -> None:
     path = tmp_path / "a.yaml"
     path.write_text("scenario: []\n")
     with pytest.raises(ScenarioErrors) as caught:
@@ -63,7 +63,7 @@ def test_a_file_is_named_in_messages_as_it_was_given(tmp_path: Path) -> None:
     assert str(caught.value).startswith(f"{path}:1:1: scenario: a list is not allowed")
 
 
-def test_the_name_of_a_file_cannot_break_the_line() -> None:
+def test_control_characters_in_file_names_are_escaped() -> None:
     with pytest.raises(ScenarioErrors) as caught:
         loads("", "a\nb\x1b[2J")
     assert str(caught.value).startswith("a\\x0ab\\x1b[2J:1:1: scenario: this key is required")
@@ -72,7 +72,7 @@ def test_the_name_of_a_file_cannot_break_the_line() -> None:
     assert str(caught.value).startswith("a\\x0ab:1:11: scenario: unsupported tag")
 
 
-def test_aliases_can_save_words_and_numbers_be_names() -> None:
+def test_aliases_and_numeric_keys_are_accepted() -> None:
     loaded = loads(
         "scenario: x\n"
         "cloud:\n"

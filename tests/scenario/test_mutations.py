@@ -1,6 +1,7 @@
-"""Whatever is done to the text of a scenario, it loads, or the mistakes are said in lines.
+"""Fuzzes scenario files: each input either loads or produces well-formed error messages.
 
-What loads can be built: a cloud never refuses what the checks let pass.
+Every scenario that loads must also build, so validation has to catch everything that the cloud
+would reject.
 """
 
 from __future__ import annotations
@@ -19,13 +20,14 @@ from mockdriver.scenario.document.source import decode
 from mockdriver.story.load import loads
 from mockdriver.validation.errors import ScenarioErrors
 from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE
+from tests.seeds import examples
 
 TEXTS = (WORKED_EXAMPLE, EVERY_VERB)
 LINE = re.compile(r"f:[1-9][0-9]*:[1-9][0-9]*: \S.*: \S.*")
-REST = re.compile(r"f: too many errors; validation stopped")
+TRUNCATION_NOTICE = re.compile(r"f: too many errors; validation stopped")
 JARGON = re.compile(r"dict\b|NoneType|Traceback|valid string|Field required")
 
-# what stands for a value: scalars, tags, anchors, aliases, collections, and pieces of syntax
+# Replacement values: scalars, tags, anchors, aliases, collections, and pieces of syntax
 VALUES = (
     *("", "~", "5", "-1", "1.5", "0x10", "true", "no", ".nan", "-.inf", "1e999", "9" * 30),
     *("x", '""', "'x", '"x', '"\\ud800"', '"\\UFFFFFFFF"', "2026-11-30", "\x7f", "\x00", "\t"),
@@ -41,39 +43,39 @@ KEYS = (
 )
 CHANGES = ("keep", "keep", "delete", "twice", "swap", "indent", "cut", "byte")
 
-_PLACES = [
+_VALUE_SPANS = [
     [match.span() for match in re.finditer(r"[\w.\"'{}-]+(?=[,}\]]|$)", text, re.MULTILINE)]
     for text in TEXTS
 ]
-_KEY_PLACES = [[match.span() for match in re.finditer(r"\w+(?=:)", text)] for text in TEXTS]
+_KEY_SPANS = [[match.span() for match in re.finditer(r"\w+(?=:)", text)] for text in TEXTS]
 
 
 @st.composite
 def mutated(draw: st.DrawFn) -> bytes:
     """Return the bytes of a scenario with one to four changes."""
-    which = draw(st.integers(0, len(TEXTS) - 1))
-    text = TEXTS[which]
+    sample = draw(st.integers(0, len(TEXTS) - 1))
+    text = TEXTS[sample]
     for start, end in sorted(
-        draw(st.lists(st.sampled_from(_PLACES[which]), max_size=3, unique=True)), reverse=True
+        draw(st.lists(st.sampled_from(_VALUE_SPANS[sample]), max_size=3, unique=True)), reverse=True
     ):
         text = text[:start] + draw(st.sampled_from(VALUES)) + text[end:]
     if draw(st.booleans()):
-        # places may have moved by now, which makes the change a wilder one
-        start, end = draw(st.sampled_from(_KEY_PLACES[which]))
+        # Earlier replacements may have shifted these offsets, which only adds variety.
+        start, end = draw(st.sampled_from(_KEY_SPANS[sample]))
         text = text[:start] + draw(st.sampled_from(KEYS)) + text[end:]
     lines = text.split("\n")
-    place = draw(st.integers(0, len(lines) - 1))
+    index = draw(st.integers(0, len(lines) - 1))
     match draw(st.sampled_from(CHANGES)):
         case "delete":
-            del lines[place]
+            del lines[index]
         case "twice":
-            lines.insert(place, lines[place])
+            lines.insert(index, lines[index])
         case "swap":
-            lines[place], lines[0] = lines[0], lines[place]
+            lines[index], lines[0] = lines[0], lines[index]
         case "indent":
-            lines[place] = draw(st.sampled_from((" ", "  ", "\t", "    "))) + lines[place]
+            lines[index] = draw(st.sampled_from((" ", "  ", "\t", "    "))) + lines[index]
         case "cut":
-            lines[place] = lines[place][: draw(st.integers(0, 40))]
+            lines[index] = lines[index][: draw(st.integers(0, 40))]
         case "byte":
             content = bytearray("\n".join(lines).encode())
             content[draw(st.integers(0, len(content) - 1))] = draw(st.integers(0, 255))
@@ -81,38 +83,38 @@ def mutated(draw: st.DrawFn) -> bytes:
     return "\n".join(lines).encode()
 
 
-def lines_about(content: bytes) -> list[str]:
-    """Return the lines that tell of mistakes in a file; none if it loads and can be built."""
+def load_errors(content: bytes) -> list[str]:
+    """Return a file's error messages, or [] if it loads and builds."""
     try:
         scenario = loads(decode(content, "f"), "f")
-    except ScenarioErrors as mistakes:
-        return str(mistakes).splitlines() or ["mistakes without a line"]
+    except ScenarioErrors as errors:
+        return str(errors).splitlines() or ["empty error message"]
     cloud = build(scenario, VirtualRuntime())
     assert len(cloud.core.store.instances) == len(scenario.instances)
     return []
 
 
 @pytest.mark.slow
-@settings(max_examples=300)
+@settings(max_examples=examples(300))
 @given(mutated())
-def test_a_changed_scenario_loads_or_its_mistakes_are_said(content: bytes) -> None:
-    for line in lines_about(content):
-        assert LINE.fullmatch(line) or REST.fullmatch(line)
+def test_mutated_scenario_loads_or_gives_well_formed_errors(content: bytes) -> None:
+    for line in load_errors(content):
+        assert LINE.fullmatch(line) or TRUNCATION_NOTICE.fullmatch(line)
         assert line.isprintable()
         assert not JARGON.search(line)
 
 
-@settings(max_examples=200)
+@settings(max_examples=examples(200))
 @given(st.text(alphabet="ab:- \n\t[]{},&*!|>'\"%@`#?~.0<\\ux", max_size=60))
-def test_any_text_is_read_or_its_mistakes_are_said(text: str) -> None:
-    for line in lines_about(text.encode()):
+def test_arbitrary_text_loads_or_gives_well_formed_errors(text: str) -> None:
+    for line in load_errors(text.encode()):
         assert LINE.fullmatch(line)
 
 
-@settings(max_examples=100)
+@settings(max_examples=examples(100))
 @given(st.binary(max_size=200))
-def test_any_bytes_are_read_or_refused(content: bytes) -> None:
-    for line in lines_about(content):
+def test_arbitrary_bytes_load_or_give_well_formed_errors(content: bytes) -> None:
+    for line in load_errors(content):
         assert LINE.fullmatch(line)
 
 
@@ -158,9 +160,9 @@ _clouds = _mapping(
 )
 
 
-@settings(max_examples=300)
+@settings(max_examples=examples(300))
 @given(_clouds)
-def test_a_cloud_without_mistakes_can_be_built(cloud: dict[str, Any]) -> None:
-    # JSON is YAML; `lines_about` builds what loads
-    for line in lines_about(json.dumps({"scenario": "x", "cloud": cloud}).encode()):
+def test_every_valid_cloud_can_be_built(cloud: dict[str, Any]) -> None:
+    # JSON is YAML; `load_errors` also builds each scenario that loads.
+    for line in load_errors(json.dumps({"scenario": "x", "cloud": cloud}).encode()):
         assert LINE.fullmatch(line)

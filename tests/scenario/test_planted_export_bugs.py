@@ -1,4 +1,4 @@
-"""Bugs planted in what a file says of a cloud: the machine that compares has to find each."""
+"""Plants bugs in the export code to prove that ExportMachine detects them."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.scenario.test_cloud_data import ExportMachine
 
 pytestmark = pytest.mark.slow
 
-QUICKLY = settings(
+SETTINGS = settings(
     deadline=None,
     max_examples=60,
     stateful_step_count=25,
@@ -26,40 +26,40 @@ QUICKLY = settings(
 Plant = Callable[[pytest.MonkeyPatch], None]
 
 
-def what_is_refused_is_not_forced(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(_CloudData, "_refuses", lambda self, item: False)
+def omit_force(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(_CloudData, "_is_rejected", lambda self, item: False)
 
 
-def what_is_waited_for_is_forgotten(patch: pytest.MonkeyPatch) -> None:
+def omit_remaining_wait(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(cloud_data, "wait_text", lambda transition: "held")
 
 
-def all_tags_are_the_drivers(patch: pytest.MonkeyPatch) -> None:
+def mark_all_attachments_published(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(
-        _CloudData, "_list_of", lambda self, item: "boot_disk" if item.boot else "published"
+        _CloudData, "_instance_key", lambda self, item: "boot_disk" if item.boot else "published"
     )
 
 
-def zones_are_never_said(patch: pytest.MonkeyPatch) -> None:
+def omit_zones(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(_CloudData, "_zones", lambda self: {})
 
 
 @pytest.mark.parametrize(
     "plant",
     [
-        what_is_refused_is_not_forced,
-        what_is_waited_for_is_forgotten,
-        all_tags_are_the_drivers,
-        zones_are_never_said,
+        omit_force,
+        omit_remaining_wait,
+        mark_all_attachments_published,
+        omit_zones,
     ],
 )
-def test_a_planted_bug_is_found(plant: Plant, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_export_machine_detects_planted_bug(plant: Plant, monkeypatch: pytest.MonkeyPatch) -> None:
     plant(monkeypatch)
 
-    def look() -> None:
+    def run_machine() -> None:
         for number in range(4):
             machine = seed(number)(type("SeededMachine", (ExportMachine,), {}))
-            run_state_machine_as_test(machine, settings=QUICKLY)
+            run_state_machine_as_test(machine, settings=SETTINGS)
 
-    with pytest.raises(BaseException):  # noqa: B017, PT011 - any failure of the machine's
-        look()
+    with pytest.raises(BaseException):  # noqa: B017, PT011
+        run_machine()

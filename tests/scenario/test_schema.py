@@ -21,22 +21,22 @@ def problems(value, schema):
 
 
 def data_of(text: str) -> Any:
-    """Return the plain data of a text, as an editor sees it, without keys that have no value."""
+    """Parse YAML as an editor does. Null becomes {}, or is dropped where it means no limit."""
 
-    def written(value: Any) -> Any:
+    def normalize(value: Any) -> Any:
         if isinstance(value, dict):
-            kept = {"effective_limit", "slots"}
+            nullable = {"effective_limit", "slots"}
             return {
-                key: {} if item is None else written(item)
+                key: {} if item is None else normalize(item)
                 for key, item in value.items()
-                if item is not None or key not in kept
+                if item is not None or key not in nullable
             }
-        return [written(item) for item in value] if isinstance(value, list) else value
+        return [normalize(item) for item in value] if isinstance(value, list) else value
 
-    return written(yaml.safe_load(text))
+    return normalize(yaml.safe_load(text))
 
 
-def test_the_schema_says_what_it_is() -> None:
+def test_schema_is_valid_and_declares_its_dialect() -> None:
     assert SCHEMA["$schema"] == DIALECT == "https://json-schema.org/draft/2020-12/schema"
     Draft202012Validator.check_schema(SCHEMA)
     assert SCHEMA["title"] == "mockdriver scenario"
@@ -50,7 +50,7 @@ def test_every_key_is_described() -> None:
             assert len(part.get("description", "")) > 3 or "$ref" in part, name
 
 
-def test_every_reference_leads_somewhere() -> None:
+def test_references_match_definitions() -> None:
     names = set(re.findall(r'"#/\$defs/([A-Za-z]+)"', json.dumps(SCHEMA)))
     assert names == set(SCHEMA["$defs"])
 
@@ -104,5 +104,5 @@ def test_the_shipped_scenarios_follow_the_schema() -> None:
         "scenario: x\nstory: [{release: {}, expect: {cloud_calls: {attach: about 5}}}]",
     ],
 )
-def test_a_mistake_that_a_schema_can_know_is_one_for_editors_too(text: str) -> None:
+def test_schema_rejects_invalid_scenarios(text: str) -> None:
     assert problems(data_of(text), SCHEMA) != []

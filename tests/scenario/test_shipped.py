@@ -39,14 +39,16 @@ def test_every_shipped_scenario_is_named_after_its_file_and_has_a_story() -> Non
         assert loaded.story
 
 
-def test_what_looks_like_a_file_is_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_argument_that_looks_like_a_path_is_read_as_a_file(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.chdir(tmp_path)
     for name in ("kep-6011-example.yaml", "./kep-6011-example", "x.yml"):
         with pytest.raises(ScenarioErrors, match=r"No such file or directory$"):
             load(name)
 
 
-def test_a_file_that_is_there_goes_before_a_shipped_name(
+def test_existing_file_takes_precedence_over_built_in_name(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -54,7 +56,7 @@ def test_a_file_that_is_there_goes_before_a_shipped_name(
     assert load("kep-6011-example").name == "mine"
 
 
-def test_an_unknown_name_has_the_nearest_known_one() -> None:
+def test_unknown_scenario_name_gets_a_suggestion() -> None:
     with pytest.raises(ScenarioErrors) as caught:
         load("kep-6011-exampel")
     (line,) = str(caught.value).splitlines()
@@ -65,7 +67,7 @@ def test_an_unknown_name_has_the_nearest_known_one() -> None:
 
 
 @pytest.mark.parametrize("name", ["", "a" * 5000, "a\0b"])
-def test_a_name_that_no_file_can_have_is_refused_in_one_line(name: str) -> None:
+def test_invalid_file_name_gives_a_one_line_error(name: str) -> None:
     with pytest.raises(ScenarioErrors) as caught:
         load(name)
     (line,) = str(caught.value).splitlines()

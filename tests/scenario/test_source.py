@@ -13,40 +13,41 @@ from mockdriver.validation.errors import ScenarioErrors
 TOO_LARGE = "1:1: file: the document exceeds the limit of 32 MiB"
 
 
-def refusal_of(path: Path | str) -> str:
-    """Return the one line that reading a file ends in, without the file's name."""
+def error_of(path: Path | str) -> str:
+    """Return the only error from loading a file, without the file name."""
     with pytest.raises(ScenarioErrors) as caught:
         load(str(path))
     (line,) = str(caught.value).splitlines()
     return line.removeprefix(f"{path}:")
 
 
-def written(folder: Path, content: bytes) -> Path:
-    path = folder / "a.yaml"
+def write_file(directory: Path, content: bytes) -> Path:
+    path = directory / "a.yaml"
     path.write_bytes(content)
     return path
 
 
 def test_a_file_is_read_as_utf_8_without_its_byte_order_mark(tmp_path: Path) -> None:
-    assert load(str(written(tmp_path, b"\xef\xbb\xbfscenario: sm\xc3\xa5ll\n"))).name == "småll"
+    assert load(str(write_file(tmp_path, b"\xef\xbb\xbfscenario: sm\xc3\xa5ll\n"))).name == "småll"
 
 
 @pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"])
 def test_a_byte_order_mark_selects_the_encoding(tmp_path, encoding):
     content = "\ufeffscenario: småll\r\n".encode(encoding)
-    assert load(str(written(tmp_path, content))).name == "småll"
+    assert load(str(write_file(tmp_path, content))).name == "småll"
 
 
 def test_the_size_limit_is_exact(tmp_path):
     content = b"scenario: x\n#".ljust(MAX_BYTES, b"-")
-    assert load(str(written(tmp_path, content))).name == "x"
-    assert refusal_of(written(tmp_path, content + b"-")) == TOO_LARGE
+    assert load(str(write_file(tmp_path, content))).name == "x"
+    assert error_of(write_file(tmp_path, content + b"-")) == TOO_LARGE
 
 
 def test_endless_input_is_rejected():
-    assert refusal_of("/dev/zero") == TOO_LARGE
+    assert error_of("/dev/zero") == TOO_LARGE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("argument", "name"), [("-", "<stdin>"), ("/dev/stdin", "/dev/stdin")])
 def test_a_pipe_is_read(argument, name):
     command = [sys.executable, "-m", "mockdriver", "check", argument]
@@ -57,16 +58,16 @@ def test_a_pipe_is_read(argument, name):
 def test_an_unreadable_path_is_an_error(tmp_path):
     loop = tmp_path / "loop.yaml"
     loop.symlink_to(loop)
-    assert refusal_of(tmp_path) == "1:1: file: cannot read the file: Is a directory"
+    assert error_of(tmp_path) == "1:1: file: cannot read the file: Is a directory"
     assert (
-        refusal_of(tmp_path / "a.yaml")
+        error_of(tmp_path / "a.yaml")
         == "1:1: file: cannot read the file: No such file or directory"
     )
-    assert refusal_of(loop).startswith("1:1: file: cannot read the file: Too many levels")
-    assert refusal_of("a" * 300 + ".yaml") == "1:1: file: cannot read the file: File name too long"
+    assert error_of(loop).startswith("1:1: file: cannot read the file: Too many levels")
+    assert error_of("a" * 300 + ".yaml") == "1:1: file: cannot read the file: File name too long"
 
 
-def test_a_name_with_a_nul_byte_is_refused_on_one_line() -> None:
+def test_file_name_with_nul_byte_gives_a_one_line_error() -> None:
     with pytest.raises(ScenarioErrors) as caught:
         load("a\0\n/b.yaml")
     assert (
@@ -87,7 +88,7 @@ def test_a_name_with_a_nul_byte_is_refused_on_one_line() -> None:
     ],
     ids=["image", "byte", "control"],
 )
-def test_what_is_no_text_or_too_much_of_it_is_refused_with_its_position(
+def test_non_text_content_is_rejected_with_its_position(
     content: bytes, line: str, tmp_path: Path
 ) -> None:
-    assert refusal_of(written(tmp_path, content)).startswith(line)
+    assert error_of(write_file(tmp_path, content)).startswith(line)

@@ -21,12 +21,12 @@ def disk(fields):
 
 
 @pytest.mark.parametrize("size", ["'1536'", "1536Gi", "1.5Ti", "1536 GiB", "0x600", "1.536e+03"])
-def test_sizes(size):
+def test_size_accepts_every_notation(size):
     assert disk(f"sizeGiB: {size}").size_gib == 1536
 
 
 @pytest.mark.parametrize(("true", "false"), [("yes", "No"), ("ON", "off"), ("'true'", "'False'")])
-def test_booleans(true, false):
+def test_boolean_accepts_every_spelling(true, false):
     assert (disk(f"boot: {true}").boot, disk(f"boot: {false}").boot) == (True, False)
 
 
@@ -55,7 +55,7 @@ def test_user_keys_and_values_are_not_rewritten():
         ("release: {barrier: }", "release:"),
     ],
 )
-def test_steps(step, canonical):
+def test_step_spelling_is_equivalent_to_canonical_form(step, canonical):
     first, second = loads(f"{HEAD}story:\n- {step}\n- {canonical}").story
     assert (first.arguments, first.requests) == (second.arguments, second.requests)
 

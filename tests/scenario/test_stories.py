@@ -1,4 +1,4 @@
-"""What steps say: those of the CO as models, all others as calls of the control API."""
+"""Parsing of story steps: CO steps become models, and all others become control API requests."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def test_the_worked_example_becomes_steps_with_their_positions() -> None:
     assert story[1].arguments.access_mode == "SINGLE_NODE_WRITER"
 
 
-def test_every_rpc_of_the_control_api_is_a_verb_but_for_streams() -> None:
+def test_every_unary_control_rpc_is_a_verb() -> None:
     names = {method.name for service in DESCRIPTORS.values() for method in service.methods}
     assert {method.name for method in RPCS.values()} == names - {"WatchCalls"}
     assert set(RPCS) <= set(VERBS)
@@ -87,10 +87,12 @@ CALLS = {
 
 
 @pytest.mark.parametrize("step", CALLS)
-def test_a_step_is_a_call_of_the_control_api(step: str) -> None:
-    (found,) = steps_of(step)
-    made = [f"{verb} {' '.join(str(message).split())}".strip() for verb, message in found.requests]
-    assert "; ".join(made) == CALLS[step]
+def test_step_translates_to_control_api_requests(step: str) -> None:
+    (parsed,) = steps_of(step)
+    actual = [
+        f"{verb} {' '.join(str(message).split())}".strip() for verb, message in parsed.requests
+    ]
+    assert "; ".join(actual) == CALLS[step]
 
 
 @pytest.mark.parametrize(
@@ -110,18 +112,18 @@ def test_a_step_is_a_call_of_the_control_api(step: str) -> None:
         "{attach: {instance: i-b, count: 2}, expect: {error: InstanceNotFound}}",
     ],
 )
-def test_what_tests_a_refusal_may_be_unknown(step: str) -> None:
+def test_steps_that_test_errors_may_use_unknown_names(step: str) -> None:
     assert steps_of(step)
 
 
-def test_the_story_of_a_cloud_with_thousands_of_instances_knows_them() -> None:
+def test_node_names_are_checked_in_a_large_cloud() -> None:
     text = "scenario: x\ncloud: {instances: {count: 5000, id: 'i-{n}'}}\nstory:\n"
     assert errors_of(f"{text}  - register: {{node: i-5000}}\n") == []
     (line,) = errors_of(f"{text}  - register: {{node: i-5001}}\n")
     assert 'unknown instance "i-5001"' in line
 
 
-def test_a_step_under_way_goes_by_its_name_and_so_does_the_step_that_collects_it() -> None:
+def test_background_step_and_its_collect_step_share_a_name() -> None:
     story = steps_of(
         "refresh: {node: i-a, wait: false, as: one}",
         "refresh: {node: i-a, wait: false}",
@@ -139,14 +141,14 @@ def test_a_step_under_way_goes_by_its_name_and_so_does_the_step_that_collects_it
 
 
 @pytest.mark.parametrize("code", ["RESOURCE_EXHAUSTED", "ResourceExhausted", "8"])
-def test_codes_are_known_in_all_spellings(code: str) -> None:
+def test_expect_accepts_every_status_code_spelling(code: str) -> None:
     (step,) = steps_of(f"{{publish: {{node: i, volume: v}}, expect: {{{code}: 3}}}}")
     assert step.expect.codes == {"RESOURCE_EXHAUSTED": 3}
     (step,) = steps_of(f"{{publish: {{node: i, volume: v}}, expect: {{code: {code}}}}}")
     assert step.expect.code == "RESOURCE_EXHAUSTED"
 
 
-def test_null_is_an_expectation_of_an_effective_limit_alone() -> None:
+def test_null_is_an_assertion_only_for_effective_limit() -> None:
     (step,) = steps_of("{refresh: {node: i}, expect: {effective_limit: , node_id: , OK: }}")
     assert step.expect.data() == {"effective_limit": None}
 

@@ -20,7 +20,7 @@ def check_text(text: str) -> None:
 
 
 def _estimate_values(text: str) -> int:
-    """Estimate low: each key has a value, and so does each comma or list marker."""
+    """Return a lower bound, assuming one value for each key, comma or list marker."""
     keys = max(text.count(": ") + text.count(":\n"), text.count('":'))
     return keys + max(keys, text.count(","), text.count("- "))
 

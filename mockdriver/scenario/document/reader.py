@@ -82,7 +82,7 @@ def read_document(text: str, file: str) -> Document:
 
 
 class _Anchor(NamedTuple):
-    """An anchored value, and what each alias of it counts toward the limits."""
+    """An anchored value, and how much each alias of it counts toward the limits."""
 
     value: Any
     values: int
@@ -91,7 +91,7 @@ class _Anchor(NamedTuple):
 
 
 class _Reader:
-    """Raises InvalidInput, leaving `position` and `path` at the error."""
+    """Builds data from parser events. After an InvalidInput, `position` and `path` locate it."""
 
     def __init__(self, text: str, file: str) -> None:
         self.position: Position = (1, 1)

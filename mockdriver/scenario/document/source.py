@@ -17,7 +17,7 @@ _BYTE_ORDER_MARKS = {
 
 
 def read_text(path: str, name: str) -> str:
-    """Return the text at `path`. Raises ScenarioErrors, which calls the file `name`."""
+    """Return the text at `path`. Raises ScenarioErrors, with `name` as the file name."""
     try:
         with open(0 if path == STDIN else path, "rb", closefd=path != STDIN) as file:
             content = file.read(MAX_BYTES + 1)

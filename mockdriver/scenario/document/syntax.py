@@ -16,8 +16,8 @@ from mockdriver.validation.errors import ScenarioErrors, fatal_error, printable
 
 _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # some platforms lack libyaml
 
-_ODD_SPACE = "[\u00a0\u2000-\u200b\u202f\u2060\u3000\ufeff]"
-_MISPLACED_SPACE = re.compile(f"(?:^|^-|:)({_ODD_SPACE})|({_ODD_SPACE})$")
+_UNICODE_SPACE = "[\u00a0\u2000-\u200b\u202f\u2060\u3000\ufeff]"
+_MISPLACED_SPACE = re.compile(f"(?:^|^-|:)({_UNICODE_SPACE})|({_UNICODE_SPACE})$")
 _CURLY_QUOTES = re.compile("[\u2018\u201c\u201e].*[\u2019\u201c\u201d]")
 
 UNRENDERED_TEMPLATE = 'found "{{"; render the template first, or quote the value'
@@ -45,13 +45,13 @@ def lookalike_problem(scalar: str) -> str | None:
     if scalar.isascii():
         return None
     if match := _MISPLACED_SPACE.search(scalar):
-        return _odd_space(match[1] or match[2])
+        return _unicode_space_error(match[1] or match[2])
     if _CURLY_QUOTES.fullmatch(scalar):
         return "found typographic quotes; use straight quotes"
     return None
 
 
-def _odd_space(character: str) -> str:
+def _unicode_space_error(character: str) -> str:
     name = "non-breaking space" if character == "\u00a0" else unicodedata.name(character).lower()
     return f"found a {name} (U+{ord(character):04X}); use a regular space, or quote the value"
 
@@ -62,8 +62,10 @@ def _explain(error: Exception, text: str, file: str) -> ScenarioErrors:
         # The parser may notice a problem one line late.
         for number in range(max(mark.line - 1, 0), min(mark.line + 1, len(lines))):
             line = lines[number].partition("#")[0]
-            if match := re.search(_ODD_SPACE, line):
-                return fatal_error(file, _odd_space(match[0]), (number + 1, match.start() + 1))
+            if match := re.search(_UNICODE_SPACE, line):
+                return fatal_error(
+                    file, _unicode_space_error(match[0]), (number + 1, match.start() + 1)
+                )
             for start, cause in _CAUSES.items():
                 if line.lstrip(" ").startswith(start):
                     return fatal_error(file, cause, (number + 1, line.index(start) + 1))

@@ -29,7 +29,7 @@ def apply_tag(tag: str, value: Any) -> Any:
     raise InvalidInput((), f"{describe_value(value)} is not a valid {name}")
 
 
-def _text_of(type_: object, text: str) -> str:
+def _validated_string(type_: object, text: str) -> str:
     validate(type_, text)
     return text
 
@@ -53,10 +53,10 @@ def _ordered_map(pairs: list[Any]) -> dict[str, Any]:
 _TAGS: Mapping[str, tuple[type, Callable[[Any], Any] | None]] = {
     "!": (object, None),
     "!!str": (str, None),
-    "!!int": (str, partial(_text_of, Int64)),
-    "!!float": (str, partial(_text_of, float)),
-    "!!bool": (str, partial(_text_of, bool)),
-    "!!timestamp": (str, partial(_text_of, UtcTime)),
+    "!!int": (str, partial(_validated_string, Int64)),
+    "!!float": (str, partial(_validated_string, float)),
+    "!!bool": (str, partial(_validated_string, bool)),
+    "!!timestamp": (str, partial(_validated_string, UtcTime)),
     "!!null": (str, _null),
     "!!binary": (str, _binary),
     "!!merge": (str, None),

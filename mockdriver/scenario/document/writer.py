@@ -65,7 +65,7 @@ def _has_mapping(value: object) -> bool:
 
 
 def _needs_quotes(text: str) -> bool:
-    """Return whether our reader, or another tool, would not take `text` for a string."""
+    """Return whether a YAML parser could misread or reject `text` without quotes."""
     tag = _RESOLVER.resolve(yaml.ScalarNode, text, (True, False))
     return bool(
         tag != _RESOLVER.DEFAULT_SCALAR_TAG

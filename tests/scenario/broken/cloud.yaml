@@ -1,4 +1,4 @@
-# What a `cloud` part can have wrong by itself.
+# Invalid keys and values in the `cloud` section.
 scenario: x
 cloud:
   provider: azur

@@ -1,4 +1,4 @@
-# What a `driver` part can have wrong, and the `name` of a scenario too.
+# Invalid keys and values in the `driver` section and at the top level.
 scenario: 1.5
 about: true
 driver:

@@ -1,4 +1,4 @@
-# Whatever is wrong in one place does not hide what is wrong in another.
+# An error in one section does not hide the errors in another.
 #> 1: scenario: this key is required
 scenaro: x
 #> 1: scenaro: unknown key, did you mean "scenario"?

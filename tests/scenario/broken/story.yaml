@@ -1,4 +1,4 @@
-# What steps can have wrong by themselves, and against the cloud.
+# Invalid steps, and steps that refer to unknown resources.
 scenario: x
 cloud:
   zones: [z]
@@ -100,7 +100,7 @@ story:
 #> 27: story[42].calls.code: "NOTFOUND" is not a status code, did you mean "NOT_FOUND"?
   - calls: {in_this_order: [{rpc: DeleteVolume, response: {volume_id: a}}, 5]}
 #> 76: story[43].calls.in_this_order[1]: 5 is not allowed; expected a mapping
-  # what they answer
+  # expectations
   - refresh: {node: a}
     expect:
       OK: -1
@@ -142,7 +142,7 @@ story:
   - calls: {rpc: Probe}
     expect: {OK: 1}
 #> 14: story[51].expect.OK: calls has no such result; expected one of: count
-  # steps that are left under way
+  # background steps
   - collect:
 #> 5: story[52].collect: there is no background step to collect; start one with "wait: false"
   - refresh: {node: i-a, wait: false, as: lookup}

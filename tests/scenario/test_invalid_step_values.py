@@ -1,4 +1,4 @@
-"""Every argument of every verb, with every odd value: a step, or a mistake in one line."""
+"""Unexpected values in any step argument cause validation errors, never a crash."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from mockdriver.story.reader import FAULT_VERBS, VERBS
 from mockdriver.story.shorthands import EXTRA_ARGUMENTS
 from mockdriver.validation.errors import ScenarioErrors
 
-ODD: list[Any] = [
+UNEXPECTED_VALUES: list[Any] = [
     None,
     True,
     -1,
@@ -40,8 +40,8 @@ def names_of(verb: str) -> list[str]:
     return [*arguments_of(verb), *EXTRA_ARGUMENTS.get(verb, ())]
 
 
-@pytest.mark.parametrize("value", ODD, ids=repr)
-def test_no_value_ends_in_a_traceback(value: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("value", UNEXPECTED_VALUES, ids=repr)
+def test_unexpected_value_causes_no_traceback(value: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(report, "MAX_ERRORS", 10**6)
     steps: list[dict[str, Any]] = []
     for verb in VERBS:

@@ -1,4 +1,4 @@
-# What the cloud refuses of the attachments of instances that are right.
+# Attachments to valid instances that the cloud rejects.
 scenario: x
 cloud:
   instance_types: {small: {slots: 2}}

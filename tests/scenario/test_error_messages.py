@@ -13,8 +13,10 @@ from mockdriver.validation.errors import (
 )
 
 
-def test_mistakes_are_lines_in_the_order_of_their_positions_and_none_is_there_twice() -> None:
-    first, second, third = (Diagnostic("f", at, "p", "t") for at in [(1, 9), (2, 1), (10, 1)])
+def test_errors_are_sorted_by_position_and_deduplicated() -> None:
+    first, second, third = (
+        Diagnostic("f", position, "p", "t") for position in [(1, 9), (2, 1), (10, 1)]
+    )
     assert str(ScenarioErrors([third, first, second, first])) == (
         "f:1:9: p: t\nf:2:1: p: t\nf:10:1: p: t"
     )
@@ -31,7 +33,7 @@ def test_mistakes_are_lines_in_the_order_of_their_positions_and_none_is_there_tw
         (("x" * 300,), f'["{"x" * 100}"… (300 characters)]'),
     ],
 )
-def test_a_path_is_written_as_people_write_it(path: tuple[str | int, ...], text: str) -> None:
+def test_path_is_formatted_with_dots_and_brackets(path: tuple[str | int, ...], text: str) -> None:
     assert path_text(path) == text
 
 
@@ -49,7 +51,7 @@ def test_quoted_text_is_printable_and_short(text: str, in_quotes: str) -> None:
     assert quoted(text) == in_quotes
 
 
-def test_any_value_can_be_shown() -> None:
+def test_values_are_described_in_yaml_terms() -> None:
     values = [None, True, False, "x", 5, 1.5, [1], {"a": 1}]
     assert [describe_value(value) for value in values] == [
         "null", "true", "false", '"x"', "5", "1.5", "a list", "a mapping",
@@ -57,7 +59,7 @@ def test_any_value_can_be_shown() -> None:
 
 
 @pytest.mark.parametrize(
-    ("name", "known", "near"),
+    ("name", "known", "expected"),
     [
         ("regster", ["register", "refresh"], "register"),
         ("boot-disk", ["boot_disk", "attached"], "boot_disk"),
@@ -68,11 +70,11 @@ def test_any_value_can_be_shown() -> None:
         ("i-x", [*(f"j{n}" for n in range(200)), "i-x-"], None),
     ],
 )
-def test_the_nearest_known_name_is_found(name: str, known: list[str], near: str | None) -> None:
-    assert nearest(name, known) == near
+def test_the_nearest_known_name_is_found(name: str, known: list[str], expected: str | None) -> None:
+    assert nearest(name, known) == expected
 
 
-def test_an_unknown_name_has_the_nearest_one_or_the_first_ones() -> None:
+def test_unknown_name_suggests_a_match_or_lists_known_names() -> None:
     names = [f"name{n}" for n in range(25)]
     assert unknown_name("thing", "name7x", names) == (
         'unknown thing "name7x", did you mean "name7"?'

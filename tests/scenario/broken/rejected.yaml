@@ -1,4 +1,4 @@
-# What the cloud refuses although each line is right by itself.
+# Resources that pass schema validation but that the cloud rejects.
 scenario: x
 cloud:
   zones: [zone-1, zone-2]

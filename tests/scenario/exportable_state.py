@@ -1,4 +1,4 @@
-"""All that a scenario file can say of a cloud, in a form that can be compared."""
+"""Extracts the part of a cloud's state that a scenario file can represent, for comparisons."""
 
 from __future__ import annotations
 
@@ -8,13 +8,15 @@ from typing import Any
 from mockdriver.cloud import Attachment, Cloud, DiskSnapshot, Transition
 
 
-def said(cloud: Cloud) -> dict[str, Any]:
-    """Return it; of what no file can say, what the file makes of it."""
+def exportable_state(cloud: Cloud) -> dict[str, Any]:
+    """Return the cloud's state. Values that a file cannot represent are normalized as in export."""
     snapshot = cloud.snapshot()
     store = snapshot.store
     region = store.region
-    there = [zone.name for zone in store.zones]
-    zones = list(dict.fromkeys([*there, *(item.zone for item in (*store.instances, *store.disks))]))
+    existing = [zone.name for zone in store.zones]
+    zones = list(
+        dict.fromkeys([*existing, *(item.zone for item in (*store.instances, *store.disks))])
+    )
     if region.zones_are_fixed and zones and region.default_zone not in zones:
         region = replace(region, default_zone=zones[0])
     types = {type_.name: type_.name for type_ in store.instance_types}
@@ -35,18 +37,18 @@ def said(cloud: Cloud) -> dict[str, Any]:
             for item in store.attachments
         },
         "snapshots": {
-            item.id: (replace(item, pending=None), _left(item, snapshot.taken_seconds))
+            item.id: (replace(item, pending=None), _remaining(item, snapshot.taken_seconds))
             for item in store.snapshots
         },
     }
 
 
 def _attachment(item: Attachment, now_seconds: float) -> tuple[Any, ...]:
-    return item.state, dict(item.tags), _left(item, now_seconds)
+    return item.state, dict(item.tags), _remaining(item, now_seconds)
 
 
-def _left(item: Attachment | DiskSnapshot, now_seconds: float) -> Transition | None:
-    left = None if item.pending is None else item.pending.left(now_seconds)
-    if left is not None and left.after_seconds is not None:
-        left = replace(left, after_seconds=round(left.after_seconds, 6))
-    return left
+def _remaining(item: Attachment | DiskSnapshot, now_seconds: float) -> Transition | None:
+    remaining = None if item.pending is None else item.pending.left(now_seconds)
+    if remaining is not None and remaining.after_seconds is not None:
+        remaining = replace(remaining, after_seconds=round(remaining.after_seconds, 6))
+    return remaining
