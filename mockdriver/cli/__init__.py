@@ -1,4 +1,4 @@
-"""The command line. The only place that prints."""
+"""The command-line interface. No other package prints output."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ import mockdriver
 from mockdriver.endpoint import EndpointError
 from mockdriver.validation.errors import ScenarioErrors, unknown_name
 
-# gRPC writes lines of its own to standard error, about connections that end, for one: they are
-# neither text nor JSON of our log. Who wants them sets the variable.
+# gRPC logs events such as closed connections to standard error, which would mix with our text or
+# JSON log. Set GRPC_VERBOSITY to see them.
 os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
 
 COMMANDS = {
@@ -29,11 +29,11 @@ COMMANDS = {
     "schema": "mockdriver.cli.scenarios",
     "pin-volume": "mockdriver.cli.pin_volume",
 }
-"""The module of each command; its function has the command's name."""
+"""The module that defines each command, as a function named after the command."""
 
 
 class _LazyCommands(click.Group):
-    """Imports a command when it is asked for: gRPC costs more than most commands need."""
+    """Imports commands on demand, because gRPC is slow to import and not every command uses it."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         return list(COMMANDS)
@@ -49,7 +49,7 @@ class _LazyCommands(click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        # click suggests only commands that are imported already
+        # click suggests only commands that are already imported.
         if args[0] not in COMMANDS and not args[0].startswith("-"):
             ctx.fail(unknown_name("command", args[0], COMMANDS))
         return super().resolve_command(ctx, args)
@@ -57,11 +57,11 @@ class _LazyCommands(click.Group):
     def invoke(self, ctx: click.Context) -> Any:
         try:
             return super().invoke(ctx)
-        except ScenarioErrors as mistakes:
-            # They begin with file, line and column; nothing comes before these.
-            click.echo(str(mistakes), err=True)
-        except EndpointError as mistake:
-            click.echo(f"Error: {mistake}", err=True)
+        except ScenarioErrors as errors:
+            # No "Error:" prefix: each line must start with FILE:LINE:COLUMN.
+            click.echo(str(errors), err=True)
+        except EndpointError as error:
+            click.echo(f"Error: {error}", err=True)
         sys.exit(click.UsageError.exit_code)
 
 

@@ -30,12 +30,12 @@ _SANITY_SCENARIO = "csi-sanity"
 
 def banner(running: RunningServer) -> str:
     """Return the text that announces a ready server."""
-    plan, world = running.plan, running.server.world
+    plan, state = running.plan, running.server.world
     http = [f"{name} on {url}" for name, url in running.urls.items()]
-    parts = [f"scenario {world.loaded.name}", str(plan), *http]
+    parts = [f"scenario {state.loaded.name}", str(plan), *http]
     lines = [f"mockdriver {mockdriver.__version__} is ready: {', '.join(parts)}"]
     if plan.endpoint is not None and plan.role is Role.ALL:
-        driver = world.driver
+        driver = state.driver
         topology = {} if plan.node_id is None else driver.topology_of(plan.node_id)
         lines += grpcurl_lines(
             plan.endpoint,
@@ -50,19 +50,19 @@ def banner(running: RunningServer) -> str:
 
 
 def grpcurl_lines(
-    path: Address,
+    endpoint: Address,
     node_id: str | None,
     volume_id: str,
     topology: Mapping[str, str],
-    on: Capabilities,
+    capabilities: Capabilities,
 ) -> list[str]:
-    """Return grpcurl commands that walk through a registration and a publish, as far as these go.
+    """Return grpcurl commands that register a node and publish a volume, if capabilities allow.
 
-    `volume_id` is what FIRST_VOLUME has or will get. `topology` is the node's: a volume has to be
-    made in its zone to be published there.
+    `volume_id` is the ID that FIRST_VOLUME has or will get. `topology` is the node's topology,
+    because a volume can only be published in the zone where it was created.
     """
     if node_id is None:
-        return [_grpcurl(path, "Identity/GetPluginInfo", {})]
+        return [_grpcurl(endpoint, "Identity/GetPluginInfo", {})]
     capability = {"mount": {}, "access_mode": {"mode": "SINGLE_NODE_WRITER"}}
     create = {
         "name": FIRST_VOLUME,
@@ -76,28 +76,28 @@ def grpcurl_lines(
     }
     registration = [
         "Get the node's ID, volume limit and topology:",
-        _grpcurl(path, "Node/NodeGetInfo", {}),
+        _grpcurl(endpoint, "Node/NodeGetInfo", {}),
     ]
-    if on.all_on(CONTROLLER_SERVICE, GET_NODE_INFO, NODE_INFO_FROM_CONTROLLER):
+    if capabilities.all_on(CONTROLLER_SERVICE, GET_NODE_INFO, NODE_INFO_FROM_CONTROLLER):
         registration = [
             (
                 "Get the ID from the node, then its limit and topology from the controller "
                 "(KEP-6011):"
             ),
-            _grpcurl(path, "Node/NodeGetInfo", {"controller_get_node_info": True}),
-            _grpcurl(path, "Controller/ControllerGetNodeInfo", {"node_id": node_id}),
+            _grpcurl(endpoint, "Node/NodeGetInfo", {"controller_get_node_info": True}),
+            _grpcurl(endpoint, "Controller/ControllerGetNodeInfo", {"node_id": node_id}),
         ]
-    if not on.all_on(CONTROLLER_SERVICE, CREATE_DELETE_VOLUME, PUBLISH_UNPUBLISH_VOLUME):
+    if not capabilities.all_on(CONTROLLER_SERVICE, CREATE_DELETE_VOLUME, PUBLISH_UNPUBLISH_VOLUME):
         return registration
     return [
         *registration,
         "Create a volume and publish it to the node:",
-        _grpcurl(path, "Controller/CreateVolume", create),
-        _grpcurl(path, "Controller/ControllerPublishVolume", publish),
+        _grpcurl(endpoint, "Controller/CreateVolume", create),
+        _grpcurl(endpoint, "Controller/ControllerPublishVolume", publish),
     ]
 
 
-def ctl_lines(control: Address | None, page: str | None) -> list[str]:
+def ctl_lines(control: Address | None, dashboard_url: str | None) -> list[str]:
     lines = []
     if control is not None:
         lines += [
@@ -106,7 +106,7 @@ def ctl_lines(control: Address | None, page: str | None) -> list[str]:
             _ctl(control, "fail ControllerPublishVolume code=UNAVAILABLE times=1"),
             _ctl(control, "calls --follow"),
         ]
-    return lines if page is None else [*lines, "Open the dashboard:", f"  {page}"]
+    return lines if dashboard_url is None else [*lines, "Open the dashboard:", f"  {dashboard_url}"]
 
 
 def _sanity_lines(endpoint: Address, running: RunningServer) -> list[str]:
@@ -134,18 +134,18 @@ def _ctl(control: Address, arguments: str) -> str:
 
 
 def _program() -> str:
-    """Return what a shell in this folder finds this program by."""
-    own = Path(sys.executable).with_name("mockdriver")
-    if not own.exists() or shutil.which("mockdriver") == str(own):
+    """Return the command that runs this program from the current directory."""
+    script = Path(sys.executable).with_name("mockdriver")
+    if not script.exists() or shutil.which("mockdriver") == str(script):
         return "mockdriver"
-    here = Path.cwd()
-    return shlex.quote(str(own.relative_to(here) if own.is_relative_to(here) else own))
+    cwd = Path.cwd()
+    return shlex.quote(str(script.relative_to(cwd) if script.is_relative_to(cwd) else script))
 
 
-def _grpcurl(path: Address, rpc: str, request: object) -> str:
+def _grpcurl(endpoint: Address, rpc: str, request: object) -> str:
     body = shlex.quote(json.dumps(request))
-    if isinstance(path, TcpAddress):
-        return f"  grpcurl -plaintext -d {body} {shlex.quote(str(path))} csi.v1.{rpc}"
-    # grpcurl takes the path for a part of a URL
-    socket = shlex.quote(quote(os.fsencode(path)))
+    if isinstance(endpoint, TcpAddress):
+        return f"  grpcurl -plaintext -d {body} {shlex.quote(str(endpoint))} csi.v1.{rpc}"
+    # grpcurl parses the socket path as part of a URL.
+    socket = shlex.quote(quote(os.fsencode(endpoint)))
     return f"  grpcurl -plaintext -unix -d {body} {socket} csi.v1.{rpc}"

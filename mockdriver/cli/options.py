@@ -19,19 +19,19 @@ def option(
     read: Callable[[Any], object] | None = None,
     **settings: Any,
 ) -> Callable[[_Function], _Function]:
-    """Make an option that the environment can set too, by its name or by `envvar`.
+    """Declare an option that MOCKDRIVER_<FLAG> or `envvar` can also set.
 
-    What `read` raises for a value, a ValueError, is told in one line.
+    `read` parses the value. If it raises ValueError, the message becomes a usage error.
     """
 
     def read_value(ctx: click.Context, parameter: click.Parameter, value: Any) -> Any:
         try:
             return value if read is None or value is None else read(value)
-        except ValueError as mistake:
-            raise click.BadParameter(str(mistake)) from None
+        except ValueError as error:
+            raise click.BadParameter(str(error)) from None
 
-    own = f"MOCKDRIVER_{flag.removeprefix('--').replace('-', '_').upper()}"
-    variables = [own, envvar] if envvar else own
+    default_variable = f"MOCKDRIVER_{flag.removeprefix('--').replace('-', '_').upper()}"
+    variables = [default_variable, envvar] if envvar else default_variable
     return click.option(flag, *names, envvar=variables, callback=read_value, **settings)
 
 

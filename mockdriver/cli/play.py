@@ -11,7 +11,7 @@ from types import FrameType
 
 import click
 
-from mockdriver.cli.shutdown import STOP_SIGNALS, end_at_once
+from mockdriver.cli.shutdown import STOP_SIGNALS, exit_immediately
 from mockdriver.client import ControlError
 from mockdriver.play import StepResult
 from mockdriver.play import play as play_story
@@ -51,15 +51,15 @@ def play(files: tuple[str, ...], output: str, endpoint: str | None, keep_state: 
     """
     if keep_state and endpoint is None:
         raise click.UsageError("--keep-state requires --endpoint")
-    scenarios = _loaded(files)
+    scenarios = _load_all(files)
     passed = failed = 0
-    with _signals_end_the_story():
+    with _exit_on_signal():
         for loaded in scenarios:
             for warning in loaded.warnings:
                 click.echo(f"warning: {warning}", err=True)
             if not loaded.story:
                 click.echo(f"{loaded.file}: the scenario has no story", err=True)
-            for result in _played(loaded, endpoint, keep_state=keep_state):
+            for result in _play_scenario(loaded, endpoint, keep_state=keep_state):
                 passed, failed = passed + result.passed, failed + (not result.passed)
                 click.echo(_json_line(result) if output == "json" else _text_line(result))
     if output == "text":
@@ -67,20 +67,20 @@ def play(files: tuple[str, ...], output: str, endpoint: str | None, keep_state: 
     sys.exit(1 if failed else 0)
 
 
-def _loaded(names: Iterable[str]) -> list[PlayableScenario]:
-    scenarios, mistakes = [], []
+def _load_all(names: Iterable[str]) -> list[PlayableScenario]:
+    scenarios, errors = [], []
     for name in names:
         try:
             scenarios.append(load(name))
-        except ScenarioErrors as found:
-            mistakes.append(str(found))
-    if mistakes:
-        click.echo("\n".join(mistakes), err=True)
+        except ScenarioErrors as error:
+            errors.append(str(error))
+    if errors:
+        click.echo("\n".join(errors), err=True)
         sys.exit(click.UsageError.exit_code)
     return scenarios
 
 
-def _played(
+def _play_scenario(
     loaded: PlayableScenario, endpoint: str | None, *, keep_state: bool
 ) -> Iterator[StepResult]:
     try:
@@ -93,38 +93,39 @@ def _played(
 
 
 class _Unreachable(click.ClickException):
-    """The server at the endpoint does not answer, or does not take the scenario."""
+    """The server is unreachable or rejected the scenario."""
 
     exit_code = 3
 
 
 @contextmanager
-def _signals_end_the_story() -> Iterator[None]:
-    """Let SIGTERM, Ctrl-C and a closed terminal end the process at once, and remove its files.
+def _exit_on_signal() -> Iterator[None]:
+    """Remove runtime files and exit immediately on SIGTERM, SIGINT or SIGHUP.
 
-    An exception would not do: it could come while this thread has a lock that it needs to end.
+    Raising an exception instead could deadlock: the signal may arrive while this thread holds a
+    lock that the cleanup needs.
     """
 
-    def leave(number: int, frame: FrameType | None) -> None:
-        end_at_once(number)
+    def handle(number: int, frame: FrameType | None) -> None:
+        exit_immediately(number)
 
-    before = {number: signal.signal(number, leave) for number in STOP_SIGNALS}
+    previous = {number: signal.signal(number, handle) for number in STOP_SIGNALS}
     try:
         yield
     finally:
-        for number, handler in before.items():
+        for number, handler in previous.items():
             signal.signal(number, handler)
 
 
 def _text_line(result: StepResult) -> str:
     expected = describe_expectation(result.step.expect)
-    given = (
+    arguments = (
         f"{key}={value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)}"
         for key, value in result.step.given.items()
     )
     parts = [
         "ok  " if result.passed else "FAIL",
-        " ".join([result.step.verb, *given]),
+        " ".join([result.step.verb, *arguments]),
         f"-> {result.outcome.summary(result.step.expect.data())}",
     ]
     if expected:

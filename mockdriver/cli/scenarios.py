@@ -22,26 +22,26 @@ def check(files: tuple[str, ...]) -> None:
     checked once all keys and values are valid. Exits with 1 if a file has errors. Warnings do not
     affect the exit status.
     """
-    wrong = False
+    has_errors = False
     for name in files:
         try:
             loaded = load(name)
-        except ScenarioErrors as mistakes:
-            wrong = True
-            click.echo(str(mistakes), err=True)
+        except ScenarioErrors as errors:
+            has_errors = True
+            click.echo(str(errors), err=True)
         else:
             for warning in loaded.warnings:
                 click.echo(f"warning: {warning}", err=True)
             click.echo(f"{loaded.file}: ok, {plural(len(loaded.story), 'step')}")
-    sys.exit(1 if wrong else 0)
+    sys.exit(1 if has_errors else 0)
 
 
 @click.command()
 def scenarios() -> None:
     """List the built-in scenarios."""
-    found = shipped()
-    width = max(map(len, found))
-    for name, about in found.items():
+    descriptions = shipped()
+    width = max(map(len, descriptions))
+    for name, about in descriptions.items():
         click.echo(f"{name:{width}}  {about}")
 
 

@@ -17,10 +17,10 @@ from mockdriver.server.listening import Listening
 from mockdriver.server.runtime_files import remove_own_files
 
 STOP_SIGNALS = {signal.SIGTERM, signal.SIGINT, signal.SIGHUP}
-"""The last one comes when the terminal is closed."""
+"""SIGHUP arrives when the terminal is closed."""
 
-_TOGETHER_SECONDS = 0.5
-"""Signals that come so close are one: `timeout` sends its own twice."""
+_DEBOUNCE_SECONDS = 0.5
+"""Signals within this interval count as one, because timeout(1) sends its signal twice."""
 
 _STDIN = 0
 _READ_BYTES = 65536
@@ -31,11 +31,11 @@ _log = logging.getLogger("mockdriver")
 @contextlib.contextmanager
 def blocked_signals() -> Iterator[None]:
     """Leave stop signals pending for sigwait(). Threads started in the block inherit the mask."""
-    before = signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
+    previous_mask = signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
     try:
         yield
     finally:
-        signal.pthread_sigmask(signal.SIG_SETMASK, before)
+        signal.pthread_sigmask(signal.SIG_SETMASK, previous_mask)
 
 
 def serve_until_stopped(listening: Listening, config: ServerConfig) -> int:
@@ -44,7 +44,7 @@ def serve_until_stopped(listening: Listening, config: ServerConfig) -> int:
     wait_for_signal = on_signals(runtime)
     lost: list[Path] = []
 
-    def stop_for_loss(paths: list[Path]) -> None:
+    def stop_on_lost_sockets(paths: list[Path]) -> None:
         lost.extend(paths)
         _log.error(
             "socket %s was removed or replaced; shutting down because clients can no longer "
@@ -55,7 +55,7 @@ def serve_until_stopped(listening: Listening, config: ServerConfig) -> int:
 
     if config.until_stdin_closes:
         stop_when_stdin_closes(runtime)
-    listening.watch(stop_for_loss)
+    listening.watch(stop_on_lost_sockets)
     name = wait_for_signal().name
     _log.info("%s: shutting down with a grace period of %g s", name, config.grace_seconds)
     listening.close(config.grace_seconds)
@@ -65,65 +65,64 @@ def serve_until_stopped(listening: Listening, config: ServerConfig) -> int:
     return 1 if lost else 0
 
 
-def end_at_once(number: int) -> NoReturn:
-    """End the process as a signal does, without what it has made for others to find."""
+def exit_immediately(number: int) -> NoReturn:
+    """Remove the runtime files and exit with the conventional code for signal `number`."""
     remove_own_files()
     os._exit(128 + number)
 
 
 def on_signals(runtime: Runtime) -> Callable[[], signal.Signals]:
-    """Return a function that waits for the first signal; the second one ends the process at once.
+    """Return a function that waits for the first stop signal. A second signal exits immediately.
 
-    They are read on a thread, which may take its time and locks; a handler must not.
+    Signals are read on a thread because, unlike a signal handler, it can block and take locks.
     """
-    came: list[signal.Signals] = []
+    received: list[signal.Signals] = []
     stopping = runtime.event()
 
     def read() -> None:
-        came.append(signal.Signals(signal.sigwait(STOP_SIGNALS)))
+        received.append(signal.Signals(signal.sigwait(STOP_SIGNALS)))
         stopping.set()
         while signal.sigpending() & STOP_SIGNALS:
             signal.sigwait(STOP_SIGNALS)
-        again_from = runtime.now() + _TOGETHER_SECONDS
+        debounce_end = runtime.now() + _DEBOUNCE_SECONDS
         number = signal.sigwait(STOP_SIGNALS)
-        while runtime.now() < again_from:
+        while runtime.now() < debounce_end:
             number = signal.sigwait(STOP_SIGNALS)
-        end_at_once(number)
+        exit_immediately(number)
 
     def wait() -> signal.Signals:
         runtime.wait(stopping)
-        return came[0]
+        return received[0]
 
     runtime.start(read, "signals")
     return wait
 
 
 def stop_when_stdin_closes(runtime: Runtime) -> None:
-    """Send this process SIGTERM, from another thread, at the end of standard input.
+    """Start a thread that sends this process SIGTERM when standard input reaches EOF.
 
-    What is written there is thrown away. The end comes too when the writer is killed, which no
-    other signal of a parent's death tells on every system; Linux's own comes when the thread that
-    started us ends.
+    The input is discarded. EOF also arrives when the writer is killed, so this detects the parent's
+    death portably. PR_SET_PDEATHSIG is Linux-only, and fires when the parent thread exits.
 
-    Only a pipe or a socket can be held open by somebody. A shell gives a job in the background
-    /dev/null, which is at its end at once; a terminal says by SIGHUP that it is closed.
+    Standard input must be a pipe or a socket. A shell gives a background job /dev/null, which is
+    always at EOF, and a closed terminal sends SIGHUP instead.
     """
-    if not _is_held_open():
+    if not _stdin_is_pipe_or_socket():
         _log.warning("ignoring --until-stdin-closes because standard input is not a pipe")
         return
 
-    def read_to_the_end() -> None:
-        # Not sys.stdin: its lock, held by a thread that reads, would disturb Python's end.
+    def read_until_eof() -> None:
+        # Avoid sys.stdin: a blocked reader holds its lock, which breaks interpreter shutdown.
         with contextlib.suppress(OSError):
             while os.read(_STDIN, _READ_BYTES):
                 pass
         _log.info("standard input is closed")
         os.kill(os.getpid(), signal.SIGTERM)
 
-    runtime.start(read_to_the_end, "stdin-watch")
+    runtime.start(read_until_eof, "stdin-watch")
 
 
-def _is_held_open() -> bool:
+def _stdin_is_pipe_or_socket() -> bool:
     try:
         mode = os.fstat(_STDIN).st_mode
     except OSError:

@@ -20,8 +20,7 @@ from mockdriver.endpoint import (
 )
 from mockdriver.runtime import WallRuntime
 
-_PAUSE_SECONDS = 0.1
-"""Between two questions."""
+_POLL_INTERVAL_SECONDS = 0.1
 
 
 @click.command()
@@ -44,29 +43,29 @@ def wait(endpoint: str, timeout: str) -> None:
     The exit code is 0 when the server is ready, 1 on a timeout or if it has no health service, and
     2 for an invalid option.
     """
-    path = parse_address(endpoint)
+    address = parse_address(endpoint)
     timeout_seconds = parse_duration(timeout)
     if timeout_seconds is None:
         raise click.BadParameter(f"{timeout[:100]!r} is not {ALLOWED}", param_hint="--timeout")
-    problem = _wait(path, timeout_seconds)
+    problem = _wait(address, timeout_seconds)
     if problem is not None:
-        click.echo(f"{endpoint_url(path)}: not ready: {problem}", err=True)
+        click.echo(f"{endpoint_url(address)}: not ready: {problem}", err=True)
         sys.exit(1)
-    click.echo(f"{endpoint_url(path)}: ready")
+    click.echo(f"{endpoint_url(address)}: ready")
 
 
-def _wait(path: Address, timeout_seconds: float) -> str | None:
-    """Return when the server serves, or why it does not when the time is over."""
+def _wait(address: Address, timeout_seconds: float) -> str | None:
+    """Return None once the server is ready, or the reason why it did not become ready."""
     runtime = WallRuntime()
     never = runtime.event()
     problem = None
-    with open_channel(path) as channel:
+    with open_channel(address) as channel:
         check = HealthStub(channel).Check
-        while (left := timeout_seconds - runtime.now()) > 0:
+        while (remaining := timeout_seconds - runtime.now()) > 0:
             try:
-                asked = health_pb2.HealthCheckRequest()
-                answer = check(asked, timeout=left, wait_for_ready=True)
-                if answer.status == health_pb2.HealthCheckResponse.SERVING:
+                request = health_pb2.HealthCheckRequest()
+                response = check(request, timeout=remaining, wait_for_ready=True)
+                if response.status == health_pb2.HealthCheckResponse.SERVING:
                     return None
                 problem = "the server reports NOT_SERVING"
             except grpc.RpcError as error:
@@ -74,11 +73,11 @@ def _wait(path: Address, timeout_seconds: float) -> str | None:
                     return "the server has no gRPC health service"
                 if error.code() is not grpc.StatusCode.DEADLINE_EXCEEDED:
                     problem = f"{error.code().name}: {error.details()}"
-            runtime.wait(never, min(runtime.now() + _PAUSE_SECONDS, timeout_seconds))
+            runtime.wait(never, min(runtime.now() + _POLL_INTERVAL_SECONDS, timeout_seconds))
     if problem is None:
         problem = (
             "the server does not respond"
-            if isinstance(path, TcpAddress) or path.exists()
+            if isinstance(address, TcpAddress) or address.exists()
             else "the socket does not exist"
         )
     return f"{problem}, after {timeout_seconds:g} s"

@@ -1,4 +1,4 @@
-"""`mockdriver play`: a line a step, for people or for programs, and an exit code."""
+"""Output and exit codes of `mockdriver play`."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from mockdriver.cli import main
 from tests.serving import environment, serving
 
 STORY = """\
-scenario: told
+scenario: example
 cloud:
   instance_types: {t: {slots: 4}}
   instances: [{id: i-1, type: t, boot_disk: vol-boot}]
@@ -34,8 +34,8 @@ story:
 
 
 @pytest.fixture
-def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The working folder, with a story that is told right and one that is told wrong."""
+def directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """The working directory, with a passing story, a failing story and an invalid file."""
     (tmp_path / "right.yaml").write_text(STORY)
     (tmp_path / "wrong.yaml").write_text(STORY.replace("effective_limit: 3", "effective_limit: 7"))
     (tmp_path / "broken.yaml").write_text("scenario: broken\nstory: [{fly: {}}]\n")
@@ -49,8 +49,8 @@ def play(*arguments: str) -> tuple[int, list[str], list[str]]:
     return result.exit_code, result.stdout.splitlines(), result.stderr.splitlines()
 
 
-def test_a_step_is_one_line_with_verdict_step_answer_expectation_and_position(
-    folder: Path,
+def test_step_line_shows_verdict_result_expectation_and_position(
+    directory: Path,
 ) -> None:
     code, out, err = play("right.yaml")
 
@@ -74,7 +74,7 @@ def test_a_step_is_one_line_with_verdict_step_answer_expectation_and_position(
     ]
 
 
-def test_a_mismatch_is_marked_and_the_story_goes_on(folder: Path) -> None:
+def test_story_continues_after_a_mismatch(directory: Path) -> None:
     code, out, _ = play("wrong.yaml")
 
     assert code == 1
@@ -84,10 +84,10 @@ def test_a_mismatch_is_marked_and_the_story_goes_on(folder: Path) -> None:
     assert out[4] == "3 steps passed, 1 failed"
 
 
-def test_several_files_are_played_one_after_the_other_each_on_a_server_of_its_own(
-    folder: Path,
+def test_each_file_runs_in_order_on_a_fresh_server(
+    directory: Path,
 ) -> None:
-    # Played twice on one server the second story would find the node full.
+    # On a shared server, the second story would find the node full.
     code, out, _ = play("right.yaml", "wrong.yaml", "right.yaml")
 
     assert code == 1
@@ -97,7 +97,7 @@ def test_several_files_are_played_one_after_the_other_each_on_a_server_of_its_ow
     assert out[-1] == "11 steps passed, 1 failed"
 
 
-def test_json_is_one_object_a_step_and_nothing_else(folder: Path) -> None:
+def test_json_output_has_one_object_per_step(directory: Path) -> None:
     code, out, err = play("--output", "json", "wrong.yaml")
 
     assert (code, err) == (1, [])
@@ -141,8 +141,8 @@ def test_json_is_one_object_a_step_and_nothing_else(folder: Path) -> None:
     assert steps[3]["expected"] == {"error": "BootDiskInUse"}
 
 
-def test_a_scenario_without_a_story_passes_and_says_so(folder: Path) -> None:
-    (folder / "empty.yaml").write_text("scenario: empty")
+def test_scenario_without_a_story_passes_with_a_notice(directory: Path) -> None:
+    (directory / "empty.yaml").write_text("scenario: empty")
 
     assert play("empty.yaml") == (
         0,
@@ -151,8 +151,8 @@ def test_a_scenario_without_a_story_passes_and_says_so(folder: Path) -> None:
     )
 
 
-def test_a_step_stays_on_one_line_whatever_its_names_are(folder: Path) -> None:
-    (folder / "odd.yaml").write_text(r"""
+def test_step_line_escapes_control_characters(directory: Path) -> None:
+    (directory / "odd.yaml").write_text(r"""
 scenario: odd
 cloud: {instances: [{id: i-1}]}
 story:
@@ -169,11 +169,11 @@ story:
     assert all(line.isprintable() for line in out)
 
 
-def test_whoever_stops_reading_gets_no_traceback(folder: Path) -> None:
+def test_closed_stdout_causes_no_traceback(directory: Path) -> None:
     reader, writer = os.pipe()
     os.close(reader)
     with os.fdopen(writer, "wb") as closed:
-        done = subprocess.run(
+        result = subprocess.run(
             [sys.executable, "-m", "mockdriver", "play", "right.yaml"],
             stdout=closed,
             stderr=subprocess.PIPE,
@@ -181,10 +181,10 @@ def test_whoever_stops_reading_gets_no_traceback(folder: Path) -> None:
             check=False,
         )
 
-    assert b"Traceback" not in done.stderr
+    assert b"Traceback" not in result.stderr
 
 
-def test_all_broken_files_are_told_at_once_and_the_others_not_played(folder: Path) -> None:
+def test_all_invalid_files_are_reported_before_any_story_runs(directory: Path) -> None:
     code, out, err = play("nope.yaml", "right.yaml", "broken.yaml")
 
     assert (code, out) == (2, [])
@@ -192,18 +192,18 @@ def test_all_broken_files_are_told_at_once_and_the_others_not_played(folder: Pat
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT, signal.SIGHUP])
-def test_a_signal_ends_a_story_and_leaves_nothing_behind(
-    folder: Path, number: signal.Signals
+def test_signal_stops_the_story_and_removes_temporary_files(
+    directory: Path, number: signal.Signals
 ) -> None:
-    (folder / "held.yaml").write_text(
+    (directory / "held.yaml").write_text(
         "scenario: held\n"
         "cloud: {instances: [{id: i}], disks: [{id: d}], transitions: {attach: held}}\n"
         "story:\n- advance: 1s\n- publish: {node: i, volume: d}\n"
     )
-    (folder / "tmp").mkdir()
+    (directory / "tmp").mkdir()
     process = subprocess.Popen(
         [sys.executable, "-m", "mockdriver", "play", "held.yaml"],
-        env={**environment(), "TMPDIR": str(folder / "tmp"), "PYTHONUNBUFFERED": "1"},
+        env={**environment(), "TMPDIR": str(directory / "tmp"), "PYTHONUNBUFFERED": "1"},
         stdout=subprocess.PIPE,
     )
     try:
@@ -215,10 +215,10 @@ def test_a_signal_ends_a_story_and_leaves_nothing_behind(
         process.kill()
         process.communicate()
     assert process.returncode == 128 + number
-    assert list((folder / "tmp").iterdir()) == []
+    assert list((directory / "tmp").iterdir()) == []
 
 
-def test_a_story_is_played_at_an_endpoint(folder: Path) -> None:
+def test_story_runs_against_a_remote_endpoint(directory: Path) -> None:
     with serving() as server:
         code, out, err = play("--endpoint", f"unix://{server.path}", "right.yaml")
 
@@ -226,8 +226,8 @@ def test_a_story_is_played_at_an_endpoint(folder: Path) -> None:
     assert out[-1] == "4 steps passed, 0 failed"
 
 
-def test_nobody_at_the_endpoint_has_an_exit_code_of_its_own(folder: Path) -> None:
-    code, out, err = play("--endpoint", str(folder / "none.sock"), "right.yaml")
+def test_unreachable_endpoint_exits_with_3(directory: Path) -> None:
+    code, out, err = play("--endpoint", str(directory / "none.sock"), "right.yaml")
 
     assert (code, out) == (3, [])
     [line] = err
@@ -235,9 +235,7 @@ def test_nobody_at_the_endpoint_has_an_exit_code_of_its_own(folder: Path) -> Non
 
 
 @pytest.mark.parametrize("arguments", [["--keep-state"], ["--endpoint", "tcp://x"]])
-def test_options_of_the_endpoint_that_make_no_sense_are_refused(
-    folder: Path, arguments: list[str]
-) -> None:
+def test_invalid_endpoint_options_are_usage_errors(directory: Path, arguments: list[str]) -> None:
     code, _, err = play(*arguments, "right.yaml")
 
     assert code == 2

@@ -1,4 +1,4 @@
-"""The program as a whole: its version, its help, and what it does not load."""
+"""The top-level `mockdriver` command: version, help and usage errors."""
 
 from __future__ import annotations
 
@@ -20,7 +20,6 @@ MODULE = (sys.executable, "-m", "mockdriver")
 
 
 def run(*command: str) -> subprocess.CompletedProcess[str]:
-    """Run a program to its end."""
     return subprocess.run(
         command, capture_output=True, text=True, env=environment(), check=False, timeout=60
     )
@@ -28,15 +27,15 @@ def run(*command: str) -> subprocess.CompletedProcess[str]:
 
 @pytest.mark.parametrize("command", [(SCRIPT,), MODULE], ids=["script", "module"])
 def test_the_version_is_printed(command: tuple[str, ...]) -> None:
-    done = run(*command, "--version")
+    result = run(*command, "--version")
 
-    assert done.returncode == 0
-    assert done.stdout == f"mockdriver {mockdriver.__version__}\n"
-    assert done.stderr == ""
+    assert result.returncode == 0
+    assert result.stdout == f"mockdriver {mockdriver.__version__}\n"
+    assert result.stderr == ""
 
 
 def invoke(*arguments: str) -> tuple[int, str]:
-    """Run the program in this process; return its exit code and all that it prints."""
+    """Run the program in this process, and return its exit code and combined output."""
     result = CliRunner().invoke(main, arguments)
     return result.exit_code, result.output
 
@@ -51,35 +50,35 @@ def test_help_lists_all_commands(arguments: tuple[str, ...]) -> None:
 
 
 @pytest.mark.parametrize("command", COMMANDS)
-def test_each_command_tells_what_it_does(command: str) -> None:
+def test_every_command_and_option_has_help(command: str) -> None:
     code, output = invoke(command, "-h")
 
     assert code == 0
     assert re.match(rf"Usage: .*{command} \[OPTIONS\]", output)
     assert len(output.splitlines()[2].strip()) > 20
     for option in re.findall(r"^  (--[a-z-]+)", output, re.MULTILINE):
-        # click puts the help beside the option, or below it where that is long
+        # click puts the help beside the option, or below it if the option is long.
         described = re.search(rf"^  {option}.*(\n {{10,}})? {{2}}\w", output, re.MULTILINE)
         assert described, f"{option} has no help"
 
 
-@pytest.mark.parametrize(("written", "meant"), [("chek", "check"), ("PLAY", "play")])
-def test_an_unknown_command_is_answered_with_the_nearest_one(written: str, meant: str) -> None:
-    code, output = invoke(written)
+@pytest.mark.parametrize(("typo", "suggestion"), [("chek", "check"), ("PLAY", "play")])
+def test_unknown_command_gets_a_suggestion(typo: str, suggestion: str) -> None:
+    code, output = invoke(typo)
 
     assert code == 2
-    assert f'unknown command "{written}", did you mean' in output
-    assert f'did you mean "{meant}"?' in output
+    assert f'unknown command "{typo}", did you mean' in output
+    assert f'did you mean "{suggestion}"?' in output
 
 
-def test_an_unknown_option_is_answered_with_the_nearest_one() -> None:
+def test_unknown_option_gets_a_suggestion() -> None:
     code, output = invoke("serve", "--scenarios", "x")
 
     assert code == 2
     assert re.search("Did you mean .*'--scenario'", output)
 
 
-def test_a_server_that_does_not_start_leaves_signals_as_they_were() -> None:
+def test_failed_startup_leaves_the_signal_mask_unchanged(tmp_path) -> None:
     before = signal.pthread_sigmask(signal.SIG_BLOCK, ())
 
     code, output = invoke("serve", "--nodes", "i-1")

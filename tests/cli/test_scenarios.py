@@ -1,4 +1,4 @@
-"""`mockdriver check`, `scenarios` and `schema`: what is right, what is wrong, what there is."""
+"""`mockdriver check`, `mockdriver scenarios` and `mockdriver schema`."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from mockdriver.story.schema import json_schema
 
 SCENARIOS = Path(__file__).resolve().parent.parent.parent / "scenarios"
 
-WRONG = """\
+INVALID = """\
 scenario: wrong
 clod: {}
 cloud: {instance_types: {small: {slots: -1}}}
@@ -30,33 +30,33 @@ def run(*arguments: str) -> tuple[int, list[str], list[str]]:
     return result.exit_code, result.stdout.splitlines(), result.stderr.splitlines()
 
 
-def test_every_file_is_checked_and_one_wrong_one_is_enough(
+def test_check_validates_every_file_and_fails_if_any_is_invalid(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
     (tmp_path / "right.yaml").write_text("{scenario: right, story: [{advance: 1s}]}\n")
     (tmp_path / "odd.yaml").write_text("{scenario: odd, cloud: {zones: [a b]}}\n")
-    (tmp_path / "wrong.yaml").write_text(WRONG)
+    (tmp_path / "wrong.yaml").write_text(INVALID)
 
-    code, out, (warning, *mistakes) = run("check", "odd.yaml", "wrong.yaml", "right.yaml", "no")
+    code, out, (warning, *errors) = run("check", "odd.yaml", "wrong.yaml", "right.yaml", "no")
 
     assert code == 1
     assert out == ["odd.yaml: ok, 0 steps", "right.yaml: ok, 1 step"]
     assert warning.startswith('warning: odd.yaml:1:17: cloud: "a b" is not a valid ')
-    places = [line.split(": ")[0] for line in mistakes[:-1]]
-    assert places == ["wrong.yaml:2:1", "wrong.yaml:3:34", "wrong.yaml:6:14"]
-    assert 'did you mean "cloud"?' in mistakes[0]
-    assert 'built-in scenario "no"' in mistakes[-1]
+    positions = [line.split(": ")[0] for line in errors[:-1]]
+    assert positions == ["wrong.yaml:2:1", "wrong.yaml:3:34", "wrong.yaml:6:14"]
+    assert 'did you mean "cloud"?' in errors[0]
+    assert 'built-in scenario "no"' in errors[-1]
 
 
-def test_a_shipped_scenario_is_checked_by_its_name() -> None:
+def test_check_accepts_a_built_in_scenario_name() -> None:
     code, out, err = run("check", "kep-6011-example")
 
     assert (code, err) == (0, [])
     assert re.fullmatch(r"scenarios/kep-6011-example\.yaml: ok, \d+ steps", out[0])
 
 
-def test_a_file_has_to_be_named() -> None:
+def test_check_requires_an_argument() -> None:
     assert run("check")[0] == 2
 
 
@@ -67,7 +67,7 @@ def test_the_schema_is_printed() -> None:
     assert json.loads("".join(out)) == json_schema()
 
 
-def test_every_shipped_file_is_listed_with_what_it_is_about() -> None:
+def test_every_built_in_scenario_is_listed_with_a_description() -> None:
     lines = [line.split(maxsplit=1) for line in run("scenarios")[1]]
 
     assert [name for name, _ in lines] == sorted(path.stem for path in SCENARIOS.iterdir())

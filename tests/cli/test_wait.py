@@ -1,4 +1,4 @@
-"""``mockdriver wait``: until a server is ready, or the time is over."""
+"""`mockdriver wait`, which blocks until a server is ready or a timeout expires."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ from tests.waiting import TIMEOUT_SECONDS, wait_until
 
 
 @pytest.fixture
-def folder() -> Iterator[Path]:
-    """Return a folder whose name leaves room for a socket's."""
+def directory() -> Iterator[Path]:
+    """A temporary directory with a path short enough for a Unix socket."""
     with tempfile.TemporaryDirectory(prefix="mockdriver-wait-") as name:
         yield Path(name)
 
@@ -35,24 +35,33 @@ def run(*arguments: str | Path) -> click.testing.Result:
     return CliRunner().invoke(main, ["wait", *map(str, arguments)])
 
 
-def test_a_server_that_is_ready_is_not_waited_for(serve: Serve) -> None:
+def test_wait_succeeds_for_a_ready_server(serve: Serve) -> None:
     server = serve()
 
-    done = run("--endpoint", server.path)
+    result = run("--endpoint", server.path)
 
-    assert done.exit_code == 0
-    assert done.stdout == f"unix://{server.path}: ready\n"
+    assert result.exit_code == 0
+    assert result.stdout == f"unix://{server.path}: ready\n"
 
 
-def test_the_wait_can_begin_before_there_is_a_socket(folder: Path, serve: Serve) -> None:
+def test_wait_can_start_before_the_socket_exists(directory: Path, serve: Serve) -> None:
     waiting = subprocess.Popen(
-        [sys.executable, "-m", "mockdriver", "wait", "--endpoint", folder / "s", "--timeout", "5m"],
+        [
+            sys.executable,
+            "-m",
+            "mockdriver",
+            "wait",
+            "--endpoint",
+            directory / "s",
+            "--timeout",
+            "5m",
+        ],
         env=environment(),
         stdout=subprocess.PIPE,
     )
     try:
-        # What it waits for comes only now; that it waits already cannot be seen from outside.
-        serve("--endpoint", folder / "s")
+        # Start the server second. The test cannot observe whether the command is already waiting.
+        serve("--endpoint", directory / "s")
 
         assert waiting.wait(TIMEOUT_SECONDS) == 0
     finally:
@@ -60,33 +69,33 @@ def test_the_wait_can_begin_before_there_is_a_socket(folder: Path, serve: Serve)
         waiting.communicate()
 
 
-class Asked(Health):
-    """Knows whether somebody has asked."""
+class RecordingHealth(Health):
+    """Records whether the health status has been checked."""
 
-    asked = is_ready = False
+    was_checked = is_ready = False
 
     @property
     def serving(self) -> bool:
-        self.asked = True
+        self.was_checked = True
         return self.is_ready
 
     @serving.setter
     def serving(self, _: bool) -> None: ...
 
 
-def test_a_server_that_listens_but_is_not_ready_is_waited_for(folder: Path) -> None:
+def test_wait_continues_while_the_server_is_not_serving(directory: Path) -> None:
     server = make()
-    server.health = health = Asked()
-    server.listen(folder / "s", "i-1")
+    server.health = health = RecordingHealth()
+    server.listen(directory / "s", "i-1")
     try:
-        done = run("--endpoint", folder / "s", "--timeout", "300ms")
-        assert done.exit_code == 1
-        assert "the server reports NOT_SERVING, after 0.3 s" in done.stderr
-        health.asked = False
+        result = run("--endpoint", directory / "s", "--timeout", "300ms")
+        assert result.exit_code == 1
+        assert "the server reports NOT_SERVING, after 0.3 s" in result.stderr
+        health.was_checked = False
 
         with ThreadPoolExecutor() as pool:
-            waiting = pool.submit(run, "--endpoint", folder / "s", "--timeout", "5m")
-            wait_until(lambda: health.asked, "the wait has begun")
+            waiting = pool.submit(run, "--endpoint", directory / "s", "--timeout", "5m")
+            wait_until(lambda: health.was_checked, "the first health check")
             health.is_ready = True
 
             assert waiting.result(TIMEOUT_SECONDS).exit_code == 0
@@ -94,16 +103,16 @@ def test_a_server_that_listens_but_is_not_ready_is_waited_for(folder: Path) -> N
         server.stop(0)
 
 
-def test_a_server_that_is_replaced_while_it_is_waited_for_is_waited_for(folder: Path) -> None:
+def test_wait_survives_server_replacement(directory: Path) -> None:
     first, second = make(), make()
-    first.health = health = Asked()
-    first.listen(folder / "s", "i-1")
+    first.health = health = RecordingHealth()
+    first.listen(directory / "s", "i-1")
     try:
         with ThreadPoolExecutor() as pool:
-            waiting = pool.submit(run, "--endpoint", folder / "s", "--timeout", "5m")
-            wait_until(lambda: health.asked, "the wait has begun")
+            waiting = pool.submit(run, "--endpoint", directory / "s", "--timeout", "5m")
+            wait_until(lambda: health.was_checked, "the first health check")
             first.stop(0)
-            second.listen(folder / "s", "i-1")
+            second.listen(directory / "s", "i-1")
             second.health.serving = True
 
             assert waiting.result(TIMEOUT_SECONDS).exit_code == 0
@@ -111,33 +120,33 @@ def test_a_server_that_is_replaced_while_it_is_waited_for_is_waited_for(folder: 
         second.stop(0)
 
 
-def test_a_server_without_a_health_service_is_told_at_once(folder: Path) -> None:
+def test_missing_health_service_fails_immediately(directory: Path) -> None:
     with ThreadPoolExecutor(1) as pool:
         other = grpc.server(pool)
-        other.add_insecure_port(grpc_target(folder / "s"))
+        other.add_insecure_port(grpc_target(directory / "s"))
         other.start()
 
-        done = run("--endpoint", folder / "s", "--timeout", "8760h")
+        result = run("--endpoint", directory / "s", "--timeout", "8760h")
 
         other.stop(None).wait()
-    assert done.exit_code == 1
-    assert done.stderr.endswith("not ready: the server has no gRPC health service\n")
+    assert result.exit_code == 1
+    assert result.stderr.endswith("not ready: the server has no gRPC health service\n")
 
 
 @pytest.mark.parametrize(
-    ("is_there", "problem"),
+    ("path_exists", "problem"),
     [(False, "the socket does not exist"), (True, "the server does not respond")],
 )
-def test_a_server_that_never_comes_is_told_when_the_time_is_over(
-    folder: Path, is_there: bool, problem: str
+def test_timeout_reports_why_the_server_is_not_ready(
+    directory: Path, path_exists: bool, problem: str
 ) -> None:
-    if is_there:
-        (folder / "s").touch()
+    if path_exists:
+        (directory / "s").touch()
 
-    done = run("--endpoint", folder / "s", "--timeout", "0s")
+    result = run("--endpoint", directory / "s", "--timeout", "0s")
 
-    assert (done.exit_code, done.stdout) == (1, "")
-    assert done.stderr == f"unix://{folder}/s: not ready: {problem}, after 0 s\n"
+    assert (result.exit_code, result.stdout) == (1, "")
+    assert result.stderr == f"unix://{directory}/s: not ready: {problem}, after 0 s\n"
 
 
 @pytest.mark.parametrize(
@@ -147,14 +156,14 @@ def test_a_server_that_never_comes_is_told_when_the_time_is_over(
         (["--endpoint", "tcp://localhost"], "expected HOST:PORT"),
     ],
 )
-def test_a_wrong_option_is_refused_with_what_is_allowed(arguments: list[str], reason: str) -> None:
-    done = run(*arguments)
+def test_invalid_option_error_states_the_expected_format(arguments: list[str], reason: str) -> None:
+    result = run(*arguments)
 
-    assert done.exit_code == click.UsageError.exit_code
-    assert reason in done.stderr
+    assert result.exit_code == click.UsageError.exit_code
+    assert reason in result.stderr
 
 
-def test_the_endpoint_can_be_given_as_drivers_take_it(folder: Path) -> None:
-    runner = CliRunner(env={"CSI_ENDPOINT": f"unix://{folder}/s", "MOCKDRIVER_TIMEOUT": "1ms"})
+def test_endpoint_is_read_from_csi_endpoint_variable(directory: Path) -> None:
+    runner = CliRunner(env={"CSI_ENDPOINT": f"unix://{directory}/s", "MOCKDRIVER_TIMEOUT": "1ms"})
 
-    assert f"unix://{folder}/s" in runner.invoke(main, ["wait"]).stderr
+    assert f"unix://{directory}/s" in runner.invoke(main, ["wait"]).stderr

@@ -20,7 +20,7 @@ import click
 from mockdriver.cli.ctl import deprecated, requests, views
 from mockdriver.cli.ctl.session import (
     ENDPOINT_VARIABLES,
-    REFUSED,
+    REJECTED,
     Session,
     connected,
     setting,
@@ -29,7 +29,7 @@ from mockdriver.endpoint import DEFAULT_ENDPOINT
 from mockdriver.scenario.document.source import read_text
 from mockdriver.validation.errors import printable, unknown_name
 
-Words = Sequence[str]
+Args = Sequence[str]
 
 EPILOG = """\
 Pass request fields by position or as FIELD=VALUE. Use a path for a nested field, as in
@@ -41,7 +41,7 @@ Exit codes: 0 success; 1 request rejected or assertion failed; 2 invalid usage o
 
 class _Commands(click.Group):
     def list_commands(self, ctx: click.Context) -> list[str]:
-        """Return their names as they are written here: what is done most comes first."""
+        """Return the commands in definition order, which puts the most common first."""
         return list(self.commands)
 
     def resolve_command(
@@ -64,18 +64,18 @@ class _Commands(click.Group):
                 command.invoke(inner)
 
 
-def _settings(*, of_each: bool) -> list[click.Parameter]:
-    """Return the options that may stand before a command's name or behind it."""
+def _common_options(*, for_subcommand: bool) -> list[click.Parameter]:
+    """Return the options that are accepted both before and after the command name."""
     return [
         click.Option(
             ["-o", "--output"],
             type=click.Choice(["table", "json", "yaml"]),
-            envvar=None if of_each else "MOCKDRIVER_CTL_OUTPUT",
+            envvar=None if for_subcommand else "MOCKDRIVER_CTL_OUTPUT",
             help="Output format.  [default: table]",
         ),
         click.Option(
             ["--endpoint"],
-            envvar=None if of_each else ENDPOINT_VARIABLES,
+            envvar=None if for_subcommand else ENDPOINT_VARIABLES,
             metavar="ENDPOINT",
             help="Server address: a socket path, unix://PATH or tcp://HOST:PORT.  "
             f"[default: {DEFAULT_ENDPOINT}]",
@@ -83,14 +83,14 @@ def _settings(*, of_each: bool) -> list[click.Parameter]:
     ]
 
 
-@click.command(cls=_Commands, params=_settings(of_each=False), epilog=EPILOG)
+@click.command(cls=_Commands, params=_common_options(for_subcommand=False), epilog=EPILOG)
 def ctl(endpoint: str | None, output: str | None) -> None:
     """Inspect and control a running server."""
 
 
 class _Command(click.Command):
     rpc = ""
-    """Whose request it takes."""
+    """The RPC whose request fields the command accepts."""
 
     def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         if self.rpc:
@@ -100,34 +100,36 @@ class _Command(click.Command):
 
 
 def _command(
-    takes: str,
+    metavar: str,
     *examples: str,
     rpc: str = "",
-    complete: Callable[[click.Context, Words, str], Iterable[str]] | None = None,
+    complete: Callable[[click.Context, Args, str], Iterable[str]] | None = None,
 ) -> Callable[[Callable[..., None]], click.Command]:
-    """Make a command of a function that gets a Session and words: those of a request of `rpc`."""
+    """Register a function that takes a Session and the arguments for a request to `rpc`."""
 
-    def offer(ctx: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:
-        words = ctx.params.get("words") or ()
+    def shell_complete(
+        ctx: click.Context, parameter: click.Parameter, incomplete: str
+    ) -> list[str]:
+        args = ctx.params.get("args") or ()
         if complete is not None:
-            return [*complete(ctx, words, incomplete)]
-        return requests.complete(ctx, words, incomplete, rpc, _PLACES.get(rpc, ()))
+            return [*complete(ctx, args, incomplete)]
+        return requests.complete(ctx, args, incomplete, rpc, _POSITIONAL_FIELDS.get(rpc, ()))
 
     def decorate(function: Callable[..., None]) -> click.Command:
-        def run(words: Words, endpoint: str | None, output: str | None, **options: Any) -> None:
+        def run(args: Args, endpoint: str | None, output: str | None, **options: Any) -> None:
             with connected() as session:
-                function(session, words, **options)
+                function(session, args, **options)
 
-        # click leaves the lines behind a backspace as they are.
+        # click does not rewrap a paragraph that starts with a backspace character.
         text = cleandoc(function.__doc__ or "")
         if examples:
             text = "\n".join([text, "", "\b", *examples])
         command = _Command(function.__name__, callback=run, help=text)
         command.rpc = rpc
         command.params = [
-            click.Argument(["words"], nargs=-1, metavar=takes, shell_complete=offer),
+            click.Argument(["args"], nargs=-1, metavar=metavar, shell_complete=shell_complete),
             *getattr(function, "__click_params__", ()),
-            *_settings(of_each=True),
+            *_common_options(for_subcommand=True),
         ]
         ctl.add_command(command)
         return command
@@ -135,40 +137,40 @@ def _command(
     return decorate
 
 
-_PLACES = {"CreateFault": ("rpc",)}
-"""The fields that may stand without their names, where it is not the first ones."""
+_POSITIONAL_FIELDS = {"CreateFault": ("rpc",)}
+"""Overrides an RPC's positional fields, which default to its scalar fields in order."""
 
 
-def _ask(session: Session, name: str, words: Words) -> dict[str, Any]:
-    """Call an RPC and return its answer; that of a list has all pages."""
+def _request(session: Session, name: str, args: Args) -> dict[str, Any]:
+    """Call an RPC and return its response, with all pages unless the arguments select one."""
     method: Any = session.rpc(name)
-    request = requests.read(method, words, _PLACES.get(name, ()))
-    in_parts = getattr(request, "page_size", 0) or getattr(request, "page_token", "")
-    return views.to_dict(method(request) if in_parts else method.all(request))
+    request = requests.read(method, args, _POSITIONAL_FIELDS.get(name, ()))
+    is_paginated = getattr(request, "page_size", 0) or getattr(request, "page_token", "")
+    return views.to_dict(method(request) if is_paginated else method.all(request))
 
 
-def _call(session: Session, name: str, words: Words) -> None:
-    answer = _ask(session, name, words)
-    views.show(name.rpartition(".")[2], answer, _output())
-    if answer.get("met") is False:
-        sys.exit(REFUSED)
+def _call_and_print(session: Session, name: str, args: Args) -> None:
+    response = _request(session, name, args)
+    views.show(name.rpartition(".")[2], response, _output())
+    if response.get("met") is False:
+        sys.exit(REJECTED)
 
 
-def _follow(session: Session, words: Words) -> None:
+def _follow(session: Session, args: Args) -> None:
     method: Any = session.rpc("WatchCalls")
-    with method(requests.read(method, words)) as answers:
-        views.follow(map(views.to_dict, answers), _output())
+    with method(requests.read(method, args)) as responses:
+        views.follow(map(views.to_dict, responses), _output())
 
 
-def _is_one_id(words: Words) -> bool:
-    return len(words) == 1 and not re.search("[*?=]", words[0])
+def _is_one_id(args: Args) -> bool:
+    return len(args) == 1 and not re.search("[*?=]", args[0])
 
 
 def _output() -> str:
     return setting(click.get_current_context(), "output") or "table"
 
 
-# -------------------------------------------------------------------------------------- the cloud
+# -------------------------------------------------------------------------------------------- cloud
 
 
 @_command(
@@ -177,9 +179,9 @@ def _output() -> str:
     "ctl instances 'i-*' type=shared-25",
     rpc="ListInstances",
 )
-def instances(session: Session, words: Words) -> None:
+def instances(session: Session, args: Args) -> None:
     """List instances and their slot usage, or show one instance."""
-    _call(session, "GetInstance" if _is_one_id(words) else "ListInstances", words)
+    _call_and_print(session, "GetInstance" if _is_one_id(args) else "ListInstances", args)
 
 
 @_command(
@@ -188,55 +190,55 @@ def instances(session: Session, words: Words) -> None:
     "ctl volumes 'vol-*' instance=i-worker-1",
     rpc="ListDisks",
 )
-def volumes(session: Session, words: Words) -> None:
+def volumes(session: Session, args: Args) -> None:
     """List volumes and where they are attached, or show one volume.
 
     Every cloud disk is listed, including boot disks and disks created out of band.
     """
-    if _is_one_id(words):
-        _call(session, "GetDisk", words)
+    if _is_one_id(args):
+        _call_and_print(session, "GetDisk", args)
     else:
-        views.show("volumes", _ask(session, "ListDisks", words), _output())
+        views.show("volumes", _request(session, "ListDisks", args), _output())
 
 
 @_command("INSTANCE DISK [FIELD=VALUE]...", rpc="Attach")
-def attach(session: Session, words: Words) -> None:
+def attach(session: Session, args: Args) -> None:
     """Attach a disk out of band, creating the disk if necessary.
 
     Add `wait` to block until the transition finishes, `immediately` to skip the transition,
     `force` to bypass the cloud's checks, or `published` to record the attachment as made by the CO.
     """
-    _call(session, "Attach", words)
+    _call_and_print(session, "Attach", args)
 
 
 @_command("INSTANCE DISK [FIELD=VALUE]...", rpc="Detach")
-def detach(session: Session, words: Words) -> None:
+def detach(session: Session, args: Args) -> None:
     """Detach a disk out of band, even if the CO attached it.
 
     `wait`, `immediately` and `force` work as they do for `ctl attach`.
     """
-    _call(session, "Detach", words)
+    _call_and_print(session, "Detach", args)
 
 
 @_command("INSTANCE", rpc="StopInstance")
-def stop(session: Session, words: Words) -> None:
+def stop(session: Session, args: Args) -> None:
     """Stop an instance, keeping its attachments."""
-    _call(session, "StopInstance", words)
+    _call_and_print(session, "StopInstance", args)
 
 
 @_command("INSTANCE", rpc="StartInstance")
-def start(session: Session, words: Words) -> None:
+def start(session: Session, args: Args) -> None:
     """Start a stopped instance."""
-    _call(session, "StartInstance", words)
+    _call_and_print(session, "StartInstance", args)
 
 
 @_command("INSTANCE", rpc="RebootInstance")
-def reboot(session: Session, words: Words) -> None:
+def reboot(session: Session, args: Args) -> None:
     """Reboot an instance, dropping its mounts."""
-    _call(session, "RebootInstance", words)
+    _call_and_print(session, "RebootInstance", args)
 
 
-# -------------------------------------------------------------------------------- what goes wrong
+# ------------------------------------------------------------------------------------------- faults
 
 
 @_command(
@@ -247,65 +249,65 @@ def reboot(session: Session, words: Words) -> None:
     "ctl fail attach error=Throttled",
     rpc="CreateFault",
 )
-def fail(session: Session, words: Words) -> None:
+def fail(session: Session, args: Args) -> None:
     """Inject a fault into a CSI RPC or a cloud API.
 
     Lowercase names, such as `attach`, select cloud APIs.
     """
-    if words and words[0].islower() and "=" not in words[0]:
-        words = [f"cloud_api={words[0]}", *words[1:]]
-    _call(session, "CreateFault", [_with_json(word) for word in words])
+    if args and args[0].islower() and "=" not in args[0]:
+        args = [f"cloud_api={args[0]}", *args[1:]]
+    _call_and_print(session, "CreateFault", [_quote_reply_value(arg) for arg in args])
 
 
-def _with_json(word: str) -> str:
-    """Return a word that says what a field of a reply is: text needs no quotes."""
-    path, _, value = word.partition("=")
+def _quote_reply_value(arg: str) -> str:
+    """JSON-encode the value of a `reply.` argument, so that strings need no quotes."""
+    path, _, value = arg.partition("=")
     if path.startswith("reply."):
         try:
             json.loads(value)
         except ValueError:
             return f"{path}={json.dumps(value)}"
-    return word
+    return arg
 
 
 @_command("[NAME]", rpc="GetFault")
-def faults(session: Session, words: Words) -> None:
+def faults(session: Session, args: Args) -> None:
     """List faults in matching order, or show one fault."""
-    if words:
-        _call(session, "GetFault", words)
+    if args:
+        _call_and_print(session, "GetFault", args)
     else:
-        views.show("faults", _ask(session, "ListFaults", ()), _output())
+        views.show("faults", _request(session, "ListFaults", ()), _output())
 
 
 @_command("RPC [FIELD=VALUE]...", rpc="CreateFault")
-def hold(session: Session, words: Words) -> None:
+def hold(session: Session, args: Args) -> None:
     """Block calls to an RPC at a barrier until `ctl release`.
 
     The barrier has the name of the RPC. Add `times=1` to block only the next call.
     """
-    if not words:
+    if not args:
         raise click.UsageError("missing argument RPC, for example ControllerPublishVolume")
-    _call(session, "CreateFault", [f"hold={words[0]}", *words])
+    _call_and_print(session, "CreateFault", [f"hold={args[0]}", *args])
 
 
 @_command("[RPC]", rpc="ReleaseBarrier")
-def release(session: Session, words: Words) -> None:
+def release(session: Session, args: Args) -> None:
     """Release held calls and finish held transitions.
 
     With an RPC or barrier name, only the calls at that barrier are released. The fault stays
     active and holds later calls too; `ctl call DeleteFault NAME` removes it.
     """
-    calls = _ask(session, "ReleaseBarrier", words)["released"]
-    transitions = 0 if words else _ask(session, "Release", ())["released"]
+    calls = _request(session, "ReleaseBarrier", args)["released"]
+    transitions = 0 if args else _request(session, "Release", ())["released"]
     released = {"released": calls + transitions, "calls": calls, "transitions": transitions}
     views.show("release", released, _output())
-    barrier = requests.read(session.rpc("ReleaseBarrier"), words).barrier
-    for fault in _ask(session, "ListFaults", ())["faults"]:
+    barrier = requests.read(session.rpc("ReleaseBarrier"), args).barrier
+    for fault in _request(session, "ListFaults", ())["faults"]:
         if fault["hold"] and barrier in ("", fault["hold"]):
             views.remaining_hold(fault)
 
 
-# ---------------------------------------------------------------------- what the driver was asked
+# ------------------------------------------------------------------------------------------ journal
 
 
 @_command(
@@ -316,18 +318,18 @@ def release(session: Session, words: Words) -> None:
 )
 @click.option("-f", "--follow", is_flag=True, help="Stream new calls until interrupted.")
 @click.option("--count", is_flag=True, help="Print only the number of matching calls.")
-def calls(session: Session, words: Words, follow: bool, count: bool) -> None:
+def calls(session: Session, args: Args, follow: bool, count: bool) -> None:
     """List the CSI calls in the journal, or show one by number."""
     if follow and count:
         raise click.UsageError("--follow and --count cannot be combined")
     if follow:
-        _follow(session, ["from_start", *words])
+        _follow(session, ["from_start", *args])
     elif count:
-        views.show("count", _ask(session, "CountCalls", words), _output())
-    elif len(words) == 1 and words[0].isdecimal():
-        _call(session, "GetCall", words)
+        views.show("count", _request(session, "CountCalls", args), _output())
+    elif len(args) == 1 and args[0].isdecimal():
+        _call_and_print(session, "GetCall", args)
     else:
-        _call(session, "ListCalls", words)
+        _call_and_print(session, "ListCalls", args)
 
 
 @_command(
@@ -337,7 +339,7 @@ def calls(session: Session, words: Words, follow: bool, count: bool) -> None:
     "ctl expect NodeGetInfo then ControllerGetNodeInfo code=OK",
     rpc="ExpectCalls",
 )
-def expect(session: Session, words: Words) -> None:
+def expect(session: Session, args: Args) -> None:
     """Assert that the journal contains the expected calls.
 
     If the assertion fails, the command prints the closest calls and exits with 1. The default
@@ -345,19 +347,19 @@ def expect(session: Session, words: Words) -> None:
     """
     request = session.rpc("ExpectCalls").request_type.DESCRIPTOR
     parts: list[list[str]] = [[]]
-    for word in words:
-        if word == "then":
+    for arg in args:
+        if arg == "then":
             parts.append([])
         else:
-            parts[-1].append(word)
+            parts[-1].append(arg)
     if len(parts) == 1:
-        data = requests.data_of(request, words)
+        data = requests.data_of(request, args)
         if not data.keys() - {"filter"}:
             data["at_least"] = 1
     else:
         filter = request.fields_by_name["filter"].message_type
         data = {"in_this_order": [requests.data_of(filter, part) for part in parts]}
-    _call(session, "ExpectCalls", [json.dumps(data)])
+    _call_and_print(session, "ExpectCalls", [json.dumps(data)])
 
 
 @_command(
@@ -366,60 +368,60 @@ def expect(session: Session, words: Words) -> None:
     "ctl verify ignore=unchanged-retry ignore=exhausted-retry",
     rpc="VerifyRules",
 )
-def verify(session: Session, words: Words) -> None:
+def verify(session: Session, args: Args) -> None:
     """Assert that the CO has not violated the CSI spec.
 
     Prints the first violation of each rule, and exits with 1 if there is any.
     """
-    _call(session, "VerifyRules", words)
+    _call_and_print(session, "VerifyRules", args)
 
 
-# -------------------------------------------------------------------------------------- the server
+# ------------------------------------------------------------------------------------- server state
 
 
 @_command("[PART]...", rpc="Reset")
-def reset(session: Session, words: Words) -> None:
+def reset(session: Session, args: Args) -> None:
     """Restore the initial state of the loaded scenario.
 
     PART is cloud, driver, faults, journal or clock. By default, all of them are reset.
     """
-    _call(session, "Reset", words)
+    _call_and_print(session, "Reset", args)
 
 
-def _scenarios(ctx: click.Context, words: Words, incomplete: str) -> Iterable[str]:
-    from mockdriver.scenario.shipped import names  # noqa: PLC0415 - only where a shell asks for it
+def _complete_scenario(ctx: click.Context, args: Args, incomplete: str) -> Iterable[str]:
+    from mockdriver.scenario.shipped import names  # noqa: PLC0415 - needed only for completion
 
     return (name for name in names() if name.startswith(incomplete))
 
 
-@_command("FILE", complete=_scenarios)
-def load(session: Session, words: Words) -> None:
+@_command("FILE", complete=_complete_scenario)
+def load(session: Session, args: Args) -> None:
     """Load a scenario, replacing all state.
 
     FILE is a path, `-` for standard input, or the name of a built-in scenario. It is treated as a
     path if that file exists, or if it contains a slash or ends in .yaml, .yml or .json.
     """
-    if len(words) != 1:
+    if len(args) != 1:
         raise click.UsageError("expected one argument: a file or the name of a built-in scenario")
-    [name] = words
+    [name] = args
     data = {"name": name}
     if name == "-" or "/" in name or name.endswith((".yaml", ".yml", ".json")) or isfile(name):  # noqa: PTH113 - Path raises for long names
         data = {"yaml": read_text(name, name)}
-    _call(session, "LoadScenario", [json.dumps(data)])
+    _call_and_print(session, "LoadScenario", [json.dumps(data)])
 
 
 @_command("[NAME]", rpc="ExportScenario")
-def export(session: Session, words: Words) -> None:
+def export(session: Session, args: Args) -> None:
     """Print the current state as a loadable scenario."""
-    _call(session, "ExportScenario", words)
+    _call_and_print(session, "ExportScenario", args)
 
 
-# ------------------------------------------------------------------------------------- all the rest
+# --------------------------------------------------------------------------------------- other RPCs
 
 
-def _any_rpc(ctx: click.Context, words: Words, incomplete: str) -> Iterable[str]:
-    if words:
-        return requests.complete(ctx, words[1:], incomplete, words[0])
+def _complete_rpc(ctx: click.Context, args: Args, incomplete: str) -> Iterable[str]:
+    if args:
+        return requests.complete(ctx, args[1:], incomplete, args[0])
     names = [form for name in Session("/").rpcs for form in (name.partition(".")[2], name)]
     return (name for name in names if name.startswith(incomplete))
 
@@ -429,19 +431,19 @@ def _any_rpc(ctx: click.Context, words: Words, incomplete: str) -> Iterable[str]
     "ctl call AddDisk vol-9 size_gib=20 tags.owner=me",
     "ctl call ControllerGetNodeInfo i-worker-1",
     "ctl call 7  # show call 7 from the journal",
-    complete=_any_rpc,
+    complete=_complete_rpc,
 )
-def call(session: Session, words: Words) -> None:
+def call(session: Session, args: Args) -> None:
     """Call any control API or CSI RPC, or list the RPCs."""
-    if not words:
+    if not args:
         rpcs = [
             {"rpc": name, "fields": [*requests.fields_of(rpc.request_type.DESCRIPTOR)]}
             for name, rpc in session.rpcs.items()
         ]
         views.show("", {"rpcs": rpcs}, _output())
-    elif words[0].isdecimal():
-        _call(session, "GetCall", words)
-    elif words[0].endswith("WatchCalls"):
-        _follow(session, words[1:])
+    elif args[0].isdecimal():
+        _call_and_print(session, "GetCall", args)
+    elif args[0].endswith("WatchCalls"):
+        _follow(session, args[1:])
     else:
-        _call(session, words[0], words[1:])
+        _call_and_print(session, args[0], args[1:])

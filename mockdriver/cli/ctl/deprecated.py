@@ -153,7 +153,7 @@ _UNCHANGED_OPTIONS = {"--endpoint": "--endpoint=", "--output": "--output=", "-o"
 def translate(args: Sequence[str], current: Collection[str]) -> list[list[str]]:
     """Return the commands that replace `args`, or none if `args` is not a deprecated command.
 
-    `current` are the names of today's commands. Raises UsageError.
+    `current` are the names of the current commands. Raises UsageError.
     """
     name, *rest = args
     noun = f"{name}s" if name in _SINGULARS else name
@@ -168,32 +168,32 @@ def translate(args: Sequence[str], current: Collection[str]) -> list[list[str]]:
     else:
         verb = "show" if name in _SINGULARS else next(iter(verbs))
     options = OPTIONS | _OPTIONS_BY_COMMAND.get(f"{noun} {verb}", {})
-    given = {word.partition("=")[0] for word in rest}
-    has_old_option = any(options.get(option, option) != option for option in given)
+    option_names = {part.partition("=")[0] for part in rest}
+    has_old_option = any(options.get(option, option) != option for option in option_names)
     if name in current and not has_verb and (name == "call" or not has_old_option):
         return []
 
     values, fields = _parse(rest, options | _UNCHANGED_OPTIONS)
     template = verbs[verb]
-    if noun == "release" and "--barrier" in given:
+    if noun == "release" and "--barrier" in option_names:
         template = "call ReleaseBarrier"
     if values and verb and not has_verb and name not in current and "=" not in template:
         raise click.UsageError(unknown_name("verb", values[0], verbs))
     return [[*command, *_ordered(fields)] for command in _fill(template, values)]
 
 
-def _parse(words: Sequence[str], options: Mapping[str, str]) -> tuple[list[str], list[str]]:
+def _parse(parts: Sequence[str], options: Mapping[str, str]) -> tuple[list[str], list[str]]:
     """Return the positional arguments and the translated options."""
     values: list[str] = []
     fields: list[str] = []
-    remaining = iter(words)
-    for word in remaining:
-        option, equals, inline = word.partition("=")
+    remaining = iter(parts)
+    for part in remaining:
+        option, equals, inline = part.partition("=")
         field = options.get(option, "")
-        if word == "--":
+        if part == "--":
             values += remaining
-        elif word == "-" or not word.startswith("-"):
-            values.append(word)
+        elif part == "-" or not part.startswith("-"):
+            values.append(part)
         elif field.endswith(("=", ".")):
             value = inline if equals else next(remaining, None)
             if value is None:
@@ -202,14 +202,14 @@ def _parse(words: Sequence[str], options: Mapping[str, str]) -> tuple[list[str],
                 raise click.UsageError(f"option {option} expects KEY=VALUE, got {quoted(value)}")
             fields.append(field + value)
         else:
-            fields.append(options.get(word, word))  # The new command rejects unknown options.
+            fields.append(options.get(part, part))  # The new command rejects unknown options.
     return values, fields
 
 
 def _fill(template: str, values: Sequence[str]) -> list[list[str]]:
-    words = template.removesuffix("...").split()
-    command = [word for word in words if not word.endswith("=")]
-    fields = words[len(command) :]
+    parts = template.removesuffix("...").split()
+    command = [part for part in parts if not part.endswith("=")]
+    fields = parts[len(command) :]
     if not fields or not values:
         return [[*command, *values]]
     if template.endswith("..."):
@@ -223,11 +223,11 @@ def _ordered(fields: list[str]) -> list[str]:
     """Rewrite `--in-order A --in-order B` as `A then B`. Other conditions apply to every step."""
     steps = [field for field in fields if field.startswith("in_order=")]
     shared = [field for field in fields if field not in steps]
-    words = []
+    parts = []
     for step in steps:
         try:
             conditions = shlex.split(step.removeprefix("in_order="))
         except ValueError as error:
             raise click.BadParameter(str(error), param_hint="--in-order") from None
-        words += ["then", *shared, *(re.sub("^node=", "node_id=", word) for word in conditions)]
-    return words[1:] or shared
+        parts += ["then", *shared, *(re.sub("^node=", "node_id=", part) for part in conditions)]
+    return parts[1:] or shared

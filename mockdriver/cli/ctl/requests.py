@@ -1,10 +1,10 @@
-"""Requests in words: the first fields by their place, all by their names, nested ones by paths.
+"""Builds a request from command-line arguments, which set fields by position, name or path.
 
     ctl call Attach i-1 vol-1 force
     ctl call AddDisk id=vol-2 size_gib=20 tags.owner=me
     ctl call CreateVolume name=pvc-1 volume_capabilities.mount={}
 
-All of it follows from the descriptors, and so does what a shell can complete.
+Parsing and shell completion are both driven by the protobuf descriptors.
 """
 
 from __future__ import annotations
@@ -22,44 +22,44 @@ from mockdriver.validation.errors import quoted, unknown_name
 
 Data = dict[str, Any]
 Method: TypeAlias = Any
-"""An RPC of any types."""
+"""An RPC with any request and response types."""
 Descriptor: TypeAlias = Any
 FieldDescriptor: TypeAlias = Any
-"""Those of protobuf, whose stubs tell of each field that it may have no message."""
+"""Untyped, because protobuf's type stubs would require a None check for every `message_type`."""
 
 
-def read(method: Method, words: Iterable[str], places: Sequence[str] = ()) -> Any:
-    """Return the request of a method that the words say; raises BadParameter."""
-    from google.protobuf.json_format import ParseDict, ParseError  # noqa: PLC0415 - not for help
+def read(method: Method, args: Iterable[str], positional: Sequence[str] = ()) -> Any:
+    """Build a method's request from arguments. Raises BadParameter."""
+    from google.protobuf.json_format import ParseDict, ParseError  # noqa: PLC0415 - keeps --help fast
 
-    data = data_of(method.request_type.DESCRIPTOR, words, places)
+    data = data_of(method.request_type.DESCRIPTOR, args, positional)
     try:
         return ParseDict(data, method.request_type())
     except ParseError as error:
         raise click.BadParameter(str(error)) from None
 
 
-def data_of(request: Descriptor, words: Iterable[str], places: Sequence[str] = ()) -> Data:
-    """Return what the words say of a request, as the JSON of protobuf has it.
+def data_of(request: Descriptor, args: Iterable[str], positional: Sequence[str] = ()) -> Data:
+    """Convert arguments to a request in protobuf JSON form. Raises BadParameter.
 
-    A word is FIELD=VALUE, a value for the next of the `places`, the name of a field that is true or
-    false, or an object of JSON. Raises BadParameter.
+    An argument is FIELD=VALUE, a value for the next positional field, the name of a boolean field,
+    or a JSON object.
     """
     data: Data = {}
-    left = [*(places or _places(request))]
-    for word in words:
-        path, equals, value = word.partition("=")
-        if word.startswith("{"):
-            data |= _json_object(word)
+    remaining = [*(positional or _positional_fields(request))]
+    for arg in args:
+        path, equals, value = arg.partition("=")
+        if arg.startswith("{"):
+            data |= _json_object(arg)
         elif equals:
             _put(data, request, path, value)
-        elif _is_flag(request, word):
-            _put(data, request, word, "true")
-        elif left:
-            is_list = is_repeated(fields_of(request)[left[0]][1])
-            _put(data, request, left[0] if is_list else left.pop(0), word)
+        elif _is_boolean(request, arg):
+            _put(data, request, arg, "true")
+        elif remaining:
+            is_list = is_repeated(fields_of(request)[remaining[0]][1])
+            _put(data, request, remaining[0] if is_list else remaining.pop(0), arg)
         else:
-            raise click.BadParameter(f"unexpected argument {quoted(word)}; expected FIELD=VALUE")
+            raise click.BadParameter(f"unexpected argument {quoted(arg)}; expected FIELD=VALUE")
     return data
 
 
@@ -68,34 +68,36 @@ def _put(data: Data, request: Descriptor, path: str, text: str) -> None:
     known = fields_of(request)
     if name not in known:
         raise click.BadParameter(unknown_name("field", name, known))
-    holder, field = known[name]
-    if holder:
-        data = data.setdefault(holder, {})
+    parent, field = known[name]
+    if parent:
+        data = data.setdefault(parent, {})
     if _is_map(field) and rest:
-        data.setdefault(name, {})[rest] = _value(field.message_type.fields_by_name["value"], text)
+        data.setdefault(name, {})[rest] = _parse_value(
+            field.message_type.fields_by_name["value"], text
+        )
     elif rest and field.message_type is not None:
-        [inside] = (
+        [nested] = (
             data.setdefault(name, [{}]) if is_repeated(field) else [data.setdefault(name, {})]
         )
-        _put(inside, field.message_type, rest, text)
+        _put(nested, field.message_type, rest, text)
     elif rest:
         raise click.BadParameter(f"invalid path {quoted(path)}: {name} has no fields")
     elif _is_map(field):
         data.setdefault(name, {}).update(_json_object(text))
     elif is_repeated(field):
-        values = _json(text) if text.startswith("[") else [_value(field, text)]
+        values = _json(text) if text.startswith("[") else [_parse_value(field, text)]
         data.setdefault(name, []).extend(values)
     else:
-        data[name] = _value(field, text)
+        data[name] = _parse_value(field, text)
 
 
-def _value(field: FieldDescriptor, text: str) -> Any:
-    """Return a value as the JSON of protobuf has it: it takes numbers and enums as text."""
+def _parse_value(field: FieldDescriptor, text: str) -> Any:
+    """Convert a value to protobuf JSON, which accepts numbers and enums as strings."""
     if field.type == field.TYPE_BOOL or field.message_type is not None:
         try:
             return json.loads(text)
         except ValueError:
-            return text  # a timestamp, for one
+            return text  # for example, a timestamp
     return text
 
 
@@ -114,25 +116,26 @@ def _json_object(text: str) -> Data:
 
 
 def fields_of(request: Descriptor) -> dict[str, tuple[str, FieldDescriptor]]:
-    """Return what can be said of a request by name, and in which of its messages that is.
+    """Return the fields that arguments can name, each with its parent field's name or "".
 
-    Where it has one message, as CreateFault has a fault, the fields of that need no path.
+    If a request has exactly one singular message field, such as `fault` in CreateFault, the fields
+    of that message can be named without a path.
     """
     messages = [
         field.name
         for field in request.fields
         if field.message_type is not None and not is_repeated(field)
     ]
-    found: dict[str, tuple[str, FieldDescriptor]] = {}
+    fields: dict[str, tuple[str, FieldDescriptor]] = {}
     for field in request.fields:
         for inner in field.message_type.fields if messages == [field.name] else ():
-            found.setdefault(inner.name, (field.name, inner))
-        found[field.name] = ("", field)
-    return found
+            fields.setdefault(inner.name, (field.name, inner))
+        fields[field.name] = ("", field)
+    return fields
 
 
-def _places(request: Descriptor) -> list[str]:
-    """Return the fields that may stand without their names."""
+def _positional_fields(request: Descriptor) -> list[str]:
+    """Return the fields that can be set by position."""
     return [
         name
         for name, (_, field) in fields_of(request).items()
@@ -144,16 +147,16 @@ def _is_map(field: FieldDescriptor) -> bool:
     return field.message_type is not None and field.message_type.GetOptions().map_entry
 
 
-def _is_flag(request: Descriptor, name: str) -> bool:
+def _is_boolean(request: Descriptor, name: str) -> bool:
     _, field = fields_of(request).get(name, ("", None))
     return field is not None and field.type == field.TYPE_BOOL
 
 
 # ------------------------------------------------------------------------------------- completion
 
-_PATIENCE_SECONDS = 1.0
+_COMPLETION_TIMEOUT_SECONDS = 1.0
 
-_KINDS = {
+_RESOURCE_KINDS = {
     "attached": "Disk",
     "base_snapshot_id": "DiskSnapshot",
     "before": "Fault",
@@ -167,84 +170,90 @@ _KINDS = {
     "type": "InstanceType",
     "volume_id": "Disk",
 }
-"""What a field names where its own name does not tell; a list of them has an s."""
+"""The resource kind of fields whose names do not imply it. Plural names use the singular entry."""
 
 
 def complete(
-    ctx: click.Context, words: Sequence[str], incomplete: str, rpc: str, places: Sequence[str] = ()
+    ctx: click.Context,
+    args: Sequence[str],
+    incomplete: str,
+    rpc: str,
+    positional: Sequence[str] = (),
 ) -> list[str]:
-    """Return what can follow in a request: fields, and values that the running server knows."""
-    from mockdriver.client import CallFailed, EndpointError  # noqa: PLC0415 - not for help
+    """Return shell completions for a request: field names, and values from the running server."""
+    from mockdriver.client import CallFailed, EndpointError  # noqa: PLC0415 - keeps --help fast
 
-    session = Session(setting(ctx, "endpoint"), _PATIENCE_SECONDS)
-    # bash takes "=" for a word of its own, and completes only what is behind it.
-    *given, last = "\0".join([*words, incomplete]).replace("\0=\0", "=").split("\0")
+    session = Session(setting(ctx, "endpoint"), _COMPLETION_TIMEOUT_SECONDS)
+    # bash splits arguments at "=", and completes only the part after it.
+    *previous, last = "\0".join([*args, incomplete]).replace("\0=\0", "=").split("\0")
     try:
         method = session.rpc(rpc)
         request = method.request_type.DESCRIPTOR
-        if given and not incomplete and given[-1] in fields_of(request):
-            last = f"{given.pop()}="  # click hides the "=" from us if it is the last word
-        name, equals, begun = last.partition("=")
+        if previous and not incomplete and previous[-1] in fields_of(request):
+            last = f"{previous.pop()}="  # click drops a trailing "="
+        name, equals, prefix = last.partition("=")
         if equals:
-            before = f"{name}=" if "=" in incomplete else ""
-            return [before + value for value in _values(session, method, name, begun)]
-        taken = sum("=" not in word and not _is_flag(request, word) for word in given)
-        place = [*(places or _places(request))][taken : taken + 1]
-        found = [value for name in place for value in _values(session, method, name, last)]
-        fields = (name if _is_flag(request, name) else f"{name}=" for name in fields_of(request))
-        found += [field for field in fields if field.startswith(last)]
-        if len(found) == 1 and found[0].endswith("="):
-            # Behind the only word that there can be, a shell would put a blank.
-            more = _values(session, method, found[0][:-1], "") or ["..."]
-            found += [found[0] + value for value in more]
-        return found
+            field_prefix = f"{name}=" if "=" in incomplete else ""
+            return [field_prefix + value for value in _candidates(session, method, name, prefix)]
+        used = sum("=" not in arg and not _is_boolean(request, arg) for arg in previous)
+        next_field = [*(positional or _positional_fields(request))][used : used + 1]
+        completions = [
+            value for name in next_field for value in _candidates(session, method, name, last)
+        ]
+        fields = (name if _is_boolean(request, name) else f"{name}=" for name in fields_of(request))
+        completions += [field for field in fields if field.startswith(last)]
+        if len(completions) == 1 and completions[0].endswith("="):
+            # A shell appends a space to a unique completion, so offer more than one.
+            values = _candidates(session, method, completions[0][:-1], "") or ["..."]
+            completions += [completions[0] + value for value in values]
+        return completions
     except (CallFailed, EndpointError, click.UsageError):
         return []
     finally:
         session.close()
 
 
-def _values(session: Session, method: Method, path: str, begun: str) -> list[str]:
-    from grpc import StatusCode  # noqa: PLC0415 - not for help
+def _candidates(session: Session, method: Method, path: str, prefix: str) -> list[str]:
+    from grpc import StatusCode  # noqa: PLC0415 - keeps --help fast
 
-    inside = method.request_type.DESCRIPTOR
+    message = method.request_type.DESCRIPTOR
     for name in path.split("."):
-        known = {} if inside is None else fields_of(inside)
+        known = {} if message is None else fields_of(message)
         if name not in known:
             return []
         _, field = known[name]
-        inside = field.message_type
+        message = field.message_type
     if field.enum_type is not None:
-        found = list(field.enum_type.values_by_name)
+        values = list(field.enum_type.values_by_name)
     elif field.type == field.TYPE_BOOL:
-        found = ["true", "false"]
+        values = ["true", "false"]
     elif field.name == "code":
-        found = [code.name for code in StatusCode]
+        values = [code.name for code in StatusCode]
     elif field.name == "rpc":
-        found = [
+        values = [
             name.partition(".")[2]
             for name, rpc in session.rpcs.items()
             if rpc.path.startswith("/csi.")
         ]
     else:
-        found = _ids(session, method, field.name, begun)
-    return [value for value in found if value.startswith(begun)]
+        values = _ids(session, method, field.name, prefix)
+    return [value for value in values if value.startswith(prefix)]
 
 
-def _ids(session: Session, method: Method, field: str, begun: str) -> list[str]:
-    """Ask the server what there is of the kind that a field names.
+def _ids(session: Session, method: Method, field: str, prefix: str) -> list[str]:
+    """List the server's IDs for the kind of resource that a field refers to.
 
-    The kind is that of the RPC where the field does not tell: ChangeDisk has the id of a disk, and
-    ListDisks tells which there are.
+    For a field named `id` or `name`, the RPC determines the kind. For example, the `id` of
+    ChangeDisk is completed from ListDisks.
     """
-    kind = _KINDS.get(field.removesuffix("s"), field.title().replace("_", ""))
+    kind = _RESOURCE_KINDS.get(field.removesuffix("s"), field.title().replace("_", ""))
     if field in ("id", "name"):
         kind = re.sub("^[A-Z][a-z]+|s$", "", method.name)
     lists = [rpc for name, rpc in session.rpcs.items() if name.endswith(f".List{kind}s")]
     if not lists:
         return []
-    asked = {"id": f"{begun}*", "page_size": 200}
+    query = {"id": f"{prefix}*", "page_size": 200}
     known = lists[0].request_type.DESCRIPTOR.fields_by_name
-    answer = lists[0](**{name: value for name, value in asked.items() if name in known})
-    [items] = [value for field, value in answer.ListFields() if is_repeated(field)][:1] or [[]]
+    response = lists[0](**{name: value for name, value in query.items() if name in known})
+    [items] = [value for field, value in response.ListFields() if is_repeated(field)][:1] or [[]]
     return [getattr(item, "id", "") or item.name for item in items]

@@ -1,6 +1,6 @@
-"""What each command of ``mockdriver ctl`` works with: the RPCs of a server, and how it ends.
+"""Connects ``mockdriver ctl`` to a server, and maps failed calls to exit codes.
 
-Nothing of gRPC is imported before a command runs: help needs none of it.
+gRPC is imported only when a command runs, which keeps --help fast.
 """
 
 from __future__ import annotations
@@ -22,32 +22,32 @@ if TYPE_CHECKING:
 
 ENDPOINT_VARIABLES = ["MOCKDRIVER_CONTROL_ENDPOINT", "MOCKDRIVER_ENDPOINT", "CSI_ENDPOINT"]
 
-REFUSED, USAGE, UNREACHABLE, TOO_LATE, INTERRUPTED = 1, 2, 3, 4, 130
-"""The exit codes besides 0."""
+REJECTED, USAGE, UNREACHABLE, TIMED_OUT, INTERRUPTED = 1, 2, 3, 4, 130
+"""The nonzero exit codes."""
 
 DEADLINE_SECONDS = 10.0
 
 
-class Failed(click.ClickException):
-    """The end of a command that did not come to what it was meant to, in a line or a few."""
+class CommandError(click.ClickException):
+    """A command failure, with its message and exit code."""
 
-    def __init__(self, message: str, exit_code: int = REFUSED) -> None:
-        """Take text that may come from a server: it is made printable, line by line."""
+    def __init__(self, message: str, exit_code: int = REJECTED) -> None:
+        """Escape unprintable characters, because the message may come from a server."""
         super().__init__("\n".join(map(printable, message.splitlines())))
-        self.exit_code = exit_code  # type: ignore[misc]  # click's own are per class
+        self.exit_code = exit_code  # type: ignore[misc]  # click declares it as a ClassVar
 
 
 class Session:
-    """The RPCs of a server, those of the control API and those of CSI."""
+    """The control API and CSI RPCs of one server."""
 
     def __init__(self, endpoint: str | None, deadline_seconds: float = DEADLINE_SECONDS) -> None:
         self._endpoint = endpoint or DEFAULT_ENDPOINT
         self._deadline_seconds = deadline_seconds
-        self._open: list[Connection] = []
+        self._connections: list[Connection] = []
 
     @cached_property
     def rpcs(self) -> Mapping[str, Any]:
-        """All RPCs by service and name, as in `Cloud.Attach`; raises EndpointError."""
+        """All RPCs by qualified name, such as `Cloud.Attach`. Raises EndpointError."""
         from mockdriver.client import (  # noqa: PLC0415 - see above
             ControlError,
             CsiError,
@@ -56,32 +56,36 @@ class Session:
         )
         from mockdriver.client.rpc import Connection  # noqa: PLC0415 - see above
 
-        found = {}
+        rpcs = {}
         for module, error in ((control_rpcs, ControlError), (csi_rpcs, CsiError)):
             connection = Connection(self._endpoint, self._deadline_seconds, error)
-            self._open.append(connection)
+            self._connections.append(connection)
             for service in module.SERVICES:
                 for name, rpc in vars(service(connection)).items():
-                    found[f"{service.__name__}.{name}"] = rpc
-        return found
+                    rpcs[f"{service.__name__}.{name}"] = rpc
+        return rpcs
 
     def rpc(self, name: str) -> Any:
-        """Return an RPC by its name, with its service where several have one of that name."""
-        found = [full for full in self.rpcs if name in (full, full.partition(".")[2])]
-        if len(found) == 1:
-            return self.rpcs[found[0]]
-        if found:
-            raise click.UsageError(f"{name} is ambiguous; use {' or '.join(found)}")
-        known = self.rpcs if "." in name else [full.partition(".")[2] for full in self.rpcs]
+        """Look up an RPC by name. The service prefix is required only if the name is ambiguous."""
+        matches = [
+            qualified for qualified in self.rpcs if name in (qualified, qualified.partition(".")[2])
+        ]
+        if len(matches) == 1:
+            return self.rpcs[matches[0]]
+        if matches:
+            raise click.UsageError(f"{name} is ambiguous; use {' or '.join(matches)}")
+        known = (
+            self.rpcs if "." in name else [qualified.partition(".")[2] for qualified in self.rpcs]
+        )
         raise click.UsageError(unknown_name("RPC", name, known))
 
     def close(self) -> None:
-        for connection in self._open:
+        for connection in self._connections:
             connection.channel.close()
 
 
 def setting(context: click.Context | None, name: str) -> str | None:
-    """Return an option's value: the command's own, or that of `ctl` before its name."""
+    """Return an option's value, preferring the subcommand's option to that of `ctl`."""
     while context is not None:
         if context.params.get(name):
             return str(context.params[name])
@@ -91,26 +95,30 @@ def setting(context: click.Context | None, name: str) -> str | None:
 
 @contextmanager
 def connected() -> Iterator[Session]:
-    """Yield what the command works with, and end it with the right exit code if a call fails."""
+    """Yield a Session, and exit with the matching code if a call fails."""
     from mockdriver.client import CallFailed  # noqa: PLC0415 - see above
 
-    opened = Session(setting(click.get_current_context(), "endpoint"))
+    session = Session(setting(click.get_current_context(), "endpoint"))
     try:
-        yield opened
+        yield session
     except CallFailed as error:
-        _end(error)
+        _raise_command_error(error)
     except KeyboardInterrupt:
         sys.exit(INTERRUPTED)
     finally:
-        opened.close()
+        session.close()
 
 
-def _end(failed: CallFailed) -> NoReturn:
+def _raise_command_error(failed: CallFailed) -> NoReturn:
     from mockdriver.client.errors import ControlError, unreachable_reason  # noqa: PLC0415 - see above
 
     code = failed.code.name
     if not isinstance(failed, ControlError):
-        why = unreachable_reason(failed.endpoint) if code == "UNAVAILABLE" else None
-        raise Failed(why or f"{code}: {failed.message}", UNREACHABLE if why else REFUSED)
-    exit_codes = {"INVALID_ARGUMENT": USAGE, "DEADLINE_EXCEEDED": TOO_LATE}
-    raise Failed(failed.message, exit_codes.get(code, REFUSED if failed.error else UNREACHABLE))
+        reason = unreachable_reason(failed.endpoint) if code == "UNAVAILABLE" else None
+        raise CommandError(
+            reason or f"{code}: {failed.message}", UNREACHABLE if reason else REJECTED
+        )
+    exit_codes = {"INVALID_ARGUMENT": USAGE, "DEADLINE_EXCEEDED": TIMED_OUT}
+    raise CommandError(
+        failed.message, exit_codes.get(code, REJECTED if failed.error else UNREACHABLE)
+    )

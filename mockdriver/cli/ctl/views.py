@@ -1,7 +1,7 @@
-"""What commands print: tables for people, or JSON for programs.
+"""Prints responses as tables, JSON or YAML.
 
-Most answers are shown as their fields and tables of them; some have a view of their own. Text from
-a server may hold anything: what a terminal would not show as text is escaped.
+Most responses use a generic view of their fields; `_VIEWS` lists the exceptions. Strings from the
+server are untrusted, so unprintable characters are escaped.
 """
 
 from __future__ import annotations
@@ -27,21 +27,21 @@ Data = Mapping[str, Any]
 Row = Sequence[str]
 
 _GAP = "  "
-_LEAST_ROOM = 16
-"""Where less is left for the last column, the terminal wraps the line."""
+_MIN_LAST_COLUMN_WIDTH = 16
+"""With less space than this for the last column, a row is wrapped instead of truncated."""
 
 
-def show(rpc: str, answer: Data, output: str) -> None:
+def show(rpc: str, response: Data, output: str) -> None:
     if output == "json":
-        click.echo(json_text(answer, indent=2))
+        click.echo(json_text(response, indent=2))
     elif output == "yaml":
-        click.echo(_yaml_text(answer))
+        click.echo(_yaml_text(response))
     else:
-        _VIEWS.get(rpc, _anything)(answer)
+        _VIEWS.get(rpc, _generic_view)(response)
 
 
 def json_text(value: object, indent: int | None = None) -> str:
-    """Return plain data as JSON that a terminal can show."""
+    """Return a value as JSON, escaped to ASCII if it contains unprintable characters."""
     text = json.dumps(value, ensure_ascii=False, indent=indent)
     return text if text.replace("\n", "").isprintable() else json.dumps(value, indent=indent)
 
@@ -53,11 +53,11 @@ def _yaml_text(value: object) -> str:
 
 
 def to_dict(message: Message) -> dict[str, Any]:
-    """Return a message as plain data, with the field names of the proto.
+    """Convert a message to a dict keyed by proto field names.
 
-    Fields that are empty are there too, but for those that are optional or messages: programs need
-    not know the defaults. protobuf's own JSON has large integers as text, which would order "10"
-    before "9".
+    Fields with default values are included, so that scripts need not know the defaults. Unset
+    optional and message fields are omitted. Unlike protobuf's JSON mapping, 64-bit integers stay
+    numbers, because as strings "10" would sort before "9".
     """
     return {
         field.name: _value(field, getattr(message, field.name))
@@ -68,13 +68,13 @@ def to_dict(message: Message) -> dict[str, Any]:
 
 def _value(field: Any, value: Any) -> Any:
     if field.message_type is not None and field.message_type.GetOptions().map_entry:
-        inside = field.message_type.fields_by_name["value"]
-        return {str(key): _item(inside, value[key]) for key in sorted(value)}
+        value_field = field.message_type.fields_by_name["value"]
+        return {str(key): _item(value_field, value[key]) for key in sorted(value)}
     return [_item(field, item) for item in value] if is_repeated(field) else _item(field, value)
 
 
 def _item(field: Any, value: Any) -> Any:
-    from google.protobuf.json_format import MessageToDict  # noqa: PLC0415 - not for help
+    from google.protobuf.json_format import MessageToDict  # noqa: PLC0415 - keeps --help fast
 
     from mockdriver.client.encoding import whole_and_sorted  # noqa: PLC0415
 
@@ -88,27 +88,27 @@ def _item(field: Any, value: Any) -> Any:
     return to_dict(value)
 
 
-# ----------------------------------------------------------------------------------- any answer
+# ------------------------------------------------------------------------------------- generic view
 
 
 def _line(text: str) -> None:
     click.echo(printable(text))
 
 
-def _note(text: str) -> None:
-    """Print a line where it is in no program's way."""
+def _hint(text: str) -> None:
+    """Print a line to standard error, where it does not interfere with parsing the output."""
     click.echo(printable(text), err=True)
 
 
-def _anything(answer: Data) -> None:
+def _generic_view(response: Data) -> None:
     lists = {
         name: value
-        for name, value in answer.items()
+        for name, value in response.items()
         if isinstance(value, list) and value and isinstance(value[0], Mapping)
     }
     rest = {
         name: _text(value)
-        for name, value in answer.items()
+        for name, value in response.items()
         if value and name not in lists and not (lists and name == "total")
     }
     widest = max(map(len, rest), default=0)
@@ -122,11 +122,11 @@ def _anything(answer: Data) -> None:
         rows = [[_text(item.get(key, "")) for key in columns] for item in items]
         table([key.upper().replace("_", " ") for key in columns], rows)
     if not rest and not lists:
-        _note("no results" if answer else "done")
+        _hint("no results" if response else "done")
 
 
 def _text(value: Any) -> str:
-    """Return any value on one line, as it could be said in words."""
+    """Format any value on one line."""
     match value:
         case str():
             return value or "-"
@@ -150,9 +150,9 @@ def _text(value: Any) -> str:
 
 
 def table(headings: Row, rows: Iterable[Row], widths: Sequence[int] = ()) -> None:
-    """Print rows in columns that are as wide as they must be.
+    """Print rows in aligned columns that fit their contents.
 
-    With `widths`, which they have at least, each is printed as it comes.
+    If `widths` is set, it gives the minimum column widths, and rows are printed as they arrive.
     """
     shown: Iterable[Row] = ([*map(printable, row)] for row in rows)
     if not widths:
@@ -164,63 +164,63 @@ def table(headings: Row, rows: Iterable[Row], widths: Sequence[int] = ()) -> Non
 
 
 def _print_row(row: Row, widths: Sequence[int]) -> None:
-    """Print a row. On a terminal the last column ends where the line does."""
+    """Print a row. On a terminal, truncate the last column to fit the line."""
     line = _GAP.join(f"{text:{width}}" for text, width in zip(row, widths, strict=True)).rstrip()
     if sys.stdout.isatty():
         columns = shutil.get_terminal_size().columns
-        if len(line) > columns >= len(line) - len(row[-1]) + _LEAST_ROOM:
+        if len(line) > columns >= len(line) - len(row[-1]) + _MIN_LAST_COLUMN_WIDTH:
             line = f"{line[: columns - 1]}…"
     click.echo(line)
 
 
 # ------------------------------------------------------------------------------------------ slots
 
-_USERS = "B boot disk, N network interfaces, C CSI volumes, O out of band"
+_LEGEND = "B boot disk, N network interfaces, C CSI volumes, O out of band"
 
 
 def _slots(instance: Data) -> tuple[str, str]:
-    """Return how many slots are used, and a letter for each, `[BNCCO.....]`.
+    """Return the used and total slots, and a map with one letter per slot: `[BNCCO.....]`.
 
-    What has found no slot stands behind the bracket.
+    Devices that exceed the limit appear after the closing bracket.
     """
     using = [item for item in instance["attachments"] if item["uses_slot"]]
     boot = sum(item["boot"] for item in using)
-    by_hand = sum(item["out_of_band"] and not item["boot"] for item in using)
+    out_of_band = sum(item["out_of_band"] and not item["boot"] for item in using)
     devices = "G" * instance["gpus"] + "L" * instance["local_disks"]
     interfaces = instance["slot_users"] - len(using) - len(devices)
     letters = "B" * boot + "N" * interfaces + devices
-    letters += "C" * (len(using) - boot - by_hand) + "O" * by_hand
+    letters += "C" * (len(using) - boot - out_of_band) + "O" * out_of_band
     slots = instance.get("slots")
     if slots is None:
         return f"{instance['slot_users']}/no limit", letters
-    inside = f"[{letters[:slots]:.<{slots}}]"
-    return f"{instance['slot_users']}/{slots}", inside + letters[slots:]
+    slot_map = f"[{letters[:slots]:.<{slots}}]"
+    return f"{instance['slot_users']}/{slots}", slot_map + letters[slots:]
 
 
-def _instances(answer: Data) -> None:
+def _instances(response: Data) -> None:
     rows = [
         [item["id"], item.get("type") or "-", item.get("zone", ""), *_slots(item)]
-        for item in answer["instances"]
+        for item in response["instances"]
     ]
     if not rows:
-        _note("no instances")
+        _hint("no instances")
         return
     headings = ["ID", "TYPE", "ZONE", "SLOTS", "USAGE"]
-    if any(item["state"] == "stopped" for item in answer["instances"]):
+    if any(item["state"] == "stopped" for item in response["instances"]):
         headings.insert(3, "STATE")
-        for row, item in zip(rows, answer["instances"], strict=True):
+        for row, item in zip(rows, response["instances"], strict=True):
             row.insert(3, item["state"])
     table(headings, rows)
-    _legend(answer["instances"])
+    _legend(response["instances"])
 
 
 def _legend(instances: Iterable[Data]) -> None:
     has_devices = any(item["gpus"] or item["local_disks"] for item in instances)
-    _note(f"{_USERS}, G GPUs, L local disks" if has_devices else _USERS)
+    _hint(f"{_LEGEND}, G GPUs, L local disks" if has_devices else _LEGEND)
 
 
 def _instance(instance: Data) -> None:
-    _anything({**instance, "slots": " ".join(_slots(instance)), "slot_users": ""})
+    _generic_view({**instance, "slots": " ".join(_slots(instance)), "slot_users": ""})
     _legend([instance])
 
 
@@ -228,8 +228,8 @@ def _power_state(instance: Data) -> None:
     _line(f"instance {instance['id']} is {instance['state']}")
 
 
-def _volumes(answer: Data) -> None:
-    has_types = any("type" in disk for disk in answer["disks"])
+def _volumes(response: Data) -> None:
+    has_types = any("type" in disk for disk in response["disks"])
     rows = [
         [
             disk["id"],
@@ -239,7 +239,7 @@ def _volumes(answer: Data) -> None:
             ",".join([disk.get("zone", "-"), *disk["replica_zones"]]),
             _text(disk["instances"]),
         ]
-        for disk in answer["disks"]
+        for disk in response["disks"]
     ]
     if rows:
         table(
@@ -247,7 +247,7 @@ def _volumes(answer: Data) -> None:
             rows,
         )
     else:
-        _note("no volumes")
+        _hint("no volumes")
 
 
 def _attachment(attachment: Data) -> None:
@@ -256,9 +256,9 @@ def _attachment(attachment: Data) -> None:
     _line(f"disk {attachment['disk']} is {attachment['state']} {to} {attachment['instance']}{rest}")
 
 
-def _detached(answer: Data) -> None:
-    if "attachment" in answer:
-        _attachment(answer["attachment"])
+def _detached(response: Data) -> None:
+    if "attachment" in response:
+        _attachment(response["attachment"])
     else:
         _line("the disk is detached")
 
@@ -289,26 +289,26 @@ def _fault_row(fault: Data) -> Row:
     return [fault["name"], target, _fault_state(fault), *counters, _text(settings)]
 
 
-def _faults(answer: Data) -> None:
-    if answer["faults"]:
+def _faults(response: Data) -> None:
+    if response["faults"]:
         headings = ["NAME", "TARGET", "STATE", "MATCHED", "ACTED", "SETTINGS"]
-        table(headings, map(_fault_row, answer["faults"]))
+        table(headings, map(_fault_row, response["faults"]))
     else:
-        _note("no faults")
+        _hint("no faults")
 
 
-def _released(answer: Data) -> None:
-    calls = plural(answer["calls"], "call")
-    _line(f"released: {calls}, {plural(answer['transitions'], 'transition')}")
+def _released(response: Data) -> None:
+    calls = plural(response["calls"], "call")
+    _line(f"released: {calls}, {plural(response['transitions'], 'transition')}")
 
 
 def remaining_hold(fault: Data) -> None:
-    """Tell the user if a fault will hold more calls at its barrier."""
+    """Print a hint if a fault will hold more calls at its barrier."""
     if _fault_state(fault) == "active":
         selective = fault["calls"] or "probability" in fault
         effect = "may hold later calls" if selective else "will hold the next matching call"
-        _note(f"barrier {fault['hold']} {effect} too")
-        _note(
+        _hint(f"barrier {fault['hold']} {effect} too")
+        _hint(
             f"to stop holding calls: mockdriver ctl call DeleteFault {shlex.quote(fault['name'])}"
         )
 
@@ -316,18 +316,18 @@ def remaining_hold(fault: Data) -> None:
 # ------------------------------------------------------------------------------------------ calls
 
 _HEADINGS = ["NUMBER", "START", "LATENCY", "RPC", "NODE", "CODE", "FAULTS", "REQUEST, ERROR"]
-_WIDTHS_IN_A_STREAM = [6, 12, 10, 25, 12, 18, 6, 0]
+_STREAM_WIDTHS = [6, 12, 10, 25, 12, 18, 6, 0]
 
 
 def _call_row(call: Data) -> Row:
-    # What names something comes first.
+    # List IDs and other scalar fields before nested messages.
     request = call.get("request", {})
     names = sorted(request, key=lambda name: isinstance(request[name], Mapping))
-    about = [_text({name: request[name]}) for name in names if name != "node_id"]
+    details = [_text({name: request[name]}) for name in names if name != "node_id"]
     if call["message"]:
-        about.append(f"-> {call['message']}")
-    about += [f"[spec violation: {item}]" for item in call["notes"]]
-    about += [f"[warning: {item}]" for item in call["warnings"]]
+        details.append(f"-> {call['message']}")
+    details += [f"[spec violation: {item}]" for item in call["notes"]]
+    details += [f"[warning: {item}]" for item in call["warnings"]]
     return [
         str(call["sequence"]),
         call.get("start", "")[11:23],
@@ -336,40 +336,40 @@ def _call_row(call: Data) -> Row:
         call["node_id"] or str(request.get("node_id", "-")),
         call["code"],
         _text(call["faults"]),
-        " ".join(about),
+        " ".join(details),
     ]
 
 
-def _calls(answer: Data) -> None:
-    if not answer["calls"]:
-        _note("no calls")
+def _calls(response: Data) -> None:
+    if not response["calls"]:
+        _hint("no calls")
         return
-    table(_HEADINGS, map(_call_row, answer["calls"]))
-    if (total := answer.get("total", 0)) > len(answer["calls"]):
-        _note(f"showing the newest {len(answer['calls'])} of {total} calls; use limit=N for more")
-    if answer.get("forgotten"):
-        _note(f"the journal has dropped {plural(answer['forgotten'], 'older call')}")
+    table(_HEADINGS, map(_call_row, response["calls"]))
+    if (total := response.get("total", 0)) > len(response["calls"]):
+        _hint(f"showing the newest {len(response['calls'])} of {total} calls; use limit=N for more")
+    if response.get("forgotten"):
+        _hint(f"the journal has dropped {plural(response['forgotten'], 'older call')}")
 
 
-def _expectation(answer: Data) -> None:
-    _line(answer["problem"] or f"as expected: {plural(answer['count'], 'call')}")
-    if answer["nearest"]:
-        table(_HEADINGS, map(_call_row, answer["nearest"]))
+def _expectation(response: Data) -> None:
+    _line(response["problem"] or f"as expected: {plural(response['count'], 'call')}")
+    if response["nearest"]:
+        table(_HEADINGS, map(_call_row, response["nearest"]))
 
 
-def _rules(answer: Data) -> None:
-    for line in answer["problem"].splitlines():
+def _rules(response: Data) -> None:
+    for line in response["problem"].splitlines():
         _line(line)
-    if answer["met"]:
-        ignored = sum(answer["violations"].values())
+    if response["met"]:
+        ignored = sum(response["violations"].values())
         suffix = f" ({ignored} ignored)" if ignored else ""
-        _line(f"no spec violations in {plural(answer['count'], 'call')}{suffix}")
+        _line(f"no spec violations in {plural(response['count'], 'call')}{suffix}")
 
 
 def follow(calls: Iterable[Data], output: str) -> None:
-    """Print calls as they come, as JSON each on a line of its own."""
+    """Print calls as they arrive. JSON output has one call per line."""
     if output == "table":
-        table(_HEADINGS, map(_call_row, calls), _WIDTHS_IN_A_STREAM)
+        table(_HEADINGS, map(_call_row, calls), _STREAM_WIDTHS)
     for call in calls:
         click.echo(json_text(call) if output == "json" else f"---\n{_yaml_text(call)}")
 
@@ -377,15 +377,15 @@ def follow(calls: Iterable[Data], output: str) -> None:
 # ------------------------------------------------------------------------------------------ files
 
 
-def _file(answer: Data) -> None:
-    # As it is: no scenario has control characters.
-    click.echo(answer["yaml"], nl=not answer["yaml"].endswith("\n"))
+def _file(response: Data) -> None:
+    # No escaping is needed, because scenarios contain no control characters.
+    click.echo(response["yaml"], nl=not response["yaml"].endswith("\n"))
 
 
-def _loaded(answer: Data) -> None:
-    _line(f"loaded scenario {answer['name']}")
-    for warning in answer["warnings"]:
-        _note(f"warning: {warning}")
+def _loaded(response: Data) -> None:
+    _line(f"loaded scenario {response['name']}")
+    for warning in response["warnings"]:
+        _hint(f"warning: {warning}")
 
 
 _VIEWS: Mapping[str, Callable[[Any], None]] = {
@@ -405,9 +405,9 @@ _VIEWS: Mapping[str, Callable[[Any], None]] = {
     "StartInstance": _power_state,
     "StopInstance": _power_state,
     "WaitForCalls": _calls,
-    "count": lambda answer: _line(str(answer["count"])),
+    "count": lambda response: _line(str(response["count"])),
     "faults": _faults,
     "release": _released,
     "volumes": _volumes,
 }
-"""Table views by RPC or command name. `_anything` prints all other responses."""
+"""Table views by RPC or command name. `_generic_view` prints all other responses."""

@@ -1,4 +1,4 @@
-"""A fake control API for `mockdriver ctl` to ask."""
+"""Provides a fake control API for the `mockdriver ctl` tests."""
 
 from __future__ import annotations
 

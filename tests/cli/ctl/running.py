@@ -1,4 +1,4 @@
-"""Running `mockdriver ctl` in this process."""
+"""Runs `mockdriver ctl` in the test process."""
 
 from __future__ import annotations
 
@@ -12,47 +12,45 @@ from click.testing import CliRunner
 from mockdriver.cli import main
 from tests.client.fake_control import FakeControl
 
-SETTINGS = (
+VARIABLES = (
     "CSI_ENDPOINT",
     "MOCKDRIVER_CONTROL_ENDPOINT",
     "MOCKDRIVER_CTL_OUTPUT",
     "MOCKDRIVER_ENDPOINT",
     "NO_COLOR",
 )
-"""The variables that steer it; a test gives it only its own."""
+"""Environment variables that affect `ctl`. They are unset unless a test sets them."""
 
 
 @dataclass(frozen=True)
-class Done:
-    """What a command came to."""
-
+class CommandResult:
     exit_code: int
     stdout: str
     stderr: str
 
     @property
     def lines(self) -> list[str]:
-        """The lines of its output."""
+        """The lines of standard output."""
         return self.stdout.splitlines()
 
     @property
     def data(self) -> Any:
-        """Its output as JSON."""
+        """Standard output, parsed as JSON."""
         return json.loads(self.stdout)
 
 
 def ctl(
-    *words: str,
+    *args: str,
     at: FakeControl | None = None,
     color: bool = False,
     variables: Mapping[str, str] | None = None,
-) -> Done:
-    """Run a command, on a fake control API if one is given."""
-    arguments = ["ctl", *words]
+) -> CommandResult:
+    """Run a command, against the fake control API `at` if it is set."""
+    arguments = ["ctl", *args]
     if at is not None:
         arguments += ["--endpoint", str(at.path)]
-    environment = {**dict.fromkeys(SETTINGS), **(variables or {})}
+    environment = {**dict.fromkeys(VARIABLES), **(variables or {})}
     result = CliRunner().invoke(main, arguments, env=environment, color=color)
     if result.exception is not None and not isinstance(result.exception, SystemExit):
         raise result.exception
-    return Done(result.exit_code, result.stdout, result.stderr)
+    return CommandResult(result.exit_code, result.stdout, result.stderr)

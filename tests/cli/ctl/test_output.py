@@ -1,4 +1,4 @@
-"""What commands print: tables for people, JSON for programs."""
+"""Table and JSON output of `mockdriver ctl`."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ WORKER = cloud_pb2.Instance(
 UNLIMITED = cloud_pb2.Instance(id="i-9", zone="region-1a", slot_users=1)
 
 
-def test_instances_are_shown_with_who_uses_their_slots(fake: FakeControl) -> None:
+def test_instance_list_shows_slot_usage(fake: FakeControl) -> None:
     fake.answers["ListInstances"] = cloud_pb2.ListInstancesResponse(instances=[WORKER, UNLIMITED])
 
     assert ctl("instances", at=fake).lines == [
@@ -45,7 +45,7 @@ def test_instances_are_shown_with_who_uses_their_slots(fake: FakeControl) -> Non
     ]
 
 
-def test_one_instance_is_shown_whole(fake: FakeControl) -> None:
+def test_single_instance_shows_all_fields(fake: FakeControl) -> None:
     fake.answers["GetInstance"] = WORKER
 
     lines = ctl("instances", "i-worker-1", at=fake).lines
@@ -59,7 +59,7 @@ def test_one_instance_is_shown_whole(fake: FakeControl) -> None:
     ("slots", "users", "shown"),
     [(2, 4, "[NN]NN"), (0, 1, "[]N"), (3, 1, "[N..]")],
 )
-def test_who_finds_no_slot_stands_behind_the_slot_map(
+def test_devices_over_the_limit_follow_the_slot_map(
     fake: FakeControl, slots: int, users: int, shown: str
 ) -> None:
     instance = cloud_pb2.Instance(id="i", slots=slots, slot_users=users)
@@ -68,10 +68,10 @@ def test_who_finds_no_slot_stands_behind_the_slot_map(
     assert ctl("instances", at=fake).lines[1].split()[-1] == shown
 
 
-# -------------------------------------------------------------------------------- for any answer
+# ------------------------------------------------------------------------------------- generic view
 
 
-def test_an_answer_without_a_view_of_its_own_is_its_fields_and_tables(fake: FakeControl) -> None:
+def test_generic_view_prints_fields_and_tables(fake: FakeControl) -> None:
     fault = faults_pb2.Fault(name="f", rpc="Probe", times=2, request={"a": "b"}, matched=3)
     fake.answers["GetFault"] = fault
     fake.answers["ListFaults"] = faults_pb2.ListFaultsResponse(
@@ -101,15 +101,15 @@ def test_an_answer_without_a_view_of_its_own_is_its_fields_and_tables(fake: Fake
     ]
 
 
-def test_nothing_to_show_is_said_where_it_disturbs_no_program(fake: FakeControl) -> None:
-    done = ctl("call", "ListFaults", at=fake)
+def test_empty_result_notice_goes_to_stderr(fake: FakeControl) -> None:
+    result = ctl("call", "ListFaults", at=fake)
 
-    assert (done.exit_code, done.stdout, done.stderr) == (0, "", "no results\n")
+    assert (result.exit_code, result.stdout, result.stderr) == (0, "", "no results\n")
     assert ctl("call", "ListFaults", "-o", "json", at=fake).data == {"faults": []}
     assert ctl("call", "RestartDriver", at=fake).stderr == "done\n"
 
 
-def test_json_has_the_field_names_of_the_proto_and_whole_numbers(fake: FakeControl) -> None:
+def test_json_uses_proto_field_names_and_numeric_integers(fake: FakeControl) -> None:
     fake.answers["GetInstance"] = WORKER
 
     data = ctl("instances", "i-worker-1", "-o", "json", at=fake).data
@@ -125,19 +125,21 @@ def test_json_has_the_field_names_of_the_proto_and_whole_numbers(fake: FakeContr
     assert "slots" not in ctl("instances", "i-9", "-o", "json", at=fake).data
 
 
-HOSTILE = "é \x1b[31m\u202e\x9b\U000e0001\n"
+UNPRINTABLE = "é \x1b[31m\u202e\x9b\U000e0001\n"
 
 
-def test_what_a_terminal_would_obey_is_escaped_for_programs_too(fake: FakeControl) -> None:
-    fake.answers["ListZones"] = cloud_pb2.ListZonesResponse(zones=[cloud_pb2.Zone(name=HOSTILE)])
+def test_json_escapes_terminal_control_characters(fake: FakeControl) -> None:
+    fake.answers["ListZones"] = cloud_pb2.ListZonesResponse(
+        zones=[cloud_pb2.Zone(name=UNPRINTABLE)]
+    )
 
     text = ctl("call", "ListZones", "-o", "json", at=fake).stdout
 
     assert all(line.isprintable() for line in text.splitlines())
-    assert json.loads(text)["zones"][0]["name"] == HOSTILE
+    assert json.loads(text)["zones"][0]["name"] == UNPRINTABLE
 
 
-def test_a_table_stays_a_table_whatever_names_are(fake: FakeControl) -> None:
+def test_table_escapes_control_characters_in_names(fake: FakeControl) -> None:
     zones = [cloud_pb2.Zone(name=name, available_gib=1) for name in ("a\nb\x1b[0m", "z")]
     fake.answers["ListZones"] = cloud_pb2.ListZonesResponse(zones=zones)
 
@@ -151,8 +153,7 @@ def test_a_table_stays_a_table_whatever_names_are(fake: FakeControl) -> None:
 # ------------------------------------------------------------------------------------------ calls
 
 
-def a_call(number: int = 7, code: str = "OK", message: str = "") -> journal_pb2.Call:
-    """Return a call of ControllerPublishVolume."""
+def publish_call(number: int = 7, code: str = "OK", message: str = "") -> journal_pb2.Call:
     call = journal_pb2.Call(
         sequence=number,
         service="Controller",
@@ -169,33 +170,33 @@ def a_call(number: int = 7, code: str = "OK", message: str = "") -> journal_pb2.
     return call
 
 
-def test_calls_are_one_line_each(fake: FakeControl) -> None:
-    refused = a_call(8, "NOT_FOUND", "no volume\nof that name")
+def test_call_list_prints_one_line_per_call(fake: FakeControl) -> None:
+    failed = publish_call(8, "NOT_FOUND", "no volume\nof that name")
     fake.answers["ListCalls"] = journal_pb2.ListCallsResponse(
-        calls=[a_call(), refused], total=5, forgotten=2
+        calls=[publish_call(), failed], total=5, forgotten=2
     )
 
-    done = ctl("calls", at=fake)
+    result = ctl("calls", at=fake)
 
     start = "10:20:30.405  12.5 ms  ControllerPublishVolume  i-1"
-    about = "volume_id=vol-1 volume_capability={a=1}"
+    details = "volume_id=vol-1 volume_capability={a=1}"
     violation = "[spec violation: odd]"
-    assert done.lines == [
+    assert result.lines == [
         (
             "NUMBER  START         LATENCY  RPC                      NODE  CODE       FAULTS  "
             "REQUEST, ERROR"
         ),
-        f"7       {start}   OK         slow    {about} {violation}",
-        f"8       {start}   NOT_FOUND  slow    {about} -> no volume\\x0aof that name {violation}",
+        f"7       {start}   OK         slow    {details} {violation}",
+        f"8       {start}   NOT_FOUND  slow    {details} -> no volume\\x0aof that name {violation}",
     ]
-    assert done.stderr.splitlines() == [
+    assert result.stderr.splitlines() == [
         "showing the newest 2 of 5 calls; use limit=N for more",
         "the journal has dropped 2 older calls",
     ]
 
 
-def test_one_call_is_shown_whole(fake: FakeControl) -> None:
-    fake.answers["GetCall"] = a_call()
+def test_single_call_shows_all_fields(fake: FakeControl) -> None:
+    fake.answers["GetCall"] = publish_call()
 
     lines = ctl("call", "7", at=fake).lines
 
@@ -204,8 +205,8 @@ def test_one_call_is_shown_whole(fake: FakeControl) -> None:
     assert lines[-1] == "attach  vol-1  0.5"
 
 
-def test_calls_are_followed_as_lines_and_as_json_lines(fake: FakeControl) -> None:
-    fake.answers["WatchCalls"] = [a_call(code="RUNNING"), a_call()]
+def test_follow_streams_table_rows_or_json_lines(fake: FakeControl) -> None:
+    fake.answers["WatchCalls"] = [publish_call(code="RUNNING"), publish_call()]
 
     lines = ctl("calls", "--follow", at=fake).lines
     assert [line.split()[0] for line in lines] == ["NUMBER", "7", "7"]
@@ -220,7 +221,7 @@ def test_calls_are_followed_as_lines_and_as_json_lines(fake: FakeControl) -> Non
 # -------------------------------------------------------------------------------- files, settings
 
 
-def test_a_scenario_is_printed_as_its_file_says_it(fake: FakeControl) -> None:
+def test_export_prints_yaml_verbatim_and_load_prints_warnings(fake: FakeControl) -> None:
     text = "# a comment\nscenario: é\n"
     fake.answers["ExportScenario"] = state_pb2.Scenario(name="é", yaml=text)
     fake.answers["LoadScenario"] = state_pb2.LoadScenarioResponse(name="x", warnings=["odd"])
@@ -230,7 +231,7 @@ def test_a_scenario_is_printed_as_its_file_says_it(fake: FakeControl) -> None:
     assert (loaded.stdout, loaded.stderr) == ("loaded scenario x\n", "warning: odd\n")
 
 
-def test_on_a_terminal_the_last_column_ends_where_the_line_does(
+def test_last_column_is_truncated_to_terminal_width(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True, raising=False)
@@ -241,7 +242,7 @@ def test_on_a_terminal_the_last_column_ends_where_the_line_does(
     assert capsys.readouterr().out.splitlines()[1] == f"short  {'x' * 22}…"
 
 
-def test_settings_stand_before_the_command_or_behind_it_or_in_the_environment(
+def test_options_work_before_or_after_command_and_from_environment(
     fake: FakeControl,
 ) -> None:
     settings = ["--endpoint", str(fake.path), "--output", "json"]
@@ -256,7 +257,7 @@ def test_settings_stand_before_the_command_or_behind_it_or_in_the_environment(
 
 
 def test_help_has_a_line_for_each_command() -> None:
-    lines = run("python", "-m", "mockdriver", "ctl", "--help").stdout.splitlines()
+    lines = run(sys.executable, "-m", "mockdriver", "ctl", "--help").stdout.splitlines()
 
     for name in ctl_command.commands:
         [line] = [line for line in lines if re.match(rf"  {name} ", line)]

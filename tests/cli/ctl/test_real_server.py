@@ -14,45 +14,44 @@ import pytest
 
 from csi_spec import csi_pb2
 from mockdriver.client import ControlClient
-from tests.cli.ctl.running import Done, ctl
+from tests.cli.ctl.running import CommandResult, ctl
 from tests.serving import Serving, environment, serving
 from tests.waiting import wait_until
 
 
 @pytest.fixture(scope="module")
-def running() -> Iterator[Serving]:
+def shared_server() -> Iterator[Serving]:
     with serving() as server:
         yield server
 
 
 @pytest.fixture
-def server(running: Serving) -> Serving:
-    """The same server for all tests, each time as its scenario says."""
-    with ControlClient(running.path) as control:
+def server(shared_server: Serving) -> Serving:
+    """The shared server, reset to its scenario's initial state."""
+    with ControlClient(shared_server.path) as control:
         control.state.Reset()
-    return running
+    return shared_server
 
 
-def at(server: Serving, *words: str) -> Done:
-    """Run a command on a server; fails unless it exits with 0."""
-    done = ctl(*words, "--endpoint", str(server.path))
-    assert done.exit_code == 0, done.stderr
-    return done
+def run_ok(server: Serving, *args: str) -> CommandResult:
+    """Run a command against a server, and assert that it exits with 0."""
+    result = ctl(*args, "--endpoint", str(server.path))
+    assert result.exit_code == 0, result.stderr
+    return result
 
 
 def probe(server: Serving) -> None:
-    """Make a call."""
     with server.connect() as client:
         client.identity.Probe(csi_pb2.ProbeRequest(), timeout=60)
 
 
 @contextmanager
-def following(server: Serving, out: Path, *words: str) -> Iterator[subprocess.Popen[bytes]]:
-    """Run `ctl calls --follow` in a process of its own."""
+def following(server: Serving, out: Path, *args: str) -> Iterator[subprocess.Popen[bytes]]:
+    """Run `ctl calls --follow` in a subprocess."""
     with (
         out.open("wb") as printed,
         subprocess.Popen(
-            [sys.executable, "-m", "mockdriver", "ctl", "calls", "--follow", *words],
+            [sys.executable, "-m", "mockdriver", "ctl", "calls", "--follow", *args],
             env=environment({"MOCKDRIVER_ENDPOINT": str(server.path)}),
             stdout=printed,
             stderr=subprocess.PIPE,
@@ -64,27 +63,27 @@ def following(server: Serving, out: Path, *words: str) -> Iterator[subprocess.Po
             process.kill()
 
 
-def test_what_is_changed_is_shown(server: Serving) -> None:
-    at(server, "call", "AddInstanceType", "tiny", "slots=2")
-    at(server, "call", "AddInstance", "i-new", "type=tiny", "boot_disk=vol-new-boot")
-    at(server, "attach", "i-new", "vol-by-hand", "published")
+def test_instance_view_reflects_attach_and_detach(server: Serving) -> None:
+    run_ok(server, "call", "AddInstanceType", "tiny", "slots=2")
+    run_ok(server, "call", "AddInstance", "i-new", "type=tiny", "boot_disk=vol-new-boot")
+    run_ok(server, "attach", "i-new", "vol-new", "published")
 
-    row = at(server, "instances", "i-n*").lines[1]
+    row = run_ok(server, "instances", "i-n*").lines[1]
     assert row.split() == ["i-new", "tiny", "region-1a", "2/2", "[BC]"]
-    at(server, "detach", "i-new", "vol-by-hand")
-    assert "1/2 [B.]" in at(server, "instances", "i-new").stdout
+    run_ok(server, "detach", "i-new", "vol-new")
+    assert "1/2 [B.]" in run_ok(server, "instances", "i-new").stdout
 
 
-def test_a_call_is_held_seen_and_released(server: Serving) -> None:
-    at(server, "hold", "Probe")
+def test_held_call_is_listed_and_released(server: Serving) -> None:
+    run_ok(server, "hold", "Probe")
     with server.connect() as client:
         call = client.identity.Probe.future(csi_pb2.ProbeRequest(), timeout=60)
-        held = json.loads(at(server, "call", "WaitForHeld", "Probe", "-o", "json").stdout)
-        assert at(server, "release").lines == ["released: 1 call, 0 transitions"]
+        held = json.loads(run_ok(server, "call", "WaitForHeld", "Probe", "-o", "json").stdout)
+        assert run_ok(server, "release").lines == ["released: 1 call, 0 transitions"]
         call.result()
 
     [number] = held["calls"]
-    at(server, "expect", "Probe", "code=OK", f"after={number - 1}", "exactly=1")
+    run_ok(server, "expect", "Probe", "code=OK", f"after={number - 1}", "exactly=1")
 
 
 @pytest.mark.parametrize(
@@ -97,25 +96,25 @@ def test_a_call_is_held_seen_and_released(server: Serving) -> None:
     ],
 )
 def test_release_reports_whether_later_calls_are_held(server, setting, notice):
-    at(server, "hold", "NodeGetInfo")
-    at(server, "hold", "Probe", setting)
+    run_ok(server, "hold", "NodeGetInfo")
+    run_ok(server, "hold", "Probe", setting)
     with server.connect() as client:
         call = client.identity.Probe.future(csi_pb2.ProbeRequest(), timeout=60)
-        at(server, "call", "WaitForHeld", "Probe")
-        released = at(server, "release", "Probe")
+        run_ok(server, "call", "WaitForHeld", "Probe")
+        released = run_ok(server, "release", "Probe")
         call.result()
 
     assert released.stderr.splitlines()[:1] == notice
 
 
 def test_faults_lists_state_and_counters(server):
-    assert at(server, "faults").stderr == "no faults\n"
-    at(server, "fail", "Probe", "name=once", "delay=1ms", "times=1")
-    at(server, "fail", "attach", "name=busy", "error=Throttled")
-    at(server, "fail", "Probe", "name=quit", "exit=0", "enabled=false")
+    assert run_ok(server, "faults").stderr == "no faults\n"
+    run_ok(server, "fail", "Probe", "name=once", "delay=1ms", "times=1")
+    run_ok(server, "fail", "attach", "name=busy", "error=Throttled")
+    run_ok(server, "fail", "Probe", "name=quit", "exit=0", "enabled=false")
     probe(server)
 
-    assert at(server, "faults").lines == [
+    assert run_ok(server, "faults").lines == [
         "NAME  TARGET  STATE      MATCHED  ACTED  SETTINGS",
         "once  Probe   exhausted  1        1      times=1 delay=1ms",
         "busy  attach  active     0        0      error=Throttled",
@@ -126,62 +125,64 @@ def test_faults_lists_state_and_counters(server):
 def test_volumes_lists_csi_names_and_attachments(server):
     capability = 'volume_capabilities={"mount": {}, "access_mode": {"mode": 1}}'
     size = f"capacity_range.required_bytes={3 * 2**30}"
-    created = at(server, "call", "CreateVolume", "pvc-1", capability, size, "-o", "json")
+    created = run_ok(server, "call", "CreateVolume", "pvc-1", capability, size, "-o", "json")
     volume_id = created.data["volume"]["volume_id"]
-    at(server, "attach", "i-worker-1", volume_id)
+    run_ok(server, "attach", "i-worker-1", volume_id)
 
-    rows = [line.split() for line in at(server, "volumes").lines]
+    rows = [line.split() for line in run_ok(server, "volumes").lines]
 
     assert [volume_id, "pvc-1", "3Gi", "region-1a", "i-worker-1"] in rows
-    assert at(server, "volumes", "none-*").stderr == "no volumes\n"
+    assert run_ok(server, "volumes", "none-*").stderr == "no volumes\n"
 
 
-def test_a_call_of_csi_is_made_and_fails_as_a_fault_says(server: Serving) -> None:
-    words = ["call", "ControllerGetNodeInfo", "i-worker-1", "--endpoint", str(server.path)]
-    at(server, "fail", "ControllerGetNodeInfo", "code=ABORTED", "times=1", "message=no luck")
+def test_csi_call_returns_injected_error_then_succeeds(server: Serving) -> None:
+    args = ["call", "ControllerGetNodeInfo", "i-worker-1", "--endpoint", str(server.path)]
+    run_ok(server, "fail", "ControllerGetNodeInfo", "code=ABORTED", "times=1", "message=no luck")
 
-    failed = ctl(*words)
+    failed = ctl(*args)
 
     assert (failed.exit_code, failed.stderr) == (1, "Error: ABORTED: no luck\n")
-    assert "max_volumes_per_node  23" in ctl(*words).lines
+    assert "max_volumes_per_node  23" in ctl(*args).lines
 
 
-def test_a_scenario_is_loaded_exported_and_loaded_again(server: Serving, tmp_path: Path) -> None:
-    at(server, "load", "three-zones")
-    at(server, "call", "AddDisk", "vol-extra", "eu-1a")
+def test_exported_scenario_restores_the_same_disks(server: Serving, tmp_path: Path) -> None:
+    run_ok(server, "load", "three-zones")
+    run_ok(server, "call", "AddDisk", "vol-extra", "eu-1a")
     exported = tmp_path / "exported.yaml"
-    exported.write_text(at(server, "export", "mine").stdout, encoding="utf-8")
-    before = at(server, "call", "ListDisks").stdout
+    exported.write_text(run_ok(server, "export", "mine").stdout, encoding="utf-8")
+    before = run_ok(server, "call", "ListDisks").stdout
 
-    at(server, "load", "kep-6011-example")
-    assert at(server, "call", "ListDisks").stdout != before
-    at(server, "load", str(exported))
+    run_ok(server, "load", "kep-6011-example")
+    assert run_ok(server, "call", "ListDisks").stdout != before
+    run_ok(server, "load", str(exported))
 
-    after = at(server, "call", "ListDisks").stdout
+    after = run_ok(server, "call", "ListDisks").stdout
     assert sorted(after.splitlines()) == sorted(before.splitlines())
-    assert at(server, "call", "GetScenario").stdout == exported.read_text(encoding="utf-8")
-    at(server, "load", "kep-6011-example")
+    assert run_ok(server, "call", "GetScenario").stdout == exported.read_text(encoding="utf-8")
+    run_ok(server, "load", "kep-6011-example")
 
 
 def test_load_reads_utf_16(server, tmp_path):
     file = tmp_path / "exported.yaml"
-    file.write_text(at(server, "export").stdout, encoding="utf-16")
+    file.write_text(run_ok(server, "export").stdout, encoding="utf-16")
 
-    assert at(server, "load", str(file)).lines == ["loaded scenario kep-6011-example"]
+    assert run_ok(server, "load", str(file)).lines == ["loaded scenario kep-6011-example"]
 
 
-def test_mistakes_of_a_scenario_are_told_line_by_line(server: Serving, tmp_path: Path) -> None:
+def test_load_reports_each_scenario_error_with_its_position(
+    server: Serving, tmp_path: Path
+) -> None:
     broken = tmp_path / "broken.yaml"
     broken.write_text("scenario: x\nclod: {}\ncloud: {regin: y}\n", encoding="utf-8")
 
-    done = ctl("load", str(broken), "--endpoint", str(server.path))
+    result = ctl("load", str(broken), "--endpoint", str(server.path))
 
-    assert done.exit_code == 2
-    assert "2:1: clod: unknown key" in done.stderr
-    assert "3:9: cloud.regin: unknown key" in done.stderr
+    assert result.exit_code == 2
+    assert "2:1: clod: unknown key" in result.stderr
+    assert "3:9: cloud.regin: unknown key" in result.stderr
 
 
-def test_calls_are_followed_until_ctrl_c(server: Serving, tmp_path: Path) -> None:
+def test_follow_streams_calls_until_ctrl_c(server: Serving, tmp_path: Path) -> None:
     out = tmp_path / "out"
     with following(server, out, "Probe", "code=OK") as process:
         assert wait_until(lambda: b"NUMBER" in out.read_bytes(), "the headings")
@@ -193,7 +194,7 @@ def test_calls_are_followed_until_ctrl_c(server: Serving, tmp_path: Path) -> Non
     assert (process.returncode, errors) == (130, b"")
 
 
-def test_who_follows_a_server_that_stops_is_told(tmp_path: Path) -> None:
+def test_follow_reports_server_shutdown(tmp_path: Path) -> None:
     out = tmp_path / "out"
     with serving() as server, following(server, out, "-o", "json") as process:
         probe(server)

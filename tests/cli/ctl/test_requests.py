@@ -1,4 +1,4 @@
-"""What is said in words is what is asked, and a shell completes it."""
+"""How `mockdriver ctl` builds requests from arguments, and its shell completion."""
 
 from __future__ import annotations
 
@@ -22,17 +22,18 @@ from mockdriver.control.v1 import cloud_pb2, faults_pb2
 from tests.cli.ctl.running import ctl
 from tests.client.fake_control import FakeControl
 from tests.filled import fill
+from tests.seeds import seeds
 
 RPCS = Session("/nowhere.sock").rpcs
 
 
-def words_of(message: Message, path: str = "") -> Iterator[str]:
-    """Yield a message in words: fields by their paths where there can be one, else as JSON."""
+def args_of(message: Message, path: str = "") -> Iterator[str]:
+    """Yield the arguments for a message, using field paths where possible and JSON otherwise."""
     data = json.loads(MessageToJson(message, preserving_proto_field_name=True))
     for field, value in message.ListFields():
         name = f"{path}{field.name}"
         if isinstance(value, Message) and value.ListFields():
-            yield from words_of(value, f"{name}.")
+            yield from args_of(value, f"{name}.")
         elif isinstance(data[field.name], str):
             yield f"{name}={data[field.name]}"
         else:
@@ -40,15 +41,15 @@ def words_of(message: Message, path: str = "") -> Iterator[str]:
 
 
 @pytest.mark.parametrize("name", RPCS)
-def test_whatever_an_rpc_takes_can_be_said(name: str) -> None:
-    for seed in range(30):
-        wanted = fill(RPCS[name].request_type(), Random(seed))
+def test_every_request_can_be_built_from_arguments(name: str) -> None:
+    for seed in seeds(30):
+        expected = fill(RPCS[name].request_type(), Random(seed))
 
-        assert requests.read(RPCS[name], words_of(wanted)) == wanted
+        assert requests.read(RPCS[name], args_of(expected)) == expected
 
 
 @pytest.mark.parametrize(
-    ("words", "rpc", "request_"),
+    ("args", "rpc", "request_"),
     [
         ("instances i-*", "ListInstances", {"id": "i-*"}),
         ("instances type=t zone=a", "ListInstances", {"type": "t", "zone": "a"}),
@@ -110,19 +111,19 @@ def test_whatever_an_rpc_takes_can_be_said(name: str) -> None:
         ("""call AddDisk '{"id": "d"}' tags.a=b""", "AddDisk", {"id": "d", "tags": {"a": "b"}}),
     ],
 )
-@pytest.mark.parametrize("form", ["table", "json"])
-def test_a_command_asks_one_rpc(
-    fake: FakeControl, words: str, rpc: str, request_: dict[str, Any], form: str
+@pytest.mark.parametrize("output", ["table", "json"])
+def test_command_sends_the_expected_request(
+    fake: FakeControl, args: str, rpc: str, request_: dict[str, Any], output: str
 ) -> None:
-    done = ctl(*shlex.split(words), "--output", form, at=fake)
+    result = ctl(*shlex.split(args), "--output", output, at=fake)
 
-    [(asked, message)] = fake.asked
-    assert (asked, MessageToDict(message, preserving_proto_field_name=True)) == (rpc, request_)
-    assert done.exit_code == (1 if rpc == "ExpectCalls" else 0), done.stderr
+    [(called_rpc, message)] = fake.asked
+    assert (called_rpc, MessageToDict(message, preserving_proto_field_name=True)) == (rpc, request_)
+    assert result.exit_code == (1 if rpc == "ExpectCalls" else 0), result.stderr
 
 
 @pytest.mark.parametrize(
-    ("words", "problem"),
+    ("args", "problem"),
     [
         ("frob", 'unknown command "frob"; expected one of: instances, volumes'),
         ("call Atach", 'did you mean "Attach"?'),
@@ -142,36 +143,36 @@ def test_a_command_asks_one_rpc(
         ("load nowhere/none.yaml", "No such file"),
     ],
 )
-def test_what_makes_no_sense_is_a_mistake_of_usage_and_asks_nobody(
-    fake: FakeControl, words: str, problem: str
+def test_invalid_arguments_are_usage_errors_and_send_no_request(
+    fake: FakeControl, args: str, problem: str
 ) -> None:
-    done = ctl(*shlex.split(words), at=fake)
+    result = ctl(*shlex.split(args), at=fake)
 
-    assert (done.exit_code, fake.asked) == (2, [])
-    assert problem in done.stderr
+    assert (result.exit_code, fake.asked) == (2, [])
+    assert problem in result.stderr
 
 
 @pytest.mark.parametrize("name", ctl_command.commands)
-def test_the_examples_of_the_help_can_be_said(fake: FakeControl, name: str) -> None:
+def test_help_examples_cause_no_usage_error(fake: FakeControl, name: str) -> None:
     for example in re.findall(r"^  ctl (.*)$", ctl(name, "--help").stdout, re.MULTILINE):
-        done = ctl(*shlex.split(example, comments=True), at=fake)
+        result = ctl(*shlex.split(example, comments=True), at=fake)
 
-        assert "Usage: " not in done.stderr, done.stderr
+        assert "Usage: " not in result.stderr, result.stderr
 
 
 # ------------------------------------------------------------------------------------- completion
 
 
-def completed(fake: FakeControl, *words: str, incomplete: str = "") -> list[str]:
-    """Return what a shell offers for a word that is begun."""
+def completions(fake: FakeControl, *args: str, incomplete: str = "") -> list[str]:
+    """Return the shell completions for a partly typed argument."""
     shell = ShellComplete(main, {}, "mockdriver", "_MOCKDRIVER_COMPLETE")
-    args = ["ctl", "--endpoint", str(fake.path), *words]
+    args = ["ctl", "--endpoint", str(fake.path), *args]
     return [item.value for item in shell.get_completions(args, incomplete)]
 
 
 @pytest.fixture
 def cloud(fake: FakeControl) -> FakeControl:
-    """A server that knows a few things."""
+    """A fake control API with a few resources."""
     fake.answers["ListInstances"] = cloud_pb2.ListInstancesResponse(
         instances=[cloud_pb2.Instance(id="i-1"), cloud_pb2.Instance(id="j-1")]
     )
@@ -186,7 +187,7 @@ def cloud(fake: FakeControl) -> FakeControl:
 
 
 @pytest.mark.parametrize(
-    ("words", "incomplete", "offered"),
+    ("args", "incomplete", "expected"),
     [
         ("", "inst", ["instances"]),
         ("call", "Atta", ["Attach"]),
@@ -195,7 +196,7 @@ def cloud(fake: FakeControl) -> FakeControl:
         ("attach i-1", "v", ["vol-1"]),
         ("attach i-1 vol-1", "f", ["force"]),
         ("call Attach", "disk=", ["disk=vol-1"]),
-        ("call Attach disk =", "v", ["vol-1"]),  # as bash cuts it
+        ("call Attach disk =", "v", ["vol-1"]),  # as bash splits it
         ("call Attach disk", "=", ["vol-1"]),
         ("call RemoveDisk", "v", ["vol-1"]),
         ("call DeleteFault", "", ["f", "name="]),
@@ -218,14 +219,14 @@ def cloud(fake: FakeControl) -> FakeControl:
         ("call Frob", "x", []),
     ],
 )
-def test_a_shell_completes_names_fields_and_what_the_server_knows(
-    cloud: FakeControl, words: str, incomplete: str, offered: list[str]
+def test_completion_offers_commands_fields_and_resource_ids(
+    cloud: FakeControl, args: str, incomplete: str, expected: list[str]
 ) -> None:
-    assert completed(cloud, *words.split(), incomplete=incomplete) == offered
+    assert completions(cloud, *args.split(), incomplete=incomplete) == expected
 
 
-def test_where_no_server_runs_a_shell_completes_what_it_can(fake: FakeControl) -> None:
+def test_completion_without_a_server_offers_static_values(fake: FakeControl) -> None:
     fake.path = fake.path.with_name("none.sock")
 
-    assert completed(fake, "attach", incomplete="i") == []
-    assert completed(fake, "fail", incomplete="Prob") == ["Probe"]
+    assert completions(fake, "attach", incomplete="i") == []
+    assert completions(fake, "fail", incomplete="Prob") == ["Probe"]
