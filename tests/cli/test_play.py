@@ -181,7 +181,7 @@ def test_closed_stdout_causes_no_traceback(directory: Path) -> None:
             check=False,
         )
 
-    assert b"Traceback" not in result.stderr
+    assert (result.returncode, result.stderr) == (1, b"")
 
 
 def test_all_invalid_files_are_reported_before_any_story_runs(directory: Path) -> None:

@@ -81,7 +81,8 @@ def test_unknown_option_gets_a_suggestion() -> None:
 def test_failed_startup_leaves_the_signal_mask_unchanged(tmp_path) -> None:
     before = signal.pthread_sigmask(signal.SIG_BLOCK, ())
 
-    code, output = invoke("serve", "--nodes", "i-1")
+    # The scenario is loaded while the signals are blocked.
+    code, output = invoke("serve", "--scenario", f"{tmp_path}/none", "--endpoint", f"{tmp_path}/s")
 
-    assert (code, "--nodes" in output) == (2, True)
+    assert (code, "No such file" in output) == (2, True)
     assert signal.pthread_sigmask(signal.SIG_BLOCK, ()) == before

@@ -10,6 +10,7 @@ from hypothesis.stateful import run_state_machine_as_test
 
 from mockdriver.scenario import cloud_data
 from mockdriver.scenario.cloud_data import _CloudData
+from mockdriver.validation.errors import ScenarioErrors
 from tests.scenario.test_cloud_data import ExportMachine
 
 pytestmark = pytest.mark.slow
@@ -61,5 +62,6 @@ def test_export_machine_detects_planted_bug(plant: Plant, monkeypatch: pytest.Mo
             machine = seed(number)(type("SeededMachine", (ExportMachine,), {}))
             run_state_machine_as_test(machine, settings=SETTINGS)
 
-    with pytest.raises(BaseException):  # noqa: B017, PT011
+    # A wrong export either loads as a different cloud or does not load.
+    with pytest.raises((AssertionError, ScenarioErrors)):
         run_machine()
