@@ -1,6 +1,6 @@
-"""The simulated cloud: instance types, instances, interfaces, disks, attachments, quotas.
+"""The simulated cloud: instance types, instances, interfaces, disks, attachments, rate limits.
 
-It knows neither CSI nor gRPC and uses the standard library only.
+This package is independent of CSI and gRPC, and uses only the standard library.
 """
 
 from mockdriver.cloud.api import API_NAMES, CloudApi
@@ -27,7 +27,7 @@ from mockdriver.cloud.resources import (
 from mockdriver.cloud.transitions import IMMEDIATELY, Transition, Transitions
 
 Caller = CallContext
-"""The name in earlier releases."""
+"""Alias for the name that earlier releases used."""
 
 __all__ = [
     "API_NAMES",

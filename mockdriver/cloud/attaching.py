@@ -1,6 +1,6 @@
-"""The rules of attaching and detaching, and the lazy end of all transitions.
+"""The rules for attaching and detaching disks, and the lazy completion of transitions.
 
-Functions on a `Store` at a moment; whoever calls them holds the cloud's lock.
+These functions operate on a `Store`. The caller must hold the cloud's lock.
 """
 
 from __future__ import annotations
@@ -26,11 +26,11 @@ from mockdriver.cloud.resources import (
     DiskSnapshot,
     Instance,
 )
-from mockdriver.cloud.store import Changing, Store
+from mockdriver.cloud.store import Store, Transitioning
 from mockdriver.cloud.transitions import IMMEDIATELY, Transition
 
 Judge = Callable[[Disk, Sequence[Attachment]], None]
-"""Sees a disk and its attachments to other instances, and raises what it refuses an attach with."""
+"""A check that receives a disk and its attachments to other instances, and raises to reject it."""
 
 
 def attach(
@@ -44,22 +44,23 @@ def attach(
     force: bool = False,
     any_zone: bool = False,
 ) -> Attachment:
-    """Attach a disk and return the attachment, or refuse.
+    """Attach a disk and return the attachment.
 
-    What is refused, in this order (it is the order in which ControllerPublishVolume must answer):
-    DiskNotFound, InstanceNotFound; AlreadyAttached, or TransitionUnderWay if it is leaving this
-    instance; what `judge` refuses, TooManyAttachments, ZoneMismatch (unless `any_zone`);
-    DiskTypeNotSupported, DiskTypeLimitExceeded, SlotsExhausted. `force` skips the checks from
-    `judge` on, and replaces an attachment that is detaching or busy.
+    Errors are checked in the order that ControllerPublishVolume must report them: DiskNotFound,
+    InstanceNotFound; AlreadyAttached, or TransitionUnderWay if the attachment is detaching or busy;
+    errors from `precondition`, TooManyAttachments, ZoneMismatch (unless `any_zone`);
+    DiskTypeNotSupported, DiskTypeLimitExceeded, SlotsExhausted.
+
+    `force` skips `precondition` and all later checks, and replaces a detaching or busy attachment.
     """
     disk, instance = store.disks[disk_id], store.instances[instance_id]
-    present = store.attachments.get((disk_id, instance_id))
-    if present is not None:
-        if present.state in (AttachmentState.ATTACHING, AttachmentState.ATTACHED):
-            raise AlreadyAttached(present)
+    existing = store.attachments.get((disk_id, instance_id))
+    if existing is not None:
+        if existing.state in (AttachmentState.ATTACHING, AttachmentState.ATTACHED):
+            raise AlreadyAttached(existing)
         if not force:
-            raise TransitionUnderWay(present)
-        store.remove_attachment(present)
+            raise TransitionUnderWay(existing)
+        store.remove_attachment(existing)
     if not force:
         _refuse_elsewhere(store, disk, instance, judge)
         if not any_zone:
@@ -72,9 +73,10 @@ def attach(
 def adopt(
     store: Store, attachment: Attachment, tags: Mapping[str, str], judge: Judge | None = None
 ) -> Attachment:
-    """Make an attachment that somebody else made the caller's own, by its tags."""
+    """Take ownership of an out-of-band attachment by adding the caller's tags to it."""
     if judge is not None:
-        # What somebody else attached besides was in nobody's way when this one was made.
+        # Only the caller's own attachments can conflict. Other out-of-band attachments did not
+        # prevent this one from being created.
         others = _others(store, attachment.disk, attachment.instance)
         judge(
             store.disks[attachment.disk],
@@ -94,36 +96,36 @@ def detach(
     immediately: bool = False,
     force: bool = False,
 ) -> Attachment | None:
-    """Begin to detach; return the attachment while it is leaving, None when it is gone.
+    """Start detaching a disk. Return the detaching attachment, or None if the detach is complete.
 
-    A disk that is leaving already goes on leaving, unless it is to go `immediately`. Raises
-    DiskNotFound, InstanceNotFound, NotAttached; unless forced also BootDiskInUse, and
-    TransitionUnderWay for one that is busy.
+    A detach in progress is not restarted, but `immediately` completes it. Raises DiskNotFound,
+    InstanceNotFound or NotAttached. Without `force`, also raises BootDiskInUse, or
+    TransitionUnderWay if the attachment is busy.
     """
-    present = store.attachments[disk_id, instance_id]
-    if present.boot and not force:
+    existing = store.attachments[disk_id, instance_id]
+    if existing.boot and not force:
         raise BootDiskInUse(disk_id)
-    if present.state is AttachmentState.BUSY and not force:
-        raise TransitionUnderWay(present)
-    if present.state is AttachmentState.DETACHING and not immediately:
-        return present
+    if existing.state is AttachmentState.BUSY and not force:
+        raise TransitionUnderWay(existing)
+    if existing.state is AttachmentState.DETACHING and not immediately:
+        return existing
     pending = None if immediately else transition.begin(store.now_seconds)
     if pending is None:
-        store.remove_attachment(present)
+        store.remove_attachment(existing)
         return None
-    leaving = replace(present, state=AttachmentState.DETACHING, pending=pending)
-    store.attachments.put(leaving)
-    return leaving
+    detaching = replace(existing, state=AttachmentState.DETACHING, pending=pending)
+    store.attachments.put(detaching)
+    return detaching
 
 
 def settle(store: Store) -> None:
-    """End the transitions that the clock has ended."""
+    """Complete all timed transitions that are due."""
     for item in store.due():
         finish(store, item)
 
 
-def finish(store: Store, item: Changing) -> None:
-    """End a transition: an attachment is attached, or gone, and a snapshot is ready."""
+def finish(store: Store, item: Transitioning) -> None:
+    """Complete a transition: finish the attach or detach, or mark the snapshot as ready."""
     if isinstance(item, DiskSnapshot):
         store.change_pending(item, None)
     elif item.state is AttachmentState.DETACHING:
@@ -132,8 +134,8 @@ def finish(store: Store, item: Changing) -> None:
         store.attachments.put(replace(item, state=AttachmentState.ATTACHED, pending=None))
 
 
-def read(store: Store, item: Changing) -> None:
-    """Count one read of what changes, which showed it as it was before."""
+def read(store: Store, item: Transitioning) -> None:
+    """Count one read of an attachment or snapshot. The last required read ends its transition."""
     if item.pending is None or item.pending.reads_left is None:
         return
     if item.pending.reads_left == 1:
@@ -150,8 +152,8 @@ def _refuse_elsewhere(store: Store, disk: Disk, instance: Instance, judge: Judge
     others = _others(store, disk.id, instance.id)
     if judge is not None:
         judge(disk, others)
-    # A boot disk belongs to one instance and goes with it. (EC2: a volume with Multi-Attach cannot
-    # be a boot volume.)
+    # A boot disk belongs to one instance and is deleted with it. EC2 likewise does not allow
+    # Multi-Attach on a boot volume.
     allowed = 1 if disk.boot else disk.max_attachments
     if len(others) >= allowed:
         raise TooManyAttachments(disk.id, allowed, [other.instance for other in others])
@@ -179,6 +181,6 @@ def _refuse_past_slots(store: Store, instance: Instance, disk: Disk) -> None:
     type_ = store.type_of(instance)
     if type_.slots is None or (disk.boot and not type_.boot_disk_uses_slot):
         return
-    users = store.slot_users(instance)
-    if users >= type_.slots:
-        raise SlotsExhausted(instance.id, type_.slots, users)
+    used_slots = store.slot_users(instance)
+    if used_slots >= type_.slots:
+        raise SlotsExhausted(instance.id, type_.slots, used_slots)

@@ -1,4 +1,4 @@
-"""Whoever calls the cloud: someone who can wait, be woken, and leave."""
+"""The context of one call to the cloud: waiting, wake-ups and cancellation."""
 
 from __future__ import annotations
 
@@ -11,44 +11,44 @@ from mockdriver.runtime import Event, Runtime
 
 
 class Peer(Protocol):
-    """Whoever waits for the answer, as grpc.ServicerContext knows them."""
+    """The client that waits for the response. grpc.ServicerContext implements this protocol."""
 
     def add_callback(self, callback: Callable[[], None]) -> bool:
-        """Run `callback` when the call ends; False if it has ended."""
+        """Register `callback` to run when the call ends. Return False if it has already ended."""
 
 
 class CallContext:
-    """One call's way to wait. It leaves when its `peer` hangs up or has no more time."""
+    """Lets one call block. The call is canceled when its `peer` disconnects or times out."""
 
     def __init__(self, runtime: Runtime, peer: Peer | None = None) -> None:
         self._runtime = runtime
         self.peer = peer
-        # What a wake-up sets; the last one is waited for. Replaced whole, never changed: another
-        # thread sees it as it was or as it is.
+        # One event per nested wait. A wake-up sets all of them, and `wait` blocks on the last. The
+        # tuple is replaced rather than mutated, so other threads can read it without a lock.
         self._events: tuple[Event, ...] = ()
         self._reason: CallerGone | None = None
         self.gone = False
         self.abandoned = False
-        """Whether work went on after the peer left."""
+        """Whether an operation ran to completion after the peer disconnected."""
 
     def wake(self) -> None:
-        """End the wait that this caller is in, if it is in one."""
+        """Interrupt the current wait, if there is one."""
         for event in self._events:
             event.set()
 
     def cancel(self, reason: CallerGone | None = None) -> None:
-        """Mark the caller as gone and end its wait, with `reason` if it is given."""
+        """Cancel the call. Its wait raises `reason`, or a generic CallerGone."""
         self._reason = self._reason or reason
         self.gone = True
         self.wake()
 
     def watch_peer(self) -> None:
-        """Learn from now on whether the peer hangs up. Most calls never wait, and need not know."""
+        """Cancel this call if the peer disconnects. Registered lazily: most calls never block."""
         if self.peer is not None and not self.peer.add_callback(self.cancel):
             self.cancel()
 
     def reserve(self) -> None:
-        """Claim the right to wait, which an overloaded server refuses by raising.
+        """Reserve permission to block. Raises if the server is overloaded.
 
         Call this before committing a change that will be waited for.
         """
@@ -57,31 +57,31 @@ class CallContext:
             self._events = (self._runtime.event(),)
 
     def prepare(self) -> None:
-        """Forget earlier wake-ups; what happens from now on ends the next wait.
+        """Discard earlier wake-ups. Any later wake-up interrupts the next wait.
 
-        Called before looking at the state that the wait is for, so that no change is missed.
+        Call this before checking the awaited state, so that no change is missed.
         """
         self.reserve()
         self._events[-1].clear()
         self.raise_if_canceled()
 
     def wait(self, until_seconds: float | None) -> None:
-        """Wait until woken or until the clock reads `until_seconds`.
+        """Block until a wake-up, or until the clock reaches `until_seconds`.
 
-        Raises CallerGone if the caller has left.
+        Raises CallerGone if the call is canceled.
         """
         assert self._events, "prepare() comes first"
         self._runtime.wait(self._events[-1], until_seconds)
         self.raise_if_canceled()
 
     def sleep_until(self, moment_seconds: float) -> None:
-        """Let time pass until the clock reads `moment_seconds`; raises CallerGone."""
+        """Sleep until the clock reaches `moment_seconds`. Raises CallerGone if canceled."""
         while self._runtime.now() < moment_seconds:
             self.prepare()
             self.wait(moment_seconds)
 
     def work_until(self, moment_seconds: float) -> None:
-        """Like `sleep_until`, but continue if the peer leaves. Only `leave(reason)` interrupts."""
+        """Like `sleep_until`, but ignore peer disconnects. Only `cancel(reason)` interrupts."""
         self.reserve()
         while self._runtime.now() < moment_seconds:
             self._events[-1].clear()
@@ -92,10 +92,10 @@ class CallContext:
 
     @contextmanager
     def nested_wait(self) -> Iterator[None]:
-        """Let the caller wait for something else in the midst of another wait, after its look.
+        """Allow an inner wait between the `prepare()` and the `wait()` of an outer one.
 
-        Wake-ups that come while the block runs end the other wait too: without that, `prepare()`
-        in the block would forget them.
+        A wake-up during the block also interrupts the outer wait. Otherwise, `prepare()` inside the
+        block would discard that wake-up.
         """
         outer = self._events
         if outer:
@@ -103,7 +103,7 @@ class CallContext:
         try:
             yield
         finally:
-            if outer:  # else nothing around the block has looked at anything yet
+            if outer:  # otherwise there is no outer wait to restore
                 self._events = outer
 
     def raise_if_canceled(self) -> None:

@@ -15,7 +15,7 @@ _Record = TypeVar("_Record", Attachment, NetworkInterface)
 
 
 class ExpiringLog(Generic[_Item]):
-    """Items grouped by key, each with an expiry time. Adding one frees those that have expired."""
+    """Items grouped by key, each with an expiry time. Adding an item evicts expired ones."""
 
     def __init__(self) -> None:
         self._by_key: dict[str, deque[tuple[int, float, _Item]]] = {}
@@ -32,7 +32,7 @@ class ExpiringLog(Generic[_Item]):
         self._oldest_first.append(key)
 
     def get(self, now_seconds: float, *keys: str) -> list[_Item]:
-        """Return the unexpired items of some keys, oldest first."""
+        """Return the unexpired items for the given keys, oldest first."""
         entries = merge(*(self._by_key.get(key, ()) for key in keys))
         return [item for _, expiry_seconds, item in entries if expiry_seconds > now_seconds]
 
@@ -52,21 +52,21 @@ class History(ExpiringLog[tuple[int, _Record | None]]):
         super().__init__()
         self._now_and_lag_seconds = now_and_lag_seconds
 
-    def replace(self, place: int, former: _Record | None, record: _Record | None) -> None:
+    def replace(self, position: int, previous: _Record | None, record: _Record | None) -> None:
         now_seconds, lag_seconds = self._now_and_lag_seconds()
-        if not lag_seconds or (changed := former or record) is None:
+        if not lag_seconds or (changed := previous or record) is None:
             return
         changed_at = now_seconds
-        if isinstance(former, Attachment) and former.pending and former.pending.due_seconds:
+        if isinstance(previous, Attachment) and previous.pending and previous.pending.due_seconds:
             # Transitions are settled lazily, possibly long after they ended.
-            changed_at = min(now_seconds, former.pending.due_seconds)
-        self.add(changed.instance, (place, former), now_seconds, changed_at + lag_seconds)
+            changed_at = min(now_seconds, previous.pending.due_seconds)
+        self.add(changed.instance, (position, previous), now_seconds, changed_at + lag_seconds)
 
-    def take(self, other: object) -> None:
+    def copy_from(self, other: object) -> None:
         self.clear()
 
     def visible(self, instance: str, current: Mapping[int, _Record]) -> tuple[_Record, ...]:
-        """Return an instance's `current` records, given by place, with recent changes undone."""
+        """Return an instance's `current` records, keyed by position, with recent changes undone."""
         now_seconds, _ = self._now_and_lag_seconds()
         stale = {**current, **dict(reversed(self.get(now_seconds, instance)))}
         return tuple(record for _, record in sorted(stale.items()) if record is not None)

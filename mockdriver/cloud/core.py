@@ -1,4 +1,4 @@
-"""What the API and the operator share: the store, its one lock, the clock, and who waits."""
+"""State shared by the cloud API and the operator: the store, its lock, the clock and watchers."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from mockdriver.runtime.utc import timestamp
 
 
 class CloudCore:
-    """The store behind its lock. `with core as store:` is one change, or one look, at one moment.
+    """Guards the store. Each `with core as store:` block is one atomic transaction.
 
-    What fails half way leaves nothing behind. The lock is never held while waiting.
+    An exception rolls the transaction back. The lock is never held while waiting.
     """
 
     def __init__(self, runtime: Runtime, region: Region) -> None:
@@ -26,59 +26,59 @@ class CloudCore:
         self.lock = runtime.lock()
         self.store = Store(region)
         self.run_id = ""
-        """A part of new ids that no other run has; empty where runs are to be the same."""
+        """An id prefix that is unique to this run. Empty when runs must be reproducible."""
         self.keep: Callable[[Store], None] | None = None
-        """Makes each change last, before it counts; what it raises undoes the change."""
-        self._former = self.store
+        """Persists each transaction before it commits. An exception rolls the transaction back."""
+        self._store_on_entry = self.store
         self._watchers: dict[int, dict[CallContext, None]] = {}
         self._to_wake: list[CallContext] = []
 
     def __enter__(self) -> Store:
         self.lock.__enter__()
-        self._former = self.store
+        self._store_on_entry = self.store
         self.store.now_seconds = self.runtime.now()
         attaching.settle(self.store)
         return self.store
 
-    def __exit__(self, kind: object, error: object, traceback: object) -> None:
+    def __exit__(self, error_type: object, error: object, traceback: object) -> None:
         woken, self._to_wake = self._to_wake, []
         try:
-            if kind is None and self.keep is not None:
+            if error_type is None and self.keep is not None:
                 self.keep(self.store)
         except BaseException:
-            kind, self.store = True, self._former
+            error_type, self.store = True, self._store_on_entry
             raise
         finally:
-            if kind is None:
-                self.store.keep()
+            if error_type is None:
+                self.store.commit()
             else:
-                self.store.undo()
+                self.store.rollback()
             self.lock.__exit__(None, None, None)
-        # Outside the lock, so that the woken do not queue for it at once.
+        # Wake watchers after releasing the lock, so that they do not immediately block on it.
         for caller in woken:
             caller.wake()
 
     def fresh_id(self, kind: str, zones: Sequence[str] = ()) -> str:
-        """Return an id for a new disk ("vol") or snapshot ("snap"), and use it up."""
+        """Allocate an id for a new disk ("vol") or snapshot ("snap")."""
         self.store.last_id, id = self.store.next_id(kind, self.run_id, zones)
         return id
 
     def require_zone_if_fixed(self, zone: str) -> None:
-        """Raise ZoneNotFound for an unknown zone where zones are fixed."""
+        """Raise ZoneNotFound if the region has a fixed list of zones and `zone` is not in it."""
         if self.store.region.zones_are_fixed:
             self.store.zones[zone]
 
     def check_capacity(self, zone: str, size_gib: Gib) -> None:
-        """Raise ZoneFull if a zone has no room for so much more."""
+        """Raise ZoneFull if the zone has less than `size_gib` free."""
         available_gib = self.store.available_gib(zone)
         if size_gib > available_gib:
             raise ZoneFull(zone, size_gib, available_gib)
 
     @contextmanager
     def watching(self, attachment: Attachment, caller: CallContext) -> Iterator[None]:
-        """Wake `caller` whenever the attachment is changed by somebody, not by the mere clock.
+        """Wake `caller` when another call changes the attachment. Timers do not cause wake-ups.
 
-        For a client of the API it stands for the frequent polling that a real cloud would get.
+        This replaces the frequent polling that a client of a real cloud would do.
         """
         with self.lock:
             watchers = self._watchers.setdefault(attachment.number, {})
@@ -92,19 +92,19 @@ class CloudCore:
                     del self._watchers[attachment.number]
 
     def wake_all(self) -> None:
-        """Wake whoever watches any attachment, at the end of the change that is under way."""
+        """Wake the watchers of all attachments when the current transaction ends."""
         for watchers in self._watchers.values():
             self._to_wake.extend(watchers)
 
     def wake_watchers(self, attachment: Attachment) -> None:
-        """Wake whoever watches the attachment, at the end of the change that is under way."""
+        """Wake the attachment's watchers when the current transaction ends."""
         self._to_wake.extend(self._watchers.get(attachment.number, ()))
 
     def detach(
         self, disk: str, instance: str, *, immediately: bool = False, force: bool = False
     ) -> Attachment | None:
-        present = self.store.attachments.get((disk, instance))
-        leaving = attaching.detach(
+        existing = self.store.attachments.get((disk, instance))
+        detaching = attaching.detach(
             self.store,
             disk,
             instance,
@@ -112,24 +112,24 @@ class CloudCore:
             immediately=immediately,
             force=force,
         )
-        if present is not None:
-            self.wake_watchers(present)
-        return leaving
+        if existing is not None:
+            self.wake_watchers(existing)
+        return detaching
 
-    def take_snapshot(self, id: str, disk: str, **given: Any) -> DiskSnapshot:
-        """Take a snapshot of a disk at this moment, but for fields that are `given`.
+    def take_snapshot(self, id: str, disk: str, **fields: Any) -> DiskSnapshot:
+        """Take a snapshot of a disk. `fields` override the snapshot's default values.
 
-        It is ready when the region's transition has ended. Raises DiskNotFound, but not if size_gib
-        is given, and AlreadyExists.
+        The snapshot becomes ready when the region's snapshot transition ends. Raises AlreadyExists,
+        or DiskNotFound unless `size_gib` is passed.
         """
         store = self.store
-        if "size_gib" not in given:
-            given["size_gib"] = store.disks[disk].size_gib
-        if "pending" not in given:
-            given["pending"] = store.region.transitions.snapshot.begin(store.now_seconds)
-        if "created" not in given:
-            given["created"] = timestamp(self.runtime.epoch_seconds + store.now_seconds)
-        snapshot = DiskSnapshot(id, disk, **given)
+        if "size_gib" not in fields:
+            fields["size_gib"] = store.disks[disk].size_gib
+        if "pending" not in fields:
+            fields["pending"] = store.region.transitions.snapshot.begin(store.now_seconds)
+        if "created" not in fields:
+            fields["created"] = timestamp(self.runtime.epoch_seconds + store.now_seconds)
+        snapshot = DiskSnapshot(id, disk, **fields)
         store.snapshots.add(snapshot)
         return snapshot
 

@@ -1,4 +1,4 @@
-"""What looks at the cloud answer: a resource together with what hangs on it, at one moment."""
+"""Results of describe calls: a resource and its related resources at one point in time."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class DiskDescription:
 
 @dataclass(frozen=True, slots=True)
 class Page(Generic[_Item]):
-    """Some of all there is, with the places in the order of creation, and whether more follow."""
+    """One page of (position, item) pairs in creation order. `more` is true if items remain."""
 
     items: tuple[tuple[int, _Item], ...]
     more: bool

@@ -1,4 +1,4 @@
-"""What the cloud refuses, as typed errors with fields. They know neither CSI nor gRPC."""
+"""The cloud's typed errors. They are independent of CSI and gRPC."""
 
 from __future__ import annotations
 
@@ -14,28 +14,28 @@ SHOWN_NAMES = 6
 
 
 def quoted(value: str) -> str:
-    """Return `value` quoted for a message, cut so that no input can flood the reader."""
-    shown = (
+    """Quote `value` for an error message, truncating it if it is long."""
+    truncated = (
         value if len(value) <= SHOWN_BYTES else f"{value[:SHOWN_BYTES]}…({len(value)} characters)"
     )
-    return repr(shown)
+    return repr(truncated)
 
 
-class _Words(Formatter):
-    """Writes texts into a message in quotes, unless it has `:s`, and of many the first ones."""
+class _MessageFormatter(Formatter):
+    """Quotes strings unless the format spec is `:s`, and truncates long lists."""
 
     def format_field(self, value: Any, spec: str) -> str:
         if spec == "size":
             return size_text(value)
         if isinstance(value, tuple):
-            shown = [self.format_field(item, spec) for item in value[:SHOWN_NAMES]]
-            return ", ".join([*shown, "…"] if len(value) > SHOWN_NAMES else shown)
+            truncated = [self.format_field(item, spec) for item in value[:SHOWN_NAMES]]
+            return ", ".join([*truncated, "…"] if len(value) > SHOWN_NAMES else truncated)
         return quoted(value) if type(value) is str and not spec else format(value, spec)
 
 
 @dataclass_transform(eq_default=False)
 class CloudError(Exception):
-    """Base of everything that the cloud refuses: `text` is the message, with the error's fields."""
+    """Base class of cloud errors. `text` is a message template that uses the error's fields."""
 
     text = ""
     _fields: tuple[str, ...] = ()
@@ -49,12 +49,16 @@ class CloudError(Exception):
         super().__init__(*values)
 
     def __str__(self) -> str:
-        # One that a fault has made has a text of its own, and no fields.
-        return _Words().vformat(self.text, (), vars(self)) if vars(self) else super().__str__()
+        # An error injected by a fault has a custom message and no fields.
+        return (
+            _MessageFormatter().vformat(self.text, (), vars(self))
+            if vars(self)
+            else super().__str__()
+        )
 
 
 class InstanceNotFound(CloudError):
-    """One or more ids are unknown; a whole batch fails for one of them."""
+    """One or more ids are unknown. A single unknown id fails the whole batch."""
 
     ids: Sequence[str]
     text = "instance {ids} does not exist"
@@ -81,7 +85,7 @@ class DiskTypeNotFound(CloudError):
 
 
 class NetworkInterfaceNotFound(CloudError):
-    """The instance has fewer than should be removed, or not that one: `wanted` is either."""
+    """The instance lacks the interfaces to remove. `wanted` is an interface id or a count."""
 
     instance: str
     wanted: int | str
@@ -108,21 +112,21 @@ class NotAttached(CloudError):
 
 
 class AlreadyAttached(CloudError):
-    """The disk is attached to this very instance."""
+    """The disk is already attached to the requested instance."""
 
     attachment: Attachment
     text = "disk {attachment.disk} is already attached to instance {attachment.instance}"
 
 
 class TransitionUnderWay(CloudError):
-    """The attachment is in a state that the wanted change has to wait for."""
+    """The requested change must wait until the attachment leaves its current state."""
 
     attachment: Attachment
     text = "disk {attachment.disk} is {attachment.state} on instance {attachment.instance}"
 
 
 class AttachedElsewhere(CloudError):
-    """The disk is attached to another instance, and this one wants it alone."""
+    """The request needs exclusive access, but the disk is attached to another instance."""
 
     disk: str
     instances: Sequence[str]
@@ -221,7 +225,7 @@ class DiskSnapshotNotReady(CloudError):
 
 
 class DiskSnapshotElsewhere(CloudError):
-    """Disks can be made of the snapshot in other zones only."""
+    """The snapshot cannot be restored in the requested zone."""
 
     id: str
     zones: Sequence[str]
@@ -242,14 +246,14 @@ class TooManyIds(CloudError):
 
 
 class ChangeNotKept(CloudError):
-    """The state has to outlive the process, and could not be written; nothing has changed."""
+    """The change could not be written to the state file, and was rolled back."""
 
     reason: str
     text = "the change could not be written to the state file: {reason:s}"
 
 
 class CallerGone(CloudError):
-    """Whoever asked has left while the cloud, or a client of it, waited."""
+    """The call was canceled or timed out while it was waiting."""
 
     reason: str
     text = "{reason:s}"

@@ -1,4 +1,4 @@
-"""The operator's console: changes out of band, free of quotas."""
+"""The cloud administrator's operations: out-of-band changes that bypass rate limits."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ from mockdriver.cloud.resources import (
     Region,
     Zone,
 )
-from mockdriver.cloud.store import Changing, Store
+from mockdriver.cloud.store import Store, Transitioning
 from mockdriver.cloud.transitions import IMMEDIATELY, Pending, Transition, Transitions
 
 DiskToAttach = tuple[str, Mapping[str, str]]
@@ -38,10 +38,10 @@ DiskToAttach = tuple[str, Mapping[str, str]]
 
 
 class Operator:
-    """What the owner of the cloud can do; each method is one change at one moment.
+    """The cloud administrator's operations. Each change is one atomic transaction.
 
-    What the cloud refuses, `force` makes anyway where a method has it: states that should not be.
-    All raise the errors for what is not there, or is there already.
+    `force` skips a method's safety checks, so it can create states that a real cloud would reject.
+    Errors for missing or duplicate resources are raised even with `force`.
     """
 
     def __init__(self, core: CloudCore) -> None:
@@ -58,10 +58,10 @@ class Operator:
     def change_settings(self, changed: Callable[[Region], Region]) -> Region:
         """Replace the cloud-wide settings. A new read lag makes all past changes visible."""
         with self._core as store:
-            former, region = store.region, changed(store.region)
+            previous, region = store.region, changed(store.region)
             _require_disk_types(store, region.default_disk_type)
             store.region = region
-            if region.read_lag_seconds != former.read_lag_seconds:
+            if region.read_lag_seconds != previous.read_lag_seconds:
                 store.catch_up()
             return region
 
@@ -84,7 +84,7 @@ class Operator:
     def change_type(
         self, name: str, changed: Callable[[InstanceType], InstanceType]
     ) -> InstanceType:
-        """Put `changed` of a type in its place. Never refused for slots in use."""
+        """Replace an instance type with `changed(type)`, even if that leaves too few slots."""
         with self._core as store:
             type_ = changed(store.instance_types[name])
             _require_disk_types(store, *type_.disk_types)
@@ -92,7 +92,7 @@ class Operator:
             return type_
 
     def remove_instance_type(self, name: str, *, force: bool = False) -> None:
-        """Remove a type. With `force` instances keep its name, and the cloud knows of no limit."""
+        """Remove a type. With `force`, its instances keep the type name but have no slot limit."""
         with self._core as store:
             store.instance_types.remove(name)
             if not force and (users := store.type_users(name)):
@@ -130,12 +130,12 @@ class Operator:
         disks: Sequence[DiskToAttach] = (),
         force: bool = False,
     ) -> Instance:
-        """Add an instance with its interfaces, boot disk and other disks, all or nothing.
+        """Atomically add an instance with its network interfaces, boot disk and other disks.
 
-        A number of interfaces names them `<instance>-eni-1` and so on. A disk that exists is taken,
-        another one is made. Disks come first, and are attached at once: only a lack of slots for
-        disks is refused, interfaces never are. Raises what attaching raises too; with `force` no
-        lack of slots, nor other zone.
+        If `network_interfaces` is a count, they are named `<instance>-eni-1` and so on. Missing
+        disks are created. Disks are attached immediately and before the interfaces, so only disks
+        can run out of slots. Raises the same errors as an attach; `force` skips the slot and zone
+        checks.
         """
         if isinstance(network_interfaces, int):
             network_interfaces = [
@@ -165,16 +165,16 @@ class Operator:
     def change_instance(
         self, id: str, changed: Callable[[Instance], Instance], *, force: bool = False
     ) -> Instance:
-        """Put `changed` of an instance in its place. Never refused for slots in use.
+        """Replace an instance with `changed(instance)`, even if that leaves too few slots.
 
-        Unless forced refused with ZoneMismatch for another zone than that of a disk on it.
+        Without `force`, raises ZoneMismatch if an attached disk is not available in the new zone.
         """
         with self._core as store:
-            former = store.instances[id]
-            instance = changed(former)
-            if instance.type is not None and instance.type != former.type:
+            previous = store.instances[id]
+            instance = changed(previous)
+            if instance.type is not None and instance.type != previous.type:
                 store.instance_types[instance.type]
-            if instance.zone != former.zone:
+            if instance.zone != previous.zone:
                 self._core.require_zone_if_fixed(instance.zone)
                 for attachment in () if force else store.attachments_on(id):
                     attaching.check_zone(store.disks[attachment.disk], instance)
@@ -183,9 +183,9 @@ class Operator:
             return instance
 
     def terminate_instance(self, id: str) -> None:
-        """Remove an instance: interfaces and boot disk go with it, other disks are free at once.
+        """Delete an instance, its interfaces and its boot disk. Other disks detach immediately.
 
-        A boot disk that has been forced onto another instance too stays there.
+        The boot disk survives if it was also force-attached to another instance.
         """
         with self._core as store:
             attachments = store.attachments_on(store.instances[id].id)
@@ -200,9 +200,9 @@ class Operator:
     def add_network_interfaces(
         self, instance: str, count: int = 1, id: str | None = None
     ) -> list[NetworkInterface]:
-        """Add the interface with this id, or `count` others, whether or not a slot is left.
+        """Add the interface `id`, or `count` interfaces, even if no slot is free.
 
-        Those get `<instance>-eni-<n>`, n being the next that is free.
+        Generated ids are `<instance>-eni-<n>`, using the next unused number.
         """
         with self._core as store:
             n = len(store.interfaces_on(store.instances[instance].id))
@@ -221,16 +221,16 @@ class Operator:
     ) -> None:
         """Remove the interface with this id, or the newest `count`."""
         with self._core as store:
-            present = [item.id for item in store.interfaces_on(store.instances[instance].id)]
-            if count > len(present) or id not in (None, *present):
-                raise NetworkInterfaceNotFound(instance, id or count, len(present))
-            for removed in present[len(present) - count :] if id is None else [id]:
+            existing = [item.id for item in store.interfaces_on(store.instances[instance].id)]
+            if count > len(existing) or id not in (None, *existing):
+                raise NetworkInterfaceNotFound(instance, id or count, len(existing))
+            for removed in existing[len(existing) - count :] if id is None else [id]:
                 store.network_interfaces.remove(removed)
 
     # --------------------------------------------------------------------------------------- disks
 
     def add_disk(self, disk: Disk, *, check_room: bool = False) -> Disk:
-        """Add a disk as given; with `check_room` raises ZoneFull if its zone has no room."""
+        """Add a disk. With `check_room`, raises ZoneFull if a zone lacks the capacity for it."""
         with self._core as store:
             self._register(store, disk)
             for zone in disk.zones if check_room else ():
@@ -239,18 +239,18 @@ class Operator:
             return disk
 
     def change_disk(self, id: str, changed: Callable[[Disk], Disk], *, force: bool = False) -> Disk:
-        """Put `changed` of a disk in its place.
+        """Replace a disk with `changed(disk)`.
 
-        Unless forced refused with DiskInUse for other zones or type while attached, ZoneFull for a
-        size that its zone has no room for, and TooManyAttachments if it is attached to more
-        instances than it then could be.
+        Without `force`, raises DiskInUse if the zones or type of an attached disk change, ZoneFull
+        if a zone lacks the capacity, and TooManyAttachments if `max_attachments` is lowered below
+        the current number of attachments.
         """
         with self._core as store:
-            former = store.disks[id]
-            disk = changed(former)
+            previous = store.disks[id]
+            disk = changed(previous)
             self._register(store, disk)
             if not force:
-                self._refuse_change(store, former, disk)
+                self._check_disk_change(store, previous, disk)
             store.change_disk(disk)
             return disk
 
@@ -261,20 +261,22 @@ class Operator:
             self._core.require_zone_if_fixed(zone)
             store.zones.put(Zone(zone))
 
-    def _refuse_change(self, store: Store, former: Disk, disk: Disk) -> None:
+    def _check_disk_change(self, store: Store, previous: Disk, disk: Disk) -> None:
         instances = [item.instance for item in store.attachments_of(disk.id)]
-        if instances and (disk.zones, disk.type) != (former.zones, former.type):
+        if instances and (disk.zones, disk.type) != (previous.zones, previous.type):
             raise DiskInUse(disk.id, instances)
         for zone in disk.zones:
-            used_gib = former.size_gib if zone in former.zones else 0
+            used_gib = previous.size_gib if zone in previous.zones else 0
             self._core.check_capacity(zone, disk.size_gib - used_gib)
-        if disk.max_attachments < former.max_attachments and disk.max_attachments < len(instances):
+        if disk.max_attachments < previous.max_attachments and disk.max_attachments < len(
+            instances
+        ):
             raise TooManyAttachments(disk.id, disk.max_attachments, instances)
 
     def remove_disk(self, id: str, *, force: bool = False) -> None:
-        """Remove a disk; unless forced refused with DiskInUse while it is attached.
+        """Remove a disk. Raises DiskInUse if it is attached.
 
-        With `force` its attachments go with it.
+        With `force`, its attachments are removed instead.
         """
         with self._core as store:
             store.disks[id]
@@ -288,10 +290,10 @@ class Operator:
 
     # ----------------------------------------------------------------------------------- snapshots
 
-    def take_snapshot(self, id: str, disk: str, **given: Any) -> DiskSnapshot:
+    def take_snapshot(self, id: str, disk: str, **fields: Any) -> DiskSnapshot:
         """Take a snapshot of a disk, as `CloudCore.take_snapshot` does."""
         with self._core:
-            return self._core.take_snapshot(id, disk, **given)
+            return self._core.take_snapshot(id, disk, **fields)
 
     def remove_snapshot(self, id: str) -> None:
         with self._core as store:
@@ -310,17 +312,16 @@ class Operator:
         make: bool = False,
         any_zone: bool = False,
     ) -> Attachment:
-        """Attach a disk out of band; refuses as the API does, and raises AlreadyAttached.
+        """Attach a disk out of band. Raises the same errors as the API, and AlreadyAttached.
 
-        `immediately` passes over the cloud's transition. With `force` it is attached past the
-        slots, in another zone and past max_attachments too. With `make` a disk that is not there is
-        made, in the instance's zone.
+        `immediately` skips the attach transition. `force` skips the slot, zone and
+        `max_attachments` checks. With `make`, a missing disk is created in the instance's zone.
         """
         with self._core as store:
             zone = store.instances[instance].zone
             if make and disk not in store.disks:
                 store.disks.add(Disk(disk, zone))
-            present = store.attachments.get((disk, instance))
+            existing = store.attachments.get((disk, instance))
             transition = IMMEDIATELY if immediately else store.region.transitions.attach
             attachment = attaching.attach(
                 store,
@@ -331,17 +332,17 @@ class Operator:
                 force=force,
                 any_zone=any_zone,
             )
-            if present is not None:  # it made way for this one
-                self._core.wake_watchers(present)
+            if existing is not None:  # the forced attach replaced it
+                self._core.wake_watchers(existing)
             return attachment
 
     def detach(
         self, disk: str, instance: str, *, immediately: bool = False, force: bool = False
     ) -> Attachment | None:
-        """Begin to detach out of band; the attachment while it is leaving, None once it is gone.
+        """Start an out-of-band detach. Return the detaching attachment, or None if complete.
 
-        `immediately` passes over the cloud's transition. With `force` a boot disk, or one that is
-        busy, goes too.
+        `immediately` skips the detach transition. `force` allows detaching a boot disk or a busy
+        attachment.
         """
         with self._core:
             return self._core.detach(disk, instance, immediately=immediately, force=force)
@@ -355,12 +356,12 @@ class Operator:
         set_tags: Mapping[str, str] = NO_TAGS,
         remove_tags: Collection[str] = (),
     ) -> Attachment:
-        """Change an attachment's tags, and put it into a state until it is released."""
+        """Change an attachment's tags, and optionally hold it in `state` until it is released."""
         with self._core as store:
-            present = store.attachments[disk, instance]
-            tags = {**present.tags, **set_tags}
+            existing = store.attachments[disk, instance]
+            tags = {**existing.tags, **set_tags}
             changed = replace(
-                present, tags={key: value for key, value in tags.items() if key not in remove_tags}
+                existing, tags={key: value for key, value in tags.items() if key not in remove_tags}
             )
             if state is not None:
                 pending = None if state is AttachmentState.ATTACHED else Pending(held=True)
@@ -370,18 +371,18 @@ class Operator:
             return changed
 
     def release(self, *, instance: str | None = None, disk: str | None = None) -> int:
-        """End held transitions, of one instance or disk or of all; return how many ended."""
+        """Complete held transitions, optionally filtered by instance or disk. Return the count."""
         with self._core as store:
             if disk is not None:
                 store.disks[disk]
-            under_way: Sequence[Changing] = (
+            candidates: Sequence[Transitioning] = (
                 store.all_under_way()
                 if instance is None
                 else store.under_way(store.instances[instance].id)
             )
             held = [
                 item
-                for item in under_way
+                for item in candidates
                 if disk in (None, item.disk) and item.pending is not None and item.pending.held
             ]
             for item in held:
@@ -391,19 +392,20 @@ class Operator:
             return len(held)
 
     def wait_until_settled(self, attachment: Attachment, caller: CallContext) -> Attachment | None:
-        """Wait until the attachment's transition has ended; return it, or None if it is gone.
+        """Wait for an attachment's transition to end. Return the attachment, or None if removed.
 
-        Waits for the clock, a release, or the last read that somebody else makes. If nobody reads
-        or releases, it waits for ever: leave the caller, and CallerGone is raised.
+        A transition ends on a timer, on a release, or after enough reads by other callers. This
+        method does not count as a read, so it can block indefinitely. Canceling `caller` raises
+        CallerGone.
         """
         with self._core.watching(attachment, caller):
             while True:
                 caller.prepare()
                 with self._core as store:
-                    present = store.attachments.at(attachment.number)
-                if present is None or present.pending is None:
-                    return present
-                caller.wait(present.pending.due_seconds)
+                    existing = store.attachments.at(attachment.number)
+                if existing is None or existing.pending is None:
+                    return existing
+                caller.wait(existing.pending.due_seconds)
 
 
 def _require_disk_types(store: Store, *names: str | None) -> None:

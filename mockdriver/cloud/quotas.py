@@ -1,4 +1,4 @@
-"""The quota of one cloud API, and its meter: a bucket of tokens that fills at a steady rate."""
+"""The rate limit of one cloud API, and the token bucket that enforces it."""
 
 from __future__ import annotations
 
@@ -8,11 +8,12 @@ from math import inf
 
 @dataclass(frozen=True, slots=True)
 class Quota:
-    """Limits of one cloud API; what is None is not limited.
+    """The limits of one cloud API. None means unlimited.
 
-    `burst` tokens at most, `per_second` new ones (without it none ever comes back), `max_ids` ids
-    in one call, and `delay_seconds` that each call takes before it has its effect. With
-    `per_instance`, attach and detach use a separate bucket for each instance.
+    The bucket holds at most `burst` tokens and gains `per_second` tokens each second. Without
+    `per_second`, it never refills. `max_ids` limits the ids in one call, and each call waits
+    `delay_seconds` before it takes effect. With `per_instance`, attach and detach use a separate
+    bucket for each instance.
     """
 
     burst: int | None = None
@@ -27,22 +28,22 @@ UNLIMITED = Quota()
 
 @dataclass(slots=True)
 class Meter:
-    """One API: how many calls it got, how many of these it throttled, and its bucket."""
+    """The call counters and token bucket of one cloud API."""
 
     name: str
     calls: int = 0
     throttled: int = 0
-    tokens: float = inf  # as many as the quota lets it hold
+    tokens: float = inf  # starts full; take() caps it at the burst size
     filled_seconds: float = 0.0
 
     def take(self, quota: Quota, now_seconds: float) -> bool:
-        """Take a token for a call; tell whether there was one."""
+        """Consume one token. Return False if the bucket is empty."""
         if quota.burst is None:
             return True
         gained = (now_seconds - self.filled_seconds) * (quota.per_second or 0.0)
         self.tokens = min(quota.burst, self.tokens + gained)
         self.filled_seconds = now_seconds
-        # A token that is whole but for rounding is whole: the clock adds up in binary fractions.
+        # Tolerate floating-point rounding in the elapsed time.
         if self.tokens < 1.0 - 1e-9:
             return False
         self.tokens = max(0.0, self.tokens - 1.0)

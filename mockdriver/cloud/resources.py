@@ -1,6 +1,6 @@
-"""What the simulated cloud holds: frozen records, replaced whole when something changes.
+"""The simulated cloud's resources, as immutable records that are replaced on each change.
 
-The field names are the project's word list: scenario files and the control API use the same names.
+Scenario files and the control API use the same field names.
 """
 
 from __future__ import annotations
@@ -32,17 +32,16 @@ def size_text(size_gib: Gib) -> str:
 GENERIC_PROVIDER = "generic"
 DEFAULT_REGION = "region-1"
 DEFAULT_CAPACITY_GIB = 1024 * 1024
-"""Room for disks in each zone: 1 PiB."""
+"""The default disk capacity of each zone: 1 PiB."""
 
 
 @dataclass(frozen=True, slots=True)
 class Region:
-    """What holds for the whole cloud.
+    """Cloud-wide settings.
 
-    With `zones_are_fixed` an instance or a disk in a zone that was not added is refused; else it
-    brings its zone along. `default_zone` is where something goes that names no zone.
-    `capacity_gib` is the room for disks that each zone has. An API without one of the `quotas` is
-    not limited.
+    With `zones_are_fixed`, an instance or disk in an unknown zone is rejected. Otherwise its zone
+    is added automatically. `default_zone` applies to resources that specify no zone. `capacity_gib`
+    is the disk capacity of each zone. An API with no entry in `quotas` has no rate limit.
 
     The request parameter `disk_type_parameter` selects a disk type, and `regional_parameters` make
     a disk of any type regional. Descriptions of instances lag by `read_lag_seconds`.
@@ -107,10 +106,10 @@ class InstanceState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Instance:
-    """A virtual machine; its id is the CSI node_id, byte for byte.
+    """A virtual machine. Its id is exactly the CSI node_id.
 
-    `health` is what ails the storage as it is seen from there, by reason: a status, and what people
-    should know after `: `.
+    `health` holds the storage health conditions seen from this instance. It maps each reason to
+    `STATUS` or `STATUS: message`.
     """
 
     id: str
@@ -131,11 +130,12 @@ class NetworkInterface:
 
 @dataclass(frozen=True, slots=True)
 class Disk:
-    """A disk; its id is the CSI volume_id, byte for byte.
+    """A disk. Its id is exactly the CSI volume_id.
 
-    `max_attachments` is the number of instances that it can be attached to at once. `tags` are
-    free text that a user of the cloud leaves on it. `health` is what ails it, as for an instance.
-    A regional disk also exists in its `replica_zones`. A disk without a `type` fits any instance.
+    `max_attachments` is the number of instances that it can be attached to simultaneously. `tags`
+    are arbitrary user metadata. `health` has the same format as `Instance.health`. A regional disk
+    also exists in its `replica_zones`. A disk without a `type` can be attached to any instance
+    type.
     """
 
     id: str
@@ -159,10 +159,10 @@ class Disk:
 
 @dataclass(frozen=True, slots=True)
 class DiskSnapshot:
-    """What was on a disk at one moment; it stays when the disk goes.
+    """A point-in-time copy of a disk. It survives the deletion of the disk.
 
-    `created` is a UTC time as RFC 3339 writes it. New disks can be made of it in `zones`, which are
-    all where none is named, and only when there is no `pending` transition.
+    `created` is an RFC 3339 timestamp in UTC. The snapshot can be restored in `zones`, or in any
+    zone if that is empty, once it has no `pending` transition.
     """
 
     id: str
@@ -179,7 +179,7 @@ class DiskSnapshot:
 
 
 class AttachmentState(StrEnum):
-    """Where an attachment stands. In each of these states it occupies its slot."""
+    """The state of an attachment. It occupies a slot in every state."""
 
     ATTACHING = "attaching"
     ATTACHED = "attached"
@@ -189,10 +189,10 @@ class AttachmentState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Attachment:
-    """One attaching of a disk to an instance.
+    """The attachment of one disk to one instance.
 
-    `number` is never given twice. `boot` is that of the disk. `pending` is what the running
-    transition still waits for; None if there is none.
+    `number` is never reused. `boot` mirrors `Disk.boot`. `pending` is the transition in progress,
+    if any.
     """
 
     number: int

@@ -1,7 +1,7 @@
-"""Slot arithmetic: who uses an instance's slots, and what is left. Pure functions.
+"""Pure functions that count used slots and compute volume limits.
 
-A *slot* is one unit of an instance's attachment capacity. Its users are attached disks, the boot
-disk if the type says so, each network interface if these share the slots, GPUs and local disks.
+A *slot* is one unit of an instance's attachment capacity. Attached disks, GPUs and local disks each
+use one. The instance type determines whether the boot disk and network interfaces do too.
 """
 
 from __future__ import annotations
@@ -9,11 +9,11 @@ from __future__ import annotations
 from mockdriver.cloud.resources import InstanceType
 
 UNTYPED = InstanceType(name="", slots=None)
-"""Stands for the type of an instance that has none: no limit."""
+"""The default for an instance without a type. It has no slot limit."""
 
 
 def disks_using_slots(type_: InstanceType, *, disks: int, boot_disks: int) -> int:
-    """Return how many of the attached disks use a slot; `disks` counts the `boot_disks` too."""
+    """Return how many attached disks use a slot. `disks` includes the `boot_disks`."""
     return disks if type_.boot_disk_uses_slot else disks - boot_disks
 
 
@@ -27,7 +27,7 @@ def reserved_slots(type_: InstanceType, network_interfaces: int) -> int:
 
 
 def slot_users(type_: InstanceType, *, disks: int, boot_disks: int, network_interfaces: int) -> int:
-    """Return how many slots are in use. It can exceed the slots: interfaces are never refused."""
+    """Return the number of slots in use. Adding interfaces can push it above the limit."""
     return disks_using_slots(type_, disks=disks, boot_disks=boot_disks) + reserved_slots(
         type_, network_interfaces
     )
@@ -45,5 +45,5 @@ def max_volumes_per_node(type_: InstanceType, network_interfaces: int) -> int:
 
 
 def at_least_one(limit: int) -> int:
-    """Return `limit`, or 1 where it is less: 0 would tell the CO that there is no limit."""
+    """Return `limit`, but at least 1, because the CO interprets 0 as unlimited."""
     return max(1, limit)

@@ -1,11 +1,11 @@
-"""The state of the cloud. No rules, no clock, no lock: the layers above bring them.
+"""The cloud's state. The layers above add the rules, the clock and the lock.
 
-Every change is O(1) in the size of the state, and is one of a record in a table.
+Every change writes one record in one table, and is O(1) in the size of the state.
 
-What always holds, whatever is forced: an attachment's disk and instance are there, and a disk is
-attached to an instance once; an interface's instance is there; ids are given once; places and
-attachment numbers are never given twice. A zone or a type may be missing although something is in
-it or has it.
+These invariants hold even after forced changes: an attachment's disk and instance exist; a disk has
+at most one attachment per instance; a network interface's instance exists; ids are unique;
+positions and attachment numbers are never reused. However, a resource can refer to a zone or a type
+that has been removed.
 """
 
 from __future__ import annotations
@@ -49,27 +49,27 @@ from mockdriver.cloud.resources import (
 from mockdriver.cloud.tables import Groups, Sums, Table, Undo
 from mockdriver.cloud.transitions import Pending
 
-_Look = TypeVar("_Look")
+_Value = TypeVar("_Value")
 
-Changing = Attachment | DiskSnapshot
-"""What can have a transition under way."""
+Transitioning = Attachment | DiskSnapshot
+"""A resource that can have a transition in progress."""
 
 
 class Store:
-    """All resources at one moment: `now_seconds` is on the runtime's clock."""
+    """All of the cloud's resources. `now_seconds` is the current time on the runtime's clock."""
 
     def __init__(self, region: Region | None = None) -> None:
         self.now_seconds = 0.0
         self.last_id = 0
-        """The number in the newest id that the cloud has given."""
+        """The serial number of the most recently allocated id."""
         undo: list[Undo] = []
         self._undo = undo
-        self.described = _Kept[InstanceDescription](_instance_of)
-        """By id; only of instances without a transition under way."""
-        self.disk_pages = _Kept[Page[DiskDescription]](lambda record: None)
-        """By what was asked for; only of disks without a transition under way."""
+        self._descriptions = _Cache[InstanceDescription](_instance_of)
+        """Cached descriptions by instance id. Excludes instances with a transition in progress."""
+        self.disk_pages = _Cache[Page[DiskDescription]](lambda record: None)
+        """Cached pages by list request. Excludes pages with a transition in progress."""
 
-        # There is one region. In a table it changes as everything else does.
+        # There is only one region. Storing it in a table makes its changes transactional.
         self.quotas = _Quotas()
         self._regions = Table[str, Region](Region, lambda _: "", KeyError, undo, self.quotas)
         self._regions.put(region or Region())
@@ -81,7 +81,7 @@ class Store:
             undo,
         )
         self.instance_types = Table[str, InstanceType](
-            InstanceType, attrgetter("name"), InstanceTypeNotFound, undo, self.described
+            InstanceType, attrgetter("name"), InstanceTypeNotFound, undo, self._descriptions
         )
 
         self.disk_types = Table[str, DiskType](DiskType, attrgetter("name"), DiskTypeNotFound, undo)
@@ -91,14 +91,14 @@ class Store:
         self.recent_writes = ExpiringLog[tuple[str, Attachment | None]]()
         """Storage for the driver's record of its own writes. The cloud never reads it."""
 
-        self._of_instances = Sums[Instance](_instance_sums)
+        self._instance_totals = Sums[Instance](_instance_sums)
         self.instances = Table[str, Instance](
             Instance,
             attrgetter("id"),
             lambda key: InstanceNotFound([key]),
             undo,
-            self._of_instances,
-            self.described,
+            self._instance_totals,
+            self._descriptions,
         )
 
         self.interfaces_on = Groups[NetworkInterface](lambda item: (item.instance,))
@@ -109,17 +109,17 @@ class Store:
             undo,
             self.interfaces_on,
             self._past_interfaces,
-            self.described,
+            self._descriptions,
         )
 
-        self._of_disks = Sums[Disk](_disk_sums)
+        self._disk_totals = Sums[Disk](_disk_sums)
         self.disks_tagged = Groups[Disk](lambda item: item.tags.items())
         self.disks = Table[str, Disk](
             Disk,
             attrgetter("id"),
             lambda key: DiskNotFound([key]),
             undo,
-            self._of_disks,
+            self._disk_totals,
             self.disks_tagged,
             self.disk_pages,
         )
@@ -128,7 +128,7 @@ class Store:
         self.attachments_of = Groups[Attachment](lambda item: (item.disk,))
         self._boot_disks = Groups[Attachment](lambda item: (item.instance,) if item.boot else ())
         self.under_way = Groups[Attachment](lambda item: (item.instance,) if item.pending else ())
-        self._due = _Due()
+        self._due = _DueHeap()
         self.attachments = Table[tuple[str, str], Attachment](
             Attachment,
             attrgetter("disk", "instance"),
@@ -140,24 +140,26 @@ class Store:
             self._boot_disks,
             self.under_way,
             self._due,
-            self.described,
+            self._descriptions,
             self.disk_pages,
         )
 
         self.snapshots_tagged = Groups[DiskSnapshot](lambda item: item.tags.items())
-        self._unready = Groups[DiskSnapshot](lambda item: (item.disk,) if item.pending else ())
+        self._pending_snapshots = Groups[DiskSnapshot](
+            lambda item: (item.disk,) if item.pending else ()
+        )
         self.snapshots = Table[str, DiskSnapshot](
             DiskSnapshot,
             attrgetter("id"),
             DiskSnapshotNotFound,
             undo,
             self.snapshots_tagged,
-            self._unready,
+            self._pending_snapshots,
             self._due,
         )
-        self.keep()
+        self.commit()
 
-    # --------------------------------------------------------------------------------- all at once
+    # ---------------------------------------------------------------------------------- whole store
 
     @property
     def region(self) -> Region:
@@ -182,70 +184,70 @@ class Store:
         )
 
     def changes(self) -> set[tuple[str, int]]:
-        """Return kind and place of each record that has come, gone or changed since `keep`."""
-        return {(table.kind, place) for table, place, _ in self._undo}
+        """Return the kind and position of each record written or removed since the last commit."""
+        return {(table.kind, position) for table, position, _ in self._undo}
 
-    def keep(self) -> None:
-        """Let what was done since the last time be for good."""
+    def commit(self) -> None:
+        """Make all changes since the last commit permanent."""
         self._undo.clear()
 
-    def undo(self) -> None:
-        """Take back what was done since the last `keep`."""
-        for table, place, former in reversed(self._undo):
-            table.replace(place, former)
+    def rollback(self) -> None:
+        """Undo all changes since the last commit."""
+        for table, position, previous in reversed(self._undo):
+            table.replace(position, previous)
         self._undo.clear()
 
     def copy(self) -> Store:
-        """Return a store that holds the same. It costs copies of dicts, not of what is in them."""
+        """Return a shallow copy. The records are immutable, so both stores share them."""
         store = Store()
         store.last_id = self.last_id
         for table, other in zip(store.tables, self.tables, strict=True):
-            table.take(other)
+            table.copy_from(other)
         return store
 
-    def continue_numbering_from(self, former: Store) -> None:
-        """Give no number and no place again that a store had that was here before."""
-        for table, other in zip(self.tables, former.tables, strict=True):
+    def continue_numbering_from(self, previous: Store) -> None:
+        """Avoid reusing the positions and attachment numbers of the `previous` store."""
+        for table, other in zip(self.tables, previous.tables, strict=True):
             table.last_place = max(table.last_place, other.last_place)
 
-    def renumbered_after(self, former: Store) -> Store:
-        """Return a store with the same records, none of them with a number or place of `former`."""
+    def renumbered_after(self, previous: Store) -> Store:
+        """Return a copy whose positions and attachment numbers follow those of `previous`."""
         store = Store()
         store.last_id = self.last_id
-        store.continue_numbering_from(former)
+        store.continue_numbering_from(previous)
         for table, other in zip(store.tables, self.tables, strict=True):
             for record in other:
                 if isinstance(record, Attachment):
                     record = replace(record, number=table.last_place + 1)  # noqa: PLW2901
                 table.put(record)
-        store.keep()
+        store.commit()
         return store
 
     # ------------------------------------------------------------------------------ zones and types
 
     def zone_users(self, zone: str) -> int:
-        return self._of_instances["zone", zone] + self._of_disks["zone", zone]
+        return self._instance_totals["zone", zone] + self._disk_totals["zone", zone]
 
     def available_gib(self, zone: str) -> Gib:
         return to_gib(self.available_bytes(zone))
 
     def available_bytes(self, zone: str) -> int:
-        """Return the room that is left in a zone. What a scenario puts there may exceed it."""
-        return max(0, self.region.capacity_gib * GIB - self._of_disks["bytes", zone])
+        """Return a zone's free capacity, or 0 if a scenario has overcommitted it."""
+        return max(0, self.region.capacity_gib * GIB - self._disk_totals["bytes", zone])
 
     def type_users(self, name: str) -> int:
-        return self._of_instances["type", name]
+        return self._instance_totals["type", name]
 
     def has_topology_key(self, key: str) -> bool:
         """Return whether an instance or a type declares an extra topology key (in lowercase)."""
-        return bool(self._of_instances["topology", key]) or any(
+        return bool(self._instance_totals["topology", key]) or any(
             key in map(str.lower, type_.topology)
             for types in (self.instance_types, self.disk_types)
             for type_ in types
         )
 
     def type_of(self, instance: Instance) -> InstanceType:
-        """Return the instance's type; one without limit where it has none, or one that has gone."""
+        """Return the instance's type, or an unlimited type if it has none or it was removed."""
         if instance.type is None:
             return slots.UNTYPED
         return self.instance_types.get(instance.type) or slots.UNTYPED
@@ -268,8 +270,8 @@ class Store:
         )
 
     def describe(self, instance: str) -> InstanceDescription:
-        """Return an instance with what is on it: the same object until something of it changes."""
-        found = self.described.get(instance)
+        """Describe an instance. The result is cached until the instance or its devices change."""
+        found = self._descriptions.get(instance)
         if found is None:
             found = InstanceDescription(
                 self.instances[instance],
@@ -277,15 +279,15 @@ class Store:
                 tuple(self.attachments_on(instance)),
             )
             if not self.under_way.size(instance):
-                self.described[instance] = found
+                self._descriptions[instance] = found
         return found
 
     def describe_stale(self, instance: str) -> InstanceDescription:
         """Describe an instance with the interfaces and attachments it had one read lag ago."""
         return InstanceDescription(
             self.instances[instance],
-            self._past_interfaces.visible(instance, self.interfaces_on.by_place(instance)),
-            self._past_attachments.visible(instance, self.attachments_on.by_place(instance)),
+            self._past_interfaces.visible(instance, self.interfaces_on.by_position(instance)),
+            self._past_attachments.visible(instance, self.attachments_on.by_position(instance)),
         )
 
     def catch_up(self, instance: str | None = None) -> None:
@@ -324,7 +326,7 @@ class Store:
     def add_attachment(
         self, disk: Disk, instance: str, tags: Mapping[str, str], pending: Pending | None
     ) -> Attachment:
-        """Attach a disk that is not attached to the instance."""
+        """Create an attachment. The disk must not already be attached to the instance."""
         attachment = Attachment(
             number=self.attachments.last_place + 1,
             disk=disk.id,
@@ -338,7 +340,7 @@ class Store:
         return attachment
 
     def _not_attached(self, key: tuple[str, str]) -> Exception:
-        """Return why there is no attachment; raises DiskNotFound, InstanceNotFound."""
+        """Return a NotAttached error, or raise DiskNotFound or InstanceNotFound if one applies."""
         disk, instance = key
         return NotAttached(self.disks[disk].id, self.instances[instance].id)
 
@@ -347,83 +349,84 @@ class Store:
 
     # ---------------------------------------------------------------------------------- transitions
 
-    def all_under_way(self) -> list[Changing]:
-        groups: tuple[Groups[Any], ...] = (self.under_way, self._unready)
+    def all_under_way(self) -> list[Transitioning]:
+        groups: tuple[Groups[Any], ...] = (self.under_way, self._pending_snapshots)
         return [item for group in groups for name in group for item in group(name)]
 
-    def change_pending(self, item: Changing, pending: Pending | None) -> None:
+    def change_pending(self, item: Transitioning, pending: Pending | None) -> None:
         table: Table[Any, Any] = (
             self.snapshots if isinstance(item, DiskSnapshot) else self.attachments
         )
         table.put(replace(item, pending=pending))
 
-    def due(self) -> list[Changing]:
-        """Return what has a transition that is over by now, each once."""
+    def due(self) -> list[Transitioning]:
+        """Return the resources whose timed transitions are due, without duplicates."""
         if not self._due or self._due[0][0] > self.now_seconds:
             return []
         found = [
-            (self.snapshots if is_snapshot else self.attachments).at(place)
-            for place, is_snapshot in self._due.until(self.now_seconds)
+            (self.snapshots if is_snapshot else self.attachments).at(position)
+            for position, is_snapshot in self._due.pop_due(self.now_seconds)
         ]
-        return [item for item in found if item and item.pending and self._is_over(item.pending)]
+        return [item for item in found if item and item.pending and self._is_due(item.pending)]
 
-    def _is_over(self, pending: Pending) -> bool:
+    def _is_due(self, pending: Pending) -> bool:
         return pending.due_seconds is not None and pending.due_seconds <= self.now_seconds
 
 
-class _Kept(dict[Any, _Look]):
-    """Looks at the state that are kept until something changes: `about` names the one that it ends.
+class _Cache(dict[Any, _Value]):
+    """A cache that is also a table index, so that each change evicts the affected entry.
 
-    None stands for all of them.
+    `key_of` maps a changed record to the key to evict, or to None to clear the whole cache.
     """
 
-    def __init__(self, about: Callable[[Any], object]) -> None:
+    def __init__(self, key_of: Callable[[Any], object]) -> None:
         super().__init__()
-        self._about = about
+        self._key_of = key_of
 
-    def replace(self, place: int, former: Any, record: Any) -> None:
-        name = self._about(former if record is None else record)
+    def replace(self, position: int, previous: Any, record: Any) -> None:
+        name = self._key_of(previous if record is None else record)
         if name is None:
             self.clear()
         else:
             self.pop(name, None)
 
-    def take(self, other: object) -> None:
+    def copy_from(self, other: object) -> None:
         self.clear()
 
 
 class _Quotas(dict[str, Quota]):
-    """The quotas of the region: each call of an API looks at them."""
+    """An index of the region's rate limits, which every API call reads."""
 
-    def replace(self, place: int, former: Region | None, record: Region | None) -> None:
+    def replace(self, position: int, previous: Region | None, record: Region | None) -> None:
         self.clear()
         self.update({} if record is None else record.quotas)
 
-    def take(self, other: _Quotas) -> None:
+    def copy_from(self, other: _Quotas) -> None:
         self.clear()
         self.update(other)
 
 
-class _Due(list[tuple[float, int, bool]]):
-    """An index that knows which transition the clock ends next: a heap of moments.
+class _DueHeap(list[tuple[float, int, bool]]):
+    """An index of timed transitions: a min-heap of (due time, position, is a snapshot).
 
-    With each comes the place of what changes, and whether that is a snapshot. Of what changes
-    otherwise, moments stay that mean nothing any more.
+    Entries are not removed when a transition ends early, so they can be stale.
     """
 
-    def replace(self, place: int, former: Changing | None, record: Changing | None) -> None:
+    def replace(
+        self, position: int, previous: Transitioning | None, record: Transitioning | None
+    ) -> None:
         pending = None if record is None else record.pending
         if pending is not None and pending.due_seconds is not None:
-            heappush(self, (pending.due_seconds, place, isinstance(record, DiskSnapshot)))
+            heappush(self, (pending.due_seconds, position, isinstance(record, DiskSnapshot)))
 
-    def until(self, now_seconds: float) -> set[tuple[int, bool]]:
-        """Return the places whose moments have come, and forget these."""
+    def pop_due(self, now_seconds: float) -> set[tuple[int, bool]]:
+        """Pop the entries that are due, and return their (position, is a snapshot) pairs."""
         found = set()
         while self and self[0][0] <= now_seconds:
             found.add(heappop(self)[1:])
         return found
 
-    def take(self, other: _Due) -> None:
+    def copy_from(self, other: _DueHeap) -> None:
         self[:] = other
 
 
@@ -441,7 +444,7 @@ def _disk_sums(disk: Disk) -> Iterator[tuple[Hashable, int]]:
 
 
 def _instance_of(record: Any) -> object:
-    """Return the id of the instance that a record is about; None for a type of instances."""
+    """Return the id of the instance that a record belongs to, or None for an instance type."""
     if isinstance(record, InstanceType):
         return None
     return record.id if isinstance(record, Instance) else record.instance

@@ -1,4 +1,4 @@
-"""Tables of frozen records in memory: in order, with indexes, each change all or nothing.
+"""In-memory tables of immutable records, with insertion order, indexes and an undo log.
 
 docs/design.md explains why these are not SQLite tables.
 """
@@ -13,95 +13,96 @@ from mockdriver.cloud.errors import AlreadyExists
 
 _Key = TypeVar("_Key", bound=Hashable)
 _Record = TypeVar("_Record")
-_Seen_contra = TypeVar("_Seen_contra", contravariant=True)
+_Record_contra = TypeVar("_Record_contra", contravariant=True)
 
 Undo = tuple["Table[Any, Any]", int, Any]
-"""A table, a place in it, and the record that was there before a change; None for none."""
+"""An undo log entry: a table, a position, and the previous record there (None if empty)."""
 
 
-class Index(Protocol[_Seen_contra]):
-    """What is found out about all records of a table, change by change."""
+class Index(Protocol[_Record_contra]):
+    """Data derived from a table's records and updated incrementally."""
 
-    def replace(self, place: int, former: _Seen_contra | None, record: _Seen_contra | None) -> None:
-        """Learn that `record` is now where `former` was; None stands for nothing."""
+    def replace(
+        self, position: int, previous: _Record_contra | None, record: _Record_contra | None
+    ) -> None:
+        """Update the index for a change. `previous` is None on insert, and `record` on delete."""
 
-    def take(self, other: Any) -> None:
-        """Know what another index of the kind knows."""
+    def copy_from(self, other: Any) -> None:
+        """Replace the contents with those of another index of the same type."""
 
 
 class Groups(Generic[_Record]):
-    """Records by what they have in common: `of` returns the names of a record's groups.
+    """An index that groups records. `keys_of` returns the keys of a record's groups.
 
-    Copies share the groups, and whoever changes one first makes it his own: so a copy of five
-    thousand of them costs as much as that of one dict.
+    Groups are copy-on-write, so copying an index with thousands of groups copies only one dict.
     """
 
-    def __init__(self, of: Callable[[_Record], Iterable[Hashable]]) -> None:
-        self._of = of
+    def __init__(self, keys_of: Callable[[_Record], Iterable[Hashable]]) -> None:
+        self._keys_of = keys_of
         self._groups: dict[Hashable, dict[int, _Record]] = {}
-        self._own: set[Hashable] = set()
+        self._unshared: set[Hashable] = set()
 
-    def __call__(self, name: Hashable) -> list[_Record]:
+    def __call__(self, key: Hashable) -> list[_Record]:
         """Return the records of a group, oldest first."""
-        group = self._groups.get(name)
-        return [] if group is None else [group[place] for place in sorted(group)]
+        group = self._groups.get(key)
+        return [] if group is None else [group[position] for position in sorted(group)]
 
     def __iter__(self) -> Iterator[Hashable]:
         return iter(tuple(self._groups))
 
-    def by_place(self, name: Hashable) -> Mapping[int, _Record]:
-        return self._groups.get(name, {})
+    def by_position(self, key: Hashable) -> Mapping[int, _Record]:
+        return self._groups.get(key, {})
 
-    def size(self, name: Hashable) -> int:
-        return len(self._groups.get(name, ()))
+    def size(self, key: Hashable) -> int:
+        return len(self._groups.get(key, ()))
 
-    def replace(self, place: int, former: _Record | None, record: _Record | None) -> None:
-        names = () if record is None else tuple(self._of(record))
-        for name in () if former is None else self._of(former):
-            if name not in names:
-                group = self._owned(name)
-                del group[place]
+    def replace(self, position: int, previous: _Record | None, record: _Record | None) -> None:
+        keys = () if record is None else tuple(self._keys_of(record))
+        for key in () if previous is None else self._keys_of(previous):
+            if key not in keys:
+                group = self._writable_group(key)
+                del group[position]
                 if not group:
-                    del self._groups[name]
-                    self._own.discard(name)
+                    del self._groups[key]
+                    self._unshared.discard(key)
         if record is not None:
-            for name in names:
-                self._owned(name)[place] = record
+            for key in keys:
+                self._writable_group(key)[position] = record
 
-    def _owned(self, name: Hashable) -> dict[int, _Record]:
-        if name not in self._own:
-            self._groups[name] = dict(self._groups.get(name, ()))
-            self._own.add(name)
-        return self._groups[name]
+    def _writable_group(self, key: Hashable) -> dict[int, _Record]:
+        if key not in self._unshared:
+            self._groups[key] = dict(self._groups.get(key, ()))
+            self._unshared.add(key)
+        return self._groups[key]
 
-    def take(self, other: Groups[_Record]) -> None:
+    def copy_from(self, other: Groups[_Record]) -> None:
         self._groups = other._groups.copy()
-        self._own, other._own = set(), set()
+        self._unshared, other._unshared = set(), set()
 
 
 class Sums(Generic[_Record]):
-    """Numbers by name, added up over all records: `of` returns what a record adds."""
+    """An index of running totals. `amounts_of` returns the (key, amount) pairs of a record."""
 
-    def __init__(self, of: Callable[[_Record], Iterable[tuple[Hashable, int]]]) -> None:
-        self._of = of
+    def __init__(self, amounts_of: Callable[[_Record], Iterable[tuple[Hashable, int]]]) -> None:
+        self._amounts_of = amounts_of
         self._sums: dict[Hashable, int] = {}
 
-    def __getitem__(self, name: Hashable) -> int:
-        return self._sums.get(name, 0)
+    def __getitem__(self, key: Hashable) -> int:
+        return self._sums.get(key, 0)
 
-    def replace(self, place: int, former: _Record | None, record: _Record | None) -> None:
-        for item, sign in ((former, -1), (record, 1)):
-            for name, number in () if item is None else self._of(item):
-                total = self._sums[name] = self._sums.get(name, 0) + sign * number
+    def replace(self, position: int, previous: _Record | None, record: _Record | None) -> None:
+        for item, sign in ((previous, -1), (record, 1)):
+            for key, number in () if item is None else self._amounts_of(item):
+                total = self._sums[key] = self._sums.get(key, 0) + sign * number
                 if not total:
-                    del self._sums[name]
+                    del self._sums[key]
 
-    def take(self, other: Sums[_Record]) -> None:
+    def copy_from(self, other: Sums[_Record]) -> None:
         self._sums = other._sums.copy()
 
 
 class Table(Generic[_Key, _Record]):
-    """Records by key. Each has a place in the order of adding, which is never given twice."""
+    """Records by key. Each record has a position in insertion order, which is never reused."""
 
     def __init__(
         self,
@@ -111,20 +112,20 @@ class Table(Generic[_Key, _Record]):
         undo: list[Undo],
         *indexes: Index[_Record],
     ) -> None:
-        """`missing` makes the error for a key that is not there; `undo` is told of each change."""
+        """`missing` builds the error for an unknown key. Each change is appended to `undo`."""
         self.type: Any = type_
         self.kind = re.sub("(?<!^)(?=[A-Z])", " ", type_.__name__).lower()
-        """What the records are, in words: "network interface"."""
+        """The record type in lowercase words, such as "network interface"."""
         self._key_of = key_of
         self._missing = missing
         self._undo = undo
         self._indexes = indexes
         self._records: dict[int, _Record] = {}
-        self._places: dict[_Key, int] = {}
+        self._positions: dict[_Key, int] = {}
         self.last_place = 0
 
     def __contains__(self, key: _Key) -> bool:
-        return key in self._places
+        return key in self._positions
 
     def __len__(self) -> int:
         return len(self._records)
@@ -134,73 +135,73 @@ class Table(Generic[_Key, _Record]):
         return iter([record for _, record in self.items()])
 
     def items(self) -> list[tuple[int, _Record]]:
-        """Return all records with their places, oldest first."""
-        # Places are distinct, so that no two records are compared.
+        """Return all (position, record) pairs, oldest first."""
+        # Positions are unique, so sorting never compares two records.
         return sorted(self._records.items())
 
     def __getitem__(self, key: _Key) -> _Record:
-        place = self._places.get(key)
-        if place is None:
+        position = self._positions.get(key)
+        if position is None:
             raise self._missing(key)
-        return self._records[place]
+        return self._records[position]
 
     def get(self, key: _Key) -> _Record | None:
-        place = self._places.get(key)
-        return None if place is None else self._records[place]
+        position = self._positions.get(key)
+        return None if position is None else self._records[position]
 
     def place(self, key: _Key) -> int:
-        return self._places[key]
+        return self._positions[key]
 
-    def at(self, place: int) -> _Record | None:
-        return self._records.get(place)
+    def at(self, position: int) -> _Record | None:
+        return self._records.get(position)
 
     def places_that_differ(self, other: Table[_Key, _Record]) -> list[int]:
-        """Return where another table has another record, or none, or the only one."""
-        places = self._records.keys() | other._records.keys()
-        return [place for place in places if self.at(place) is not other.at(place)]
+        """Return the positions at which the two tables do not hold the same record."""
+        positions = self._records.keys() | other._records.keys()
+        return [position for position in positions if self.at(position) is not other.at(position)]
 
-    def after(self, place: int) -> Iterator[tuple[int, _Record]]:
-        """Yield the records after a place, with theirs. It costs what is looked at."""
-        places: Iterable[int] = range(place + 1, self.last_place + 1)
-        if self.last_place - place > 2 * len(self._records):  # most have gone
-            places = sorted(item for item in self._records if item > place)
-        for item in places:
+    def after(self, position: int) -> Iterator[tuple[int, _Record]]:
+        """Lazily yield the (position, record) pairs that follow `position`."""
+        positions: Iterable[int] = range(position + 1, self.last_place + 1)
+        if self.last_place - position > 2 * len(self._records):  # mostly deleted
+            positions = sorted(item for item in self._records if item > position)
+        for item in positions:
             if item in self._records:
                 yield item, self._records[item]
 
     def add(self, record: _Record) -> None:
         """Add a record; raises AlreadyExists."""
         key = self._key_of(record)
-        if key in self._places:
+        if key in self._positions:
             raise AlreadyExists(self.kind, str(key))
         self.put(record)
 
     def put(self, record: _Record) -> None:
-        """Add a record, or put it in the place of the one with its key."""
-        place = self._places.get(self._key_of(record))
-        if place is None:
-            place = self.last_place = self.last_place + 1
-        self._undo.append((self, place, self._records.get(place)))
-        self.replace(place, record)
+        """Add a record, or replace the record that has the same key."""
+        position = self._positions.get(self._key_of(record))
+        if position is None:
+            position = self.last_place = self.last_place + 1
+        self._undo.append((self, position, self._records.get(position)))
+        self.replace(position, record)
 
     def remove(self, key: _Key) -> None:
-        self._undo.append((self, self._places.get(key, 0), self[key]))
-        self.replace(self._places[key], None)
+        self._undo.append((self, self._positions.get(key, 0), self[key]))
+        self.replace(self._positions[key], None)
 
-    def replace(self, place: int, record: _Record | None) -> None:
-        """Let there be this record at a place, or none, and nothing to be undone."""
-        former = self._records.get(place)
+    def replace(self, position: int, record: _Record | None) -> None:
+        """Set or clear the record at a position, bypassing the undo log."""
+        previous = self._records.get(position)
         if record is not None:
-            self._records[place] = record
-            self._places[self._key_of(record)] = place
-        elif former is not None:
-            del self._records[place], self._places[self._key_of(former)]
+            self._records[position] = record
+            self._positions[self._key_of(record)] = position
+        elif previous is not None:
+            del self._records[position], self._positions[self._key_of(previous)]
         for index in self._indexes:
-            index.replace(place, former, record)
+            index.replace(position, previous, record)
 
-    def take(self, other: Table[_Key, _Record]) -> None:
-        """Hold what another table of the kind holds. It costs copies of dicts, not of records."""
-        self._records, self._places = other._records.copy(), other._places.copy()
-        for index, known in zip(self._indexes, other._indexes, strict=True):
-            index.take(known)
+    def copy_from(self, other: Table[_Key, _Record]) -> None:
+        """Replace the contents with a shallow copy of another table of the same type."""
+        self._records, self._positions = other._records.copy(), other._positions.copy()
+        for index, other_index in zip(self._indexes, other._indexes, strict=True):
+            index.copy_from(other_index)
         self.last_place = max(self.last_place, other.last_place)

@@ -1,7 +1,7 @@
-"""How long changes of the cloud take: at once, a time, a number of reads, or until released.
+"""How long a cloud operation takes: no time, a duration, a number of reads, or until released.
 
-Nothing runs in the background. A transition is a fact on what changes (`Pending`), and whoever
-looks at that next finds out whether it is over.
+Nothing runs in the background. A transition is stored on its resource as `Pending`, and is
+evaluated lazily when the cloud is next accessed.
 """
 
 from __future__ import annotations
@@ -11,14 +11,14 @@ from dataclasses import dataclass, replace
 
 @dataclass(frozen=True, slots=True)
 class Transition:
-    """What a transition waits for; with no field set it is over at once."""
+    """The condition that ends a transition. With no field set, it ends immediately."""
 
     after_seconds: float | None = None
     after_reads: int | None = None
     held: bool = False
 
     def begin(self, now_seconds: float) -> Pending | None:
-        """Return what a transition that begins now waits for, or None if it is over at once."""
+        """Start the transition. Return its pending state, or None if it ends immediately."""
         if self.held:
             return Pending(held=True)
         if self.after_reads:
@@ -43,10 +43,10 @@ NO_WAITING = Transitions()
 
 @dataclass(frozen=True, slots=True)
 class Pending:
-    """What one running transition still waits for.
+    """The remaining wait of a transition in progress.
 
-    `due_seconds` is on the runtime's clock. `reads_left` counts describe calls whose answer
-    contains what changes: each of those still shows the old state.
+    `due_seconds` is a time on the runtime's clock. `reads_left` is the number of describe responses
+    that will still show the resource in its old state.
     """
 
     due_seconds: float | None = None
@@ -54,16 +54,16 @@ class Pending:
     held: bool = False
 
     def left(self, now_seconds: float) -> Transition:
-        """Return the transition that, if it began now, would wait as long as this one still does.
+        """Return a transition whose duration equals the remaining wait.
 
-        At least a nanosecond: what is not over yet is not over at once.
+        The duration is at least a nanosecond, so an unfinished transition never becomes immediate.
         """
         if self.held or self.due_seconds is None:
             return Transition(held=self.held, after_reads=self.reads_left)
         return Transition(after_seconds=max(1e-9, self.due_seconds - now_seconds))
 
     def later(self, seconds: float) -> Pending:
-        """Return what is left to wait for when the clock reads so much more."""
+        """Return a copy whose due time is postponed by `seconds`."""
         if self.due_seconds is None:
             return self
         return replace(self, due_seconds=self.due_seconds + seconds)

@@ -1,4 +1,4 @@
-"""What must hold in a store, whatever was done to it, by force too: its indexes tell the truth."""
+"""Consistency checks for a store. They must pass after any operation, even a forced one."""
 
 from __future__ import annotations
 
@@ -8,18 +8,20 @@ from mockdriver.cloud.tables import Groups, Sums
 
 
 def check(store: Store) -> None:
-    """Compare each index of a store with one that is made anew of the same records."""
+    """Compare each index with one rebuilt from the records, and check cross-references."""
     for table in store.tables:
         assert len({table.place(table._key_of(record)) for record in table}) == len(table)
         for index in table._indexes:
             if isinstance(index, Groups | Sums):
-                fresh = type(index)(index._of)  # type: ignore[arg-type]
-                for place, record in table.items():
-                    fresh.replace(place, None, record)
-                own = "_groups" if isinstance(index, Groups) else "_sums"
-                assert getattr(index, own) == getattr(fresh, own)
-    for place, attachment in store.attachments.items():
-        assert attachment.number == place
+                rebuilt = (
+                    Groups(index._keys_of) if isinstance(index, Groups) else Sums(index._amounts_of)
+                )
+                for position, record in table.items():
+                    rebuilt.replace(position, None, record)
+                attribute = "_groups" if isinstance(index, Groups) else "_sums"
+                assert getattr(index, attribute) == getattr(rebuilt, attribute)
+    for position, attachment in store.attachments.items():
+        assert attachment.number == position
         assert attachment.instance in store.instances
         assert attachment.boot == store.disks[attachment.disk].boot
     for interface in store.network_interfaces:

@@ -1,4 +1,4 @@
-"""A cloud with a virtual clock, and short ways to fill it."""
+"""A test cloud with a virtual clock, and shortcuts for populating it."""
 
 from __future__ import annotations
 
@@ -28,17 +28,17 @@ from mockdriver.runtime import Runtime, VirtualRuntime
 ZONE = "zone-a"
 OTHER_ZONE = "zone-b"
 CO_TAGS = {"csi-access-mode": "SINGLE_NODE_WRITER", "csi-readonly": "false"}
-"""What a driver leaves on the attachments that it makes; out of band there is no such tag."""
+"""The tags that the driver puts on its attachments. Out-of-band attachments lack them."""
 
 
-def refuse_others(disk: Disk, others: Sequence[Attachment]) -> None:
-    """Want a disk alone."""
+def require_exclusive(disk: Disk, others: Sequence[Attachment]) -> None:
+    """An attach precondition that requires exclusive access to the disk."""
     if others:
         raise AttachedElsewhere(disk.id, [item.instance for item in others])
 
 
 class Console(Operator):
-    """The operator's console, with looks and short words that only tests need."""
+    """An Operator with additional getters and shortcuts for tests."""
 
     def attachments(self, instance: str) -> list[Attachment]:
         with self._core as store:
@@ -72,7 +72,7 @@ class Console(Operator):
 
 
 class SmallRegion:
-    """A cloud, the credentials of a driver (`api` and `caller`) and those of its operator."""
+    """A cloud with access as the driver (`api` and `caller`) and as the `operator`."""
 
     def __init__(
         self,
@@ -112,7 +112,7 @@ class SmallRegion:
         boot_disk: str | None = None,
         zone: str = ZONE,
     ) -> str:
-        """Add an instance of a type of its own, `type-of-<name>`; return its id."""
+        """Add an instance with a dedicated type, `type-of-<name>`. Return the instance id."""
         self.put_type(name, slots=slots, shared=shared, boot_uses_slot=boot_uses_slot)
         self.operator.add_instance(
             Instance(id=name, zone=zone, type=f"type-of-{name}"),
@@ -139,32 +139,32 @@ class SmallRegion:
         self.operator.add_disk(Disk(id=name, zone=zone, max_attachments=max_attachments))
         return name
 
-    def add_disks(self, number: int, prefix: str = "vol") -> list[str]:
+    def add_disks(self, disk_count: int, prefix: str = "vol") -> list[str]:
         """Add `number` disks; return their ids."""
-        return [self.add_disk(f"{prefix}-{n}") for n in range(1, number + 1)]
+        return [self.add_disk(f"{prefix}-{n}") for n in range(1, disk_count + 1)]
 
     def add_fresh_disk(self) -> str:
-        """Add a disk with an id that no test names."""
+        """Add a disk with a generated, unique id."""
         return self.add_disk(f"fresh-{next(self._fresh_disks)}")
 
     def publish(self, disk: str, instance: str = "i-1", *, exclusive: bool = False) -> Attachment:
-        """Attach as a driver does for its CO."""
-        judge = refuse_others if exclusive else None
+        """Attach through the API with the driver's tags, as ControllerPublishVolume does."""
+        judge = require_exclusive if exclusive else None
         return self.api.attach(disk, instance, self.caller, judge=judge, tags=CO_TAGS)
 
-    def attach_new(self, number: int, instance: str = "i-1", prefix: str = "vol") -> list[str]:
+    def attach_new(self, disk_count: int, instance: str = "i-1", prefix: str = "vol") -> list[str]:
         """Add `number` disks and publish them; return their ids."""
-        disks = self.add_disks(number, prefix)
+        disks = self.add_disks(disk_count, prefix)
         for disk in disks:
             self.publish(disk, instance)
         return disks
 
     def unpublish(self, disk: str, instance: str = "i-1") -> Attachment | None:
-        """Detach as a driver does for its CO."""
+        """Detach through the API, as ControllerUnpublishVolume does."""
         return self.api.detach(disk, instance, self.caller)
 
     def describe(self, instance: str = "i-1") -> InstanceDescription:
-        """Describe one instance by the API, which is a read."""
+        """Describe an instance through the API. This counts as a read."""
         return self.api.describe_instances([instance], self.caller)[0]
 
     def boot_disks(self, instance: str = "i-1") -> list[str]:
@@ -178,14 +178,14 @@ class SmallRegion:
         return self.cloud.inspect(lambda store: store.instance_types[name])
 
     def attached(self, instance: str = "i-1") -> list[str]:
-        """Return the ids of all disks on an instance, without a read."""
+        """Return the ids of an instance's disks. This does not count as a read."""
         return [attachment.disk for attachment in self.operator.attachments(instance)]
 
     def listed(self, instance: str = "i-1") -> list[str]:
-        """Return the ids of the disks that use a slot; by the API, which is a read."""
+        """Return the ids of the disks that use a slot. This calls the API and counts as a read."""
         using = self.describe(instance).attachments_using_slots(self.type_of(instance))
         return [attachment.disk for attachment in using]
 
     def states(self, instance: str = "i-1") -> dict[str, str]:
-        """Return the states of all attachments on an instance, without a read."""
+        """Return an instance's attachment states by disk id. This does not count as a read."""
         return {item.disk: item.state.value for item in self.operator.attachments(instance)}

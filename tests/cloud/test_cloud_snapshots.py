@@ -1,4 +1,4 @@
-"""A cloud is kept and put back whole; time, numbers and places go on."""
+"""Saving and restoring the state of a whole cloud."""
 
 from __future__ import annotations
 
@@ -11,18 +11,18 @@ from tests.cloud.small_region import ZONE, SmallRegion
 from tests.seeded_runtime import SeededRuntime
 
 
-def an_instance_with_disks() -> SmallRegion:
+def instance_with_disks() -> SmallRegion:
     region = SmallRegion()
     region.add_instance("i-1", slots=9, boot_disk="boot")
     region.attach_new(2)
     return region
 
 
-region = pytest.fixture(an_instance_with_disks)
+region = pytest.fixture(instance_with_disks)
 
 
 @pytest.mark.parametrize("times", [1, 2])
-def test_a_snapshot_stays_as_it_is(region: SmallRegion, times: int) -> None:
+def test_saved_state_is_unaffected_by_later_changes(region: SmallRegion, times: int) -> None:
     snapshot = region.cloud.snapshot()
     for _ in range(times):
         region.attach_new(3, prefix="new")
@@ -33,7 +33,7 @@ def test_a_snapshot_stays_as_it_is(region: SmallRegion, times: int) -> None:
     check(region.cloud.core.store)
 
 
-def test_settings_are_part_of_it() -> None:
+def test_restore_includes_the_region_settings() -> None:
     region = SmallRegion(attach=Transition(after_seconds=2), capacity_gib=7)
     snapshot = region.cloud.snapshot()
     other = Cloud(region.runtime, region="elsewhere", default_zone="z", zones_are_fixed=True)
@@ -42,7 +42,7 @@ def test_settings_are_part_of_it() -> None:
     other.operator.add_instance(Instance("i-1", "a new zone"))
 
 
-def test_a_transition_has_as_long_to_go_as_it_had(region: SmallRegion) -> None:
+def test_restore_preserves_the_remaining_time_of_a_transition(region: SmallRegion) -> None:
     region.operator.set_transitions(detach=Transition(after_seconds=10))
     region.operator.detach("vol-1", "i-1")
     region.runtime.advance(4)
@@ -55,7 +55,7 @@ def test_a_transition_has_as_long_to_go_as_it_had(region: SmallRegion) -> None:
     assert "vol-1" not in region.states()
 
 
-def test_buckets_and_counters_are_part_of_it() -> None:
+def test_restore_includes_token_buckets_and_call_counters() -> None:
     region = SmallRegion(quotas={"attach": Quota(burst=2, per_second=1)})
     region.add_instance("i-1")
     region.publish(region.add_disk("vol"))
@@ -71,19 +71,19 @@ def test_buckets_and_counters_are_part_of_it() -> None:
     region.publish("vol")
 
 
-def test_numbers_and_places_go_on_but_disks_get_the_same_ids_again(region: SmallRegion) -> None:
+def test_restore_reuses_disk_ids_but_not_attachment_numbers(region: SmallRegion) -> None:
     snapshot = region.cloud.snapshot()
     first = region.api.create_disk(ZONE, 1, region.caller)
     number = region.publish(first.id).number
-    place = region.cloud.core.store.disks.last_place
+    position = region.cloud.core.store.disks.last_place
     region.cloud.restore(snapshot)
     second = region.api.create_disk(ZONE, 1, region.caller)
     assert second.id == first.id
     assert region.publish(second.id).number > number
-    assert region.cloud.core.store.disks.last_place > place
+    assert region.cloud.core.store.disks.last_place > position
 
 
-def test_a_cloud_that_takes_the_place_of_another_gives_none_of_its_numbers(
+def test_load_does_not_reuse_attachment_numbers(
     region: SmallRegion,
 ) -> None:
     last = max(item.number for item in region.operator.attachments("i-1"))
@@ -102,7 +102,7 @@ def attached(region: SmallRegion) -> object:
 
 
 @pytest.mark.parametrize("seed", range(25))
-def test_who_waits_for_what_a_restore_removes_is_woken(seed: int) -> None:
+def test_restore_wakes_callers_waiting_for_a_removed_attachment(seed: int) -> None:
     runtime = SeededRuntime(seed)
     region = SmallRegion(attach=Transition(held=True), runtime=runtime)
     region.add_instance("i-1")

@@ -1,4 +1,4 @@
-"""Creating, finding and deleting disks by the API."""
+"""Creating, finding, listing and deleting disks through the API."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def region() -> SmallRegion:
     return region
 
 
-def test_a_created_disk_gets_no_id_that_a_disk_out_of_band_has(region: SmallRegion) -> None:
+def test_generated_disk_id_skips_ids_already_in_use(region: SmallRegion) -> None:
     probe = SmallRegion()
     probe.operator.add_zone(ZONE)
     first_id = probe.api.create_disk(ZONE, 10, probe.caller).id
@@ -25,27 +25,25 @@ def test_a_created_disk_gets_no_id_that_a_disk_out_of_band_has(region: SmallRegi
 
 
 @pytest.mark.parametrize("size_gib", [-1, 0, 65_537])
-def test_a_disk_past_the_smallest_or_the_largest_is_refused(
-    region: SmallRegion, size_gib: int
-) -> None:
-    with pytest.raises(DiskSizeNotAllowed) as refusal:
+def test_create_disk_rejects_a_size_out_of_range(region: SmallRegion, size_gib: int) -> None:
+    with pytest.raises(DiskSizeNotAllowed) as error:
         region.api.create_disk(ZONE, size_gib, region.caller)
-    assert (refusal.value.size_gib, refusal.value.min_gib, refusal.value.max_gib) == (
+    assert (error.value.size_gib, error.value.min_gib, error.value.max_gib) == (
         size_gib,
         1 / 2**30,
         65_536,
     )
 
 
-def test_a_disk_is_never_created_in_an_unknown_zone_even_where_zones_are_open(
+def test_create_disk_rejects_an_unknown_zone(
     region: SmallRegion,
 ) -> None:
-    with pytest.raises(ZoneNotFound) as refusal:
+    with pytest.raises(ZoneNotFound) as error:
         region.api.create_disk(OTHER_ZONE, 10, region.caller)
-    assert (refusal.value.zone, refusal.value.zones) == (OTHER_ZONE, (ZONE,))
+    assert (error.value.zone, error.value.zones) == (OTHER_ZONE, (ZONE,))
 
 
-def test_disks_are_found_by_a_tag_oldest_first(region: SmallRegion) -> None:
+def test_find_disks_returns_tagged_disks_oldest_first(region: SmallRegion) -> None:
     first = region.api.create_disk(ZONE, 10, region.caller, tags={"name": "a", "of": "x"})
     region.api.create_disk(ZONE, 10, region.caller, tags={"name": "b"})
     third = region.api.create_disk(ZONE, 10, region.caller, tags={"name": "a"})
@@ -56,7 +54,7 @@ def test_disks_are_found_by_a_tag_oldest_first(region: SmallRegion) -> None:
 # ---------------------------------------------------------------------------------------- listing
 
 
-def listed(region: SmallRegion, after: int = 0, limit: int = 100) -> tuple[list[str], bool]:
+def list_page(region: SmallRegion, after: int = 0, limit: int = 100) -> tuple[list[str], bool]:
     """Return the ids of a page, and whether more follow."""
     page = region.api.list_disks(after, limit, region.caller)
     return [description.disk.id for _, description in page.items], page.more
@@ -65,24 +63,24 @@ def listed(region: SmallRegion, after: int = 0, limit: int = 100) -> tuple[list[
 @pytest.mark.parametrize(
     ("limit", "count", "more"), [(1, 1, True), (4, 4, True), (5, 5, False), (6, 5, False)]
 )
-def test_a_page_knows_whether_more_follow(
+def test_page_reports_whether_more_disks_follow(
     limit: int, count: int, more: bool, region: SmallRegion
 ) -> None:
     ids = region.add_disks(5)
-    assert listed(region, limit=limit) == (ids[:count], more)
+    assert list_page(region, limit=limit) == (ids[:count], more)
 
 
-def test_a_place_stays_good_when_its_disk_has_gone(region: SmallRegion) -> None:
+def test_page_cursor_survives_disk_deletion(region: SmallRegion) -> None:
     region.add_disks(3)
     page = region.api.list_disks(0, 2, region.caller)
-    last_place = page.items[-1][0]
+    cursor = page.items[-1][0]
     region.api.delete_disk("vol-2", region.caller)
     region.add_disk("vol-2")
-    assert listed(region, after=last_place) == (["vol-3", "vol-2"], False)
-    assert listed(region, after=region.cloud.core.store.disks.last_place) == ([], False)
+    assert list_page(region, after=cursor) == (["vol-3", "vol-2"], False)
+    assert list_page(region, after=region.cloud.core.store.disks.last_place) == ([], False)
 
 
-def test_a_listed_disk_comes_with_its_attachments_and_that_is_a_read() -> None:
+def test_list_disks_includes_attachments_and_counts_as_a_read() -> None:
     region = SmallRegion(attach=Transition(after_reads=2))
     region.add_instance()
     region.operator.attach(region.add_disk("vol"), "i-1")
@@ -93,17 +91,17 @@ def test_a_listed_disk_comes_with_its_attachments_and_that_is_a_read() -> None:
     assert states == ["attaching", "attaching", "attached"]
 
 
-# ------------------------------------------------------------------------------------------- room
+# ----------------------------------------------------------------------------------------- capacity
 
 
-def test_a_zone_has_room_until_its_disks_fill_it() -> None:
+def test_create_disk_fails_when_the_zone_is_full() -> None:
     region = SmallRegion(capacity_gib=100)
     region.operator.add_zone(ZONE)
     region.operator.add_zone(OTHER_ZONE)
     region.api.create_disk(ZONE, 60, region.caller)
-    with pytest.raises(ZoneFull) as refusal:
+    with pytest.raises(ZoneFull) as error:
         region.api.create_disk(ZONE, 41, region.caller)
-    assert (refusal.value.zone, refusal.value.size_gib, refusal.value.available_gib) == (
+    assert (error.value.zone, error.value.size_gib, error.value.available_gib) == (
         ZONE,
         41,
         40,

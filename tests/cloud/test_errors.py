@@ -1,4 +1,4 @@
-"""Messages of refusals: they name what was given, quoted, and no input can flood the reader."""
+"""Cloud error messages quote their input and have a bounded length."""
 
 from __future__ import annotations
 
@@ -13,9 +13,11 @@ LONG = "x" * 5_000
 ATTACHMENT = Attachment(number=7, disk=LONG, instance=LONG, state=AttachmentState.DETACHING)
 
 
-@pytest.mark.parametrize("kind", CloudError.__subclasses__(), ids=lambda kind: kind.__name__)
-def test_a_message_is_one_short_line(kind: Any) -> None:
-    types = get_type_hints(kind, vars(errors))
+@pytest.mark.parametrize(
+    "error_class", CloudError.__subclasses__(), ids=lambda error_class: error_class.__name__
+)
+def test_error_message_is_one_short_line(error_class: Any) -> None:
+    types = get_type_hints(error_class, vars(errors))
     samples: dict[Any, Any] = {
         str: LONG,
         int: 7,
@@ -23,15 +25,15 @@ def test_a_message_is_one_short_line(kind: Any) -> None:
         int | str: LONG,
         Attachment: ATTACHMENT,
     }
-    given = {name: samples.get(types[name], [LONG] * 100) for name in kind._fields}
-    # Words of the cloud's own are as they are.
-    given |= {name: "word" for name in ("api", "kind", "reason", "zones") if name in given}
-    text = str(kind(*given.values()))
-    assert 0 < len(text) < 1_000
-    assert "\n" not in text
+    values = {name: samples.get(types[name], [LONG] * 100) for name in error_class._fields}
+    # These fields are set by the cloud itself and are not truncated.
+    values |= {name: "word" for name in ("api", "kind", "reason", "zones") if name in values}
+    message = str(error_class(*values.values()))
+    assert 0 < len(message) < 1_000
+    assert "\n" not in message
 
 
-def test_what_was_given_is_quoted_and_cut() -> None:
+def test_user_input_is_quoted_and_truncated() -> None:
     assert str(errors.TransitionUnderWay(ATTACHMENT)).startswith("disk 'xxx")
     assert str(errors.AlreadyExists("disk", "a")) == "disk 'a' already exists"
     assert "the zones are zone-a, zone-b" in str(errors.ZoneNotFound("z", ["zone-a", "zone-b"]))

@@ -25,90 +25,90 @@ def interfaces(region: SmallRegion, instance: str = "i-1") -> list[str]:
     return [interface.id for interface in region.describe(instance).network_interfaces]
 
 
-# ----------------------------------------------------------------------------------- adding one
+# ------------------------------------------------------------------------------------------- adding
 
 
-def test_an_instance_has_one_interface_and_no_boot_disk_unless_told_otherwise() -> None:
+def test_instance_defaults_to_one_interface_and_no_boot_disk() -> None:
     region = SmallRegion()
     region.operator.add_instance(Instance(id="i-1", zone=ZONE))
     assert interfaces(region) == ["i-1-eni-1"]
     assert region.boot_disks() == []
 
 
-def test_a_boot_disk_that_is_not_there_is_made_in_the_zone_of_the_instance() -> None:
+def test_missing_boot_disk_is_created_in_the_instance_zone() -> None:
     region = SmallRegion()
     region.add_instance(boot_disk="vol-boot", zone=OTHER_ZONE)
     assert region.operator.disk("vol-boot") == Disk(id="vol-boot", zone=OTHER_ZONE, boot=True)
     assert region.boot_disks() == ["vol-boot"]
 
 
-# -------------------------------------------------------------------------------- all or nothing
+# ---------------------------------------------------------------------------------------- atomicity
 
 
-def add_an_instance_with_a_known_id(region: SmallRegion) -> None:
+def add_with_duplicate_id(region: SmallRegion) -> None:
     region.operator.add_instance(Instance(id="i-1", zone="zone-new"), boot_disk="vol-new")
 
 
-def add_an_instance_of_an_unknown_type(region: SmallRegion) -> None:
+def add_with_unknown_type(region: SmallRegion) -> None:
     region.operator.add_instance(
         Instance(id="i-new", zone="zone-new", type="type-unknown"), boot_disk="vol-new"
     )
 
 
-def add_an_instance_with_an_interface_of_another(region: SmallRegion) -> None:
+def add_with_interface_in_use(region: SmallRegion) -> None:
     region.operator.add_instance(
         Instance(id="i-new", zone="zone-new"), network_interfaces=["eth-new", "i-1-eni-1"]
     )
 
 
-def add_an_instance_without_a_slot_for_its_boot_disk(region: SmallRegion) -> None:
+def add_without_slot_for_boot_disk(region: SmallRegion) -> None:
     region.put_type("none", slots=0)
     region.operator.add_instance(
         Instance(id="i-new", zone="zone-new", type="type-of-none"), boot_disk="vol-new"
     )
 
 
-def add_an_instance_with_a_boot_disk_of_another_zone(region: SmallRegion) -> None:
+def add_with_boot_disk_in_other_zone(region: SmallRegion) -> None:
     region.operator.add_instance(Instance(id="i-new", zone="zone-new"), boot_disk="vol-free")
 
 
-def add_an_instance_with_a_boot_disk_of_another(region: SmallRegion) -> None:
+def add_with_boot_disk_in_use(region: SmallRegion) -> None:
     region.operator.add_instance(Instance(id="i-new", zone=ZONE), boot_disk="vol-boot")
 
 
 FAILURES: list[tuple[Callable[[SmallRegion], None], type[CloudError]]] = [
-    (add_an_instance_with_a_known_id, AlreadyExists),
-    (add_an_instance_of_an_unknown_type, InstanceTypeNotFound),
-    (add_an_instance_with_an_interface_of_another, AlreadyExists),
-    (add_an_instance_without_a_slot_for_its_boot_disk, SlotsExhausted),
-    (add_an_instance_with_a_boot_disk_of_another_zone, ZoneMismatch),
-    (add_an_instance_with_a_boot_disk_of_another, TooManyAttachments),
+    (add_with_duplicate_id, AlreadyExists),
+    (add_with_unknown_type, InstanceTypeNotFound),
+    (add_with_interface_in_use, AlreadyExists),
+    (add_without_slot_for_boot_disk, SlotsExhausted),
+    (add_with_boot_disk_in_other_zone, ZoneMismatch),
+    (add_with_boot_disk_in_use, TooManyAttachments),
 ]
 
 
-@pytest.mark.parametrize(("add", "refusal"), FAILURES, ids=[add.__name__ for add, _ in FAILURES])
-def test_an_instance_is_added_whole_or_not_at_all(
-    add: Callable[[SmallRegion], None], refusal: type[CloudError]
+@pytest.mark.parametrize(("add", "error"), FAILURES, ids=[add.__name__ for add, _ in FAILURES])
+def test_failed_add_instance_is_rolled_back(
+    add: Callable[[SmallRegion], None], error: type[CloudError]
 ) -> None:
     region = SmallRegion()
     region.add_instance("i-1", slots=3, boot_disk="vol-boot")
     region.add_disk("vol-free")
     region.publish(region.add_disk("vol-two", max_attachments=2))
-    before = everything(region)
+    before = region_state(region)
 
-    with pytest.raises(refusal):
+    with pytest.raises(error):
         add(region)
 
-    assert everything(region) == before
-    # What the failed instance named is free for the next one.
+    assert region_state(region) == before
+    # The ids that the failed call used are still available.
     region.operator.add_instance(
         Instance(id="i-new", zone=ZONE), network_interfaces=["eth-new"], boot_disk="vol-new"
     )
     assert region.attached("i-new") == ["vol-new"]
 
 
-def everything(region: SmallRegion) -> object:
-    """Return all that the region holds, types left out."""
+def region_state(region: SmallRegion) -> object:
+    """Return the region's zones, instances, interfaces, attachments and disks."""
     return (
         region.cloud.zones(),
         [
@@ -122,7 +122,7 @@ def everything(region: SmallRegion) -> object:
 # ------------------------------------------------------------------------------------ interfaces
 
 
-def test_an_added_interface_takes_no_name_that_another_one_has() -> None:
+def test_generated_interface_id_skips_ids_already_in_use() -> None:
     region = SmallRegion()
     region.operator.add_instance(
         Instance(id="i-1", zone=ZONE), network_interfaces=["i-1-eni-2", "i-1-eni-4"]
@@ -131,7 +131,7 @@ def test_an_added_interface_takes_no_name_that_another_one_has() -> None:
     assert region.operator.add_network_interface("i-1").id == "i-1-eni-5"
 
 
-def test_the_newest_interfaces_are_removed_first() -> None:
+def test_newest_interfaces_are_removed_first() -> None:
     region = SmallRegion()
     region.add_instance(interfaces=3)
     region.operator.add_network_interface("i-1", "eth-x")
@@ -139,19 +139,19 @@ def test_the_newest_interfaces_are_removed_first() -> None:
     assert interfaces(region) == ["i-1-eni-1", "i-1-eni-2"]
 
 
-def test_more_interfaces_than_there_are_cannot_be_removed_and_none_is() -> None:
+def test_removing_too_many_interfaces_fails_and_removes_none() -> None:
     region = SmallRegion()
     region.add_instance(interfaces=2)
-    with pytest.raises(NetworkInterfaceNotFound) as refusal:
+    with pytest.raises(NetworkInterfaceNotFound) as error:
         region.operator.remove_network_interfaces("i-1", 3)
-    assert (refusal.value.wanted, refusal.value.present) == (3, 2)
+    assert (error.value.wanted, error.value.present) == (3, 2)
     assert len(interfaces(region)) == 2
 
 
 # ------------------------------------------------------------------------------------ terminating
 
 
-def test_a_terminated_instance_is_unknown_everywhere() -> None:
+def test_terminated_instance_is_not_found_by_any_operation() -> None:
     region = SmallRegion()
     region.add_instance("i-1")
     region.add_instance("i-2")
@@ -168,7 +168,7 @@ def test_a_terminated_instance_is_unknown_everywhere() -> None:
         region.operator.terminate_instance("i-1")
 
 
-def test_the_disks_of_a_terminated_instance_are_free_at_once() -> None:
+def test_terminating_an_instance_detaches_its_disks_immediately() -> None:
     region = SmallRegion(attach=Transition(held=True), detach=Transition(held=True))
     region.add_instance("i-1")
     region.add_instance("i-2")
@@ -184,7 +184,7 @@ def test_the_disks_of_a_terminated_instance_are_free_at_once() -> None:
 # ------------------------------------------------------------------------------------------ zones
 
 
-def test_an_instance_or_a_disk_brings_its_zone_along_where_zones_are_open() -> None:
+def test_unknown_zone_is_added_automatically_unless_zones_are_fixed() -> None:
     region = SmallRegion()
     region.operator.add_zone("zone-first")
     region.add_instance(zone="zone-of-instance")
@@ -192,12 +192,12 @@ def test_an_instance_or_a_disk_brings_its_zone_along_where_zones_are_open() -> N
     assert region.cloud.zones() == ["zone-first", "zone-of-instance", "zone-of-disk"]
 
 
-def test_an_instance_or_a_disk_in_an_unknown_zone_is_refused_where_zones_are_fixed() -> None:
+def test_unknown_zone_is_rejected_when_zones_are_fixed() -> None:
     region = SmallRegion(zones_are_fixed=True)
     region.operator.add_zone(ZONE)
-    with pytest.raises(ZoneNotFound) as refusal:
+    with pytest.raises(ZoneNotFound) as error:
         region.add_instance(zone=OTHER_ZONE)
-    assert (refusal.value.zone, refusal.value.zones) == (OTHER_ZONE, (ZONE,))
+    assert (error.value.zone, error.value.zones) == (OTHER_ZONE, (ZONE,))
     with pytest.raises(ZoneNotFound):
         region.add_disk("vol", zone=OTHER_ZONE)
     assert region.cloud.zones() == [ZONE]

@@ -1,4 +1,4 @@
-"""Whatever an operator and a CO do, the cloud's books are in order and its limits exact."""
+"""Random operator and CO actions keep the cloud consistent and its volume limits exact."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from tests.cloud.operator_machine import OperatorMachine
 
 pytestmark = pytest.mark.slow
 
-TestTheCloud = OperatorMachine.TestCase
-TestTheCloud.settings = settings(
+TestOperatorMachine = OperatorMachine.TestCase
+TestOperatorMachine.settings = settings(
     derandomize=True, deadline=None, max_examples=100, stateful_step_count=40
 )

@@ -1,4 +1,4 @@
-"""What an operator changes: refused with a typed error, and made anyway by force."""
+"""Operator changes: the errors they raise, and how `force` overrides them."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def two_instances() -> SmallRegion:
 region = pytest.fixture(two_instances)
 
 
-def test_force_does_not_attach_twice_nor_what_is_not_there(region: SmallRegion) -> None:
+def test_forced_attach_still_rejects_duplicate_and_missing_disks(region: SmallRegion) -> None:
     region.operator.attach(region.add_disk("vol"), "i-1")
     with pytest.raises(AlreadyAttached):
         region.operator.attach("vol", "i-1", force=True)
@@ -43,7 +43,7 @@ def test_force_does_not_attach_twice_nor_what_is_not_there(region: SmallRegion) 
         region.operator.attach("none", "i-1", force=True)
 
 
-def test_by_force_a_new_attachment_takes_the_place_of_one_that_is_leaving() -> None:
+def test_forced_attach_replaces_a_detaching_attachment() -> None:
     region = SmallRegion(detach=HELD)
     region.add_instance("i-1")
     first = region.operator.attach(region.add_disk("vol"), "i-1")
@@ -56,7 +56,7 @@ def test_by_force_a_new_attachment_takes_the_place_of_one_that_is_leaving() -> N
     check(region.cloud.core.store)
 
 
-def test_a_boot_disk_is_detached_and_can_come_back(region: SmallRegion) -> None:
+def test_boot_disk_can_be_force_detached_and_reattached(region: SmallRegion) -> None:
     with pytest.raises(BootDiskInUse):
         region.operator.detach("boot", "i-1")
     assert region.operator.detach("boot", "i-1", force=True) is None
@@ -66,30 +66,30 @@ def test_a_boot_disk_is_detached_and_can_come_back(region: SmallRegion) -> None:
     assert region.boot_disks("i-1") == ["boot"]
 
 
-def test_a_type_goes_although_an_instance_has_it(region: SmallRegion) -> None:
-    with pytest.raises(InstanceTypeInUse) as refusal:
+def test_removing_an_instance_type_in_use_requires_force(region: SmallRegion) -> None:
+    with pytest.raises(InstanceTypeInUse) as error:
         region.operator.remove_instance_type("type-of-i-1")
-    assert refusal.value.users == 1
+    assert error.value.users == 1
     region.operator.remove_instance_type("type-of-i-1", force=True)
-    # The cloud knows of no limit any more, and whoever asks for the type is told so.
+    # The instance now has no slot limit, and describing its type fails.
     region.attach_new(5)
     with pytest.raises(InstanceTypeNotFound):
         region.api.describe_types(["type-of-i-1"], region.caller)
 
 
-def test_an_instance_moves_to_another_zone_than_its_disks(region: SmallRegion) -> None:
+def test_moving_an_instance_away_from_its_disks_requires_force(region: SmallRegion) -> None:
     def moved(instance: Instance) -> Instance:
         return replace(instance, zone=OTHER_ZONE)
 
-    with pytest.raises(ZoneMismatch) as refusal:
+    with pytest.raises(ZoneMismatch) as error:
         region.operator.change_instance("i-1", moved)
-    assert (refusal.value.disk, refusal.value.disk_zone) == ("boot", ZONE)
+    assert (error.value.disk, error.value.disk_zone) == ("boot", ZONE)
     region.operator.change_instance("i-1", moved, force=True)
     assert region.operator.instance("i-1").zone == OTHER_ZONE
     check(region.cloud.core.store)
 
 
-def test_a_boot_disk_that_is_forced_onto_another_instance_survives_its_own() -> None:
+def test_force_shared_boot_disk_is_deleted_with_its_last_instance() -> None:
     region = SmallRegion()
     region.add_instance("i-1", boot_disk="boot")
     region.add_instance("i-2")
@@ -102,7 +102,7 @@ def test_a_boot_disk_that_is_forced_onto_another_instance_survives_its_own() -> 
 
 
 @pytest.mark.parametrize("state", list(AttachmentState))
-def test_an_attachment_is_put_into_any_state_and_released_from_it(state: AttachmentState) -> None:
+def test_attachment_stays_in_a_manually_set_state_until_released(state: AttachmentState) -> None:
     region = SmallRegion()
     region.add_instance("i-1")
     region.publish(region.add_disk("vol"))
@@ -111,22 +111,22 @@ def test_an_attachment_is_put_into_any_state_and_released_from_it(state: Attachm
     region.runtime.advance(1e6)
     assert region.states() == {"vol": state.value}
     region.operator.release(disk="vol")
-    gone = state is AttachmentState.DETACHING
-    assert region.states() == ({} if gone else {"vol": "attached"})
+    removed = state is AttachmentState.DETACHING
+    assert region.states() == ({} if removed else {"vol": "attached"})
 
 
-def test_a_leaving_disk_goes_on_leaving_unless_it_is_to_go_immediately() -> None:
+def test_repeated_detach_keeps_waiting_unless_immediately_is_set() -> None:
     region = SmallRegion(detach=HELD)
     region.add_instance("i-1")
     region.operator.attach(region.add_disk("vol"), "i-1")
-    leaving = region.operator.detach("vol", "i-1")
+    detaching = region.operator.detach("vol", "i-1")
     region.operator.set_transitions(detach=Transition())
-    assert region.operator.detach("vol", "i-1") == leaving
-    assert region.operator.detach("vol", "i-1", force=True) == leaving
+    assert region.operator.detach("vol", "i-1") == detaching
+    assert region.operator.detach("vol", "i-1", force=True) == detaching
     assert region.operator.detach("vol", "i-1", immediately=True) is None
 
 
-def test_where_zones_are_fixed_an_instance_moves_to_a_known_one_only() -> None:
+def test_instance_cannot_move_to_an_unknown_zone_when_zones_are_fixed() -> None:
     region = SmallRegion(zones_are_fixed=True)
     region.operator.add_zone(ZONE)
     region.operator.add_instance(Instance("i-1", ZONE))
@@ -136,43 +136,40 @@ def test_where_zones_are_fixed_an_instance_moves_to_a_known_one_only() -> None:
         )
 
 
-def test_an_attach_makes_the_disk_and_takes_it_back_if_it_is_refused(region: SmallRegion) -> None:
-    for n in range(1):
-        region.operator.attach(f"made-{n}", "i-1", make=True)
+def test_failed_attach_rolls_back_the_disk_it_created(region: SmallRegion) -> None:
+    region.operator.attach("new-0", "i-1", make=True)
     with pytest.raises(SlotsExhausted):
-        region.operator.attach("made-1", "i-1", make=True)
-    assert region.operator.has_disk("made-0")
-    assert not region.operator.has_disk("made-1")
+        region.operator.attach("new-1", "i-1", make=True)
+    assert region.operator.has_disk("new-0")
+    assert not region.operator.has_disk("new-1")
 
 
-def test_an_attachment_with_an_operators_tag_is_adopted_and_keeps_it(region: SmallRegion) -> None:
+def test_adopted_attachment_keeps_its_operator_tags(region: SmallRegion) -> None:
     region.operator.attach(region.add_disk("vol"), "i-1", tags={"owner": "me"})
     assert region.publish("vol").tags == {**CO_TAGS, "owner": "me"}
 
 
 @pytest.mark.parametrize("seed", range(20))
-@pytest.mark.parametrize("what", ["change", "remove_disk", "attach_anew"])
-def test_who_waits_for_an_attachment_notices_what_an_operator_does(seed: int, what: str) -> None:
+@pytest.mark.parametrize("action", ["change", "remove_disk", "reattach"])
+def test_operator_changes_wake_callers_waiting_for_the_attachment(seed: int, action: str) -> None:
     runtime = SeededRuntime(seed)
     region = SmallRegion(attach=Transition(held=True), runtime=runtime)
     region.add_instance("i-1")
     attachment = region.operator.attach(region.add_disk("vol"), "i-1")
-    ends: list[object] = []
+    results: list[object] = []
 
     def wait() -> None:
-        ends.append(region.operator.wait_until_settled(attachment, CallContext(runtime)))
+        results.append(region.operator.wait_until_settled(attachment, CallContext(runtime)))
 
     def act() -> None:
-        if what == "change":
-            region.operator.change_attachment(
-                "vol", "i-1", state=type(attachment.state)("attached")
-            )
-        elif what == "remove_disk":
+        if action == "change":
+            region.operator.change_attachment("vol", "i-1", state=AttachmentState.ATTACHED)
+        elif action == "remove_disk":
             region.operator.remove_disk("vol", force=True)
         else:
             region.operator.detach("vol", "i-1", immediately=True)
             region.operator.attach("vol", "i-1")
 
     runtime.run(wait, act)
-    (end,) = ends
-    assert (end is None) == (what != "change")
+    (result,) = results
+    assert (result is None) == (action != "change")

@@ -1,8 +1,4 @@
-"""Bugs planted on purpose: the tests of the cloud have to find each of them.
-
-A rule is worth as much as the test that fails without it. Here the test is run with the rule
-broken, and its failure is what is asserted.
-"""
+"""The operator state machine must detect each bug that these tests patch into the cloud."""
 
 from __future__ import annotations
 
@@ -21,15 +17,15 @@ from mockdriver.cloud import (
     slots,
 )
 from mockdriver.cloud.errors import SlotsExhausted
-from mockdriver.cloud.store import Store, _Kept
+from mockdriver.cloud.store import Store, _Cache
 from mockdriver.cloud.tables import Groups, Sums
 from tests.cloud.operator_machine import OperatorMachine
 
 Bug = tuple[Any, str, Callable[[Any], Any]]
-"""What is changed, its name, and what makes the wrong one of the right one."""
+"""The object to patch, the attribute name, and a function from the original to the buggy one."""
 
-# Failures are neither made smaller nor printed: that one is found is enough.
-QUICKLY = settings(
+# Finding a failure is enough, so skip shrinking and reporting.
+SETTINGS = settings(
     deadline=None,
     max_examples=100,
     stateful_step_count=40,
@@ -39,110 +35,110 @@ QUICKLY = settings(
     verbosity=Verbosity.quiet,
 )
 SEEDS = range(5)
-"""A bug that one seed does not find has four more chances."""
+"""Seeds to try in turn until the state machine detects the bug."""
 
 
 def _slots_off_by(number: int) -> Callable[[Any], Any]:
-    def refuse(store: Store, instance: Any, disk: Any) -> None:
+    def check_slots(store: Store, instance: Any, disk: Any) -> None:
         type_, users = store.type_of(instance), store.slot_users(instance)
         if type_.slots is not None and users >= type_.slots + number:
             raise SlotsExhausted(instance.id, type_.slots, users)
 
-    return lambda right: refuse
+    return lambda original: check_slots
 
 
 def _uses_no_slot(state: AttachmentState) -> Bug:
-    def wrong(right: Any) -> Any:
+    def buggy(original: Any) -> Any:
         def slot_users(self: Store, instance: Any) -> int:
             states = [item.state for item in self.attachments_on(instance.id)]
-            return int(right(self, instance)) - states.count(state)
+            return int(original(self, instance)) - states.count(state)
 
         return slot_users
 
-    return Store, "slot_users", wrong
+    return Store, "slot_users", buggy
 
 
-def _refusing_interfaces(right: Any) -> Any:
-    def add(self: Operator, instance: str, *which: Any, **how: Any) -> Any:
+def _rejecting_interfaces(original: Any) -> Any:
+    def add(self: Operator, instance: str, *args: Any, **kwargs: Any) -> Any:
         with self._core as store:
-            here, type_ = store.instances[instance], store.type_of(store.instances[instance])
-            if type_.slots is not None and store.slot_users(here) >= type_.slots:
+            record, type_ = store.instances[instance], store.type_of(store.instances[instance])
+            if type_.slots is not None and store.slot_users(record) >= type_.slots:
                 raise SlotsExhausted(instance, type_.slots, type_.slots)
-        return right(self, instance, *which, **how)
+        return original(self, instance, *args, **kwargs)
 
     return add
 
 
-def _without_force(right: Any) -> Any:
-    return lambda *what, **how: right(*what, **{**how, "force": False})
+def _without_force(original: Any) -> Any:
+    return lambda *args, **kwargs: original(*args, **{**kwargs, "force": False})
 
 
-def _nothing(right: Any) -> Any:
+def _no_op(original: Any) -> Any:
     return lambda *_: None
 
 
-FOR_THE_MACHINE: dict[str, Bug] = {
-    "one slot too many is given": (attaching, "_refuse_past_slots", _slots_off_by(1)),
-    "one slot is never given": (attaching, "_refuse_past_slots", _slots_off_by(-1)),
+BUGS: dict[str, Bug] = {
+    "slot limit is one too high": (attaching, "_refuse_past_slots", _slots_off_by(1)),
+    "slot limit is one too low": (attaching, "_refuse_past_slots", _slots_off_by(-1)),
     "a full instance reports zero": (slots, "at_least_one", lambda _: lambda limit: max(0, limit)),
-    "the report leaves interfaces out": (slots, "interfaces_using_slots", lambda _: lambda *_: 0),
-    "interfaces that share nothing are counted": (
+    "interfaces are not counted": (slots, "interfaces_using_slots", lambda _: lambda *_: 0),
+    "interfaces with dedicated slots are counted": (
         slots,
         "interfaces_using_slots",
         lambda _: lambda type_, number: number,
     ),
-    "a boot disk outside the budget is listed": (
+    "a slot-exempt boot disk is listed": (
         InstanceDescription,
         "attachments_using_slots",
         lambda _: lambda self, type_: self.attachments,
     ),
-    "a boot disk outside the budget uses a slot": (
+    "a slot-exempt boot disk uses a slot": (
         slots,
         "disks_using_slots",
         lambda _: lambda type_, disks, boot_disks: disks,
     ),
-    "what is attaching uses no slot": _uses_no_slot(AttachmentState.ATTACHING),
-    "a detached disk comes back": (Store, "remove_attachment", _nothing),
-    "an interface is refused on a full instance": (
+    "an attaching disk uses no slot": _uses_no_slot(AttachmentState.ATTACHING),
+    "detach does not remove the attachment": (Store, "remove_attachment", _no_op),
+    "an interface is rejected on a full instance": (
         Operator,
         "add_network_interfaces",
-        _refusing_interfaces,
+        _rejecting_interfaces,
     ),
-    "a snapshot shares what is changed": (
+    "index groups are not copied on write": (
         Groups,
-        "_owned",
+        "_writable_group",
         lambda _: lambda self, name: self._groups.setdefault(name, {}),
     ),
-    "who goes is counted on": (
+    "removed records stay in the totals": (
         Sums,
         "replace",
-        lambda right: lambda self, place, _, record: right(self, place, None, record),
+        lambda original: lambda self, position, _, record: original(self, position, None, record),
     ),
-    "a description outlives a change": (_Kept, "replace", _nothing),
-    "an attachment does not learn that its disk is a boot disk": (
+    "cached descriptions are not invalidated": (_Cache, "replace", _no_op),
+    "the boot flag is not copied to attachments": (
         Store,
         "change_disk",
         lambda _: lambda self, disk: self.disks.put(disk),
     ),
-    "what is refused leaves what it did": (Store, "undo", lambda _: Store.keep),
-    "slots are looked at in spite of force": (attaching, "attach", _without_force),
+    "failed changes are not rolled back": (Store, "rollback", lambda _: Store.commit),
+    "attach ignores force": (attaching, "attach", _without_force),
 }
 
 
 def _plant(bug: Bug, patch: pytest.MonkeyPatch) -> None:
-    target, name, wrong = bug
-    patch.setattr(target, name, wrong(getattr(target, name)))
+    target, name, buggy = bug
+    patch.setattr(target, name, buggy(getattr(target, name)))
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("bug", FOR_THE_MACHINE.values(), ids=list(FOR_THE_MACHINE))
-def test_the_state_machine_finds(bug: Bug, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("bug", BUGS.values(), ids=list(BUGS))
+def test_state_machine_detects_the_planted_bug(bug: Bug, monkeypatch: pytest.MonkeyPatch) -> None:
     _plant(bug, monkeypatch)
 
-    def look() -> None:
+    def run_machine() -> None:
         for number in SEEDS:
             seeded = seed(number)(type("SeededMachine", (OperatorMachine,), {}))
-            run_state_machine_as_test(seeded, settings=QUICKLY)
+            run_state_machine_as_test(seeded, settings=SETTINGS)
 
     with pytest.raises(BaseException):  # noqa: B017, PT011 - any failure of the machine's
-        look()
+        run_machine()

@@ -1,4 +1,4 @@
-"""Quotas of the cloud's APIs: burst, refill, ids per call, delay, and the count of calls."""
+"""Cloud API rate limits: burst, refill, ids per call, delay and call counters."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def region_with(name: str, quota: Quota) -> SmallRegion:
     return region
 
 
-def allowed(region: SmallRegion, attempts: int) -> int:
+def count_unthrottled(region: SmallRegion, attempts: int) -> int:
     """Return how many of `attempts` describe calls are not throttled."""
     passed = 0
     for _ in range(attempts):
@@ -36,33 +36,33 @@ def allowed(region: SmallRegion, attempts: int) -> int:
 
 
 @pytest.mark.parametrize("burst", [1, 5, 20])
-def test_a_burst_allows_as_many_calls_at_once_and_no_more(burst: int) -> None:
-    assert allowed(region_with("describe_instances", Quota(burst=burst)), 50) == burst
+def test_calls_beyond_the_burst_are_throttled(burst: int) -> None:
+    assert count_unthrottled(region_with("describe_instances", Quota(burst=burst)), 50) == burst
 
 
-def test_tokens_come_back_at_a_steady_rate() -> None:
+def test_bucket_refills_at_the_configured_rate() -> None:
     region = region_with("describe_instances", Quota(burst=10, per_second=2))
-    assert allowed(region, 20) == 10
+    assert count_unthrottled(region, 20) == 10
     region.runtime.advance(0.4)
-    assert allowed(region, 20) == 0
+    assert count_unthrottled(region, 20) == 0
     region.runtime.advance(0.1)
-    assert allowed(region, 20) == 1
+    assert count_unthrottled(region, 20) == 1
     region.runtime.advance(3)
-    assert allowed(region, 20) == 6
+    assert count_unthrottled(region, 20) == 6
 
 
 def test_tokens_never_exceed_the_burst() -> None:
     region = region_with("describe_instances", Quota(burst=3, per_second=10))
     region.runtime.advance(1_000)
-    assert allowed(region, 20) == 3
+    assert count_unthrottled(region, 20) == 3
 
 
-def test_ten_tenths_of_a_token_are_a_whole_one() -> None:
+def test_refill_tolerates_floating_point_rounding() -> None:
     bucket, quota = Meter("attach"), Quota(burst=1, per_second=1)
     assert bucket.take(quota, 0.0)
     moments = [0.1 * step for step in range(1, 10)]
     assert [bucket.take(quota, moment) for moment in moments] == [False] * 9
-    # The sum of ten steps of 0.1 is less than 1 in binary fractions.
+    # In floating point, ten times 0.1 adds up to slightly less than 1.
     assert bucket.take(quota, sum([0.1] * 10))
 
 
@@ -86,27 +86,27 @@ CALLS: dict[str, Callable[[SmallRegion], object]] = {
 @pytest.mark.parametrize("name", API_NAMES)
 def test_every_api_can_be_throttled(name: str) -> None:
     region = region_with(name, Quota(burst=0))
-    with pytest.raises(Throttled) as refusal:
+    with pytest.raises(Throttled) as error:
         CALLS[name](region)
-    assert refusal.value.api == name
+    assert error.value.api == name
 
 
 # ------------------------------------------------------------------------------------ ids per call
 
 
-def test_a_call_may_name_as_many_ids_as_the_quota_says_and_no_more() -> None:
+def test_call_with_more_than_max_ids_fails() -> None:
     region = region_with("describe_instances", Quota(max_ids=2))
     assert len(region.api.describe_instances(["i-1", "i-1"], region.caller)) == 2
-    with pytest.raises(TooManyIds) as refusal:
+    with pytest.raises(TooManyIds) as error:
         region.api.describe_instances(["i-1"] * 3, region.caller)
-    assert (refusal.value.api, refusal.value.given, refusal.value.max_ids) == (
+    assert (error.value.api, error.value.given, error.value.max_ids) == (
         "describe_instances",
         3,
         2,
     )
 
 
-def test_a_call_with_too_many_ids_is_counted_and_takes_a_token() -> None:
+def test_call_with_too_many_ids_is_counted_and_consumes_a_token() -> None:
     region = region_with("describe_disks", Quota(burst=1, max_ids=1))
     with pytest.raises(TooManyIds):
         region.api.describe_disks(["vol", "vol"], region.caller)
@@ -119,7 +119,7 @@ def test_a_call_with_too_many_ids_is_counted_and_takes_a_token() -> None:
 
 
 @pytest.mark.parametrize("name", API_NAMES)
-def test_every_call_takes_its_delay(name: str) -> None:
+def test_every_api_applies_its_delay(name: str) -> None:
     region = region_with(name, Quota(delay_seconds=0.05))
     if name == "detach":
         region.operator.attach("vol", "i-1")
@@ -127,22 +127,22 @@ def test_every_call_takes_its_delay(name: str) -> None:
     assert region.runtime.now() == pytest.approx(0.05)
 
 
-def test_a_call_shows_the_state_at_the_end_of_its_delay() -> None:
+def test_describe_returns_the_state_at_the_end_of_its_delay() -> None:
     runtime = SeededRuntime(seed=1)
     region = SmallRegion(runtime=runtime, quotas={"describe_instances": Quota(delay_seconds=5)})
     region.add_instance()
     region.add_disk("vol")
-    seen: list[int] = []
+    attachment_counts: list[int] = []
 
     def describe() -> None:
-        seen.append(len(region.describe().attachments))
+        attachment_counts.append(len(region.describe().attachments))
 
     def attach_in_the_middle() -> None:
         CallContext(runtime).sleep_until(2)
         region.operator.attach("vol", "i-1")
 
     runtime.run(describe, attach_in_the_middle)
-    assert seen == [1]
+    assert attachment_counts == [1]
     assert runtime.now() == 5
 
 
@@ -156,21 +156,21 @@ def test_interrupted_delay_changes_nothing() -> None:
         with pytest.raises(CallerGone):
             region.publish("vol")
 
-    def leave() -> None:
+    def cancel() -> None:
         CallContext(runtime).sleep_until(1)
         region.caller.cancel(CallerGone("the driver stopped"))
 
-    runtime.run(publish, leave)
+    runtime.run(publish, cancel)
     assert region.attached() == []
     assert runtime.now() == 1
 
 
-# ---------------------------------------------------------------------------------- count of calls
+# ------------------------------------------------------------------------------------ call counters
 
 
 @pytest.mark.parametrize("name", API_NAMES)
 @pytest.mark.parametrize("quota", [None, Quota(burst=100)], ids=["no quota", "a quota"])
-def test_each_call_counts_for_its_api_alone(name: str, quota: Quota | None) -> None:
+def test_call_increments_only_the_counter_of_its_api(name: str, quota: Quota | None) -> None:
     region = SmallRegion(quotas={} if quota is None else {name: quota})
     region.add_instance()
     region.operator.attach(region.add_disk("vol"), "i-1")

@@ -1,4 +1,4 @@
-"""Who uses a slot, what is refused when none is left, and what never is."""
+"""Which devices use a slot, and which operations fail on a full instance."""
 
 from __future__ import annotations
 
@@ -12,16 +12,16 @@ from tests.cloud.small_region import SmallRegion
 
 
 def assert_full(region: SmallRegion, instance: str = "i-1") -> SlotsExhausted:
-    """Assert that one more disk is refused, and that the refusal leaves no trace."""
+    """Assert that attaching one more disk fails and changes nothing."""
     before = region.operator.attachments(instance)
     disk = region.add_fresh_disk()
-    with pytest.raises(SlotsExhausted) as refusal:
+    with pytest.raises(SlotsExhausted) as error:
         region.publish(disk, instance)
     assert region.operator.attachments(instance) == before
-    return refusal.value
+    return error.value
 
 
-def assert_room_for(region: SmallRegion, count: int, instance: str = "i-1") -> None:
+def assert_free_slots(region: SmallRegion, count: int, instance: str = "i-1") -> None:
     """Assert that exactly `count` more disks can be attached."""
     for _ in range(count):
         region.publish(region.add_fresh_disk(), instance)
@@ -29,7 +29,7 @@ def assert_room_for(region: SmallRegion, count: int, instance: str = "i-1") -> N
 
 
 @pytest.mark.parametrize(
-    ("instance", "users", "room"),
+    ("instance", "used_slots", "free_slots"),
     [
         ({"slots": 1}, 0, 1),
         ({"slots": 40}, 0, 40),
@@ -39,23 +39,23 @@ def assert_room_for(region: SmallRegion, count: int, instance: str = "i-1") -> N
         ({"slots": 4, "boot_disk": "boot", "boot_uses_slot": False}, 0, 4),
     ],
 )
-def test_an_instance_takes_as_many_disks_as_others_leave_slots(
-    instance: dict[str, Any], users: int, room: int
+def test_instance_accepts_one_disk_per_free_slot(
+    instance: dict[str, Any], used_slots: int, free_slots: int
 ) -> None:
     region = SmallRegion()
     region.add_instance(**instance)
-    assert region.operator.slot_users("i-1") == users
-    assert_room_for(region, room)
+    assert region.operator.slot_users("i-1") == used_slots
+    assert_free_slots(region, free_slots)
 
 
-def test_the_refusal_names_the_instance_its_slots_and_its_slot_users() -> None:
+def test_slots_exhausted_error_reports_the_instance_and_slot_counts() -> None:
     region = SmallRegion()
     region.add_instance(slots=3, shared=True, interfaces=2, boot_disk="vol-boot")
-    refusal = assert_full(region)
-    assert (refusal.instance, refusal.slots, refusal.users) == ("i-1", 3, 3)
+    error = assert_full(region)
+    assert (error.instance, error.slots, error.users) == ("i-1", 3, 3)
 
 
-def test_a_disk_on_two_instances_uses_a_slot_of_each() -> None:
+def test_multi_attached_disk_uses_a_slot_on_each_instance() -> None:
     region = SmallRegion()
     region.add_disk("shared", max_attachments=2)
     for name in ("i-1", "i-2"):
@@ -64,7 +64,7 @@ def test_a_disk_on_two_instances_uses_a_slot_of_each() -> None:
         assert_full(region, name)
 
 
-def test_an_interface_is_added_to_a_full_instance_and_then_slot_users_exceed_slots() -> None:
+def test_adding_an_interface_can_exceed_the_slot_limit() -> None:
     region = SmallRegion()
     region.add_instance(slots=3, shared=True, interfaces=1)
     region.attach_new(2)
@@ -73,7 +73,7 @@ def test_an_interface_is_added_to_a_full_instance_and_then_slot_users_exceed_slo
 
 
 @pytest.mark.parametrize("state", list(AttachmentState))
-def test_an_attachment_in_any_state_uses_its_slot_and_is_listed(state: AttachmentState) -> None:
+def test_attachment_uses_a_slot_and_is_listed_in_every_state(state: AttachmentState) -> None:
     region = SmallRegion()
     region.add_instance(slots=1)
     region.attach_new(1)
@@ -82,7 +82,7 @@ def test_an_attachment_in_any_state_uses_its_slot_and_is_listed(state: Attachmen
     assert_full(region)
 
 
-def test_a_slot_is_free_once_a_timed_detach_has_ended_though_nobody_looked() -> None:
+def test_timed_detach_frees_its_slot_without_a_describe_call() -> None:
     region = SmallRegion(detach=Transition(after_seconds=2))
     region.add_instance(slots=1)
     region.attach_new(1)
@@ -90,20 +90,20 @@ def test_a_slot_is_free_once_a_timed_detach_has_ended_though_nobody_looked() -> 
     region.runtime.advance(1)
     assert_full(region)
     region.runtime.advance(1)
-    assert_room_for(region, 1)
+    assert_free_slots(region, 1)
 
 
 # ----------------------------------------------------------------------------------------- types
 
 
-def test_an_instance_without_a_type_has_no_limit() -> None:
+def test_instance_without_a_type_has_no_limit() -> None:
     region = SmallRegion()
     region.operator.add_instance(Instance(id="i-1", zone="zone-a"), network_interfaces=3)
     region.attach_new(200)
     assert len(region.attached()) == 200
 
 
-def test_a_change_to_a_type_with_fewer_slots_is_never_refused() -> None:
+def test_instance_can_change_to_a_type_with_too_few_slots() -> None:
     region = SmallRegion()
     region.add_instance(slots=5)
     region.attach_new(5)
@@ -113,16 +113,16 @@ def test_a_change_to_a_type_with_fewer_slots_is_never_refused() -> None:
     assert assert_full(region).slots == 2
 
 
-def test_an_edit_of_the_type_holds_for_every_instance_of_it() -> None:
+def test_editing_a_type_affects_all_of_its_instances() -> None:
     region = SmallRegion()
     region.add_instance("i-1", slots=1)
     region.operator.add_instance(Instance(id="i-2", zone="zone-a", type="type-of-i-1"))
     region.put_type("i-1", slots=2)
-    assert_room_for(region, 2, "i-1")
-    assert_room_for(region, 2, "i-2")
+    assert_free_slots(region, 2, "i-1")
+    assert_free_slots(region, 2, "i-2")
 
 
-def test_the_example_of_the_kep_comes_out_to_the_number() -> None:
+def test_slot_counts_match_the_kep_example() -> None:
     """KEP-6011: 25 slots shared, 2 interfaces, boot + manual + 8 CSI volumes attached."""
     region = SmallRegion()
     region.add_instance(slots=25, shared=True, interfaces=2, boot_disk="vol-boot")
@@ -131,5 +131,5 @@ def test_the_example_of_the_kep_comes_out_to_the_number() -> None:
     reported = slots.max_volumes_per_node(region.type_of(), 2)
     unknown = set(region.listed()) - set(published)
     assert (reported, unknown) == (23, {"vol-boot", "vol-manual"})
-    assert_room_for(region, reported - len(unknown) - len(published))
+    assert_free_slots(region, reported - len(unknown) - len(published))
     assert len(region.attached()) == 10 + 13

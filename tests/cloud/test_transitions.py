@@ -1,4 +1,4 @@
-"""Lazy transitions: at once, after a time, after a number of reads, held until released."""
+"""Lazy transitions: immediate, timed, after a number of reads, or held until released."""
 
 from __future__ import annotations
 
@@ -10,25 +10,25 @@ from tests.cloud.small_region import SmallRegion
 
 HELD = Transition(held=True)
 TWO_SECONDS = Transition(after_seconds=2)
-ENDS = {"attaching": "attached", "detaching": "gone"}
+FINAL_STATES = {"attaching": "attached", "detaching": "gone"}
 
-WAYS = pytest.mark.parametrize("way", list(ENDS))
-READS = pytest.mark.parametrize("by", ["instance", "disk"])
+each_state = pytest.mark.parametrize("state", list(FINAL_STATES))
+each_resource = pytest.mark.parametrize("resource", ["instance", "disk"])
 
 
-def region_with(way: str, transition: Transition) -> SmallRegion:
-    """Return a region in which `vol` has begun to attach to `i-1`, or to detach from it."""
-    region = SmallRegion(**{way.removesuffix("ing"): transition})  # type: ignore[arg-type]
+def region_with(state: str, transition: Transition) -> SmallRegion:
+    """Return a region in which `vol` is attaching to or detaching from `i-1`."""
+    region = SmallRegion(**{state.removesuffix("ing"): transition})  # type: ignore[arg-type]
     region.add_instance()
     region.publish(region.add_disk("vol"))
-    if way == "detaching":
+    if state == "detaching":
         region.unpublish("vol")
     return region
 
 
-def read(region: SmallRegion, by: str = "instance") -> str:
+def read(region: SmallRegion, resource: str = "instance") -> str:
     """Describe the instance or the disk; return the state of `vol`, or `gone`."""
-    if by == "instance":
+    if resource == "instance":
         found = region.describe().attachments
     else:
         found = region.api.describe_disks(["vol"], region.caller)[0].attachments
@@ -38,79 +38,81 @@ def read(region: SmallRegion, by: str = "instance") -> str:
 @pytest.mark.parametrize(
     "transition", [Transition(), Transition(after_seconds=0), Transition(after_reads=0)]
 )
-def test_an_immediate_attach_is_attached_in_its_own_answer(transition: Transition) -> None:
+def test_immediate_attach_returns_an_attached_attachment(transition: Transition) -> None:
     region = SmallRegion(attach=transition)
     region.add_instance()
     attachment = region.publish(region.add_disk("vol"))
     assert (attachment.state.value, attachment.pending) == ("attached", None)
 
 
-def test_transitions_change_from_now_on() -> None:
+def test_new_transition_settings_do_not_affect_running_transitions() -> None:
     region = region_with("attaching", HELD)
     assert region.operator.set_transitions(attach=Transition()) == Transitions()
     assert region.states() == {"vol": "attaching"}
 
 
-@WAYS
-@READS
-def test_a_timed_transition_ends_when_its_time_has_come_and_not_before(way: str, by: str) -> None:
-    region = region_with(way, TWO_SECONDS)
-    assert read(region, by) == way
+@each_state
+@each_resource
+def test_timed_transition_ends_exactly_at_its_due_time(state: str, resource: str) -> None:
+    region = region_with(state, TWO_SECONDS)
+    assert read(region, resource) == state
     region.runtime.advance(1.999)
-    assert read(region, by) == way
+    assert read(region, resource) == state
     region.runtime.advance(0.001)
-    assert read(region, by) == ENDS[way]
+    assert read(region, resource) == FINAL_STATES[state]
 
 
-@WAYS
-@READS
+@each_state
+@each_resource
 @pytest.mark.parametrize("reads", [1, 2, 7])
-def test_each_of_n_reads_shows_it_under_way(way: str, by: str, reads: int) -> None:
-    region = region_with(way, Transition(after_reads=reads))
-    assert [read(region, by) for _ in range(reads)] == [way] * reads
-    assert read(region, by) == ENDS[way]
+def test_transition_ends_after_the_configured_number_of_reads(
+    state: str, resource: str, reads: int
+) -> None:
+    region = region_with(state, Transition(after_reads=reads))
+    assert [read(region, resource) for _ in range(reads)] == [state] * reads
+    assert read(region, resource) == FINAL_STATES[state]
 
 
-def test_a_read_of_the_disk_and_a_read_of_the_instance_count_alike() -> None:
+def test_disk_and_instance_reads_share_one_counter() -> None:
     region = region_with("attaching", Transition(after_reads=2))
-    assert [read(region, by) for by in ("disk", "instance", "disk")] == [
+    assert [read(region, resource) for resource in ("disk", "instance", "disk")] == [
         "attaching", "attaching", "attached",
     ]  # fmt: skip
 
 
-def test_one_call_is_one_read_even_if_it_names_the_instance_twice() -> None:
+def test_duplicate_ids_in_one_call_count_as_one_read() -> None:
     region = region_with("attaching", Transition(after_reads=2))
     twice = region.api.describe_instances(["i-1", "i-1"], region.caller)
     assert [item.attachments[0].state.value for item in twice] == ["attaching", "attaching"]
     assert [read(region), read(region)] == ["attaching", "attached"]
 
 
-def test_a_batch_that_fails_for_an_unknown_id_is_no_read() -> None:
+def test_failed_describe_does_not_count_as_a_read() -> None:
     region = region_with("attaching", Transition(after_reads=1))
     with pytest.raises(InstanceNotFound):
         region.api.describe_instances(["i-1", "i-unknown"], region.caller)
     assert read(region) == "attaching"
 
 
-def test_looks_of_the_operator_are_no_reads() -> None:
+def test_operator_queries_do_not_count_as_reads() -> None:
     region = region_with("attaching", Transition(after_reads=1))
     for _ in range(2):
         assert region.states() == {"vol": "attaching"}
     assert [read(region), read(region)] == ["attaching", "attached"]
 
 
-@WAYS
-def test_attach_and_detach_calls_are_no_reads(way: str) -> None:
-    region = region_with(way, Transition(after_reads=1))
+@each_state
+def test_attach_and_detach_calls_do_not_count_as_reads(state: str) -> None:
+    region = region_with(state, Transition(after_reads=1))
     for _ in range(3):
-        region.publish("vol") if way == "attaching" else region.unpublish("vol")
-    assert read(region) == way
+        region.publish("vol") if state == "attaching" else region.unpublish("vol")
+    assert read(region) == state
 
 
 # ------------------------------------------------------------------------------- held and released
 
 
-def test_only_a_release_ends_a_held_attach() -> None:
+def test_held_attach_ends_only_when_released() -> None:
     region = region_with("attaching", HELD)
     region.runtime.advance(1_000_000)
     assert [read(region) for _ in range(20)] == ["attaching"] * 20
@@ -118,7 +120,7 @@ def test_only_a_release_ends_a_held_attach() -> None:
     assert read(region) == "attached"
 
 
-def test_a_release_ends_all_or_those_of_an_instance_and_a_disk() -> None:
+def test_release_can_be_filtered_by_instance_and_disk() -> None:
     region = SmallRegion(attach=HELD)
     region.add_disk("both", max_attachments=2)
     for name in ("i-1", "i-2"):
@@ -132,24 +134,24 @@ def test_a_release_ends_all_or_those_of_an_instance_and_a_disk() -> None:
 
 
 @pytest.mark.parametrize("transition", [TWO_SECONDS, Transition(after_reads=2)])
-def test_a_release_ends_held_transitions_only(transition: Transition) -> None:
+def test_release_ignores_transitions_that_are_not_held(transition: Transition) -> None:
     region = region_with("attaching", transition)
     assert region.operator.release() == 0
     assert region.states() == {"vol": "attaching"}
 
 
-# --------------------------------------------------------------------- one transition over another
+# -------------------------------------------------------------------------- overlapping transitions
 
 
 @pytest.mark.parametrize("attach", [HELD, TWO_SECONDS, Transition(after_reads=1)])
-def test_a_detach_of_an_attaching_disk_takes_its_own_time(attach: Transition) -> None:
+def test_detaching_an_attaching_disk_takes_the_full_detach_time(attach: Transition) -> None:
     region = SmallRegion(attach=attach, detach=Transition(after_seconds=10))
     region.add_instance()
     region.publish(region.add_disk("vol"))
     region.runtime.advance(1)
     region.unpublish("vol")
     region.runtime.advance(5)
-    assert region.unpublish("vol") is not None  # it does not start anew
+    assert region.unpublish("vol") is not None  # does not restart the timer
     region.runtime.advance(4.9)
     assert region.states() == {"vol": "detaching"}
     region.runtime.advance(0.2)

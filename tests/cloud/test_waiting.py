@@ -1,6 +1,6 @@
-"""Waiting until a transition has ended, with whatever ends it racing. No wake-up is ever lost.
+"""Waiting for a transition never loses a wake-up, in any thread interleaving.
 
-In the seeded runtime a lost wake-up is a `Deadlock`, which fails the test.
+The seeded runtime reports a lost wake-up as a `Deadlock`, which fails the test.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ SEEDS = range(200)
 HELD = Transition(held=True)
 
 
-class Waiting:
-    """`vol` is under way on `i-1`, and some wait for the end of it while others act."""
+class Waiters:
+    """Runs threads that wait for the attachment of `vol` to `i-1`, alongside other actions."""
 
     def __init__(
         self, seed: int, *, attach: Transition = IMMEDIATELY, detach: Transition = IMMEDIATELY
@@ -29,113 +29,113 @@ class Waiting:
         self.region = SmallRegion(runtime=self.runtime, attach=attach, detach=detach)
         self.region.add_instance("i-1", slots=2)
         self.attachment = self.region.publish(self.region.add_disk("vol"))
-        self.ends: list[Attachment | None] = []
+        self.results: list[Attachment | None] = []
 
     def wait(self) -> None:
-        """Wait as one caller of its own, and note how it ended."""
-        end = self.region.operator.wait_until_settled(self.attachment, CallContext(self.runtime))
-        self.ends.append(end)
+        """Wait with a new CallContext, and record the result."""
+        result = self.region.operator.wait_until_settled(self.attachment, CallContext(self.runtime))
+        self.results.append(result)
 
     def run(self, *others: Callable[[], object], waiters: int = 1) -> list[str]:
-        """Let all run; return how each wait ended: a state, or `gone`."""
+        """Run the waiters and actions. Return each waiter's result: a state, or `gone`."""
 
-        def silent(action: Callable[[], object]) -> Callable[[], None]:
+        def ignoring_result(action: Callable[[], object]) -> Callable[[], None]:
             def act() -> None:
                 action()
 
             return act
 
-        self.runtime.run(*[self.wait] * waiters, *map(silent, others))
+        self.runtime.run(*[self.wait] * waiters, *map(ignoring_result, others))
         assert self.region.cloud.core._watchers == {}
-        return ["gone" if end is None else end.state.value for end in self.ends]
+        return ["gone" if result is None else result.state.value for result in self.results]
 
 
-# ------------------------------------------------------------------------------------- nobody races
+# ----------------------------------------------------------------------------------------- no races
 
 
-def test_a_wait_for_a_timed_attach_ends_when_it_does() -> None:
-    waiting = Waiting(0, attach=Transition(after_seconds=2))
-    assert waiting.run(waiters=3) == ["attached"] * 3
-    assert waiting.runtime.now() == 2
+def test_wait_returns_when_a_timed_attach_completes() -> None:
+    setup = Waiters(0, attach=Transition(after_seconds=2))
+    assert setup.run(waiters=3) == ["attached"] * 3
+    assert setup.runtime.now() == 2
 
 
-def test_a_wait_for_a_timed_detach_ends_when_it_does() -> None:
-    waiting = Waiting(0, detach=Transition(after_seconds=2))
-    waiting.region.unpublish("vol")
-    assert waiting.run(waiters=3) == ["gone"] * 3
-    assert waiting.runtime.now() == 2
+def test_wait_returns_when_a_timed_detach_completes() -> None:
+    setup = Waiters(0, detach=Transition(after_seconds=2))
+    setup.region.unpublish("vol")
+    assert setup.run(waiters=3) == ["gone"] * 3
+    assert setup.runtime.now() == 2
 
 
-def test_a_later_attachment_of_the_same_disk_is_not_taken_for_the_one_waited_for() -> None:
-    waiting = Waiting(0)
-    waiting.region.unpublish("vol")
-    waiting.region.publish("vol")
-    assert waiting.run() == ["gone"]
+def test_wait_ignores_a_newer_attachment_of_the_same_disk() -> None:
+    setup = Waiters(0)
+    setup.region.unpublish("vol")
+    setup.region.publish("vol")
+    assert setup.run() == ["gone"]
 
 
-def test_a_wait_is_no_read() -> None:
-    waiting = Waiting(0, attach=Transition(after_reads=1))
-    caller = CallContext(waiting.runtime)
+def test_wait_does_not_count_as_a_read() -> None:
+    setup = Waiters(0, attach=Transition(after_reads=1))
+    caller = CallContext(setup.runtime)
     ended: list[str] = []
 
     def wait() -> None:
         with pytest.raises(CallerGone):
-            waiting.region.operator.wait_until_settled(waiting.attachment, caller)
-        ended.append("left")
+            setup.region.operator.wait_until_settled(setup.attachment, caller)
+        ended.append("canceled")
 
-    def leave() -> None:
-        waiting.runtime.wait(waiting.runtime.event(), until=60)
+    def cancel() -> None:
+        setup.runtime.wait(setup.runtime.event(), until=60)
         caller.cancel()
 
-    waiting.runtime.run(wait, leave)
-    assert ended == ["left"]
-    assert waiting.region.states() == {"vol": "attaching"}
+    setup.runtime.run(wait, cancel)
+    assert ended == ["canceled"]
+    assert setup.region.states() == {"vol": "attaching"}
 
 
-# ----------------------------------------------------------------------------------- somebody races
+# -------------------------------------------------------------------------------------------- races
 
 
 @pytest.mark.parametrize("waiters", [1, 3])
-def test_a_release_ends_every_wait_for_a_held_attach(waiters: int) -> None:
+def test_release_wakes_all_waiters_of_a_held_attach(waiters: int) -> None:
     for seed in SEEDS:
-        waiting = Waiting(seed, attach=HELD)
-        ends = waiting.run(waiting.region.operator.release, waiters=waiters)
-        assert ends == ["attached"] * waiters, seed
+        setup = Waiters(seed, attach=HELD)
+        results = setup.run(setup.region.operator.release, waiters=waiters)
+        assert results == ["attached"] * waiters, seed
 
 
 @pytest.mark.parametrize("by", ["api", "operator"])
-def test_a_detach_ends_every_wait_for_an_attach(by: str) -> None:
+def test_detach_wakes_all_waiters_of_an_attach(by: str) -> None:
     for seed in SEEDS:
-        waiting = Waiting(seed, attach=HELD)
-        region = waiting.region
+        setup = Waiters(seed, attach=HELD)
+        region = setup.region
 
         def detach(region: SmallRegion = region) -> object:
             if by == "operator":
                 return region.operator.detach("vol", "i-1")
             return region.api.detach("vol", "i-1", CallContext(region.runtime))
 
-        assert waiting.run(detach, waiters=2) == ["gone"] * 2, seed
+        assert setup.run(detach, waiters=2) == ["gone"] * 2, seed
 
 
-def test_a_held_detach_over_a_held_attach_is_waited_out_to_its_own_release() -> None:
+def test_wait_continues_when_a_held_detach_replaces_a_held_attach() -> None:
     for seed in SEEDS:
-        waiting = Waiting(seed, attach=HELD, detach=HELD)
-        operator = waiting.region.operator
+        setup = Waiters(seed, attach=HELD, detach=HELD)
+        operator = setup.region.operator
 
-        def detach_and_release(waiting: Waiting = waiting) -> None:
-            waiting.region.operator.detach("vol", "i-1")
-            waiting.region.operator.release()
+        def detach_and_release(setup: Waiters = setup) -> None:
+            setup.region.operator.detach("vol", "i-1")
+            setup.region.operator.release()
 
-        ends = waiting.run(detach_and_release, waiters=2)
-        assert ends == ["gone"] * 2, seed
+        results = setup.run(detach_and_release, waiters=2)
+        assert results == ["gone"] * 2, seed
         assert operator.attachments("i-1") == []
 
 
 @pytest.mark.parametrize("reads", [1, 3])
-def test_the_last_read_ends_every_wait(reads: int) -> None:
+def test_last_required_read_wakes_all_waiters(reads: int) -> None:
     for seed in SEEDS:
-        waiting = Waiting(seed, attach=Transition(after_reads=reads))
-        region = waiting.region
+        setup = Waiters(seed, attach=Transition(after_reads=reads))
+        region = setup.region
 
         def read(region: SmallRegion = region) -> object:
             return region.api.describe_instances(["i-1"], CallContext(region.runtime))
@@ -143,26 +143,26 @@ def test_the_last_read_ends_every_wait(reads: int) -> None:
         def read_disk(region: SmallRegion = region) -> object:
             return region.api.describe_disks(["vol"], CallContext(region.runtime))
 
-        ends = waiting.run(*[read, read_disk, read][:reads], waiters=2)
-        assert ends == ["attached"] * 2, seed
+        results = setup.run(*[read, read_disk, read][:reads], waiters=2)
+        assert results == ["attached"] * 2, seed
 
 
-def test_a_caller_that_leaves_ends_its_own_wait_and_no_other() -> None:
+def test_canceling_one_waiter_does_not_affect_the_others() -> None:
     for seed in SEEDS:
-        waiting = Waiting(seed, attach=HELD)
-        operator, caller = waiting.region.operator, CallContext(waiting.runtime)
-        left: list[str] = []
+        setup = Waiters(seed, attach=HELD)
+        operator, caller = setup.region.operator, CallContext(setup.runtime)
+        canceled: list[str] = []
 
-        def wait_and_leave(
-            waiting: Waiting = waiting, caller: CallContext = caller, left: list[str] = left
+        def wait_until_canceled(
+            setup: Waiters = setup, caller: CallContext = caller, canceled: list[str] = canceled
         ) -> None:
             with pytest.raises(CallerGone):
-                waiting.region.operator.wait_until_settled(waiting.attachment, caller)
-            left.append("left")
-            waiting.region.operator.release()
+                setup.region.operator.wait_until_settled(setup.attachment, caller)
+            canceled.append("canceled")
+            setup.region.operator.release()
 
-        assert waiting.run(wait_and_leave, caller.cancel) == ["attached"], seed
-        assert left == ["left"]
+        assert setup.run(wait_until_canceled, caller.cancel) == ["attached"], seed
+        assert canceled == ["canceled"]
         assert operator.slot_users("i-1") == 1
 
 
@@ -170,28 +170,28 @@ def test_a_caller_that_leaves_ends_its_own_wait_and_no_other() -> None:
 
 
 def poll_until_settled(region: SmallRegion, attachment: Attachment, caller: CallContext) -> str:
-    """Do as a driver's client does: watch, describe, and wait for something new to see."""
+    """Wait as the driver's cloud client does: describe the disk again after each wake-up."""
     with region.cloud.core.watching(attachment, caller):
         while True:
             caller.prepare()
             (description,) = region.api.describe_disks([attachment.disk], caller)
-            present = description.attachment_to(attachment.instance)
-            if present is None or present.pending is None:
-                return "gone" if present is None else present.state.value
-            caller.wait(present.pending.due_seconds)
+            current = description.attachment_to(attachment.instance)
+            if current is None or current.pending is None:
+                return "gone" if current is None else current.state.value
+            caller.wait(current.pending.due_seconds)
 
 
-def test_whoever_watches_through_the_api_is_woken_by_every_change() -> None:
-    endings: set[str] = set()
+def test_api_poller_is_woken_by_release_and_detach() -> None:
+    outcomes: set[str] = set()
     for seed in SEEDS:
-        waiting = Waiting(seed, attach=HELD)
-        operator = waiting.region.operator
-        ends: list[str] = []
+        setup = Waiters(seed, attach=HELD)
+        operator = setup.region.operator
+        results: list[str] = []
 
-        def poll(waiting: Waiting = waiting, ends: list[str] = ends) -> None:
-            caller = CallContext(waiting.runtime)
-            ends.append(poll_until_settled(waiting.region, waiting.attachment, caller))
+        def poll(setup: Waiters = setup, results: list[str] = results) -> None:
+            caller = CallContext(setup.runtime)
+            results.append(poll_until_settled(setup.region, setup.attachment, caller))
 
-        waiting.run(poll, operator.release, partial(operator.detach, "vol", "i-1"))
-        endings.update(ends)
-    assert endings == {"attached", "gone"}
+        setup.run(poll, operator.release, partial(operator.detach, "vol", "i-1"))
+        outcomes.update(results)
+    assert outcomes == {"attached", "gone"}

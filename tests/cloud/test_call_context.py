@@ -1,4 +1,4 @@
-"""A caller: someone who can wait, be woken, and leave."""
+"""CallContext: waiting, wake-ups and cancellation."""
 
 from __future__ import annotations
 
@@ -15,21 +15,21 @@ SEEDS = range(30)
 
 
 class Peer:
-    """Whoever waits for an answer."""
+    """A fake gRPC context that records its callbacks."""
 
-    def __init__(self, *, has_left: bool = False) -> None:
+    def __init__(self, *, disconnected: bool = False) -> None:
         self.callbacks: list[Callable[[], None]] = []
-        self._has_left = has_left
+        self._disconnected = disconnected
 
     def add_callback(self, callback: Callable[[], None]) -> bool:
         self.callbacks.append(callback)
-        return not self._has_left
+        return not self._disconnected
 
 
-# ---------------------------------------------------------------------------------- alone in time
+# ------------------------------------------------------------------------------------ single thread
 
 
-def test_a_wake_up_between_prepare_and_wait_ends_the_wait_at_once() -> None:
+def test_wake_up_after_prepare_interrupts_the_next_wait() -> None:
     runtime = VirtualRuntime()
     caller = CallContext(runtime)
     caller.prepare()
@@ -38,7 +38,7 @@ def test_a_wake_up_between_prepare_and_wait_ends_the_wait_at_once() -> None:
     assert runtime.now() == 0
 
 
-def test_a_wake_up_before_prepare_is_forgotten() -> None:
+def test_prepare_discards_earlier_wake_ups() -> None:
     runtime = VirtualRuntime()
     caller = CallContext(runtime)
     caller.wake()
@@ -49,7 +49,7 @@ def test_a_wake_up_before_prepare_is_forgotten() -> None:
     assert runtime.now() == 5
 
 
-def test_sleeping_until_a_moment_that_is_past_does_not_wait() -> None:
+def test_sleep_until_a_past_time_returns_immediately() -> None:
     runtime = VirtualRuntime()
     runtime.advance(9)
     peer = Peer()
@@ -58,10 +58,10 @@ def test_sleeping_until_a_moment_that_is_past_does_not_wait() -> None:
     assert peer.callbacks == []
 
 
-# ------------------------------------------------------------------------------------- first wait
+# ------------------------------------------------------------------------------------ peer callback
 
 
-def test_the_peer_is_asked_once_to_tell_when_it_hangs_up() -> None:
+def test_peer_callback_is_registered_once_on_the_first_wait() -> None:
     runtime, peer = VirtualRuntime(), Peer()
     caller = CallContext(runtime, peer)
     assert peer.callbacks == []
@@ -72,15 +72,15 @@ def test_the_peer_is_asked_once_to_tell_when_it_hangs_up() -> None:
     assert peer.callbacks == [caller.cancel]
 
 
-def test_a_caller_whose_peer_has_hung_up_does_not_wait() -> None:
+def test_prepare_raises_if_the_peer_has_disconnected() -> None:
     with pytest.raises(CallerGone):
-        CallContext(VirtualRuntime(), Peer(has_left=True)).prepare()
+        CallContext(VirtualRuntime(), Peer(disconnected=True)).prepare()
 
 
-# ---------------------------------------------------------------------------------------- leaving
+# ------------------------------------------------------------------------------------- cancellation
 
 
-def test_a_caller_that_has_left_does_not_come_back() -> None:
+def test_cancellation_is_permanent() -> None:
     caller = CallContext(VirtualRuntime())
     caller.cancel()
     for _ in range(2):
@@ -88,11 +88,11 @@ def test_a_caller_that_has_left_does_not_come_back() -> None:
             caller.sleep_until(5)
 
 
-# ------------------------------------------------------------------------------------ with others
+# ---------------------------------------------------------------------------------- several threads
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_caller_that_leaves_ends_its_wait_wherever_that_is(seed: int) -> None:
+def test_cancel_interrupts_a_wait_in_any_interleaving(seed: int) -> None:
     runtime = SeededRuntime(seed)
     caller = CallContext(runtime)
     ended: list[str] = []
@@ -109,8 +109,8 @@ def test_a_caller_that_leaves_ends_its_wait_wherever_that_is(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_change_after_prepare_is_never_missed(seed: int) -> None:
-    """Prepare, look, wait: a change that the look did not see ends the wait."""
+def test_change_after_prepare_is_never_missed(seed: int) -> None:
+    """A change made after the waiter checks the state must end its wait, or this deadlocks."""
     runtime = SeededRuntime(seed)
     caller = CallContext(runtime)
     changed = False
@@ -133,7 +133,7 @@ def test_a_change_after_prepare_is_never_missed(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_sleeper_that_is_woken_goes_on_sleeping(seed: int) -> None:
+def test_wake_up_does_not_shorten_a_sleep(seed: int) -> None:
     runtime = SeededRuntime(seed)
     caller = CallContext(runtime)
     woke_at: list[float] = []
@@ -142,39 +142,39 @@ def test_a_sleeper_that_is_woken_goes_on_sleeping(seed: int) -> None:
         caller.sleep_until(10)
         woke_at.append(runtime.now())
 
-    def disturb() -> None:
+    def wake() -> None:
         for _ in range(5):
             CallContext(runtime).sleep_until(runtime.now() + 1)
             caller.wake()
 
-    runtime.run(sleep, disturb)
+    runtime.run(sleep, wake)
     assert woke_at == [10]
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_wake_up_during_a_wait_aside_ends_the_wait_around_it_too(seed: int) -> None:
+def test_wake_up_during_a_nested_wait_interrupts_the_outer_wait(seed: int) -> None:
     runtime = SeededRuntime(seed)
     caller = CallContext(runtime)
-    moments: list[float] = []
+    times: list[float] = []
 
     def wait() -> None:
         caller.prepare()
         with caller.nested_wait():
             caller.sleep_until(5)
-        moments.append(runtime.now())
+        times.append(runtime.now())
         caller.wait(100)
-        moments.append(runtime.now())
+        times.append(runtime.now())
 
-    def disturb() -> None:
+    def wake() -> None:
         CallContext(runtime).sleep_until(1)
         caller.wake()
 
-    runtime.run(wait, disturb)
-    assert moments == [5, 5]
+    runtime.run(wait, wake)
+    assert times == [5, 5]
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_caller_can_leave_during_a_wait_aside(seed: int) -> None:
+def test_cancel_interrupts_a_nested_wait(seed: int) -> None:
     runtime = SeededRuntime(seed)
     caller = CallContext(runtime)
 
@@ -183,9 +183,9 @@ def test_a_caller_can_leave_during_a_wait_aside(seed: int) -> None:
         with pytest.raises(CallerGone), caller.nested_wait():
             caller.sleep_until(50)
 
-    def leave() -> None:
+    def cancel() -> None:
         CallContext(runtime).sleep_until(1)
         caller.cancel()
 
-    runtime.run(wait, leave)
+    runtime.run(wait, cancel)
     assert runtime.now() == 1

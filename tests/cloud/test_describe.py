@@ -1,4 +1,4 @@
-"""Describe calls: what they answer, and what they refuse as a whole."""
+"""Responses and errors of the describe APIs."""
 
 from __future__ import annotations
 
@@ -16,20 +16,20 @@ def region() -> SmallRegion:
     return region
 
 
-def test_a_description_names_each_id_as_often_as_it_was_asked_for(region: SmallRegion) -> None:
+def test_describe_returns_one_result_per_requested_id(region: SmallRegion) -> None:
     described = region.api.describe_instances(["i-1", "i-2", "i-1"], region.caller)
     assert [item.instance.id for item in described] == ["i-1", "i-2", "i-1"]
     disks = region.api.describe_disks(["i-1-boot", "i-1-boot"], region.caller)
     assert [item.disk.id for item in disks] == ["i-1-boot", "i-1-boot"]
 
 
-def test_one_unknown_instance_fails_the_whole_batch_and_is_named(region: SmallRegion) -> None:
-    with pytest.raises(InstanceNotFound) as refusal:
+def test_unknown_instance_ids_fail_the_whole_batch(region: SmallRegion) -> None:
+    with pytest.raises(InstanceNotFound) as error:
         region.api.describe_instances(["i-1", "i-x", "i-2", "i-y"], region.caller)
-    assert refusal.value.ids == ("i-x", "i-y")
+    assert error.value.ids == ("i-x", "i-y")
 
 
-def test_a_description_stays_as_it_was_when_the_cloud_changes(region: SmallRegion) -> None:
+def test_description_is_unaffected_by_later_changes(region: SmallRegion) -> None:
     region.attach_new(1)
     before = region.describe()
     region.unpublish("vol-1")
@@ -38,7 +38,7 @@ def test_a_description_stays_as_it_was_when_the_cloud_changes(region: SmallRegio
     assert len(before.network_interfaces) == 1
 
 
-def test_an_instance_of_which_nothing_changed_is_described_by_the_same_object(
+def test_description_is_cached_until_the_instance_changes(
     region: SmallRegion,
 ) -> None:
     region.attach_new(1)
