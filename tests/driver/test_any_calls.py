@@ -1,4 +1,4 @@
-"""Any calls about volumes and snapshots, over sockets, from clients that repeat themselves."""
+"""Random concurrent and repeated CSI calls over sockets, checked against a model of CSI."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 from csi_spec import csi_pb2
 from mockdriver.co.calling import CallResult, call
 from mockdriver.co.csi_client import CsiClient
-from tests.driver.csi_model import GIB, MUTABLE, NODES, ROOM_GIB, SLOTS, CsiModel
+from tests.driver.csi_model import CAPACITY_GIB, GIB, MUTABLE, NODES, SLOTS, CsiModel
 from tests.driver.small_driver import capability, request_class
 from tests.server.in_process import make
 
@@ -31,7 +31,7 @@ driver:
   capabilities:
     plugin: {{VOLUME_ACCESSIBILITY_CONSTRAINTS: false, SNAPSHOT_ACCESSIBILITY_CONSTRAINTS: false}}
 cloud:
-  capacity_gib: {ROOM_GIB}
+  capacity_gib: {CAPACITY_GIB}
   instance_types: {{t: {{slots: {SLOTS}}}}}
   instances:
     - {{id: {NODES[0]}, type: t}}
@@ -46,125 +46,128 @@ SERVICES = {
 
 
 class Pick(NamedTuple):
-    """Stands for one of the ids, or paths, that there are when a call is made.
+    """A placeholder that resolves to an existing id or a path when the request is built.
 
-    A `place` of -1 is one that there never was.
+    An `index` of -1 selects an id that never existed.
     """
 
     kind: str
-    place: int
+    index: int
 
 
 Fields = dict[str, Any]
-Asked = tuple[str, Fields]
+RequestSpec = tuple[str, Fields]
 Call = tuple[str, Message]
 
 
-def _any(kind: str) -> st.SearchStrategy[Pick]:
-    # Mostly the oldest, so that more than one thing happens to it.
-    return st.sampled_from([0, 0, 0, 0, 1, 1, 2, -1]).map(lambda place: Pick(kind, place))
+def _pick(kind: str) -> st.SearchStrategy[Pick]:
+    # Prefer the oldest resource, so that several calls act on the same one.
+    return st.sampled_from([0, 0, 0, 0, 1, 1, 2, -1]).map(lambda index: Pick(kind, index))
 
 
-def _one(**fields: st.SearchStrategy[Any]) -> st.SearchStrategy[Fields]:
+def _fields(**fields: st.SearchStrategy[Any]) -> st.SearchStrategy[Fields]:
     return st.fixed_dictionaries(fields)
 
 
-_NAME, _READONLY, _USE = st.sampled_from("abc"), st.booleans(), st.just(capability())
-_USES, _NODE = st.just([capability()]), st.sampled_from([*NODES, "no-such"])
+_NAME, _READONLY, _CAPABILITY = st.sampled_from("abc"), st.booleans(), st.just(capability())
+_CAPABILITIES, _NODE = st.just([capability()]), st.sampled_from([*NODES, "no-such"])
 _SIZE = st.sampled_from([8, 12, 30]).map(lambda gib: {"required_bytes": gib * GIB})
 _MUTABLE = st.dictionaries(st.sampled_from(MUTABLE), st.sampled_from("12"), max_size=1)
-_VOLUME, _SNAPSHOT, _GROUP = _any("volume"), _any("snapshot"), _any("group")
+_VOLUME, _SNAPSHOT, _GROUP = _pick("volume"), _pick("snapshot"), _pick("group")
 _STAGING, _TARGET = st.just(Pick("path", 0)), st.sampled_from([Pick("path", 1), Pick("path", 2)])
 _SOURCE = (
-    st.none() | _one(snapshot=_one(snapshot_id=_SNAPSHOT)) | _one(volume=_one(volume_id=_VOLUME))
+    st.none()
+    | _fields(snapshot=_fields(snapshot_id=_SNAPSHOT))
+    | _fields(volume=_fields(volume_id=_VOLUME))
 )
 
 REQUESTS = {
-    "CreateVolume": _one(
+    "CreateVolume": _fields(
         name=_NAME,
-        volume_capabilities=_USES,
+        volume_capabilities=_CAPABILITIES,
         capacity_range=st.none() | _SIZE,
         volume_content_source=_SOURCE,
         mutable_parameters=_MUTABLE,
     ),
-    "DeleteVolume": _one(volume_id=_VOLUME),
-    "ControllerExpandVolume": _one(volume_id=_VOLUME, capacity_range=_SIZE),
-    "ControllerModifyVolume": _one(
+    "DeleteVolume": _fields(volume_id=_VOLUME),
+    "ControllerExpandVolume": _fields(volume_id=_VOLUME, capacity_range=_SIZE),
+    "ControllerModifyVolume": _fields(
         volume_id=_VOLUME, mutable_parameters=_MUTABLE | st.just({"color": "red"})
     ),
-    "ValidateVolumeCapabilities": _one(
-        volume_id=_VOLUME, volume_capabilities=_USES, mutable_parameters=_MUTABLE
+    "ValidateVolumeCapabilities": _fields(
+        volume_id=_VOLUME, volume_capabilities=_CAPABILITIES, mutable_parameters=_MUTABLE
     ),
-    "GetCapacity": _one(),
-    "ControllerGetVolume": _one(volume_id=_VOLUME),
-    "ControllerGetVolumeHealth": _one(volume_id=_VOLUME),
-    "CreateSnapshot": _one(name=_NAME, source_volume_id=_VOLUME),
-    "DeleteSnapshot": _one(snapshot_id=_SNAPSHOT),
-    "GetSnapshot": _one(snapshot_id=_SNAPSHOT),
-    "ListSnapshots": _one(
+    "GetCapacity": _fields(),
+    "ControllerGetVolume": _fields(volume_id=_VOLUME),
+    "ControllerGetVolumeHealth": _fields(volume_id=_VOLUME),
+    "CreateSnapshot": _fields(name=_NAME, source_volume_id=_VOLUME),
+    "DeleteSnapshot": _fields(snapshot_id=_SNAPSHOT),
+    "GetSnapshot": _fields(snapshot_id=_SNAPSHOT),
+    "ListSnapshots": _fields(
         snapshot_id=st.just("") | _SNAPSHOT, source_volume_id=st.just("") | _VOLUME
     ),
-    "CreateVolumeGroupSnapshot": _one(
+    "CreateVolumeGroupSnapshot": _fields(
         name=st.sampled_from(["group-a", "group-b"]),
         source_volume_ids=st.lists(_VOLUME, min_size=1, max_size=3),
     ),
-    "DeleteVolumeGroupSnapshot": _one(group_snapshot_id=_GROUP),
-    "GetVolumeGroupSnapshot": _one(group_snapshot_id=_GROUP),
-    "GetMetadataAllocated": _one(snapshot_id=_SNAPSHOT),
-    "GetMetadataDelta": _one(base_snapshot_id=_SNAPSHOT, target_snapshot_id=_SNAPSHOT),
-    "ControllerPublishVolume": _one(
-        volume_id=_VOLUME, node_id=_NODE, volume_capability=_USE, readonly=_READONLY
+    "DeleteVolumeGroupSnapshot": _fields(group_snapshot_id=_GROUP),
+    "GetVolumeGroupSnapshot": _fields(group_snapshot_id=_GROUP),
+    "GetMetadataAllocated": _fields(snapshot_id=_SNAPSHOT),
+    "GetMetadataDelta": _fields(base_snapshot_id=_SNAPSHOT, target_snapshot_id=_SNAPSHOT),
+    "ControllerPublishVolume": _fields(
+        volume_id=_VOLUME, node_id=_NODE, volume_capability=_CAPABILITY, readonly=_READONLY
     ),
-    "ControllerUnpublishVolume": _one(volume_id=_VOLUME, node_id=_NODE | st.just("")),
-    "NodeStageVolume": _one(
-        volume_id=_VOLUME, staging_target_path=_STAGING, volume_capability=_USE
+    "ControllerUnpublishVolume": _fields(volume_id=_VOLUME, node_id=_NODE | st.just("")),
+    "NodeStageVolume": _fields(
+        volume_id=_VOLUME, staging_target_path=_STAGING, volume_capability=_CAPABILITY
     ),
-    "NodeUnstageVolume": _one(volume_id=_VOLUME, staging_target_path=_STAGING),
-    "NodePublishVolume": _one(
+    "NodeUnstageVolume": _fields(volume_id=_VOLUME, staging_target_path=_STAGING),
+    "NodePublishVolume": _fields(
         volume_id=_VOLUME,
         target_path=_TARGET,
         staging_target_path=_STAGING,
-        volume_capability=_USE,
+        volume_capability=_CAPABILITY,
         readonly=_READONLY,
     ),
-    "NodeUnpublishVolume": _one(volume_id=_VOLUME, target_path=_TARGET),
-    "NodeExpandVolume": _one(
+    "NodeUnpublishVolume": _fields(volume_id=_VOLUME, target_path=_TARGET),
+    "NodeExpandVolume": _fields(
         volume_id=_VOLUME, volume_path=_STAGING | _TARGET, capacity_range=st.none() | _SIZE
     ),
-    "NodeGetVolumeStats": _one(volume_id=_VOLUME, volume_path=_STAGING | _TARGET),
-    "NodeGetVolumeHealth": _one(volume_id=_VOLUME),
+    "NodeGetVolumeStats": _fields(volume_id=_VOLUME, volume_path=_STAGING | _TARGET),
+    "NodeGetVolumeHealth": _fields(volume_id=_VOLUME),
 }
 ANY = st.sampled_from(sorted(REQUESTS)).flatmap(lambda rpc: st.tuples(st.just(rpc), REQUESTS[rpc]))
 
 
-class AnyCalls(RuleBasedStateMachine):
-    """Clients that ask anything, alone and at once, again and again."""
+class RandomCalls(RuleBasedStateMachine):
+    """Sends random requests: sequentially, concurrently and as retries."""
 
     def __init__(self) -> None:
         super().__init__()
-        # Calls at once can have come in several orders: all that explain the answers so far.
+        # Concurrent calls can execute in several orders. Keep every model state that is
+        # consistent with the responses so far.
         self.models = [CsiModel()]
         self.sent: list[Call] = []
-        self._open = ExitStack()
-        self._folder = Path(self._open.enter_context(tempfile.TemporaryDirectory()))
-        (self._folder / "path-0").mkdir()  # the CO makes the folder to stage in
-        socket, server = self._folder / "csi.sock", make(SCENARIO)
-        self._open.callback(server.stop, 0)
+        self._exit_stack = ExitStack()
+        self._directory = Path(self._exit_stack.enter_context(tempfile.TemporaryDirectory()))
+        (self._directory / "path-0").mkdir()  # the CO creates the staging directory
+        socket, server = self._directory / "csi.sock", make(SCENARIO)
+        self._exit_stack.callback(server.stop, 0)
         server.listen(socket, NODES[0])
-        self._clients = [self._open.enter_context(CsiClient(socket)) for _ in range(CLIENTS)]
-        self._threads = self._open.enter_context(ThreadPoolExecutor(CLIENTS))
+        self._clients = [self._exit_stack.enter_context(CsiClient(socket)) for _ in range(CLIENTS)]
+        self._threads = self._exit_stack.enter_context(ThreadPoolExecutor(CLIENTS))
 
     def teardown(self) -> None:
-        self._open.close()
+        self._exit_stack.close()
 
-    # --------------------------------------------------------------------------- what is asked
+    # ------------------------------------------------------------------------------------- requests
 
     @initialize()
-    def use_a_volume(self) -> None:
-        """Begin where a CO has a volume in use, and another one."""
+    def publish_first_volume(self) -> None:
+        """Start with two volumes, one of them published on a node."""
         use = {"volume_id": Pick("volume", 0), "volume_capability": capability()}
         staging = {"staging_target_path": Pick("path", 0)}
-        steps: list[Asked] = [
+        steps: list[RequestSpec] = [
             ("CreateVolume", {"name": "a", "volume_capabilities": [capability()]}),
             ("CreateVolume", {"name": "b", "volume_capabilities": [capability()]}),
             ("ControllerPublishVolume", {**use, "node_id": NODES[0]}),
@@ -174,25 +177,25 @@ class AnyCalls(RuleBasedStateMachine):
         for step in steps:
             self._send(self._call(*step))
 
-    @rule(asked=ANY)
-    def ask(self, asked: Asked) -> None:
-        self._send(self._call(*asked))
+    @rule(spec=ANY)
+    def send_one(self, spec: RequestSpec) -> None:
+        self._send(self._call(*spec))
 
-    @rule(asked=ANY)
-    def ask_the_same_at_once(self, asked: Asked) -> None:
-        self._send(*[self._call(*asked)] * CLIENTS)
+    @rule(spec=ANY)
+    def send_duplicates_concurrently(self, spec: RequestSpec) -> None:
+        self._send(*[self._call(*spec)] * CLIENTS)
 
-    @rule(several=st.lists(ANY, min_size=2, max_size=CLIENTS))
-    def ask_several_at_once(self, several: list[Asked]) -> None:
-        self._send(*[self._call(*asked) for asked in several])
+    @rule(specs=st.lists(ANY, min_size=2, max_size=CLIENTS))
+    def send_several_concurrently(self, specs: list[RequestSpec]) -> None:
+        self._send(*[self._call(*spec) for spec in specs])
 
-    @rule(place=st.integers(0, 99), asked=ANY)
-    def ask_again_what_was_asked_long_ago(self, place: int, asked: Asked) -> None:
-        self._send(self.sent[place % len(self.sent)], self._call(*asked))
+    @rule(index=st.integers(0, 99), spec=ANY)
+    def resend_an_old_request(self, index: int, spec: RequestSpec) -> None:
+        self._send(self.sent[index % len(self.sent)], self._call(*spec))
 
     def _call(self, rpc: str, fields: Fields) -> Call:
-        request: Any = request_class(rpc)(**self._picked(fields))
-        if "group_snapshot_id" in fields:  # the CO has to know which snapshots are in it
+        request: Any = request_class(rpc)(**self._resolve(fields))
+        if "group_snapshot_id" in fields:  # the request must list the group's snapshots
             request.snapshot_ids.extend(
                 id
                 for id, snapshot in self.models[0].snapshots.items()
@@ -200,68 +203,70 @@ class AnyCalls(RuleBasedStateMachine):
             )
         return rpc, request
 
-    def _picked(self, value: Any) -> Any:
-        """Return a value of a request with ids and paths in the places of picks."""
+    def _resolve(self, value: Any) -> Any:
+        """Replace each Pick in a request value with an actual id or path."""
         match value:
-            case Pick(kind="path", place=place):
-                return str(self._folder / f"path-{place}")
-            case Pick(kind, place):
+            case Pick(kind="path", index=index):
+                return str(self._directory / f"path-{index}")
+            case Pick(kind, index):
                 snapshots = self.models[0].snapshots
                 known = {
                     "volume": list(self.models[0].volumes),
                     "snapshot": list(snapshots),
-                    "group": [it.group_snapshot_id for it in snapshots.values()],
+                    "group": [item.group_snapshot_id for item in snapshots.values()],
                 }[kind]
-                ids = [id for id in known if id and place >= 0] or ["no-such"]
-                return ids[place % len(ids)]
+                ids = [id for id in known if id and index >= 0] or ["no-such"]
+                return ids[index % len(ids)]
             case dict():
-                return {key: self._picked(item) for key, item in value.items()}
+                return {key: self._resolve(item) for key, item in value.items()}
             case list():
-                return [self._picked(item) for item in value]
+                return [self._resolve(item) for item in value]
         return value
 
-    # ------------------------------------------------------------------------ what is answered
+    # ------------------------------------------------------------------------------------ responses
 
     def _send(self, *calls: Call) -> None:
-        """Make calls at the same time; an order of them has to explain the answers."""
+        """Send calls concurrently, and assert that some serial order explains the responses."""
         self.sent += calls
-        answers = list(self._threads.map(_answered, self._clients, calls))
-        for place, asked in enumerate(calls):
-            # Another one held what it is about. They have ended now, so that nothing is in its way.
-            if len(calls) > 1 and answers[place].code == "ABORTED":
-                answers[place] = _answered(self._clients[place], asked)
-        given = list(zip(calls, answers, strict=True))
+        results = list(self._threads.map(_invoke, self._clients, calls))
+        for index, spec in enumerate(calls):
+            # The call conflicted with a concurrent one. That has finished, so a retry can run.
+            if len(calls) > 1 and results[index].code == "ABORTED":
+                results[index] = _invoke(self._clients[index], spec)
+        observed = list(zip(calls, results, strict=True))
         expected: list[tuple[str, Any]] = []
-        explaining: list[CsiModel] = []
-        for former, order in product(self.models, permutations(given)):
-            model = deepcopy(former)
+        candidates: list[CsiModel] = []
+        for previous, order in product(self.models, permutations(observed)):
+            model = deepcopy(previous)
             with suppress(AssertionError):
-                expected = [model.answer(*asked, answer.response) for asked, answer in order]
-                answered = [(answer.code, answer.response) for _, answer in order]
-                if expected == answered and model not in explaining:
-                    explaining.append(model)
-        assert explaining, f"{given}\nin no order, in the last one it would be {expected}"
-        self.models = explaining
+                expected = [model.expected_result(*spec, result.response) for spec, result in order]
+                actual = [(result.code, result.response) for _, result in order]
+                if expected == actual and model not in candidates:
+                    candidates.append(model)
+        assert candidates, (
+            f"{observed}\nno serial order explains these results; the last order expects {expected}"
+        )
+        self.models = candidates
 
     @invariant()
-    def all_volumes_are_listed_page_by_page(self) -> None:
+    def paginated_list_matches_the_model(self) -> None:
         listed, page = [], None
         while page is None or page.next_token:
             token = "" if page is None else page.next_token
             request = csi_pb2.ListVolumesRequest(max_entries=2, starting_token=token)
             page = self._clients[0].controller.ListVolumes(request)
-            listed += [(it.volume, list(it.status.published_node_ids)) for it in page.entries]
-        # Two that are created at once are listed in any order.
-        listed.sort(key=lambda it: it[0].volume_id)
+            listed += [(item.volume, list(item.status.published_node_ids)) for item in page.entries]
+        # Concurrently created volumes can be listed in any order.
+        listed.sort(key=lambda item: item[0].volume_id)
         expected = [model.listed() for model in self.models]
         assert listed in expected
         self.models = [model for model in self.models if model.listed() == listed]
 
 
-def _answered(client: CsiClient, asked: Call) -> CallResult:
-    rpc, request = asked
+def _invoke(client: CsiClient, spec: Call) -> CallResult:
+    rpc, request = spec
     return call(client.rpc(SERVICES[rpc], rpc), request)
 
 
-TestAnyCalls = pytest.mark.slow(AnyCalls.TestCase)
-TestAnyCalls.settings = settings(max_examples=60, stateful_step_count=30, deadline=None)
+TestRandomCalls = pytest.mark.slow(RandomCalls.TestCase)
+TestRandomCalls.settings = settings(max_examples=60, stateful_step_count=30, deadline=None)

@@ -11,14 +11,14 @@ def exactly(size):
     return {"required_bytes": size, "limit_bytes": size}
 
 
-def test_default_refusal_names_the_setting():
-    answer = ScenarioDriver().create("v", capacity_range=exactly(10**9))
-    assert answer.code == "OUT_OF_RANGE"
-    assert "driver.size_unit_bytes" in answer.message
+def test_fractional_gib_error_names_the_size_unit_setting():
+    result = ScenarioDriver().create("v", capacity_range=exactly(10**9))
+    assert result.code == "OUT_OF_RANGE"
+    assert "driver.size_unit_bytes" in result.message
 
 
 @pytest.mark.parametrize("size", [1, 10**9, GIB - 1, 65_536 * GIB - 1])
-def test_sizes_are_exact(size):
+def test_sizes_are_exact_with_a_unit_of_one_byte(size):
     driver = ScenarioDriver({"size_unit_bytes": 1})
     volume = assert_ok(driver.create("v", capacity_range=exactly(size))).volume
     snapshot = assert_ok(
@@ -43,7 +43,7 @@ def test_sizes_round_up_to_the_unit():
     assert assert_ok(driver.ask("GetCapacity")).minimum_volume_size.value == 2**20
 
 
-def test_control_api_accepts_either_unit():
+def test_control_api_accepts_size_in_gib_or_bytes():
     driver = ScenarioDriver(disks=[{"id": "d", "size_bytes": 5}])
 
     def change(**fields):

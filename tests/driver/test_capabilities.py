@@ -1,4 +1,4 @@
-"""Capability switches, and the rules between capabilities."""
+"""Capability switches, and the dependencies between capabilities."""
 
 from __future__ import annotations
 
@@ -24,22 +24,23 @@ from mockdriver.driver.capabilities import (
 
 @pytest.mark.parametrize("value", ["on", "off"])
 @pytest.mark.parametrize("capability", ALL, ids=str)
-def test_every_built_capability_can_be_switched_by_its_full_name(
+def test_every_capability_can_be_switched_by_its_full_name(
     capability: Capability, value: str
 ) -> None:
     assert parse_switch(f"{capability}={value}") == (capability, value == "on")
 
 
 @pytest.mark.parametrize(
-    "text", ["", "GET_NODE_INFO", "GET_NODE_INFO=", "GET_NODE_INFO=ON", "GET_NODE_INFO=yes", "=on="]
+    "switch",
+    ["", "GET_NODE_INFO", "GET_NODE_INFO=", "GET_NODE_INFO=ON", "GET_NODE_INFO=yes", "=on="],
 )
-def test_a_switch_is_a_name_and_on_or_off(text: str) -> None:
+def test_malformed_switch_is_rejected(switch: str) -> None:
     with pytest.raises(CapabilityError, match=r"expected \[service\.\]NAME=on"):
-        parse_switch(text)
+        parse_switch(switch)
 
 
 @pytest.mark.parametrize("name", ["EXPAND_VOLUME", "SINGLE_NODE_MULTI_WRITER", "GET_VOLUME_HEALTH"])
-def test_a_name_that_two_services_have_needs_its_prefix(name: str) -> None:
+def test_ambiguous_capability_name_requires_a_service_prefix(name: str) -> None:
     with pytest.raises(CapabilityError, match=f"use one of: controller.{name}, node.{name}"):
         parse_switch(f"{name}=on")
 
@@ -60,16 +61,16 @@ def test_a_name_that_two_services_have_needs_its_prefix(name: str) -> None:
         " GET_NODE_INFO",
     ],
 )
-def test_an_unknown_name_is_told_which_there_are(name: str) -> None:
+def test_unknown_capability_error_lists_the_valid_names(name: str) -> None:
     with pytest.raises(CapabilityError, match="unknown capability; expected one of: plugin"):
         parse_switch(f"{name}=on")
 
 
-# ------------------------------------------------------------------------------ rules between them
+# ------------------------------------------------------------------------------------- dependencies
 
 
 @pytest.mark.parametrize(
-    ("off", "said"),
+    ("off", "expected"),
     [
         ([GET_NODE_INFO], ["NODE_INFO_FROM_CONTROLLER is on without GET_NODE_INFO"]),
         ([NODE_INFO_FROM_CONTROLLER], []),
@@ -99,10 +100,10 @@ def test_an_unknown_name_is_told_which_there_are(name: str) -> None:
         ),
     ],
 )
-def test_broken_rules_are_warned_about_and_none_else(
-    off: list[Capability], said: list[str]
+def test_only_unmet_capability_dependencies_produce_warnings(
+    off: list[Capability], expected: list[str]
 ) -> None:
-    broken = list(Capabilities(dict.fromkeys(off, False)).broken_invariants())
-    assert len(broken) == len(said)
-    for sentence, part in zip(broken, said, strict=True):
-        assert part in sentence
+    warnings = list(Capabilities(dict.fromkeys(off, False)).broken_invariants())
+    assert len(warnings) == len(expected)
+    for warning, part in zip(warnings, expected, strict=True):
+        assert part in warning

@@ -1,4 +1,4 @@
-"""From the bytes that a CO asks for to whole GiB."""
+"""Choosing a whole-GiB volume size for a requested capacity range."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def capacity_range(required: int = 0, limit: int = 0) -> csi_pb2.CapacityRange:
         (7 * GIB, 7 * GIB, 7),
         (7 * GIB, LARGEST, 7),
         (7 * GIB + 1, 8 * GIB, 8),
-        # Only a limit: the default, or what fits.
+        # With only a limit: the default size, capped by the limit.
         (0, 20 * GIB, DEFAULT_SIZE_GIB),
         (0, DEFAULT_SIZE_GIB * GIB, DEFAULT_SIZE_GIB),
         (0, DEFAULT_SIZE_GIB * GIB - 1, DEFAULT_SIZE_GIB - 1),
@@ -44,7 +44,7 @@ def capacity_range(required: int = 0, limit: int = 0) -> csi_pb2.CapacityRange:
         (LARGEST, 0, 2**33),
     ],
 )
-def test_the_size_is_the_smallest_that_will_do(required: int, limit: int, size_gib: int) -> None:
+def test_smallest_size_in_the_range_is_chosen(required: int, limit: int, size_gib: int) -> None:
     assert choose_size_gib(capacity_range(required, limit)) == size_gib
 
 
@@ -59,35 +59,35 @@ def test_the_size_is_the_smallest_that_will_do(required: int, limit: int, size_g
         (LARGEST, LARGEST),
     ],
 )
-def test_a_range_without_a_whole_gib_is_out_of_range(required: int, limit: int) -> None:
+def test_range_without_a_whole_gib_is_out_of_range(required: int, limit: int) -> None:
     with pytest.raises(CapacityOutOfRange, match=f"between {required} and {limit} bytes"):
         choose_size_gib(capacity_range(required, limit))
 
 
 @pytest.mark.parametrize("value", [-1, -GIB, SMALLEST])
 @pytest.mark.parametrize("field", ["required_bytes", "limit_bytes"])
-def test_a_negative_capacity_is_invalid_and_named(field: str, value: int) -> None:
-    wanted = csi_pb2.CapacityRange(**{field: value})
+def test_negative_capacity_error_names_the_field(field: str, value: int) -> None:
+    requested = csi_pb2.CapacityRange(**{field: value})
     with pytest.raises(InvalidField, match=f"capacity_range.{field}: must not be negative, got"):
-        choose_size_gib(wanted)
+        choose_size_gib(requested)
     with pytest.raises(InvalidField):
-        holds(10, wanted)
+        holds(10, requested)
 
 
 @given(BYTES, BYTES)
-def test_a_size_that_is_chosen_is_in_the_range(required: int, limit: int) -> None:
-    wanted = capacity_range(required, limit)
+def test_chosen_size_is_always_within_the_range(required: int, limit: int) -> None:
+    requested = capacity_range(required, limit)
     try:
-        size_gib = choose_size_gib(wanted)
+        size_gib = choose_size_gib(requested)
     except InvalidField:
         assert required < 0 or limit < 0 or 0 < limit < required
         return
     except CapacityOutOfRange:
-        # Really none: not even the largest size within the limit holds what is required.
+        # Confirm that even the largest size within the limit is less than required_bytes.
         assert limit > 0
         assert limit // GIB * GIB < max(required, 1)
         return
     assert size_gib >= 1
-    assert holds(size_gib, wanted)
-    # And no smaller one would do, unless the choice was the driver's.
-    assert not required or not holds(size_gib - 1, wanted)
+    assert holds(size_gib, requested)
+    # The size is minimal, unless required_bytes was unset and the default applied.
+    assert not required or not holds(size_gib - 1, requested)

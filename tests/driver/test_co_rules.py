@@ -21,7 +21,7 @@ def node(tmp_path):
     return node
 
 
-def broken(node):
+def violation_counts(node):
     return {item.rule.value: item.times for item in node.driver.journal.violations()[0]}
 
 
@@ -169,31 +169,31 @@ WITHOUT_CAPABILITY = [
 
 
 @pytest.mark.parametrize(("rule", "code", "misbehave"), VIOLATIONS)
-def test_violation_is_noted(node, rule, code, misbehave):
+def test_violation_is_recorded_in_the_journal(node, rule, code, misbehave):
     assert misbehave(node).code == code
-    assert broken(node) == {rule: 1}
+    assert violation_counts(node) == {rule: 1}
     assert node.driver.journal.entries()[-1].notes[0].startswith(f"{rule}: ")
 
 
 @pytest.mark.parametrize(("rule", "off", "misbehave"), WITHOUT_CAPABILITY)
-def test_violation_of_a_capability_is_noted(tmp_path, rule, off, misbehave):
+def test_using_a_disabled_capability_is_a_violation(tmp_path, rule, off, misbehave):
     node = SmallNode(tmp_path, switches={off: False})
     misbehave(node)
-    assert broken(node) == {rule: 1}
+    assert violation_counts(node) == {rule: 1}
 
 
 def test_every_rule_has_an_example():
     assert {rule for rule, *_ in VIOLATIONS + WITHOUT_CAPABILITY} == set(Rule)
 
 
-def test_correct_lifecycle_with_retries_is_clean(node):
+def test_correct_lifecycle_with_retries_has_no_violations(node):
     steps = [expand, SmallNode.stage, SmallNode.publish, expand_on_node, expand]
     steps += [SmallNode.unpublish, SmallNode.unstage, detach, lambda n: n.driver.delete("vol-1")]
     for step in steps:
         inject(node, "*", when="after", code="UNAVAILABLE")
         assert [step(node).code for _ in range(3)] == ["UNAVAILABLE", "OK", "OK"]
     node.driver.publish("no-such-volume")
-    assert broken(node) == {}
+    assert violation_counts(node) == {}
     assert list(node.driver.driver.rules._history.volumes) == ["vol-2"]
 
 
@@ -201,7 +201,7 @@ def test_correct_lifecycle_with_retries_is_clean(node):
 def test_forced_detach_with_a_reason_is_allowed(node, reason):
     assert_ok(detach(node.use(), reason=reason))
     assert_ok(node.driver.delete("vol-1"))
-    assert broken(node) == {}
+    assert violation_counts(node) == {}
 
 
 def test_co_is_not_blamed_for_the_cloud_or_for_faults(node):
@@ -214,14 +214,14 @@ def test_co_is_not_blamed_for_the_cloud_or_for_faults(node):
     node.driver.operator.terminate_instance("i-1")
     assert node.driver.get_controller_info().code == "NOT_FOUND"
     assert_ok(detach(node))
-    assert broken(node) == {}
+    assert violation_counts(node) == {}
 
 
 def test_retry_after_removing_the_cause_is_allowed(node):
     assert node.driver.publish("vol-1", readonly=True).code == "ALREADY_EXISTS"
     detach(node)
     assert_ok(node.driver.publish("vol-1", readonly=True))
-    assert broken(node) == {}
+    assert violation_counts(node) == {}
 
 
 def test_context_keys_added_by_kubernetes_are_allowed(node):
@@ -230,7 +230,7 @@ def test_context_keys_added_by_kubernetes_are_allowed(node):
     assert_ok(
         node.driver.ask("ControllerPublishVolume", volume_id=node.driver.new_volume(), **fields)
     )
-    assert broken(node) == {}
+    assert violation_counts(node) == {}
 
 
 def test_violations_outlive_their_journal_entries(node):
@@ -242,18 +242,18 @@ def test_violations_outlive_their_journal_entries(node):
     [violation], calls = journal.violations()
     assert (violation.sequence, violation.rpc, calls) == (3, "NodePublishVolume", 4)
     journal.clear()
-    assert broken(node) == {}
+    assert violation_counts(node) == {}
 
 
 def test_inline_volume_needs_no_attach_or_stage(node):
     assert_ok(node.publish("csi-" + "a" * 64, staging=""))
-    assert broken(node) == {}
+    assert violation_counts(node) == {}
 
 
-def test_checks_do_not_wait_for_a_node_that_is_stuck_in_a_file_operation(node):
+def test_checks_do_not_block_on_a_stuck_node_operation(node):
     def other_calls():
-        answers = [node.stage(node="i-2"), detach(node, ""), node.driver.delete("vol-1")]
-        return [answer.code for answer in answers]
+        results = [node.stage(node="i-2"), detach(node, ""), node.driver.delete("vol-1")]
+        return [result.code for result in results]
 
     with ThreadPoolExecutor() as pool, node.use().driver.driver.mounts.of_node("i-1").lock:
         pool.submit(node.unpublish)

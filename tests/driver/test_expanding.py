@@ -1,4 +1,4 @@
-"""Volumes that grow, on both sides, and those that get other mutable parameters."""
+"""Volume expansion on the controller and the node, and ControllerModifyVolume."""
 
 from __future__ import annotations
 
@@ -33,12 +33,14 @@ def driver_with(switches: Mapping[Capability, bool] | None = None, **region: Any
     return driver
 
 
-def expand(driver: SmallDriver, wanted: Any, volume: str = "vol", **fields: Any) -> CallResult:
-    return driver.ask("ControllerExpandVolume", volume_id=volume, capacity_range=wanted, **fields)
+def expand(driver: SmallDriver, requested: Any, volume: str = "vol", **fields: Any) -> CallResult:
+    return driver.ask(
+        "ControllerExpandVolume", volume_id=volume, capacity_range=requested, **fields
+    )
 
 
 @pytest.mark.parametrize(
-    ("wanted", "code", "gib"),
+    ("requested", "code", "gib"),
     [
         (size(9), "OK", 9),
         (size(7), "OK", 7),
@@ -52,46 +54,46 @@ def expand(driver: SmallDriver, wanted: Any, volume: str = "vol", **fields: Any)
         (size(31), "RESOURCE_EXHAUSTED", 7),
     ],
 )
-def test_a_volume_grows_and_never_shrinks(wanted: Any, code: str, gib: int) -> None:
-    driver = driver_with(capacity_gib=40)  # the boot disk has 10
-    answer = expand(driver, wanted)
-    assert answer.code == code, answer.message
+def test_expand_grows_a_volume_and_never_shrinks_it(requested: Any, code: str, gib: int) -> None:
+    driver = driver_with(capacity_gib=40)  # the boot disk uses 10 GiB
+    result = expand(driver, requested)
+    assert result.code == code, result.message
     assert driver.operator.disk("vol").size_gib == gib
-    assert code != "OK" or answer.response.capacity_bytes == gib * GIB
+    assert code != "OK" or result.response.capacity_bytes == gib * GIB
 
 
 @pytest.mark.parametrize("volume", ["boot", "no-such"])
-def test_what_is_no_volume_does_not_grow(volume: str) -> None:
+def test_expanding_a_boot_disk_or_unknown_volume_returns_not_found(volume: str) -> None:
     assert expand(driver_with(), size(9), volume).code == "NOT_FOUND"
 
 
-def test_a_volume_does_not_grow_for_a_mode_that_it_cannot_have() -> None:
-    wanted = capability(Mode.MULTI_NODE_MULTI_WRITER)
-    answer = expand(driver_with(), size(9), volume_capability=wanted)
-    assert answer.code == "INVALID_ARGUMENT"
+def test_expand_rejects_an_unsupported_access_mode() -> None:
+    requested = capability(Mode.MULTI_NODE_MULTI_WRITER)
+    result = expand(driver_with(), size(9), volume_capability=requested)
+    assert result.code == "INVALID_ARGUMENT"
 
 
-@pytest.mark.parametrize("on", [True, False])
-def test_a_volume_grows_while_it_is_in_use_if_that_can_be(on: bool) -> None:
-    driver = driver_with({ONLINE: on})
+@pytest.mark.parametrize("enabled", [True, False])
+def test_expanding_a_published_volume_requires_online_expansion(enabled: bool) -> None:
+    driver = driver_with({ONLINE: enabled})
     driver.publish("vol")
-    assert expand(driver, size(9)).code == ("OK" if on else "FAILED_PRECONDITION")
-    assert expand(driver, size(7)).ok  # which it has
+    assert expand(driver, size(9)).code == ("OK" if enabled else "FAILED_PRECONDITION")
+    assert expand(driver, size(7)).ok  # already this size
     driver.unpublish("vol")
     assert expand(driver, size(9)).ok
 
 
-@pytest.mark.parametrize("on", [True, False])
-def test_the_node_has_a_part_in_it_if_it_can(on: bool) -> None:
-    answer = expand(driver_with({NODE_EXPAND_VOLUME: on}), size(9))
-    assert assert_ok(answer).node_expansion_required == on
+@pytest.mark.parametrize("enabled", [True, False])
+def test_node_expansion_required_follows_the_node_capability(enabled: bool) -> None:
+    result = expand(driver_with({NODE_EXPAND_VOLUME: enabled}), size(9))
+    assert assert_ok(result).node_expansion_required == enabled
 
 
 # ------------------------------------------------------------------------------------- the node
 
 
-class Grown(DirectoryTargets):
-    """Remembers what it was to let grow."""
+class RecordingTargets(DirectoryTargets):
+    """Records the calls to `grow`."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -101,29 +103,31 @@ class Grown(DirectoryTargets):
         self.calls.append((target.volume_id, target.path, target.size_bytes // GIB))
 
 
-def expand_at(node: SmallNode, path: Path, wanted: Any = None, volume: str = "vol-1") -> CallResult:
-    fields = {} if wanted is None else {"capacity_range": wanted}
+def expand_at(
+    node: SmallNode, path: Path, requested: Any = None, volume: str = "vol-1"
+) -> CallResult:
+    fields = {} if requested is None else {"capacity_range": requested}
     return node.driver.ask("NodeExpandVolume", volume_id=volume, volume_path=str(path), **fields)
 
 
-def test_what_is_at_a_path_gets_the_size_of_the_disk(tmp_path: Path) -> None:
-    targets = Grown()
+def test_node_expand_grows_the_target_to_the_disk_size(tmp_path: Path) -> None:
+    targets = RecordingTargets()
     node = SmallNode(tmp_path, targets=targets).use()
     assert_ok(expand(node.driver, size(5), "vol-1"))
-    for path, wanted in ((node.target, size(5)), (node.staging, size(4)), (node.staging, None)):
-        assert assert_ok(expand_at(node, path, wanted)).capacity_bytes == 5 * GIB
+    for path, requested in ((node.target, size(5)), (node.staging, size(4)), (node.staging, None)):
+        assert assert_ok(expand_at(node, path, requested)).capacity_bytes == 5 * GIB
     assert targets.calls == [("vol-1", str(path), 5) for path in (node.target, *[node.staging] * 2)]
 
 
-def test_a_node_does_not_make_the_disk_larger_unless_nobody_else_can(tmp_path: Path) -> None:
+def test_node_expand_resizes_the_disk_only_without_controller_expansion(tmp_path: Path) -> None:
     node = SmallNode(tmp_path).use()
     assert expand_at(node, node.target, size(5)).code == "OUT_OF_RANGE"
-    alone = SmallNode(tmp_path / "alone", switches={EXPAND_VOLUME: False}).use()
-    assert assert_ok(expand_at(alone, alone.target, size(5))).capacity_bytes == 5 * GIB
-    assert alone.driver.operator.disk("vol-1").size_gib == 5
+    node_only = SmallNode(tmp_path / "alone", switches={EXPAND_VOLUME: False}).use()
+    assert assert_ok(expand_at(node_only, node_only.target, size(5))).capacity_bytes == 5 * GIB
+    assert node_only.driver.operator.disk("vol-1").size_gib == 5
 
 
-def test_a_volume_grows_only_where_it_is(tmp_path: Path) -> None:
+def test_node_expand_rejects_a_wrong_path_or_volume(tmp_path: Path) -> None:
     node = SmallNode(tmp_path)
     assert expand_at(node, node.staging).code == "NOT_FOUND"
     assert expand_at(node.use(), node.target, volume="no-such").code == "NOT_FOUND"
@@ -137,50 +141,50 @@ def modify(driver: SmallDriver, volume: str = "vol", **parameters: str) -> CallR
     return driver.ask("ControllerModifyVolume", volume_id=volume, mutable_parameters=parameters)
 
 
-def has(driver: SmallDriver, volume: str = "vol", **parameters: str) -> bool:
-    """Ask whether a volume has these mutable parameters."""
-    answer = driver.ask(
+def has_parameters(driver: SmallDriver, volume: str = "vol", **parameters: str) -> bool:
+    """Return whether ValidateVolumeCapabilities confirms these mutable parameters."""
+    result = driver.ask(
         "ValidateVolumeCapabilities",
         volume_id=volume,
         volume_capabilities=[capability()],
         mutable_parameters=parameters,
     )
-    return bool(assert_ok(answer).HasField("confirmed"))
+    return bool(assert_ok(result).HasField("confirmed"))
 
 
-def test_what_is_not_named_stays_as_it_is() -> None:
+def test_modify_preserves_parameters_omitted_from_the_request() -> None:
     driver = driver_with()
     assert_ok(modify(driver, iops="1", throughput="2"))
     assert_ok(modify(driver, iops="3"))
-    assert has(driver, iops="3", throughput="2")
-    assert not has(driver, iops="1")
+    assert has_parameters(driver, iops="3", throughput="2")
+    assert not has_parameters(driver, iops="1")
 
 
-def test_a_key_that_is_not_known_changes_nothing() -> None:
+def test_modify_with_an_unknown_key_fails_and_changes_nothing() -> None:
     driver = driver_with()
-    answer = modify(driver, iops="1", size="2")
-    assert answer.code == "INVALID_ARGUMENT"
-    assert answer.message.endswith("unknown key 'size'; supported keys: iops, throughput")
-    assert not has(driver, iops="1")
+    result = modify(driver, iops="1", size="2")
+    assert result.code == "INVALID_ARGUMENT"
+    assert result.message.endswith("unknown key 'size'; supported keys: iops, throughput")
+    assert not has_parameters(driver, iops="1")
 
 
 @pytest.mark.parametrize("volume", ["boot", "no-such"])
-def test_what_is_no_volume_has_no_parameters(volume: str) -> None:
+def test_modifying_a_boot_disk_or_unknown_volume_returns_not_found(volume: str) -> None:
     assert modify(driver_with(), volume, iops="1").code == "NOT_FOUND"
 
 
-def test_a_volume_is_created_with_them() -> None:
+def test_create_volume_validates_and_stores_mutable_parameters() -> None:
     driver = driver_with()
     volume = assert_ok(driver.create("a", mutable_parameters={"iops": "1"})).volume.volume_id
-    assert has(driver, volume, iops="1")
+    assert has_parameters(driver, volume, iops="1")
     assert driver.create("a", mutable_parameters={"iops": "1"}).ok
     assert driver.create("a", mutable_parameters={"iops": "2"}).code == "ALREADY_EXISTS"
     assert driver.create("b", mutable_parameters={"size": "2"}).code == "INVALID_ARGUMENT"
-    without = driver_with({MODIFY_VOLUME: False})
-    assert without.create("a", mutable_parameters={"iops": "1"}).code == "INVALID_ARGUMENT"
+    no_modify = driver_with({MODIFY_VOLUME: False})
+    assert no_modify.create("a", mutable_parameters={"iops": "1"}).code == "INVALID_ARGUMENT"
 
 
-def test_a_call_that_names_none_is_noted() -> None:
+def test_modify_without_parameters_is_recorded_as_a_violation() -> None:
     driver = driver_with()
     assert modify(driver).ok
     assert driver.journal.entries()[-1].notes == (

@@ -1,4 +1,4 @@
-"""Faults of RPCs: what a caller gets, what was done all the same, and what is recorded."""
+"""RPC faults: their responses, side effects and journal entries."""
 
 from __future__ import annotations
 
@@ -26,9 +26,9 @@ PUBLISH, GET_INFO = "ControllerPublishVolume", "ControllerGetNodeInfo"
 SEEDS = range(6)
 
 
-def driver_with(*faults: FaultModel, **regions: Any) -> Any:
-    """Return a driver with `vol` to publish on `i-1`, and with faults."""
-    return prepared(SmallDriver(SmallRegion(**regions)), *faults)
+def driver_with(*faults: FaultModel, **region_options: Any) -> Any:
+    """Return a driver with the given faults, the disk `vol` and the instance `i-1`."""
+    return prepared(SmallDriver(SmallRegion(**region_options)), *faults)
 
 
 def prepared(driver: Any, *faults: FaultModel) -> Any:
@@ -49,27 +49,27 @@ def attached(driver: SmallDriver) -> list[str]:
 # ----------------------------------------------------------------------------------- status codes
 
 
-def test_twice_it_fails_and_then_it_works() -> None:
+def test_fault_fails_only_the_configured_number_of_calls() -> None:
     driver = driver_with(a_fault(rpc=GET_INFO, node_id="i-1", times=2, code="UNAVAILABLE"))
     codes = [driver.get_controller_info().code for _ in range(3)]
     assert codes == ["UNAVAILABLE", "UNAVAILABLE", "OK"]
 
 
 @pytest.mark.parametrize("rpc", [rpc.name for rpc in RPCS if not rpc.required])
-def test_every_rpc_can_be_made_to_fail(rpc: str) -> None:
+def test_fault_can_fail_any_rpc(rpc: str) -> None:
     driver = driver_with(a_fault(name="f", rpc="*", code="DATA_LOSS"))
-    answer = driver.call(rpc)
-    assert (answer.code, answer.message) == ("DATA_LOSS", "fault f")
+    result = driver.call(rpc)
+    assert (result.code, result.message) == ("DATA_LOSS", "fault f")
 
 
-def test_a_fault_before_the_work_keeps_it_from_being_done() -> None:
+def test_fault_before_the_handler_prevents_the_operation() -> None:
     driver = driver_with(a_fault(rpc=PUBLISH, code="INTERNAL"))
     assert driver.publish("vol").code == "INTERNAL"
     assert attached(driver) == []
     assert driver.cloud_calls() == {}
 
 
-def test_a_fault_after_the_work_loses_only_the_answer_and_a_repeat_is_idempotent() -> None:
+def test_fault_after_the_handler_loses_only_the_response() -> None:
     driver = driver_with(a_fault(rpc=PUBLISH, when="after", times=1, code="UNAVAILABLE"))
     assert driver.publish("vol").code == "UNAVAILABLE"
     assert attached(driver) == ["vol"]
@@ -78,30 +78,30 @@ def test_a_fault_after_the_work_loses_only_the_answer_and_a_repeat_is_idempotent
     assert [item.number for item in driver.operator.attachments("i-1")] == [number]
 
 
-def test_work_that_a_fault_comes_after_is_done_once() -> None:
+def test_fault_after_the_handler_does_not_repeat_the_operation() -> None:
     driver = driver_with(a_fault(rpc=PUBLISH, when="after", code="UNAVAILABLE"))
     driver.publish("vol")
     assert driver.cloud_calls() == {"attach": 1}
 
 
-def test_a_driver_can_lie_that_it_has_done_the_work() -> None:
+def test_ok_fault_reports_success_without_attaching() -> None:
     driver = driver_with(a_fault(rpc=PUBLISH, code="OK"))
     assert assert_ok(driver.publish("vol")) == csi_pb2.ControllerPublishVolumeResponse()
     assert attached(driver) == []
 
 
-def test_message_and_details_come_with_the_code() -> None:
+def test_fault_sets_the_error_message_and_details() -> None:
     detail = {"@type": "google.rpc.ErrorInfo", "reason": "FULL"}
-    fault = a_fault(rpc=PUBLISH, code="RESOURCE_EXHAUSTED", message="no room", details=(detail,))
+    fault = a_fault(rpc=PUBLISH, code="RESOURCE_EXHAUSTED", message="disk full", details=(detail,))
     driver, peer = driver_with(fault), Peer()
-    answer = driver.publish("vol", peer=peer)
-    assert (answer.code, answer.message) == ("RESOURCE_EXHAUSTED", "no room")
+    result = driver.publish("vol", peer=peer)
+    assert (result.code, result.message) == ("RESOURCE_EXHAUSTED", "disk full")
     ((key, encoded),) = peer.trailing_metadata
     assert key == ERROR_DETAILS_KEY
     kind = "type.googleapis.com/google.rpc.ErrorInfo"
     assert described(encoded) == {
         "code": 8,
-        "message": "no room",
+        "message": "disk full",
         "details": [{"@type": kind, "reason": "FULL"}],
     }
 
@@ -109,7 +109,7 @@ def test_message_and_details_come_with_the_code() -> None:
 # -------------------------------------------------------------------------------------- replies
 
 
-def test_fields_of_the_reply_are_overridden_after_the_work() -> None:
+def test_reply_fault_overrides_fields_of_the_real_response() -> None:
     driver = driver_with(a_fault(rpc=GET_INFO, reply={"max_volumes_per_node": 1}))
     driver.publish("vol")
     info = driver.controller_info()
@@ -117,7 +117,7 @@ def test_fields_of_the_reply_are_overridden_after_the_work() -> None:
     assert ids_of(info) == ["vol"]
 
 
-def test_a_reply_before_the_work_has_no_other_fields() -> None:
+def test_reply_fault_before_the_handler_replaces_the_whole_response() -> None:
     driver = driver_with(
         a_fault(
             rpc=GET_INFO,
@@ -131,10 +131,10 @@ def test_a_reply_before_the_work_has_no_other_fields() -> None:
     )
 
 
-# ----------------------------------------------------------------------------- which calls
+# ----------------------------------------------------------------------------------------- matching
 
 
-def test_a_node_is_whose_node_service_is_asked() -> None:
+def test_node_id_matches_the_node_that_serves_the_rpc() -> None:
     driver = driver_with(a_fault(rpc="NodeGetInfo", node_id="i-2", code="ABORTED"))
     driver.region.add_instance("i-2", slots=3)
     assert driver.call_with_bytes("NodeGetInfo", b"", at_node="i-1").ok
@@ -149,7 +149,7 @@ def test_a_node_is_whose_node_service_is_asked() -> None:
         lambda driver: driver.call("GetSnapshot"),
     ],
 )
-def test_a_call_that_the_layers_before_refuse_is_not_counted(call: Any) -> None:
+def test_invalid_request_does_not_count_as_a_fault_match(call: Any) -> None:
     driver = driver_with(a_fault(name="f", rpc="*", code="DATA_LOSS"))
     assert call(driver).code == "INVALID_ARGUMENT"
     assert driver.faults.get("f").matched == 0
@@ -160,21 +160,23 @@ def test_a_call_that_the_layers_before_refuse_is_not_counted(call: Any) -> None:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_delay_comes_before_the_work_or_after_it(seed: int) -> None:
-    for when, seen in (("before", []), ("after", ["vol"])):
+def test_delay_applies_before_or_after_the_handler(seed: int) -> None:
+    for when, expected in (("before", []), ("after", ["vol"])):
         driver = prepared(RacingDriver(seed), a_fault(rpc=PUBLISH, when=when, delay_seconds=5))
-        found: list[str] = []
+        actual: list[str] = []
         codes = driver.run_for_codes(
             lambda driver=driver: driver.publish("vol"),
-            driver.silently(4, lambda driver=driver, found=found: found.extend(attached(driver))),
+            driver.silently(
+                4, lambda driver=driver, actual=actual: actual.extend(attached(driver))
+            ),
         )
-        assert (codes, found) == (["OK"], seen)
+        assert (codes, actual) == (["OK"], expected)
         assert driver.runtime.now() == 5
 
 
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("when", ["before", "after"])
-def test_no_answer_lasts_until_the_caller_leaves(seed: int, when: str) -> None:
+def test_no_answer_fault_blocks_until_the_client_cancels(seed: int, when: str) -> None:
     driver = prepared(RacingDriver(seed), a_fault(rpc=PUBLISH, when=when, no_answer=True))
     peer = Peer()
     codes = driver.run_for_codes(
@@ -185,14 +187,14 @@ def test_no_answer_lasts_until_the_caller_leaves(seed: int, when: str) -> None:
     driver.assert_at_rest()
 
 
-# ---------------------------------------------------------------------------------- the process
+# ------------------------------------------------------------------------------------- process exit
 
 
 class Crash(BaseException):
-    """Stands in for the end of the process."""
+    """Raised instead of exiting the process."""
 
 
-def test_a_fault_ends_the_process_when_its_call_is_in_the_record() -> None:
+def test_exit_fault_journals_the_call_before_exiting() -> None:
     driver = driver_with()
     ended: list[tuple[str, int]] = []
 
@@ -213,10 +215,10 @@ def test_a_fault_ends_the_process_when_its_call_is_in_the_record() -> None:
     assert entry.message == "fault die ends the process with exit code 137"
 
 
-# ------------------------------------------------------------------------------------- recorded
+# ------------------------------------------------------------------------------------------ journal
 
 
-def test_the_journal_names_the_faults_that_acted() -> None:
+def test_journal_lists_the_faults_that_were_applied() -> None:
     driver = driver_with(
         a_fault(name="late", rpc=PUBLISH, delay_seconds=0.01, times=1),
         a_fault(name="throttled", cloud_api="attach", error="Throttled", times=3),
@@ -232,12 +234,12 @@ def test_the_journal_names_the_faults_that_acted() -> None:
 
 
 class Shouting(FaultModel):
-    """A fault that can do something more."""
+    """A fault model with an additional action."""
 
     shout: Annotated[bool, Does.ANSWER] = False
 
 
-def test_a_new_kind_of_fault_is_its_key_and_the_place_where_it_acts(
+def test_new_fault_action_needs_only_a_field_and_a_handler(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     def shout(acting: ActingFault, reply: Any, caller: CallContext) -> Any:
@@ -248,7 +250,7 @@ def test_a_new_kind_of_fault_is_its_key_and_the_place_where_it_acts(
     driver = driver_with(Shouting.model_validate(data))
     assert assert_ok(driver.call("GetPluginInfo")).name == "MOCK.CSI.EXAMPLE.COM"
     assert last(driver).faults == ("f",)
-    # What holds for all of them holds for it: it is written as it is read, and answers alone.
+    # Like the built-in actions, the new one is serialized and cannot be combined with `code`.
     assert fault_to_dict(driver.faults.get("f").fault) == data
     with pytest.raises(InvalidInput, match=r"at most one of .*, shout$"):
         driver.faults.update(Shouting.model_validate({**data, "code": "ABORTED"}))

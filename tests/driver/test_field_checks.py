@@ -1,4 +1,4 @@
-"""Checks of request fields that need no knowledge but the message's shape."""
+"""Request validation that depends only on the message itself."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from mockdriver.driver.rpcs import RPCS
 from tests.driver.small_driver import Mode, capability, request_class
 
 
-def problem_of(message: Message, *required: str) -> str | None:
-    """Return what is wrong with a message, or None."""
+def validation_error(message: Message, *required: str) -> str | None:
+    """Return the validation error for a message, or None if it is valid."""
     try:
         RequestParser(type(message), required).parse(message.SerializeToString())
-    except InvalidField as problem:
-        return str(problem)
+    except InvalidField as error:
+        return str(error)
     return None
 
 
@@ -27,7 +27,7 @@ def problem_of(message: Message, *required: str) -> str | None:
 
 
 def required_fields() -> list[tuple[str, str]]:
-    """Return RPC and name of each field that the table requires."""
+    """Return an (RPC, field) pair for each required field in the RPC table."""
     return [(rpc.name, field) for rpc in RPCS for field in rpc.required]
 
 
@@ -51,21 +51,21 @@ def complete_request(rpc: str) -> Any:
 
 
 @pytest.mark.parametrize(("rpc", "field"), required_fields())
-def test_a_required_field_that_is_missing_is_named(rpc: str, field: str) -> None:
+def test_missing_required_field_is_named_in_the_error(rpc: str, field: str) -> None:
     row = next(row for row in RPCS if row.name == rpc)
     request = complete_request(rpc)
-    assert problem_of(request, *row.required) is None
+    assert validation_error(request, *row.required) is None
     request.ClearField(field)
-    problem = problem_of(request, *row.required)
-    assert problem is not None
-    assert problem.startswith(f"{field}: is required")
+    error = validation_error(request, *row.required)
+    assert error is not None
+    assert error.startswith(f"{field}: is required")
 
 
-def test_a_capacity_range_has_to_say_something() -> None:
+def test_empty_capacity_range_is_rejected() -> None:
     request = csi_pb2.CreateVolumeRequest(capacity_range=csi_pb2.CapacityRange())
-    assert problem_of(request) == ("capacity_range: must set required_bytes or limit_bytes")
+    assert validation_error(request) == ("capacity_range: must set required_bytes or limit_bytes")
     request.capacity_range.limit_bytes = 1
-    assert problem_of(request) is None
+    assert validation_error(request) is None
 
 
 WITH_SECRETS = [
@@ -75,12 +75,12 @@ WITH_SECRETS = [
 
 @pytest.mark.parametrize("key", ["bad key!", "", "a/b", "schlüssel", "a\n"])
 @pytest.mark.parametrize("rpc", WITH_SECRETS)
-def test_the_key_of_a_secret_has_no_other_characters(rpc: str, key: str) -> None:
-    sound: Any = request_class(rpc)()
-    sound.secrets["user.name-1_A"] = "hunter1"
-    assert problem_of(sound) is None
-    sound.secrets[key] = "hunter2"
-    assert problem_of(sound) == (
+def test_secret_key_with_invalid_characters_is_rejected(rpc: str, key: str) -> None:
+    request: Any = request_class(rpc)()
+    request.secrets["user.name-1_A"] = "hunter1"
+    assert validation_error(request) is None
+    request.secrets[key] = "hunter2"
+    assert validation_error(request) == (
         f"secrets: the key {key!r} may contain only letters, digits, '-', '_' and '.'"
     )
 
@@ -88,29 +88,29 @@ def test_the_key_of_a_secret_has_no_other_characters(rpc: str, key: str) -> None
 # ---------------------------------------------------------------------------- VolumeCapability
 
 
-def test_a_capability_needs_an_access_type() -> None:
+def test_capability_requires_an_access_type() -> None:
     request = csi_pb2.CreateVolumeRequest(volume_capabilities=[capability(), capability()])
     request.volume_capabilities[1].ClearField("mount")
-    assert problem_of(request) == (
+    assert validation_error(request) == (
         "volume_capabilities[1].access_type: is required; set either mount or block"
     )
 
 
 @pytest.mark.parametrize("access_mode", [None, Mode(), Mode(mode=Mode.UNKNOWN)])
-def test_a_capability_needs_an_access_mode(access_mode: Any) -> None:
+def test_capability_requires_an_access_mode(access_mode: Any) -> None:
     request = csi_pb2.ControllerPublishVolumeRequest(
         volume_capability=csi_pb2.VolumeCapability(
             block=csi_pb2.VolumeCapability.BlockVolume(), access_mode=access_mode
         )
     )
-    assert problem_of(request) == "volume_capability.access_mode.mode: is required"
+    assert validation_error(request) == "volume_capability.access_mode.mode: is required"
 
 
 @pytest.mark.parametrize("mode", [-1, 8, 99, 2**31 - 1])
-def test_an_access_mode_that_csi_does_not_define_is_refused(mode: int) -> None:
+def test_undefined_access_mode_is_rejected(mode: int) -> None:
     request = csi_pb2.ControllerPublishVolumeRequest(
         volume_capability=capability(Mode.Mode.ValueType(mode))
     )
-    assert problem_of(request) == (
+    assert validation_error(request) == (
         f"volume_capability.access_mode.mode: is {mode}, which CSI does not define"
     )

@@ -1,4 +1,4 @@
-"""What ails volumes and storage, as the controller and the nodes tell it."""
+"""Volume and storage health conditions, as reported by the controller and the nodes."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.driver.small_driver import SmallDriver, assert_ok
 
 
 def driver_with(**options: Any) -> SmallDriver:
-    """Return a driver with `vol` on `i-1`, `free` nowhere, and a boot disk."""
+    """Return a driver with `vol` attached to `i-1`, an unattached disk `free`, and a boot disk."""
     driver = SmallDriver(**options)
     driver.region.add_instance("i-1", boot_disk="boot")
     driver.operator.attach(driver.region.add_disk("vol"), "i-1")
@@ -19,34 +19,39 @@ def driver_with(**options: Any) -> SmallDriver:
     return driver
 
 
-def ail(driver: SmallDriver, disk: str, **health: str) -> None:
-    driver.operator.change_disk(disk, lambda present: replace(present, health=health))
+def set_health(driver: SmallDriver, disk: str, **health: str) -> None:
+    driver.operator.change_disk(disk, lambda current: replace(current, health=health))
 
 
-def seen(health: csi_pb2.VolumeHealth) -> list[tuple[str, str, str]]:
-    """Return status, reason and message of all that ails a volume."""
+def conditions(health: csi_pb2.VolumeHealth) -> list[tuple[str, str, str]]:
+    """Return the (status, reason, message) of each health condition."""
     name = csi_pb2.VolumeHealthErrorType.Name
     return [(name(item.status), item.reason, item.message) for item in health.health_statuses]
 
 
-def test_a_volume_has_any_number_of_ailments() -> None:
+def test_volume_reports_all_of_its_health_conditions() -> None:
     driver = driver_with()
     assert (
-        seen(assert_ok(driver.ask("ControllerGetVolumeHealth", volume_id="vol")).volume_health)
+        conditions(
+            assert_ok(driver.ask("ControllerGetVolumeHealth", volume_id="vol")).volume_health
+        )
         == []
     )
-    ail(driver, "vol", Slow="DEGRADED: a drive: is new", Gone="DATA_LOSS")
+    set_health(driver, "vol", Slow="DEGRADED: a drive: is new", Gone="DATA_LOSS")
     health = assert_ok(driver.ask("ControllerGetVolumeHealth", volume_id="vol")).volume_health
     assert health.volume_id == "vol"
-    assert seen(health) == [("DEGRADED", "Slow", "a drive: is new"), ("DATA_LOSS", "Gone", "")]
+    assert conditions(health) == [
+        ("DEGRADED", "Slow", "a drive: is new"),
+        ("DATA_LOSS", "Gone", ""),
+    ]
     assert driver.ask("ControllerGetVolumeHealth", volume_id="boot").code == "NOT_FOUND"
 
 
-def test_the_list_is_of_what_ails_and_comes_in_pages() -> None:
+def test_list_volume_health_pages_through_unhealthy_volumes_only() -> None:
     driver = driver_with()
-    disks = driver.region.add_disks(5, "ill")
+    disks = driver.region.add_disks(5, "degraded")
     for disk in (*disks, "boot"):
-        ail(driver, disk, Slow="DEGRADED")
+        set_health(driver, disk, Slow="DEGRADED")
     found: list[str] = []
     token = ""
     while not found or token:
@@ -59,31 +64,33 @@ def test_the_list_is_of_what_ails_and_comes_in_pages() -> None:
     assert driver.ask("ControllerListVolumeHealth", starting_token="x").code == "ABORTED"
 
 
-def test_storage_that_a_node_cannot_reach_ails_all_volumes_there() -> None:
+def test_storage_conditions_appear_in_node_volume_health_only() -> None:
     driver = driver_with()
-    ail(driver, "vol", Slow="DEGRADED")
+    set_health(driver, "vol", Slow="DEGRADED")
     health = {"Path": "STORAGE_DEGRADED", "Cut": "STORAGE_UNREACHABLE: no link"}
-    driver.operator.change_instance("i-1", lambda present: replace(present, health=health))
+    driver.operator.change_instance("i-1", lambda current: replace(current, health=health))
     name = csi_pb2.StorageHealthErrorType.Name
     backends = assert_ok(driver.ask("NodeGetStorageHealth")).backend_health
     assert [(name(item.status), item.reason, item.message) for item in backends] == [
         ("STORAGE_DEGRADED", "Path", ""),
         ("STORAGE_UNREACHABLE", "Cut", "no link"),
     ]
-    assert seen(assert_ok(driver.ask("NodeGetVolumeHealth", volume_id="vol")).volume_health) == [
+    assert conditions(
+        assert_ok(driver.ask("NodeGetVolumeHealth", volume_id="vol")).volume_health
+    ) == [
         ("DEGRADED", "Slow", ""),
         ("DEGRADED", "Path", ""),
         ("INACCESSIBLE", "Cut", "no link"),
     ]
     controller = assert_ok(driver.ask("ControllerGetVolumeHealth", volume_id="vol")).volume_health
-    assert seen(controller) == [("DEGRADED", "Slow", "")]
+    assert conditions(controller) == [("DEGRADED", "Slow", "")]
 
 
-def test_a_node_tells_of_the_volumes_that_it_has() -> None:
+def test_node_reports_health_only_for_attached_volumes() -> None:
     driver = driver_with()
     assert driver.ask("NodeGetVolumeHealth", volume_id="free").code == "NOT_FOUND"
     assert driver.ask("NodeGetVolumeHealth", volume_id="no-such").code == "NOT_FOUND"
-    path = driver.ask("NodeGetVolumeHealth", volume_id="vol", volume_publish_path="x")
-    assert path.code == "INVALID_ARGUMENT"
-    anywhere = driver_with(switches={PUBLISH_UNPUBLISH_VOLUME: False})
-    assert anywhere.ask("NodeGetVolumeHealth", volume_id="free").ok
+    relative_path = driver.ask("NodeGetVolumeHealth", volume_id="vol", volume_publish_path="x")
+    assert relative_path.code == "INVALID_ARGUMENT"
+    no_attach = driver_with(switches={PUBLISH_UNPUBLISH_VOLUME: False})
+    assert no_attach.ask("NodeGetVolumeHealth", volume_id="free").ok

@@ -1,4 +1,4 @@
-"""The Identity service: who the plugin is and which services it has."""
+"""The Identity service, and the capabilities that each service advertises."""
 
 from __future__ import annotations
 
@@ -29,24 +29,24 @@ def advertised(driver: SmallDriver, service: str) -> list[str]:
     return [name(item) for item in response.capabilities]
 
 
-def test_the_plugin_has_a_name_and_a_version() -> None:
+def test_get_plugin_info_returns_the_name_and_version() -> None:
     response = assert_ok(SmallDriver().call("GetPluginInfo"))
     assert (response.name, response.vendor_version) == ("mock.csi.example.com", "1.2.3")
 
 
-def test_the_plugin_is_ready_as_soon_as_it_answers() -> None:
+def test_probe_reports_ready() -> None:
     assert assert_ok(SmallDriver().call("Probe")).ready.value is True
 
 
-def test_all_of_csi_is_advertised_but_that_volumes_grow_only_while_nobody_uses_them() -> None:
+def test_all_capabilities_except_offline_expansion_are_advertised_by_default() -> None:
     driver = SmallDriver()
     for service, names in NAMES.items():
         assert advertised(driver, service) == [name for name in names if name != "OFFLINE"]
 
 
 @pytest.mark.parametrize("capability", ALL, ids=str)
-def test_each_is_switched_alone(capability: Capability) -> None:
-    usual = advertised(SmallDriver(), capability.service)
-    on = capability.name not in usual
-    found = advertised(SmallDriver(switches={capability: on}), capability.service)
-    assert set(usual) ^ set(found) == {capability.name}
+def test_each_switch_changes_exactly_one_capability(capability: Capability) -> None:
+    default = advertised(SmallDriver(), capability.service)
+    enabled = capability.name not in default
+    switched = advertised(SmallDriver(switches={capability: enabled}), capability.service)
+    assert set(default) ^ set(switched) == {capability.name}

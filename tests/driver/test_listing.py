@@ -1,4 +1,4 @@
-"""ListVolumes page by page, and ControllerGetVolume."""
+"""ListVolumes, its pagination, and ControllerGetVolume."""
 
 from __future__ import annotations
 
@@ -21,23 +21,23 @@ from tests.driver.small_driver import SmallDriver, assert_ok
 
 
 def small_driver(disks: int = 0, **options: Any) -> SmallDriver:
-    """Return a driver over so many disks and one instance with a boot disk."""
+    """Return a driver with `disks` data disks and one instance with a boot disk."""
     region = SmallRegion()
     region.add_instance("i-1", boot_disk="vol-boot")
     region.add_disks(disks)
     return SmallDriver(region, **options)
 
 
-def ask(driver: SmallDriver, max_entries: int = 0, token: str = "") -> CallResult:
+def list_volumes(driver: SmallDriver, max_entries: int = 0, token: str = "") -> CallResult:
     request = csi_pb2.ListVolumesRequest(max_entries=max_entries, starting_token=token)
     return driver.call("ListVolumes", request)
 
 
 def pages(driver: SmallDriver, max_entries: int = 0) -> Iterator[csi_pb2.ListVolumesResponse]:
-    """Yield page after page, as long as there is a token."""
+    """Yield every page, following `next_token`."""
     token = ""
     while True:
-        page = assert_ok(ask(driver, max_entries, token))
+        page = assert_ok(list_volumes(driver, max_entries, token))
         yield page
         token = page.next_token
         if not token:
@@ -52,10 +52,10 @@ def all_ids(driver: SmallDriver, max_entries: int = 0) -> list[str]:
     return [id for page in pages(driver, max_entries) for id in ids_of(page)]
 
 
-# -------------------------------------------------------------------------------- what is listed
+# ----------------------------------------------------------------------------------- listed volumes
 
 
-def test_volumes_are_listed_whoever_made_them_in_the_order_of_creation() -> None:
+def test_all_volumes_are_listed_in_creation_order() -> None:
     driver = small_driver(2)
     created = assert_ok(driver.create("pvc-1")).volume
     driver.region.add_disk("vol-late")
@@ -78,9 +78,11 @@ def get(driver: SmallDriver, volume: str) -> CallResult:
 
 
 def listed_nodes(driver: SmallDriver, volume: str) -> list[str]:
-    """Return the nodes that ListVolumes and ControllerGetVolume tell: they must be the same."""
+    """Return a volume's published nodes. ListVolumes and ControllerGetVolume must agree."""
     entry = next(
-        entry for entry in assert_ok(ask(driver)).entries if entry.volume.volume_id == volume
+        entry
+        for entry in assert_ok(list_volumes(driver)).entries
+        if entry.volume.volume_id == volume
     )
     response = assert_ok(get(driver, volume))
     assert response.status.published_node_ids == entry.status.published_node_ids
@@ -89,7 +91,7 @@ def listed_nodes(driver: SmallDriver, volume: str) -> list[str]:
     return list(entry.status.published_node_ids)
 
 
-def test_the_nodes_of_a_volume_are_those_that_it_is_attached_to() -> None:
+def test_published_nodes_follow_publish_and_unpublish() -> None:
     driver = small_driver(1)
     assert listed_nodes(driver, "vol-1") == []
     assert_ok(driver.publish("vol-1"))
@@ -111,7 +113,7 @@ def test_the_nodes_of_a_volume_are_those_that_it_is_attached_to() -> None:
     ],
     ids=["attaching", "attached", "detaching"],
 )
-def test_a_volume_is_on_a_node_from_the_end_of_attaching_to_the_end_of_detaching(
+def test_published_nodes_include_detaching_but_not_attaching_volumes(
     transitions: dict[str, Transition], act: Callable[[Any], object], nodes: list[str]
 ) -> None:
     region = SmallRegion(**transitions)  # type: ignore[arg-type]
@@ -121,19 +123,19 @@ def test_a_volume_is_on_a_node_from_the_end_of_attaching_to_the_end_of_detaching
     assert listed_nodes(SmallDriver(region), "vol") == nodes
 
 
-def test_without_its_capability_list_volumes_tells_no_nodes() -> None:
+def test_list_volumes_omits_published_nodes_without_the_capability() -> None:
     driver = small_driver(1, switches={LIST_VOLUMES_PUBLISHED_NODES: False})
     assert_ok(driver.publish("vol-1"))
-    (entry,) = assert_ok(ask(driver)).entries
+    (entry,) = assert_ok(list_volumes(driver)).entries
     assert not entry.HasField("status")
     assert list(assert_ok(get(driver, "vol-1")).status.published_node_ids) == ["i-1"]
 
 
 @pytest.mark.parametrize("volume", ["vol-no-such", "vol-boot", "VOL-1", "vol-1 "])
-def test_what_is_no_volume_is_not_found(volume: str) -> None:
-    answer = get(small_driver(1), volume)
-    assert answer.code == "NOT_FOUND"
-    assert answer.message == f"disk {volume!r} does not exist"
+def test_getting_a_boot_disk_or_unknown_volume_returns_not_found(volume: str) -> None:
+    result = get(small_driver(1), volume)
+    assert result.code == "NOT_FOUND"
+    assert result.message == f"disk {volume!r} does not exist"
 
 
 # ----------------------------------------------------------------------------------------- pages
@@ -151,7 +153,7 @@ def test_what_is_no_volume_is_not_found(volume: str) -> None:
         (2**31 - 1, [5]),
     ],
 )
-def test_a_page_has_as_many_as_asked_for_and_a_token_only_if_more_follow(
+def test_pages_respect_max_entries_and_the_last_has_no_token(
     max_entries: int, sizes: list[int]
 ) -> None:
     driver = small_driver(5)
@@ -161,10 +163,10 @@ def test_a_page_has_as_many_as_asked_for_and_a_token_only_if_more_follow(
 
 
 @pytest.mark.parametrize("max_entries", [-1, -(2**31)])
-def test_a_negative_number_of_entries_is_an_invalid_argument(max_entries: int) -> None:
-    answer = ask(small_driver(1), max_entries)
-    assert answer.code == "INVALID_ARGUMENT"
-    assert answer.message == f"max_entries: must not be negative, got {max_entries}"
+def test_negative_max_entries_is_rejected(max_entries: int) -> None:
+    result = list_volumes(small_driver(1), max_entries)
+    assert result.code == "INVALID_ARGUMENT"
+    assert result.message == f"max_entries: must not be negative, got {max_entries}"
 
 
 @pytest.mark.parametrize(
@@ -174,18 +176,18 @@ def test_a_negative_number_of_entries_is_an_invalid_argument(max_entries: int) -
         *("5", "999999999999999999", "9" * 100, "\n", "%s%n", "../1", "None", "true"),
     ],
 )
-def test_a_token_that_no_page_had_is_aborted(token: str) -> None:
-    answer = ask(small_driver(3), token=token)
-    assert answer.code == "ABORTED"
-    assert answer.message == f"starting_token: {token!r} was not issued by this driver"
+def test_invalid_starting_token_returns_aborted(token: str) -> None:
+    result = list_volumes(small_driver(3), token=token)
+    assert result.code == "ABORTED"
+    assert result.message == f"starting_token: {token!r} was not issued by this driver"
 
 
-def test_a_token_stays_good_when_the_volume_before_it_goes() -> None:
+def test_page_token_survives_volume_deletion() -> None:
     driver = small_driver(5)
-    token = assert_ok(ask(driver, 2)).next_token
+    token = assert_ok(list_volumes(driver, 2)).next_token
     for volume in ("vol-2", "vol-3"):
         assert_ok(driver.delete(volume))
-    assert ids_of(assert_ok(ask(driver, 2, token))) == ["vol-4", "vol-5"]
+    assert ids_of(assert_ok(list_volumes(driver, 2, token))) == ["vol-4", "vol-5"]
 
 
 CHANGES = st.lists(st.sampled_from(["add", "add boot", "delete", "page"]), min_size=1, max_size=40)
@@ -193,44 +195,44 @@ CHANGES = st.lists(st.sampled_from(["add", "add boot", "delete", "page"]), min_s
 
 @settings(max_examples=60, deadline=None)
 @given(changes=CHANGES, max_entries=st.integers(1, 4), start=st.integers(0, 8))
-def test_a_volume_that_is_there_all_the_time_is_listed_exactly_once(
+def test_volume_that_exists_throughout_pagination_is_listed_exactly_once(
     changes: list[str], max_entries: int, start: int
 ) -> None:
     driver = small_driver(start)
-    there, listed, token, started = set(all_ids(driver)), [], "", False
+    surviving, listed, token, started = set(all_ids(driver)), [], "", False
     for number, change in enumerate(changes):
         if change == "add":
             driver.region.add_disk(f"new-{number}")
         elif change == "add boot":
             driver.region.add_instance(f"i-{number}x", boot_disk=f"boot-{number}")
-        elif change == "delete" and there:
-            assert_ok(driver.delete(there.pop()))
+        elif change == "delete" and surviving:
+            assert_ok(driver.delete(surviving.pop()))
         elif change == "page" and (token or not started):
-            page = assert_ok(ask(driver, max_entries, token))
+            page = assert_ok(list_volumes(driver, max_entries, token))
             started, token = True, page.next_token
             assert len(page.entries) <= max_entries
             listed += ids_of(page)
     while token or not started:
-        page = assert_ok(ask(driver, max_entries, token))
+        page = assert_ok(list_volumes(driver, max_entries, token))
         started, token = True, page.next_token
         listed += ids_of(page)
     assert len(listed) == len(set(listed))
-    assert there <= set(listed)
+    assert surviving <= set(listed)
     assert not any(id.startswith("boot") for id in listed)
 
 
-# ------------------------------------------------------------------------------- the size of a page
+# ---------------------------------------------------------------------------------------- page size
 
 
 @pytest.mark.parametrize("max_entries", [0, 2_499])
-def test_no_page_has_more_than_a_thousand_volumes(max_entries: int) -> None:
+def test_page_size_is_capped_at_1000_volumes(max_entries: int) -> None:
     driver = small_driver(2_500)
     found = list(pages(driver, max_entries))
     assert [len(page.entries) for page in found] == [1_000, 1_000, 500]
     assert len({id for page in found for id in ids_of(page)}) == 2_500
 
 
-def test_a_volume_on_too_many_nodes_for_a_page_is_listed_with_as_many_as_fit(
+def test_published_nodes_are_truncated_to_fit_the_page(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(paging, "MAX_PAGE_BYTES", 30_000)
@@ -245,6 +247,6 @@ def test_a_volume_on_too_many_nodes_for_a_page_is_listed_with_as_many_as_fit(
     assert max(page.ByteSize() for page in found) <= 30_000
     entries = {entry.volume.volume_id: entry for page in found for entry in page.entries}
     assert list(entries) == ["vol-1", "vol-busy", "vol-last"]
-    told = list(entries["vol-busy"].status.published_node_ids)
-    assert told == nodes[: len(told)]
-    assert len(told) > 100
+    reported = list(entries["vol-busy"].status.published_node_ids)
+    assert reported == nodes[: len(reported)]
+    assert len(reported) > 100

@@ -1,4 +1,4 @@
-"""NodeGetInfo in both flows, and what a flagged one may answer."""
+"""NodeGetInfo with and without the `controller_get_node_info` flag."""
 
 from __future__ import annotations
 
@@ -15,42 +15,42 @@ from tests.requests import ids_of
 
 
 def two_disks_out_of_band(
-    node_info_reply: NodeInfoReply = NodeInfoReply.OMIT, *, flag_is_known: bool = True
+    node_info_reply: NodeInfoReply = NodeInfoReply.OMIT, *, has_capability: bool = True
 ) -> SmallDriver:
-    """Return a driver whose node has 10 slots, of which an operator uses 2."""
+    """Return a driver whose node has 10 slots, 2 of them used by non-CSI disks."""
     region = SmallRegion()
     region.add_instance(slots=10, boot_disk="vol-boot")
     region.operator.attach(region.add_disk("vol-manual"), "i-1")
-    switches = {NODE_INFO_FROM_CONTROLLER: flag_is_known}
+    switches = {NODE_INFO_FROM_CONTROLLER: has_capability}
     return SmallDriver(region, node_info_reply=node_info_reply, switches=switches)
 
 
-# ---------------------------------------------------------------------------------------- flagged
+# ------------------------------------------------------------------------------------ with the flag
 
 
-def test_a_flagged_call_is_answered_with_the_node_id_alone() -> None:
+def test_flagged_request_returns_only_the_node_id() -> None:
     driver = two_disks_out_of_band()
     assert driver.node_info(flagged=True) == csi_pb2.NodeGetInfoResponse(node_id="i-1")
 
 
-def test_a_flagged_call_asks_the_cloud_nothing() -> None:
+def test_flagged_request_makes_no_cloud_calls() -> None:
     driver = two_disks_out_of_band()
     driver.node_info(flagged=True)
     assert driver.cloud_calls() == {}
 
 
-def test_a_misleading_answer_is_wrong_in_all_but_the_node_id() -> None:
+def test_misleading_reply_has_a_wrong_limit_and_topology() -> None:
     driver = two_disks_out_of_band(NodeInfoReply.MISLEADING)
-    misleading, truth = driver.node_info(flagged=True), driver.controller_info()
+    misleading, correct = driver.node_info(flagged=True), driver.controller_info()
     assert misleading.node_id == "i-1"
     assert misleading.max_volumes_per_node == MISLEADING_LIMIT
-    assert misleading.max_volumes_per_node != truth.max_volumes_per_node
+    assert misleading.max_volumes_per_node != correct.max_volumes_per_node
     assert misleading.accessible_topology == topology(MISLEADING_ZONE)
-    assert misleading.accessible_topology != truth.accessible_topology
+    assert misleading.accessible_topology != correct.accessible_topology
 
 
 @pytest.mark.parametrize("reply", NodeInfoReply)
-def test_without_the_flag_the_answer_is_true_however_flagged_ones_are(reply: NodeInfoReply) -> None:
+def test_reply_setting_does_not_affect_unflagged_requests(reply: NodeInfoReply) -> None:
     expected = csi_pb2.NodeGetInfoResponse(
         node_id="i-1", max_volumes_per_node=8, accessible_topology=topology(ZONE)
     )
@@ -58,26 +58,26 @@ def test_without_the_flag_the_answer_is_true_however_flagged_ones_are(reply: Nod
 
 
 @pytest.mark.parametrize("reply", NodeInfoReply)
-def test_without_the_capability_the_flag_is_not_known(reply: NodeInfoReply) -> None:
-    driver = two_disks_out_of_band(reply, flag_is_known=False)
+def test_flag_is_ignored_without_the_capability(reply: NodeInfoReply) -> None:
+    driver = two_disks_out_of_band(reply, has_capability=False)
     assert driver.node_info(flagged=True) == driver.node_info()
     assert driver.node_info(flagged=True).max_volumes_per_node == 8
 
 
-# ----------------------------------------------------------------------------------------- plain
+# --------------------------------------------------------------------------------- without the flag
 
 
-def test_the_plain_limit_is_not_changed_by_what_the_co_attaches() -> None:
+def test_node_side_limit_ignores_volumes_published_by_the_co() -> None:
     driver = two_disks_out_of_band()
-    seen = {driver.node_info().max_volumes_per_node}
+    limits = {driver.node_info().max_volumes_per_node}
     for volume in driver.publish_new(8):
-        seen.add(driver.node_info().max_volumes_per_node)
+        limits.add(driver.node_info().max_volumes_per_node)
         assert_ok(driver.unpublish(volume))
-        seen.add(driver.node_info().max_volumes_per_node)
-    assert seen == {8}
+        limits.add(driver.node_info().max_volumes_per_node)
+    assert limits == {8}
 
 
-def test_the_plain_limit_follows_what_happens_out_of_band() -> None:
+def test_node_side_limit_subtracts_out_of_band_attachments() -> None:
     driver = two_disks_out_of_band()
     driver.operator.attach(driver.region.add_disk("vol-another"), "i-1")
     assert driver.node_info().max_volumes_per_node == 7
@@ -89,7 +89,7 @@ def test_the_plain_limit_follows_what_happens_out_of_band() -> None:
 # ------------------------------------------------------------------------------------- both flows
 
 
-def test_a_zone_without_a_name_is_left_out_of_both_flows() -> None:
+def test_empty_zone_is_omitted_from_the_topology_in_both_flows() -> None:
     region = SmallRegion()
     region.operator.add_instance(Instance(id="i-1", zone=""))
     driver = SmallDriver(region)
@@ -98,7 +98,7 @@ def test_a_zone_without_a_name_is_left_out_of_both_flows() -> None:
     assert dict(driver.controller_info().accessible_topology.segments) == region_only
 
 
-def test_ids_are_those_of_the_cloud_byte_for_byte() -> None:
+def test_node_and_volume_ids_are_returned_unmodified() -> None:
     region = SmallRegion()
     node, disk = "i-Ünïcode/..%2F 01\n", "vol-Größe\t|\u2028"
     region.add_instance(node, slots=3)
@@ -109,10 +109,10 @@ def test_ids_are_those_of_the_cloud_byte_for_byte() -> None:
     assert ids_of(driver.controller_info(node)) == [disk]
 
 
-# ---------------------------------------------------------------------------------------- failing
+# ------------------------------------------------------------------------------------------- errors
 
 
-def test_a_machine_without_an_identity_says_so() -> None:
-    answer = SmallDriver(node=None).call("NodeGetInfo")
-    assert answer.code == "FAILED_PRECONDITION"
-    assert "no instance for this Node service" in answer.message
+def test_node_get_info_fails_on_a_node_without_an_instance() -> None:
+    result = SmallDriver(node=None).call("NodeGetInfo")
+    assert result.code == "FAILED_PRECONDITION"
+    assert "no instance for this Node service" in result.message

@@ -1,4 +1,4 @@
-"""Calls on a node that run at once: one at a time by volume and path, nothing half done."""
+"""Concurrent Node calls are serialized by volume and path, and leave no partial state."""
 
 from __future__ import annotations
 
@@ -18,25 +18,25 @@ SEEDS = range(20)
 CODES = {"OK", "ABORTED"}
 
 
-def racing_node(folder: Path, seed: int) -> tuple[SmallNode, RacingDriver]:
+def racing_node(directory: Path, seed: int) -> tuple[SmallNode, RacingDriver]:
     driver = RacingDriver(seed)
     driver.region.add_instance("i-1")
     driver.region.add_instance("i-2")
-    return SmallNode(folder, driver=driver), driver
+    return SmallNode(directory, driver=driver), driver
 
 
 def codes_of(driver: RacingDriver, *actions: Action) -> list[str]:
-    """Run actions at once; return their codes. Nothing must be left in flight."""
+    """Run actions concurrently and return their codes. Assert that no call is left in flight."""
     codes = driver.run_for_codes(*actions)
     driver.assert_at_rest()
     return codes
 
 
-# ------------------------------------------------------------------------ in the midst of another
+# -------------------------------------------------------------------------------- overlapping calls
 
 
-class Meanwhile:
-    """Makes calls while a method of the node's files runs, and keeps their answers."""
+class OverlappingCalls:
+    """Makes `calls` from inside a method of the node's targets, and records the results."""
 
     def __init__(
         self,
@@ -45,37 +45,37 @@ class Meanwhile:
         method: str,
         *calls: Callable[[], CallResult],
     ) -> None:
-        self.answers: list[CallResult] = []
+        self.results: list[CallResult] = []
         targets = node.driver.driver.targets
         original = getattr(targets, method)
 
-        def busy(*arguments: Any, **options: Any) -> Any:
-            self.answers += [call() for call in calls]
+        def patched(*arguments: Any, **options: Any) -> Any:
+            self.results += [call() for call in calls]
             return original(*arguments, **options)
 
-        monkeypatch.setattr(targets, method, busy)
+        monkeypatch.setattr(targets, method, patched)
 
     @property
     def codes(self) -> list[str]:
-        return [answer.code for answer in self.answers]
+        return [result.code for result in self.results]
 
 
-@pytest.mark.parametrize("written", ["{}", "{}/", "/{}", "{}/."])
-def test_a_second_call_on_volume_and_target_is_aborted(
-    written: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("path_format", ["{}", "{}/", "/{}", "{}/."])
+def test_overlapping_call_on_the_same_volume_and_target_is_aborted(
+    path_format: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     node = SmallNode(tmp_path)
     assert_ok(node.stage())
-    path = written.format(node.target)
+    path = path_format.format(node.target)
     calls = (lambda: node.publish(path=path), lambda: node.unpublish(path=path))
-    meanwhile = Meanwhile(monkeypatch, node, "publish", *calls)
+    overlapping = OverlappingCalls(monkeypatch, node, "publish", *calls)
     assert node.publish().ok
-    assert meanwhile.codes == ["ABORTED", "ABORTED"]
-    assert meanwhile.answers[0].message == "another call on the volume 'vol-1' is in flight"
+    assert overlapping.codes == ["ABORTED", "ABORTED"]
+    assert overlapping.results[0].message == "another call on the volume 'vol-1' is in flight"
     assert node.driver.keys_in_flight() == 0
 
 
-def test_other_nodes_and_the_controller_are_not_kept_waiting(
+def test_node_call_does_not_block_other_nodes_or_the_controller(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     node = SmallNode(tmp_path)
@@ -86,16 +86,16 @@ def test_other_nodes_and_the_controller_are_not_kept_waiting(
         lambda: node.unpublish("vol-both", node="i-2"),
         lambda: node.driver.publish("vol-both"),
     )
-    meanwhile = Meanwhile(monkeypatch, node, "publish", *calls)
+    overlapping = OverlappingCalls(monkeypatch, node, "publish", *calls)
     assert node.publish("vol-both").ok
-    assert meanwhile.codes == ["OK", "OK"]
+    assert overlapping.codes == ["OK", "OK"]
 
 
-# --------------------------------------------------------------------- in an order that a seed has
+# ----------------------------------------------------------------------------- seeded interleavings
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_the_same_publishing_many_times_at_once_is_one(seed: int, tmp_path: Path) -> None:
+def test_concurrent_identical_publishes_create_one_target(seed: int, tmp_path: Path) -> None:
     node, driver = racing_node(tmp_path, seed)
     assert_ok(node.stage())
     codes = Counter(codes_of(driver, *[node.publish] * 6))
@@ -106,7 +106,7 @@ def test_the_same_publishing_many_times_at_once_is_one(seed: int, tmp_path: Path
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_publishing_and_unpublishing_at_once_end_in_one_or_the_other(
+def test_concurrent_publish_and_unpublish_leave_a_consistent_target(
     seed: int, tmp_path: Path
 ) -> None:
     node, driver = racing_node(tmp_path, seed)
@@ -119,7 +119,7 @@ def test_publishing_and_unpublishing_at_once_end_in_one_or_the_other(
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_of_two_volumes_at_one_target_only_one_gets_it(seed: int, tmp_path: Path) -> None:
+def test_only_one_of_two_volumes_is_published_at_a_shared_target(seed: int, tmp_path: Path) -> None:
     node, driver = racing_node(tmp_path, seed)
     volumes = ["vol-1", node.attach("vol-2")]
     for volume in volumes:

@@ -25,13 +25,13 @@ def test_missing_target_is_not_restored_after_a_detach(node):
     assert node.publish().code == "FAILED_PRECONDITION"
 
 
-def test_repeated_stage_checks_the_directory(node):
+def test_repeated_stage_fails_if_the_staging_directory_is_missing(node):
     node.use().staging.rmdir()
     assert node.stage().code == "FAILED_PRECONDITION"
 
 
 @pytest.mark.parametrize("group", ["2000", ""])
-def test_repeated_stage_accepts_another_group(node, group):
+def test_repeated_stage_accepts_a_different_mount_group(node, group):
     assert_ok(node.stage(wanted=wanted("folder", group="1000")))
     assert node.stage(wanted=wanted("folder", group=group)).ok
 

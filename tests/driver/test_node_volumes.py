@@ -1,4 +1,4 @@
-"""NodeStageVolume and its kin: what is noted, what is refused, and in which order."""
+"""Staging and publishing on a node: preconditions, error codes and error precedence."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def node(tmp_path: Path) -> SmallNode:
 # --------------------------------------------------------------------------------------- staging
 
 
-def test_staging_again_for_something_else_exists_already_and_changes_nothing(
+def test_restaging_with_a_different_capability_returns_already_exists(
     node: SmallNode,
 ) -> None:
     assert_ok(node.stage())
@@ -48,13 +48,13 @@ def test_staging_again_for_something_else_exists_already_and_changes_nothing(
     assert node.stage().ok
 
 
-# ------------------------------------------------------------------------------- what comes first
+# ------------------------------------------------------------------------------------ preconditions
 
 
-def test_a_volume_is_published_from_where_it_is_staged(node: SmallNode) -> None:
-    answer = node.publish()
-    assert answer.code == "FAILED_PRECONDITION"
-    assert answer.message == (
+def test_publish_requires_the_volume_to_be_staged_at_the_given_path(node: SmallNode) -> None:
+    result = node.publish()
+    assert result.code == "FAILED_PRECONDITION"
+    assert result.message == (
         f"staging_target_path: volume 'vol-1' is not staged at '{node.staging}'"
     )
     assert_ok(node.stage())
@@ -62,25 +62,25 @@ def test_a_volume_is_published_from_where_it_is_staged(node: SmallNode) -> None:
     assert node.publish().ok
 
 
-def test_without_the_stage_capability_no_staging_is_needed(tmp_path: Path) -> None:
+def test_publish_needs_no_staging_without_the_stage_capability(tmp_path: Path) -> None:
     node = SmallNode(tmp_path, switches={STAGE_UNSTAGE_VOLUME: False})
     assert node.publish(staging="").ok
     assert node.stage().code == "UNIMPLEMENTED"
 
 
 @pytest.mark.parametrize("call", [SmallNode.stage, SmallNode.publish], ids=["stage", "publish"])
-def test_a_volume_that_is_not_attached_here_cannot_be_used(
+def test_stage_and_publish_require_the_volume_to_be_attached(
     call: Callable[..., CallResult], node: SmallNode
 ) -> None:
     for volume in (node.attach("vol-there", "i-2"), node.driver.region.add_disk("vol-nowhere")):
-        answer = call(node, volume)
-        assert answer.code == "FAILED_PRECONDITION"
-        assert answer.message == (
+        result = call(node, volume)
+        assert result.code == "FAILED_PRECONDITION"
+        assert result.message == (
             f"volume '{volume}' is not attached to node 'i-1'; call ControllerPublishVolume first"
         )
 
 
-def test_looks_of_a_node_are_no_calls_of_the_cloud_s_api(node: SmallNode) -> None:
+def test_node_volume_calls_make_no_cloud_api_calls(node: SmallNode) -> None:
     before = node.driver.cloud_calls()
     assert_ok(node.use().stats())
     assert_ok(node.unpublish())
@@ -88,11 +88,11 @@ def test_looks_of_a_node_are_no_calls_of_the_cloud_s_api(node: SmallNode) -> Non
     assert node.driver.cloud_calls() == before
 
 
-# ------------------------------------------------------------------------------------- the order
+# --------------------------------------------------------------------------------- error precedence
 
 
 @pytest.mark.parametrize(
-    "answer_of",
+    "call",
     [
         lambda node: node.stage("vol-no-such", "relative"),
         lambda node: node.unstage("vol-no-such", "relative"),
@@ -102,29 +102,29 @@ def test_looks_of_a_node_are_no_calls_of_the_cloud_s_api(node: SmallNode) -> Non
     ],
     ids=["stage", "unstage", "publish", "publish-staging", "unpublish"],
 )
-def test_an_invalid_path_comes_before_a_volume_that_does_not_exist(
-    answer_of: Callable[[SmallNode], CallResult], node: SmallNode
+def test_invalid_path_takes_precedence_over_not_found(
+    call: Callable[[SmallNode], CallResult], node: SmallNode
 ) -> None:
-    assert answer_of(node).code == "INVALID_ARGUMENT"
+    assert call(node).code == "INVALID_ARGUMENT"
 
 
 @every_call
-def test_a_volume_that_does_not_exist_is_not_found(
+def test_unknown_volume_returns_not_found(
     call: Callable[[SmallNode, str], CallResult], node: SmallNode
 ) -> None:
-    answer = call(node, "vol-no-such")
-    assert (answer.code, answer.message) == ("NOT_FOUND", "disk 'vol-no-such' does not exist")
+    result = call(node, "vol-no-such")
+    assert (result.code, result.message) == ("NOT_FOUND", "disk 'vol-no-such' does not exist")
 
 
-def test_what_is_there_already_comes_before_more_than_the_volume_has(node: SmallNode) -> None:
+def test_already_exists_takes_precedence_over_an_unsupported_access_mode(node: SmallNode) -> None:
     node.use()
     assert node.stage(wanted=MULTI_WRITER).code == "ALREADY_EXISTS"
     assert node.publish(wanted=MULTI_WRITER).code == "ALREADY_EXISTS"
 
 
-# --------------------------------------------------------------------------- the second publishing
+# --------------------------------------------------------------------------------- repeated publish
 
-TABLE = {
+ALLOWS_MULTIPLE_TARGETS = {
     Mode.SINGLE_NODE_WRITER: False,
     Mode.SINGLE_NODE_READER_ONLY: False,
     Mode.SINGLE_NODE_SINGLE_WRITER: False,
@@ -133,13 +133,17 @@ TABLE = {
     Mode.MULTI_NODE_SINGLE_WRITER: True,
     Mode.MULTI_NODE_MULTI_WRITER: True,
 }
-"""Whether a volume in this mode can be at several targets of one node."""
+"""Whether each access mode allows a volume to be published at several targets on one node."""
 
-TABLE_WITHOUT = {mode: several for mode, several in TABLE.items() if mode not in NEW_MODES}
-"""The same for a driver without SINGLE_NODE_MULTI_WRITER."""
+LEGACY_ALLOWS_MULTIPLE_TARGETS = {
+    mode: multiple_targets
+    for mode, multiple_targets in ALLOWS_MULTIPLE_TARGETS.items()
+    if mode not in NEW_MODES
+}
+"""ALLOWS_MULTIPLE_TARGETS for a driver without the SINGLE_NODE_MULTI_WRITER capability."""
 
 
-def published_twice(
+def publish_twice(
     node: SmallNode, mode: AccessMode, *, same_target: bool, same_arguments: bool
 ) -> str:
     """Publish a shared volume twice, and return the second code."""
@@ -150,58 +154,62 @@ def published_twice(
     return node.publish(volume, path, wanted=capability(mode), readonly=readonly).code
 
 
-def expected(several: bool, *, same_target: bool, same_arguments: bool) -> str:
-    """Return the code that the tables of NodePublishVolume have."""
+def expected_code(multiple_targets: bool, *, same_target: bool, same_arguments: bool) -> str:
+    """Return the code that the CSI spec's tables require for a second NodePublishVolume."""
     if same_target:
         return "OK" if same_arguments else "ALREADY_EXISTS"
-    return "OK" if several else "FAILED_PRECONDITION"
+    return "OK" if multiple_targets else "FAILED_PRECONDITION"
 
 
 @pytest.mark.parametrize("same_arguments", [True, False], ids=["P1=P2", "P1!=P2"])
 @pytest.mark.parametrize("same_target", [True, False], ids=["T1=T2", "T1!=T2"])
-@pytest.mark.parametrize("mode", TABLE, ids=Mode.Mode.Name)
-def test_a_second_publishing_has_the_code_of_the_second_table(
+@pytest.mark.parametrize("mode", ALLOWS_MULTIPLE_TARGETS, ids=Mode.Mode.Name)
+def test_second_publish_follows_the_spec_with_single_node_multi_writer(
     mode: AccessMode, same_target: bool, same_arguments: bool, node: SmallNode
 ) -> None:
-    how = {"same_target": same_target, "same_arguments": same_arguments}
-    assert published_twice(node, mode, **how) == expected(TABLE[mode], **how)
+    case = {"same_target": same_target, "same_arguments": same_arguments}
+    assert publish_twice(node, mode, **case) == expected_code(ALLOWS_MULTIPLE_TARGETS[mode], **case)
 
 
 @pytest.mark.parametrize("same_arguments", [True, False], ids=["P1=P2", "P1!=P2"])
 @pytest.mark.parametrize("same_target", [True, False], ids=["T1=T2", "T1!=T2"])
-@pytest.mark.parametrize("mode", TABLE_WITHOUT, ids=Mode.Mode.Name)
-def test_without_the_capability_it_has_that_of_the_first_table(
+@pytest.mark.parametrize("mode", LEGACY_ALLOWS_MULTIPLE_TARGETS, ids=Mode.Mode.Name)
+def test_second_publish_follows_the_spec_without_single_node_multi_writer(
     mode: AccessMode, same_target: bool, same_arguments: bool, tmp_path: Path
 ) -> None:
     node = SmallNode(tmp_path, switches={NODE_SINGLE_NODE_MULTI_WRITER: False})
-    how = {"same_target": same_target, "same_arguments": same_arguments}
-    assert published_twice(node, mode, **how) == expected(TABLE_WITHOUT[mode], **how)
+    case = {"same_target": same_target, "same_arguments": same_arguments}
+    assert publish_twice(node, mode, **case) == expected_code(
+        LEGACY_ALLOWS_MULTIPLE_TARGETS[mode], **case
+    )
 
 
 # -------------------------------------------------------------------------------------- unpublish
 
 
-def test_a_volume_that_does_not_exist_is_not_found_at_a_target_of_another(node: SmallNode) -> None:
+def test_unpublishing_an_unknown_volume_leaves_another_volumes_target_intact(
+    node: SmallNode,
+) -> None:
     assert node.use().unpublish("vol-no-such").code == "NOT_FOUND"
     assert node.target.is_dir()
 
 
-# -------------------------------------------------------------------------- several nodes, or none
+# --------------------------------------------------------------------- missing instance, boot disks
 
 
 @every_call
-def test_a_node_service_on_no_instance_has_no_volumes(
+def test_volume_calls_fail_on_a_node_without_an_instance(
     call: Callable[..., CallResult], tmp_path: Path
 ) -> None:
     driver = SmallDriver(node=None)
     driver.operator.add_instance(Instance(id="i-1", zone=ZONE))
-    answer = call(SmallNode(tmp_path, driver=driver), node=None)
-    assert answer.code == "FAILED_PRECONDITION"
-    assert "no instance" in answer.message
+    result = call(SmallNode(tmp_path, driver=driver), node=None)
+    assert result.code == "FAILED_PRECONDITION"
+    assert "no instance" in result.message
 
 
 @every_call
-def test_a_boot_disk_is_no_volume(
+def test_boot_disk_returns_not_found(
     call: Callable[[SmallNode, str], CallResult], tmp_path: Path
 ) -> None:
     region = SmallRegion()
@@ -213,36 +221,36 @@ def test_a_boot_disk_is_no_volume(
 
 
 @pytest.mark.parametrize("mode", NEW_MODES, ids=Mode.Mode.Name)
-def test_without_the_node_capability_a_node_does_not_know_the_new_modes(
+def test_new_single_node_modes_require_the_node_capability(
     mode: AccessMode, tmp_path: Path
 ) -> None:
     node = SmallNode(tmp_path, switches={NODE_SINGLE_NODE_MULTI_WRITER: False})
-    for answer in (
+    for result in (
         node.stage(wanted=capability(mode)),
         node.publish("vol-no-such", wanted=capability(mode)),
     ):
-        assert answer.code == "INVALID_ARGUMENT"
-        assert answer.message == (
+        assert result.code == "INVALID_ARGUMENT"
+        assert result.message == (
             f"volume_capability.access_mode.mode: {Mode.Mode.Name(mode)} needs the capability "
             "node.SINGLE_NODE_MULTI_WRITER, which is off"
         )
-    assert node.driver.publish("vol-1", mode=mode).ok  # the controller's is on
+    assert node.driver.publish("vol-1", mode=mode).ok  # the controller capability is still on
 
 
-# ------------------------------------------------------------------------------------ without files
+# ----------------------------------------------------------------------------------- without mounts
 
 
-def test_without_mounts_the_same_is_answered_and_no_file_changes(tmp_path: Path) -> None:
+def test_calls_without_mounts_return_the_usual_codes_and_touch_no_files(tmp_path: Path) -> None:
     node = SmallNode(tmp_path, targets=Targets())
     before = sorted(tmp_path.rglob("*"))
-    nowhere = "/no-such-folder/target"
-    assert_ok(node.stage(path="/no-such-folder"))
-    assert_ok(node.publish(path=nowhere, staging="/no-such-folder"))
-    assert node.publish(path=nowhere, staging="/no-such-folder").ok
-    assert node.publish(path=nowhere, staging="/x", readonly=True).code == "ALREADY_EXISTS"
-    assert assert_ok(node.stats(path=nowhere)).usage[0].used == 0
-    assert_ok(node.unpublish(path=nowhere))
-    assert node.stats(path=nowhere).code == "NOT_FOUND"
-    assert_ok(node.unstage(path="/no-such-folder"))
-    assert node.unpublish("vol-no-such", nowhere).code == "NOT_FOUND"
+    missing_target = "/no-such-directory/target"
+    assert_ok(node.stage(path="/no-such-directory"))
+    assert_ok(node.publish(path=missing_target, staging="/no-such-directory"))
+    assert node.publish(path=missing_target, staging="/no-such-directory").ok
+    assert node.publish(path=missing_target, staging="/x", readonly=True).code == "ALREADY_EXISTS"
+    assert assert_ok(node.stats(path=missing_target)).usage[0].used == 0
+    assert_ok(node.unpublish(path=missing_target))
+    assert node.stats(path=missing_target).code == "NOT_FOUND"
+    assert_ok(node.unstage(path="/no-such-directory"))
+    assert node.unpublish("vol-no-such", missing_target).code == "NOT_FOUND"
     assert sorted(tmp_path.rglob("*")) == before

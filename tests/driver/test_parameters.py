@@ -1,4 +1,4 @@
-"""Parameters of CreateVolume: one has a meaning, all are remembered."""
+"""CreateVolume parameters: parsing `max_attachments`, and comparing parameters on a retry."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def small_driver() -> SmallDriver:
 
 
 @pytest.mark.parametrize(
-    ("given", "many_nodes", "meant"),
+    ("value", "many_nodes", "expected"),
     [
         (None, False, 1),
         (None, True, MANY_ATTACHMENTS),
@@ -33,24 +33,24 @@ def small_driver() -> SmallDriver:
         ("0000003", False, 3),
     ],
 )
-def test_the_number_of_attachments_is_the_parameter_or_what_the_modes_need(
-    given: str | None, many_nodes: bool, meant: int
+def test_max_attachments_comes_from_the_parameter_or_the_access_modes(
+    value: str | None, many_nodes: bool, expected: int
 ) -> None:
-    parameters = {} if given is None else {"max_attachments": given}
-    assert read_max_attachments(parameters, many_nodes) == meant
+    parameters = {} if value is None else {"max_attachments": value}
+    assert read_max_attachments(parameters, many_nodes) == expected
 
 
 @pytest.mark.parametrize(
-    "given",
+    "value",
     ["", " 2", "2 ", "+2", "-2", "2.0", "1e3", "0x2", "two", "²", "\u0662", "12345678", "2\n"],
 )
-def test_a_number_of_attachments_is_a_whole_number(given: str) -> None:
-    with pytest.raises(InvalidField) as refused:
-        read_max_attachments({"max_attachments": given}, False)
-    assert str(refused.value) == (f"parameters[max_attachments]: must be an integer, got {given!r}")
+def test_max_attachments_must_be_an_integer(value: str) -> None:
+    with pytest.raises(InvalidField) as error:
+        read_max_attachments({"max_attachments": value}, False)
+    assert str(error.value) == (f"parameters[max_attachments]: must be an integer, got {value!r}")
 
 
-# -------------------------------------------------------------------------------- on volumes
+# ------------------------------------------------------------------------------------------ retries
 
 
 @pytest.mark.parametrize(
@@ -67,7 +67,7 @@ def test_a_number_of_attachments_is_a_whole_number(given: str) -> None:
         ({}, {"max_attachments": "x"}, "INVALID_ARGUMENT"),
     ],
 )
-def test_a_repeat_has_to_have_the_same_parameters(
+def test_create_retry_requires_identical_parameters(
     first: dict[str, str], second: dict[str, str], code: str
 ) -> None:
     driver = small_driver()

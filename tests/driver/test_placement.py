@@ -24,8 +24,8 @@ def create(driver, name, type_, *zones):
     )
 
 
-def zones_of(answer):
-    return "".join(item.segments[ZONE_KEY] for item in assert_ok(answer).volume.accessible_topology)
+def zones_of(result):
+    return "".join(item.segments[ZONE_KEY] for item in assert_ok(result).volume.accessible_topology)
 
 
 def test_parameters_are_opaque_without_disk_types():
@@ -48,10 +48,10 @@ def test_each_disk_type_has_its_own_limit():
     assert driver.publish(ids[1], "a").code == "OK"
 
 
-@pytest.mark.parametrize(("wanted", "zones"), [("cba", "cb"), ("c", "ca"), ("", "ab")])
-def test_regional_disk_attaches_in_each_of_its_zones(wanted, zones):
+@pytest.mark.parametrize(("requested", "zones"), [("cba", "cb"), ("c", "ca"), ("", "ab")])
+def test_regional_disk_attaches_in_each_of_its_zones(requested, zones):
     driver = three_zones()
-    created = create(driver, "v", "mirror", *wanted)
+    created = create(driver, "v", "mirror", *requested)
     assert zones_of(created) == zones == zones_of(create(driver, "v", "mirror", zones[1]))
     id = assert_ok(created).volume.volume_id
     for zone in "abc":
@@ -86,7 +86,7 @@ def test_replicas_prefer_zones_in_use_to_the_providers_defaults():
     assert driver.publish(volume.volume_id, "b").code == "OK"
 
 
-def test_extra_keys_are_reported_and_accepted():
+def test_extra_topology_keys_are_reported_and_accepted():
     driver = three_zones()
     reported = driver.controller_info("b").accessible_topology
     assert reported == driver.node_info("b").accessible_topology
@@ -107,7 +107,7 @@ def test_extra_keys_are_reported_and_accepted():
     assert require("x", {ZONE_KEY: "a", "example.com/row": "1"}).code == "INVALID_ARGUMENT"
 
 
-def test_zones_restrict_nothing_without_the_topology_capability():
+def test_zones_are_ignored_without_the_topology_capability():
     driver = three_zones({"capabilities": {"plugin": {"VOLUME_ACCESSIBILITY_CONSTRAINTS": False}}})
     driver.control("AddDiskSnapshot", id="s", disk="gone", size_gib=30, zones=["c"])
     for name in "uvw":  # each one fills a zone

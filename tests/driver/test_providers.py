@@ -34,7 +34,7 @@ REAL_LIMITS = {
 
 
 @pytest.mark.parametrize("name", REAL_LIMITS)
-def test_both_flows_match_the_real_driver(name):
+def test_both_flows_report_the_same_limit_as_the_real_driver(name):
     driver = ScenarioDriver(provider=name)
     for type_ in provider(name).cloud.instance_types:
         real = REAL_LIMITS[name][type_]
@@ -47,7 +47,7 @@ def test_both_flows_match_the_real_driver(name):
 
 
 @pytest.mark.parametrize("name", FILES)
-def test_every_provider_file_makes_a_working_cloud(name):
+def test_every_provider_supports_a_volume_and_snapshot_lifecycle(name):
     type_ = next(iter(provider(name).cloud.instance_types))
     driver = ScenarioDriver(
         {"error_mapping": name},
@@ -55,7 +55,7 @@ def test_every_provider_file_makes_a_working_cloud(name):
         provider_rate_limits=True,
         instances=[{"type": type_}],
     )
-    driver.world.cloud.core.run_id = "abcdef-"  # a server's ids are this much longer
+    driver.world.cloud.core.run_id = "abcdef-"  # a real server adds such a prefix to ids
     (node,) = driver.world.loaded.instances
     requirement = {"requisite": [driver.controller_info(node).accessible_topology]}
     volume = assert_ok(driver.create("v", accessibility_requirements=requirement)).volume.volume_id
@@ -80,7 +80,7 @@ def test_every_provider_file_makes_a_working_cloud(name):
         ("azure", "/subscriptions/.+/disks/.+", "topology.disk.csi.azure.com/zone", "eastus-1"),
     ],
 )
-def test_volume_ids_and_topology(name, pattern, key, zone):
+def test_volume_ids_and_topology_use_the_provider_format(name, pattern, key, zone):
     volume = assert_ok(ScenarioDriver(provider=name).create("v")).volume
     assert re.fullmatch(pattern, volume.volume_id)
     assert volume.accessible_topology[0].segments[key] == zone
@@ -95,7 +95,7 @@ def test_volume_ids_and_topology(name, pattern, key, zone):
     ],
     ids=["aws-ebs-csi-driver#2064", "kubernetes#115632", "aws-ebs-csi-driver#2105"],
 )
-def test_public_attach_limit_reports(instance, type_, limit):
+def test_limits_match_public_bug_reports(instance, type_, limit):
     driver = ScenarioDriver(
         provider="aws",
         instance_types={instance["type"]: type_},
@@ -115,7 +115,7 @@ def test_public_attach_limit_reports(instance, type_, limit):
         ("alibaba", "INTERNAL", "UNAVAILABLE"),
     ],
 )
-def test_error_codes_are_opt_in(mapping, full, throttled):
+def test_provider_error_codes_are_opt_in(mapping, full, throttled):
     driver = ScenarioDriver(
         {"error_mapping": mapping},
         provider="gcp",
@@ -152,6 +152,6 @@ def test_azure_rate_limit_is_opt_in_and_per_instance(enabled):
         ),
     ],
 )
-def test_unknown_names_are_reported_at_their_key(cloud, message):
+def test_unknown_name_errors_identify_the_scenario_key(cloud, message):
     with pytest.raises(ScenarioErrors, match=message):
         ScenarioDriver(provider="aws", **cloud)

@@ -1,4 +1,4 @@
-"""Any order of calls and of changes out of band, against a model that fits on a screen."""
+"""Random sequences of CSI calls and out-of-band changes, checked against a small model."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ BOOT = "vol-boot"
 
 @dataclass
 class NodeModel:
-    """What is on a node. `readonly` is by volume; None for what is there out of band."""
+    """A node's expected state. `readonly` is keyed by volume; None means attached out of band."""
 
     slots: int
     interfaces: int
@@ -31,12 +31,12 @@ class NodeModel:
     readonly: dict[str, bool | None] = field(default_factory=dict)
 
     @property
-    def for_disks(self) -> int:
+    def disk_slots(self) -> int:
         return self.slots - (self.interfaces if self.interfaces_share_slots else 0)
 
     @property
     def free(self) -> int:
-        return self.for_disks - self.boot_disks - len(self.readonly)
+        return self.disk_slots - self.boot_disks - len(self.readonly)
 
 
 class PublishCycle(RuleBasedStateMachine):
@@ -60,7 +60,7 @@ class PublishCycle(RuleBasedStateMachine):
     # ------------------------------------------------------------------------------- the CO
 
     @initialize(target=volumes)
-    def create_the_first(self) -> str:
+    def create_first_volume(self) -> str:
         return self._create("pvc-1")
 
     @rule(target=volumes, name=st.sampled_from(["pvc-1", "pvc-2", "pvc-3", "pvc-4", "pvc-5"]))
@@ -83,7 +83,7 @@ class PublishCycle(RuleBasedStateMachine):
 
     @rule(volume=volumes, node=st.sampled_from(NODES), readonly=st.booleans())
     def publish(self, volume: str, node: str, readonly: bool) -> None:
-        expected = self._code_of_publish(volume, node, readonly)
+        expected = self._expected_publish_code(volume, node, readonly)
         self.records.remember(node, volume, published=False)
         assert self.driver.publish(volume, node, readonly=readonly).code == expected
         if expected == "OK":
@@ -91,12 +91,12 @@ class PublishCycle(RuleBasedStateMachine):
             self.records.remember(node, volume, published=True)
             assert self.driver.publish(volume, node, readonly=readonly).ok
 
-    def _code_of_publish(self, volume: str, node: str, readonly: bool) -> str:
-        here = self.nodes[node].readonly
+    def _expected_publish_code(self, volume: str, node: str, readonly: bool) -> str:
+        attached = self.nodes[node].readonly
         if volume not in self.known:
             return "NOT_FOUND"
-        if volume in here:
-            return "OK" if here[volume] in (None, readonly) else "ALREADY_EXISTS"
+        if volume in attached:
+            return "OK" if attached[volume] in (None, readonly) else "ALREADY_EXISTS"
         if any(volume in other.readonly for other in self.nodes.values()):
             return "FAILED_PRECONDITION"
         return "OK" if self.nodes[node].free > 0 else "RESOURCE_EXHAUSTED"
@@ -144,37 +144,38 @@ class PublishCycle(RuleBasedStateMachine):
             self.driver.operator.remove_network_interfaces(node)
             self.nodes[node].interfaces -= 1
 
-    # --------------------------------------------------------------------------- what holds
+    # ----------------------------------------------------------------------------------- invariants
 
     @invariant()
-    def the_controller_tells_what_is_there(self) -> None:
+    def controller_node_info_matches_the_model(self) -> None:
         for name, node in self.nodes.items():
             info = self.driver.controller_info(name)
             boot = {BOOT} if node.boot_disks else set()
-            assert info.max_volumes_per_node == max(1, node.for_disks)
+            assert info.max_volumes_per_node == max(1, node.disk_slots)
             assert set(ids_of(info)) == boot | set(node.readonly)
             assert len(info.published_volumes) == len(set(ids_of(info)))
 
     @invariant()
-    def the_plain_flow_leaves_out_what_is_out_of_band(self) -> None:
+    def node_side_limit_subtracts_out_of_band_attachments(self) -> None:
         for name, node in self.nodes.items():
             out_of_band = sum(readonly is None for readonly in node.readonly.values())
-            limit = max(1, max(1, node.for_disks) - node.boot_disks - out_of_band)
+            limit = max(1, max(1, node.disk_slots) - node.boot_disks - out_of_band)
             assert self.driver.node_info(name).max_volumes_per_node == limit
 
     @invariant()
-    def the_co_computes_how_many_of_its_own_fit(self) -> None:
+    def effective_limit_matches_the_free_slots(self) -> None:
         for name, node in self.nodes.items():
             with self.records.recording(name) as managed:
                 info = self.driver.controller_info(name)
             limit = effective_limit(info.max_volumes_per_node, ids_of(info), managed)
             assert limit is not None
-            of_the_co = sum(volume in managed for volume in node.readonly)
-            more = max(0, limit - of_the_co)
-            if more != max(0, node.free):
-                # The KEP has no way to say zero: one too many where no listed disk uses a slot.
-                assert (more, len(info.published_volumes)) == (1, 0)
-                assert node.for_disks <= 0
+            managed_count = sum(volume in managed for volume in node.readonly)
+            remaining = max(0, limit - managed_count)
+            if remaining != max(0, node.free):
+                # The KEP cannot express a limit of zero, so a node that is full without any listed
+                # disk appears to have one free slot.
+                assert (remaining, len(info.published_volumes)) == (1, 0)
+                assert node.disk_slots <= 0
 
     @invariant()
     def nothing_is_in_flight(self) -> None:

@@ -1,4 +1,4 @@
-"""ControllerPublishVolume and ControllerUnpublishVolume, where nothing takes time."""
+"""ControllerPublishVolume and ControllerUnpublishVolume with immediate transitions."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def small_driver(slots: int = 2) -> SmallDriver:
 # ------------------------------------------------------------------------------------- publishing
 
 
-def test_a_repeat_on_a_full_node_is_ok() -> None:
+def test_republishing_on_a_full_node_succeeds() -> None:
     driver = small_driver(slots=2)
     first, second = driver.publish_new(2)
     assert driver.publish(driver.new_volume()).code == "RESOURCE_EXHAUSTED"
@@ -54,20 +54,20 @@ def test_a_repeat_on_a_full_node_is_ok() -> None:
     assert driver.publish(second).ok
 
 
-def test_a_repeat_for_another_mode_or_readonly_flag_exists_already() -> None:
+def test_republishing_with_a_different_mode_or_readonly_returns_already_exists() -> None:
     driver = small_driver()
     (volume,) = driver.publish_new(1)
-    for answer in (
+    for result in (
         driver.publish(volume, readonly=True),
         driver.publish(volume, mode=Mode.SINGLE_NODE_READER_ONLY),
         driver.publish(volume, mode=Mode.MULTI_NODE_MULTI_WRITER),
     ):
-        assert answer.code == "ALREADY_EXISTS"
-        assert "with access mode SINGLE_NODE_WRITER and readonly false" in answer.message
-    assert "request has access mode MULTI_NODE_MULTI_WRITER and readonly false" in answer.message
+        assert result.code == "ALREADY_EXISTS"
+        assert "with access mode SINGLE_NODE_WRITER and readonly false" in result.message
+    assert "request has access mode MULTI_NODE_MULTI_WRITER and readonly false" in result.message
 
 
-# ------------------------------------------------------------------------- fields that are unknown
+# ---------------------------------------------------------------------------- disabled capabilities
 
 
 def switched_off(capability_: Capability) -> SmallDriver:
@@ -77,7 +77,7 @@ def switched_off(capability_: Capability) -> SmallDriver:
     return SmallDriver(region, switches={capability_: False})
 
 
-def test_without_publish_readonly_the_field_is_as_if_unknown() -> None:
+def test_readonly_is_ignored_without_the_publish_readonly_capability() -> None:
     driver = switched_off(PUBLISH_READONLY)
     assert driver.publish("vol", readonly=True).ok
     assert driver.publish("vol", readonly=False).ok
@@ -86,49 +86,51 @@ def test_without_publish_readonly_the_field_is_as_if_unknown() -> None:
 
 
 @pytest.mark.parametrize("mode", [Mode.SINGLE_NODE_SINGLE_WRITER, Mode.SINGLE_NODE_MULTI_WRITER])
-def test_without_single_node_multi_writer_its_modes_are_an_invalid_argument(
+def test_new_single_node_modes_require_the_controller_capability(
     mode: AccessMode,
 ) -> None:
     driver, name = switched_off(SINGLE_NODE_MULTI_WRITER), Mode.Mode.Name(mode)
-    answers = {
+    results = {
         "volume_capability": driver.publish("vol-no-such", mode=mode),
         "volume_capabilities": driver.create(
             "pvc-1", volume_capabilities=[capability(), capability(mode)]
         ),
     }
-    for field, answer in answers.items():
-        assert answer.code == "INVALID_ARGUMENT"
-        assert answer.message == (
+    for field, result in results.items():
+        assert result.code == "INVALID_ARGUMENT"
+        assert result.message == (
             f"{field}.access_mode.mode: {name} needs the capability "
             "controller.SINGLE_NODE_MULTI_WRITER, which is off"
         )
     assert driver.cloud_calls() == {}
 
 
-# --------------------------------------------------------------------------- the order of refusals
+# --------------------------------------------------------------------------------- error precedence
 
 
 @pytest.mark.parametrize(
-    ("volume", "node", "named"),
+    ("volume", "node", "missing_id"),
     [
         ("vol-unknown", "i-1", "vol-unknown"),
         ("vol", "i-unknown", "i-unknown"),
         ("vol-unknown", "i-unknown", "vol-unknown"),
-        # As the volume is published nowhere, its being elsewhere does not matter either.
+        # An unknown node takes precedence over the volume being published elsewhere.
         ("vol-elsewhere", "i-unknown", "i-unknown"),
     ],
 )
-def test_not_found_comes_before_what_is_attached_where(volume: str, node: str, named: str) -> None:
+def test_not_found_takes_precedence_over_attachment_errors(
+    volume: str, node: str, missing_id: str
+) -> None:
     driver = small_driver(slots=1)
     assert_ok(driver.publish(driver.region.add_disk("vol-elsewhere"), "i-2"))
     assert_ok(driver.publish(driver.region.add_disk("vol-here"), "i-1"))
     driver.region.add_disk("vol")
-    answer = driver.publish(volume, node)
-    assert answer.code == "NOT_FOUND"
-    assert repr(named) in answer.message
+    result = driver.publish(volume, node)
+    assert result.code == "NOT_FOUND"
+    assert repr(missing_id) in result.message
 
 
-def _elsewhere(driver: SmallDriver) -> str:
+def _published_elsewhere(driver: SmallDriver) -> str:
     volume = driver.region.add_disk("vol-elsewhere")
     assert_ok(driver.publish(volume, "i-2"))
     return volume
@@ -138,14 +140,14 @@ def _in_another_zone(driver: SmallDriver) -> str:
     return driver.region.add_disk("vol-far", zone=OTHER_ZONE)
 
 
-@pytest.mark.parametrize("make", [_elsewhere, _in_another_zone])
-def test_a_failed_precondition_comes_before_a_full_node(
-    make: Callable[[SmallDriver], str],
+@pytest.mark.parametrize("add_volume", [_published_elsewhere, _in_another_zone])
+def test_failed_precondition_takes_precedence_over_resource_exhausted(
+    add_volume: Callable[[SmallDriver], str],
 ) -> None:
     driver = small_driver(slots=1)
     driver.publish_new(1)
     assert driver.publish(driver.new_volume()).code == "RESOURCE_EXHAUSTED"
-    assert driver.publish(make(driver)).code == "FAILED_PRECONDITION"
+    assert driver.publish(add_volume(driver)).code == "FAILED_PRECONDITION"
 
 
 # ----------------------------------------------------------------------------- failed preconditions
@@ -153,21 +155,19 @@ def test_a_failed_precondition_comes_before_a_full_node(
 
 @pytest.mark.parametrize("mode", SINGLE_NODE_MODES)
 @pytest.mark.parametrize("is_first", [True, False])
-def test_a_shared_disk_is_on_one_node_while_one_of_the_modes_is_for_one(
-    mode: int, is_first: bool
-) -> None:
+def test_single_node_mode_prevents_publishing_to_a_second_node(mode: int, is_first: bool) -> None:
     driver = small_driver()
     volume = add_shared_disk(driver.region, "vol-shared")
     modes = [Mode.Mode.ValueType(mode), Mode.MULTI_NODE_MULTI_WRITER]
     first, second = modes if is_first else reversed(modes)
     assert_ok(driver.publish(volume, "i-2", mode=first))
-    answer = driver.publish(volume, mode=second)
-    assert answer.code == "FAILED_PRECONDITION"
-    assert "'i-2'" in answer.message
+    result = driver.publish(volume, mode=second)
+    assert result.code == "FAILED_PRECONDITION"
+    assert "'i-2'" in result.message
 
 
 @pytest.mark.parametrize("mode", MULTI_NODE_MODES)
-def test_a_shared_disk_is_published_on_as_many_nodes_as_it_allows(mode: int) -> None:
+def test_shared_disk_can_be_published_up_to_max_attachments(mode: int) -> None:
     driver, access_mode = small_driver(), Mode.Mode.ValueType(mode)
     driver.region.add_instance("i-3", slots=2)
     volume = add_shared_disk(driver.region, "vol-shared", max_attachments=2)
@@ -193,7 +193,7 @@ READER_ONLY = Mode.MULTI_NODE_READER_ONLY
         ((MULTI_WRITER, False), (MULTI_WRITER, False), "OK"),
     ],
 )
-def test_a_single_writer_is_the_only_node_that_writes(
+def test_multi_node_single_writer_allows_only_one_writing_node(
     first: tuple[AccessMode, bool], second: tuple[AccessMode, bool], code: str
 ) -> None:
     driver = small_driver()
@@ -205,13 +205,13 @@ def test_a_single_writer_is_the_only_node_that_writes(
 # ------------------------------------------------------------------------------------- full nodes
 
 
-def test_a_full_node_is_resource_exhausted_until_a_volume_leaves() -> None:
+def test_full_node_returns_resource_exhausted_until_a_volume_is_unpublished() -> None:
     driver = small_driver(slots=2)
     first, _ = driver.publish_new(2)
     volume = driver.new_volume()
-    answer = driver.publish(volume)
-    assert answer.code == "RESOURCE_EXHAUSTED"
-    assert answer.message == "instance 'i-1' has no free slot (2 of 2 in use)"
+    result = driver.publish(volume)
+    assert result.code == "RESOURCE_EXHAUSTED"
+    assert result.message == "instance 'i-1' has no free slot (2 of 2 in use)"
     assert_ok(driver.unpublish(first))
     assert driver.publish(volume).ok
 
@@ -219,7 +219,7 @@ def test_a_full_node_is_resource_exhausted_until_a_volume_leaves() -> None:
 # ---------------------------------------------------------------------------------------- adoption
 
 
-def test_publishing_what_an_operator_attached_adopts_it() -> None:
+def test_publish_adopts_an_out_of_band_attachment() -> None:
     driver = small_driver(slots=1)
     volume = driver.region.add_disk("vol-manual")
     number = driver.operator.attach(volume, "i-1").number
@@ -234,13 +234,13 @@ def test_publishing_what_an_operator_attached_adopts_it() -> None:
 
 @pytest.mark.parametrize("node", ["i-1", "i-unknown", ""])
 @pytest.mark.parametrize("volume", ["vol", "vol-unknown"])
-def test_what_is_not_there_or_not_attached_is_unpublished(volume: str, node: str) -> None:
+def test_unpublish_succeeds_for_unknown_or_unattached_volumes(volume: str, node: str) -> None:
     driver = small_driver()
     driver.region.add_disk("vol")
     assert driver.unpublish(volume, node).ok
 
 
-def test_an_empty_node_id_means_every_node() -> None:
+def test_unpublish_with_an_empty_node_id_detaches_from_every_node() -> None:
     driver = small_driver()
     volume = add_shared_disk(driver.region, "vol-shared", max_attachments=3)
     assert_ok(driver.publish(volume, "i-1", mode=Mode.MULTI_NODE_MULTI_WRITER))
@@ -251,15 +251,15 @@ def test_an_empty_node_id_means_every_node() -> None:
     assert [item.disk for item in driver.operator.attachments("i-1")] == other
 
 
-def test_a_boot_disk_is_no_volume_and_stays_with_its_instance() -> None:
+def test_boot_disk_cannot_be_published_or_detached_through_csi() -> None:
     region = SmallRegion()
     region.add_instance("i-1", slots=3, boot_disk="vol-boot")
     region.add_instance("i-2", slots=3)
     driver = SmallDriver(region)
     before = driver.operator.attachments("i-1"), driver.node_info()
     for node in ("i-1", "i-2"):
-        answer = driver.publish("vol-boot", node)
-        assert (answer.code, answer.message) == ("NOT_FOUND", "disk 'vol-boot' does not exist")
+        result = driver.publish("vol-boot", node)
+        assert (result.code, result.message) == ("NOT_FOUND", "disk 'vol-boot' does not exist")
     for node in ("i-1", "i-2", ""):
         assert driver.unpublish("vol-boot", node).ok
     assert (driver.operator.attachments("i-1"), driver.node_info()) == before

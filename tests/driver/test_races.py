@@ -1,4 +1,4 @@
-"""Many calls at once, in orders that seeds choose."""
+"""Concurrent controller calls, in thread interleavings chosen by a seed."""
 
 from __future__ import annotations
 
@@ -15,23 +15,23 @@ from tests.driver.racing_driver import Action, RacingDriver
 from tests.driver.small_driver import Peer, assert_ok
 from tests.requests import ids_of
 
-MOMENT = Transition(after_seconds=0.01)
+TEN_MILLISECONDS = Transition(after_seconds=0.01)
 
-MAY_BE_ANSWERED = {
+ALLOWED_CODES = {
     "OK",
     "ABORTED",
     "ALREADY_EXISTS",
     "CANCELLED",
     "FAILED_PRECONDITION",
-    "NOT_FOUND",  # of a volume that another call has deleted
+    "NOT_FOUND",  # another call deleted the volume
     "RESOURCE_EXHAUSTED",
     "UNAVAILABLE",
 }
-"""What a CO may see of calls that race; nothing else, and INTERNAL never."""
+"""The only codes that racing calls may return. In particular, INTERNAL is never allowed."""
 
 
 def out_of_band(change: Callable[[], object]) -> None:
-    """Do what an operator would do; the cloud may refuse it."""
+    """Make an operator change, ignoring any cloud error."""
     try:
         change()
     except CloudError:
@@ -43,7 +43,7 @@ def out_of_band(change: Callable[[], object]) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(50))
-def test_a_hundred_publishes_at_once_onto_27_free_slots(seed: int) -> None:
+def test_concurrent_publishes_fill_exactly_the_free_slots(seed: int) -> None:
     driver = RacingDriver(seed)
     driver.region.add_instance(slots=30, shared=True, interfaces=2, boot_disk="vol-boot")
     volumes = driver.region.add_disks(100)
@@ -53,11 +53,11 @@ def test_a_hundred_publishes_at_once_onto_27_free_slots(seed: int) -> None:
     driver.assert_at_rest()
 
 
-# ------------------------------------------------------------------------------------------- a mix
+# ----------------------------------------------------------------------------------- mixed workload
 
 
 def calls_on(driver: RacingDriver, volume: str) -> list[Action]:
-    """Return calls of a CO about one volume, what an operator does to it, and a hang-up."""
+    """Return CSI calls, operator changes and a client disconnect, all for one volume."""
     operator, peer = driver.operator, Peer()
     return [
         lambda: driver.publish(volume, "i-1"),
@@ -73,7 +73,7 @@ def calls_on(driver: RacingDriver, volume: str) -> list[Action]:
 
 
 def mixed_calls(driver: RacingDriver) -> list[Action]:
-    """Return calls about four volumes on two nodes, and a few about other things."""
+    """Return the actions for four volumes on two nodes, plus a few unrelated calls."""
     volumes = driver.region.add_disks(4)
     return [
         *[action for volume in volumes for action in calls_on(driver, volume)],
@@ -84,11 +84,11 @@ def mixed_calls(driver: RacingDriver) -> list[Action]:
     ]
 
 
-def play_mix(seed: int) -> RacingDriver:
-    """Let the mix happen in the order that a seed chooses."""
+def run_mixed_workload(seed: int) -> RacingDriver:
+    """Run the mixed workload in the interleaving that `seed` selects."""
     driver = RacingDriver(
         seed,
-        attach=MOMENT,
+        attach=TEN_MILLISECONDS,
         detach=Transition(after_reads=2),
         quotas={"attach": Quota(burst=6, per_second=100, delay_seconds=0.005)},
     )
@@ -99,39 +99,39 @@ def play_mix(seed: int) -> RacingDriver:
 
 
 @pytest.mark.parametrize("seed", range(30))
-def test_a_mix_ends_with_every_rule_kept(seed: int) -> None:
-    driver = play_mix(seed)
+def test_mixed_workload_preserves_attachment_invariants(seed: int) -> None:
+    driver = run_mixed_workload(seed)
     driver.assert_at_rest()
-    assert set(driver.codes()) <= MAY_BE_ANSWERED
+    assert set(driver.codes()) <= ALLOWED_CODES
     attached = [disk for node in ("i-1", "i-2") for disk in driver.region.attached(node)]
     assert max(Counter(attached).values(), default=1) == 1
-    # i-1 got an interface meanwhile, which nothing refuses.
+    # The workload adds an interface to i-1, which may exceed its 3 slots by one.
     assert driver.operator.slot_users("i-1") <= 4
     assert driver.operator.slot_users("i-2") <= 3
 
 
-def test_the_same_seed_gives_the_same_journal_byte_for_byte() -> None:
+def test_same_seed_produces_an_identical_journal() -> None:
     for seed in range(3):
-        assert play_mix(seed).journal_text() == play_mix(seed).journal_text()
+        assert run_mixed_workload(seed).journal_text() == run_mixed_workload(seed).journal_text()
 
 
 # -------------------------------------------------------------------------- lookups during attaches
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_a_lookup_never_takes_the_co_s_own_volumes_for_somebody_else_s(seed: int) -> None:
+def test_racing_lookup_never_counts_co_volumes_as_out_of_band(seed: int) -> None:
     """KEP-6011, "Race Condition Mitigation": attaches and detaches race with lookups."""
     driver = RacingDriver(
         seed,
-        attach=MOMENT,
-        detach=MOMENT,
+        attach=TEN_MILLISECONDS,
+        detach=TEN_MILLISECONDS,
         quotas={"describe_instances": Quota(delay_seconds=0.005)},
     )
     driver.region.add_instance(slots=10, shared=True, boot_disk="vol-boot")
     volumes = driver.region.add_disks(6)
     records, limits = VolumeRecords(), list[int | None]()
 
-    def come_and_go(volume: str) -> Action:
+    def publish_and_unpublish(volume: str) -> Action:
         def act() -> None:
             for _ in range(3):
                 records.remember("i-1", volume, published=False)
@@ -142,12 +142,12 @@ def test_a_lookup_never_takes_the_co_s_own_volumes_for_somebody_else_s(seed: int
 
         return act
 
-    def look() -> None:
+    def look_up_limits() -> None:
         for _ in range(6):
             with records.recording("i-1") as managed:
                 info = driver.controller_info()
             limits.append(effective_limit(info.max_volumes_per_node, ids_of(info), managed))
 
-    driver.run(*map(come_and_go, volumes), look, look)
-    # 10 slots less one interface, less the boot disk.
+    driver.run(*map(publish_and_unpublish, volumes), look_up_limits, look_up_limits)
+    # 8 = 10 slots - 1 interface - 1 boot disk.
     assert set(limits) == {8}

@@ -16,7 +16,7 @@ def driver(tmp_path):
     return SmallNode(tmp_path).driver
 
 
-def test_empty_topology_requirement_counts_as_none(driver):
+def test_empty_topology_requirement_is_treated_as_unset(driver):
     volume = assert_ok(driver.create("v", accessibility_requirements={})).volume
     assert assert_ok(driver.create("v", accessibility_requirements={})).volume == volume
     fields = {"name": "s", "source_volume_id": volume.volume_id, "accessibility_requirements": {}}
@@ -24,8 +24,8 @@ def test_empty_topology_requirement_counts_as_none(driver):
 
 
 def test_topology_keys_are_case_insensitive(driver):
-    wanted = {"requisite": [{"segments": {"topology.Mock.csi.example.com/Zone": ZONE}}]}
-    volume = assert_ok(driver.create("v", accessibility_requirements=wanted)).volume
+    requested = {"requisite": [{"segments": {"topology.Mock.csi.example.com/Zone": ZONE}}]}
+    volume = assert_ok(driver.create("v", accessibility_requirements=requested)).volume
     assert volume.accessible_topology == [topology(ZONE)]
 
 
@@ -65,9 +65,9 @@ def test_resizer_metadata_is_ignored(driver):
 @pytest.mark.parametrize(("first", "second"), [(BLOCK, capability()), (capability(), BLOCK)])
 def test_publishing_again_with_another_access_type_fails(driver, first, second):
     fields = {"volume_id": "vol-1", "node_id": "i-1"}
-    for wanted, code in (first, "OK"), (second, "ALREADY_EXISTS"), (first, "OK"):
-        answer = driver.ask("ControllerPublishVolume", volume_capability=wanted, **fields)
-        assert answer.code == code
+    for requested, code in (first, "OK"), (second, "ALREADY_EXISTS"), (first, "OK"):
+        result = driver.ask("ControllerPublishVolume", volume_capability=requested, **fields)
+        assert result.code == code
 
 
 def test_force_detached_volume_can_be_expanded_and_deleted(tmp_path):

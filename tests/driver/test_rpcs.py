@@ -1,4 +1,4 @@
-"""The table of RPCs against csi.proto and against the services."""
+"""The RPC table must match csi.proto and the service classes."""
 
 from __future__ import annotations
 
@@ -23,22 +23,22 @@ DESCRIPTORS = csi_pb2.DESCRIPTOR.services_by_name
 
 
 def public_methods(service: type) -> list[str]:
-    """Return what a service can be asked, by itself or by one of its bases."""
+    """Return the names of a service's public methods, including inherited ones."""
     return [name for name in dir(service) if name[0] != "_" and callable(getattr(service, name))]
 
 
 @pytest.mark.parametrize("rpc", RPCS, ids=lambda rpc: rpc.name)
-def test_every_row_is_an_rpc_of_csi(rpc: Rpc) -> None:
+def test_every_table_entry_is_a_csi_rpc(rpc: Rpc) -> None:
     assert rpc.name in DESCRIPTORS[rpc.service].methods_by_name
 
 
 @pytest.mark.parametrize("rpc", RPCS, ids=lambda rpc: rpc.name)
-def test_every_required_field_is_a_field_of_the_request(rpc: Rpc) -> None:
+def test_every_required_field_exists_in_the_request(rpc: Rpc) -> None:
     request = DESCRIPTORS[rpc.service].methods_by_name[rpc.name].input_type
     assert set(rpc.required) <= set(request.fields_by_name)
 
 
 @pytest.mark.parametrize("service", SERVICES)
-def test_rows_and_methods_of_a_service_are_the_same(service: str) -> None:
+def test_table_entries_match_the_service_methods(service: str) -> None:
     rows = {rpc.name for rpc in RPCS if rpc.service == service}
     assert rows == set(public_methods(SERVICES[service]))

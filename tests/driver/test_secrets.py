@@ -1,4 +1,4 @@
-"""No secret of a request comes out again: not in the journal, the log, or an answer's message."""
+"""Request secrets never appear in the journal, the log or error messages."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from tests.cloud.small_region import SmallRegion
 from tests.driver.small_driver import SERVICES, SmallDriver, capability, request_class
 
 SECRET = "hunter2"
-KEY = "kept-key"
+KEY = "visible-key"
 RPCS = [
     method.name
     for service in SERVICES
@@ -35,21 +35,21 @@ RPCS = [
 ]
 
 
-def has_place_for_secrets(field: Any) -> bool:
-    """Tell whether a field is marked as secret, or can hold tokens of service accounts."""
+def can_hold_secrets(field: Any) -> bool:
+    """Return whether a field is marked as secret or can hold service account tokens."""
     marked = bool(field.GetOptions().Extensions[csi_pb2.csi_secret])
     return marked or field.name == "volume_context"
 
 
 def plant(message: Message) -> int:
-    """Put secrets wherever a message has a place for them, at any depth; return how many."""
+    """Recursively fill every field that can hold secrets. Return the number of fields filled."""
     planted = 0
     for field in message.DESCRIPTOR.fields:
         value: Any = getattr(message, field.name)
         if field.name == "volume_context":
             value.update({SERVICE_ACCOUNT_TOKENS: json.dumps({"": {"token": SECRET}}), KEY: "x"})
             planted += 1
-        elif has_place_for_secrets(field):
+        elif can_hold_secrets(field):
             value.update({KEY: SECRET, "password": SECRET * 3})
             planted += 1
         elif field.message_type is not None and not field.message_type.GetOptions().map_entry:
@@ -74,7 +74,7 @@ class LoggedDriver:
             for stream, log_format in zip(self._streams, LogFormat, strict=True)
         ]
         self.driver = SmallDriver(region, on_end=self._log)
-        self.answers: list[CallResult] = []
+        self.results: list[CallResult] = []
 
     def _log(self, entry: Entry) -> None:
         for writer in self._writers:
@@ -82,7 +82,7 @@ class LoggedDriver:
 
     @contextmanager
     def logging(self) -> Iterator[LoggedDriver]:
-        """Write the log for the length of the block; it is complete at the end."""
+        """Log calls during the block, and flush the log when it ends."""
         for writer in self._writers:
             writer.start()
         try:
@@ -93,21 +93,21 @@ class LoggedDriver:
 
     def call(self, rpc: str, request: Message | bytes) -> CallResult:
         body = request if isinstance(request, bytes) else request.SerializeToString()
-        answer = self.driver.call_with_bytes(rpc, body)
-        self.answers.append(answer)
-        return answer
+        result = self.driver.call_with_bytes(rpc, body)
+        self.results.append(result)
+        return result
 
-    def everything_said(self) -> str:
-        """Return all that anybody can read of the calls."""
-        said = [stream.getvalue().decode() for stream in self._streams]
-        assert all(len(text.splitlines()) == len(self.answers) for text in said)
+    def all_output(self) -> str:
+        """Return all log output, journal entries and error messages as one string."""
+        output = [stream.getvalue().decode() for stream in self._streams]
+        assert all(len(text.splitlines()) == len(self.results) for text in output)
         for entry in self.driver.journal.entries():
-            said += [json.dumps(entry.request()), json.dumps(entry.response()), entry.message]
-        return "\n".join([*said, *(answer.message for answer in self.answers)])
+            output += [json.dumps(entry.request()), json.dumps(entry.response()), entry.message]
+        return "\n".join([*output, *(result.message for result in self.results)])
 
 
 def with_secrets(**fields: Any) -> csi_pb2.ControllerPublishVolumeRequest:
-    """Return a publish of `vol` on `i-1` that has secrets in both places."""
+    """Return a request to publish `vol` on `i-1`, with secrets in every secret field."""
     request = csi_pb2.ControllerPublishVolumeRequest(
         volume_id="vol", node_id="i-1", volume_capability=capability()
     )
@@ -132,25 +132,25 @@ def test_mount_flags_can_be_matched_but_mismatches_hide_their_values():
     assert f"key={STRIPPED}" in verdict.reason
 
 
-def test_every_secret_field_of_a_request_is_planted() -> None:
+def test_secret_fixture_covers_every_rpc_with_secret_fields() -> None:
     planted = {rpc for rpc in RPCS if plant(request_class(rpc)())}
     marked = {
-        rpc for rpc in RPCS if any(map(has_place_for_secrets, request_class(rpc).DESCRIPTOR.fields))
+        rpc for rpc in RPCS if any(map(can_hold_secrets, request_class(rpc).DESCRIPTOR.fields))
     }
     assert planted == marked
     assert {"CreateVolume", "ControllerPublishVolume", "NodePublishVolume"} <= planted
 
 
 @pytest.mark.parametrize("rpc", RPCS)
-def test_no_rpc_tells_a_secret_built_or_not(rpc: str) -> None:
+def test_no_rpc_leaks_a_secret(rpc: str) -> None:
     request = request_class(rpc)()
     planted = plant(request)
     with LoggedDriver().logging() as logged:
         logged.call(rpc, request)
-    said = logged.everything_said()
-    assert SECRET not in said
-    assert (KEY in said) == bool(planted)
-    assert (STRIPPED in said) == bool(planted)
+    output = logged.all_output()
+    assert SECRET not in output
+    assert (KEY in output) == bool(planted)
+    assert (STRIPPED in output) == bool(planted)
 
 
 @pytest.mark.parametrize(
@@ -167,16 +167,16 @@ def test_no_rpc_tells_a_secret_built_or_not(rpc: str) -> None:
         ("INVALID_ARGUMENT", {"node_id": "i" * 300}),
     ],
 )
-def test_no_answer_of_a_publish_tells_a_secret(code: str, fields: dict[str, Any]) -> None:
+def test_publish_leaks_no_secret_on_success_or_error(code: str, fields: dict[str, Any]) -> None:
     with LoggedDriver().logging() as logged:
-        answer = logged.call("ControllerPublishVolume", with_secrets(**fields))
-    assert answer.code == code
-    said = logged.everything_said()
-    assert SECRET not in said
-    assert said.count(STRIPPED) >= 6
+        result = logged.call("ControllerPublishVolume", with_secrets(**fields))
+    assert result.code == code
+    output = logged.all_output()
+    assert SECRET not in output
+    assert output.count(STRIPPED) >= 6
 
 
-def test_a_bug_of_ours_does_not_log_the_request(
+def test_internal_error_does_not_log_secrets(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     with LoggedDriver().logging() as logged:
@@ -184,4 +184,4 @@ def test_a_bug_of_ours_does_not_log_the_request(
         assert logged.call("ControllerPublishVolume", with_secrets()).code == "INTERNAL"
     assert "AttributeError" in caplog.text
     assert SECRET not in caplog.text
-    assert SECRET not in logged.everything_said()
+    assert SECRET not in logged.all_output()

@@ -6,7 +6,7 @@ from mockdriver.cloud import AttachmentState, Quota
 from mockdriver.cloud.errors import ChangeNotKept
 from mockdriver.driver import in_flight
 from tests.driver.small_driver import Peer, add_shared_disk, assert_ok, capability, request_class
-from tests.driver.test_waiting import HELD, TWO_SECONDS, busy, quiet
+from tests.driver.test_waiting import HELD, TWO_SECONDS, racing_driver_with_disks, sequential_driver
 from tests.faults.calls import a_fault
 
 MUTATIONS = {
@@ -40,16 +40,16 @@ def assert_rejected(driver, call):
 
 
 @pytest.mark.parametrize("transition", [HELD, TWO_SECONDS])
-def test_overload_starts_no_transition(overloaded, transition):
-    driver = quiet(attach=transition)
+def test_overloaded_driver_starts_no_attach_or_detach(overloaded, transition):
+    driver = sequential_driver(attach=transition)
     assert_rejected(driver, lambda: driver.publish("vol"))
-    driver = quiet(detach=transition)
+    driver = sequential_driver(detach=transition)
     assert_ok(driver.publish("vol"))
     assert_rejected(driver, lambda: driver.unpublish("vol"))
 
 
 def test_overload_does_not_unpublish_from_only_some_nodes(overloaded):
-    driver = quiet()
+    driver = sequential_driver()
     driver.region.add_instance("i-2")
     disk = add_shared_disk(driver.region, "shared")
     for node in ("i-1", "i-2"):
@@ -61,14 +61,14 @@ def test_overload_does_not_unpublish_from_only_some_nodes(overloaded):
 @pytest.mark.parametrize("api", MUTATIONS)
 @pytest.mark.parametrize("fault", [{"hold": "gate"}, {"no_answer": True}, {"error": "Throttled"}])
 def test_overload_rejects_before_the_work_if_a_fault_waits_after_it(overloaded, api, fault):
-    driver, (rpc, fields) = quiet(), MUTATIONS[api]
+    driver, (rpc, fields) = sequential_driver(), MUTATIONS[api]
     driver.faults.load([a_fault(cloud_api=api, when="after", **fault)])
     assert_rejected(driver, lambda: driver.ask(rpc, **fields))
 
 
 @pytest.mark.parametrize("api", MUTATIONS)
 def test_accepted_work_completes_after_the_caller_times_out(api):
-    driver, peer, (rpc, fields) = busy(), Peer(), MUTATIONS[api]
+    driver, peer, (rpc, fields) = racing_driver_with_disks(), Peer(), MUTATIONS[api]
     driver.region.api.set_quota(api, Quota(delay_seconds=4))
     before, during = records(driver), []
     codes = driver.run_for_codes(
@@ -86,7 +86,7 @@ def test_accepted_work_completes_after_the_caller_times_out(api):
 
 
 def test_full_state_file_delays_an_accepted_attach():
-    driver = busy(attach=TWO_SECONDS)
+    driver = racing_driver_with_disks(attach=TWO_SECONDS)
 
     def write(store):
         if store.changes() and 1 < store.now_seconds < 10:

@@ -1,6 +1,6 @@
-"""The size limit of every field of every RPC that is built, read off csi.proto by another rule.
+"""Size limits of all request fields, derived from csi.proto independently of the driver.
 
-CSI spec, "Size Limits": 128 bytes for a string, 4 KiB for a map; and what single fields say.
+CSI spec, "Size Limits": 128 bytes for a string and 4 KiB for a map, unless a field overrides it.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ EURO = "€"
 
 @dataclass(frozen=True)
 class Place:
-    """A field at any depth. `fill` puts so many bytes into it."""
+    """A size-limited request field, possibly nested. `fill` sets it to a given number of bytes."""
 
     rpc: str
     path: str
@@ -36,8 +36,8 @@ class Place:
         return f"{self.rpc}-{self.path}"
 
 
-def text_of(size: int) -> str:
-    """Return a text of so many bytes, most of its characters having three."""
+def string_of_size(size: int) -> str:
+    """Return a string of `size` UTF-8 bytes, made mostly of three-byte characters."""
     count, rest = divmod(size, len(EURO.encode()))
     return EURO * count + "x" * rest
 
@@ -51,12 +51,12 @@ def limit_of(field: FieldDescriptor) -> int:
 def fill_string(field: FieldDescriptor) -> Callable[[Any, int], None]:
     def fill(message: Any, size: int) -> None:
         if field.name == "mount_flags":
-            # The limit is on all of them together.
-            getattr(message, field.name)[:] = [text_of(size - 100), "x" * 100]
+            # The limit applies to the total size of all flags.
+            getattr(message, field.name)[:] = [string_of_size(size - 100), "x" * 100]
         elif field.is_repeated:
-            getattr(message, field.name)[:] = [text_of(size)]
+            getattr(message, field.name)[:] = [string_of_size(size)]
         else:
-            setattr(message, field.name, text_of(size))
+            setattr(message, field.name, string_of_size(size))
 
     return fill
 
@@ -65,7 +65,7 @@ def fill_map(field: FieldDescriptor) -> Callable[[Any, int], None]:
     def fill(message: Any, size: int) -> None:
         entries = getattr(message, field.name)
         entries.clear()
-        entries.update({"a": text_of(size - 100), "b" * 99: ""})
+        entries.update({"a": string_of_size(size - 100), "b" * 99: ""})
 
     return fill
 
@@ -87,52 +87,54 @@ def fill_inside(
 def places(
     message: Descriptor, path: str = ""
 ) -> Iterator[tuple[str, int, Callable[[Any, int], None]]]:
-    """Yield all fields with a limit: path, limit, and how to fill them."""
+    """Yield the path, limit and fill function of each size-limited field."""
     for field in message.fields:
         name, inner = path + field.name, field.message_type
         if inner is not None and inner.GetOptions().map_entry:
             yield name, limit_of(field), fill_map(field)
         elif inner is not None:
             step = f"{name}[0]." if field.is_repeated else f"{name}."
-            for place, limit, fill in places(inner, step):
-                yield place, limit, fill_inside(field, fill)
+            for inner_path, limit, fill in places(inner, step):
+                yield inner_path, limit, fill_inside(field, fill)
         elif field.type == FieldDescriptor.TYPE_STRING:
             name += "[0]" if field.is_repeated and field.name != "mount_flags" else ""
             yield name, limit_of(field), fill_string(field)
 
 
 PLACES = [
-    Place(rpc, *place)
+    Place(rpc, *field_case)
     for rpc in ALL_RPCS
-    for place in places(cast(Descriptor, request_class(rpc).DESCRIPTOR))
+    for field_case in places(cast(Descriptor, request_class(rpc).DESCRIPTOR))
 ]
 
 
-def answer_to(place: Place, size: int, folder: Path) -> tuple[str, str]:
-    request = complete_request(place.rpc)
-    place.fill(request, size)
-    answer = SmallNode(folder).call(place.rpc, request)
-    return answer.code, answer.message
+def call_with_size(field_case: Place, size: int, directory: Path) -> tuple[str, str]:
+    request = complete_request(field_case.rpc)
+    field_case.fill(request, size)
+    result = SmallNode(directory).call(field_case.rpc, request)
+    return result.code, result.message
 
 
-@pytest.mark.parametrize("place", PLACES, ids=str)
-def test_a_field_that_is_full_is_not_too_large(place: Place, tmp_path: Path) -> None:
-    code, message = answer_to(place, place.limit, tmp_path)
+@pytest.mark.parametrize("field_case", PLACES, ids=str)
+def test_field_at_its_size_limit_passes_the_size_check(field_case: Place, tmp_path: Path) -> None:
+    code, message = call_with_size(field_case, field_case.limit, tmp_path)
     assert "but the limit is" not in message
     assert code not in {"UNKNOWN", "INTERNAL"}
 
 
-@pytest.mark.parametrize("place", PLACES, ids=str)
-def test_a_field_with_a_byte_more_is_named(place: Place, tmp_path: Path) -> None:
-    code, message = answer_to(place, place.limit + 1, tmp_path)
+@pytest.mark.parametrize("field_case", PLACES, ids=str)
+def test_field_one_byte_over_its_limit_is_named_in_the_error(
+    field_case: Place, tmp_path: Path
+) -> None:
+    code, message = call_with_size(field_case, field_case.limit + 1, tmp_path)
     assert code == "INVALID_ARGUMENT"
-    assert message.startswith(f"{place.path}: has {place.limit + 1} bytes")
-    assert f"the limit is {place.limit}" in message
+    assert message.startswith(f"{field_case.path}: has {field_case.limit + 1} bytes")
+    assert f"the limit is {field_case.limit}" in message
     assert len(message) < 500
 
 
-def test_the_fields_that_the_spec_names_are_among_them() -> None:
-    found = {str(place): place.limit for place in PLACES}
+def test_generated_cases_include_the_limits_named_in_the_spec() -> None:
+    found = {str(field_case): field_case.limit for field_case in PLACES}
     assert found["CreateVolume-name"] == 128
     assert found["CreateVolume-volume_capabilities[0].mount.mount_flags"] == 4096
     assert found["CreateVolume-accessibility_requirements.preferred[0].segments"] == 4096

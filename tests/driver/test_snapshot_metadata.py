@@ -1,4 +1,4 @@
-"""SnapshotMetadata: which blocks hold data, and which have changed, as the files say it."""
+"""The SnapshotMetadata service: allocated and changed blocks, read from snapshot images."""
 
 from __future__ import annotations
 
@@ -17,22 +17,22 @@ from tests.driver.small_driver import GIB, Aborted, Peer, SmallDriver, assert_ok
 from tests.faults.calls import a_fault
 
 BLOCKS = 600
-"""So many are read in more than one go."""
+"""Large enough that an image is read in more than one chunk."""
 
 
 class Images(Contents):
-    """The files behind snapshots, in a folder."""
+    """Snapshot images stored as files in a directory."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
 
     def image(self, id: str) -> Path | None:
-        path = self.folder / id
+        path = self.directory / id
         return path if path.exists() else None
 
 
 def write(path: Path, blocks: dict[int, bytes]) -> Path:
-    """Write a sparse file: a letter in each of these blocks."""
+    """Write a sparse file, filling each of the given blocks with its byte."""
     with path.open("wb") as file:
         file.truncate(BLOCKS * BLOCK_BYTES)
         for number, letter in blocks.items():
@@ -42,7 +42,7 @@ def write(path: Path, blocks: dict[int, bytes]) -> Path:
 
 
 def blocks_of(extents: Any) -> list[int]:
-    """Return the numbers of the blocks in extents, which must not overlap, nor touch."""
+    """Return the block numbers in `extents`, asserting that no extents overlap or touch."""
     found: list[int] = []
     end = -1
     for offset, size in extents:
@@ -59,22 +59,22 @@ contents = st.dictionaries(numbers, st.sampled_from((b"a", b"b", b"\0")), max_si
 
 @settings(deadline=None, max_examples=200)
 @given(old=contents, new=contents, start=numbers)
-def test_what_differs_is_told_and_nothing_else(
+def test_changed_returns_exactly_the_blocks_that_differ(
     old: dict[int, bytes], new: dict[int, bytes], start: int, tmp_path_factory: Any
 ) -> None:
-    folder = tmp_path_factory.getbasetemp()
-    base, target = write(folder / "base", old), write(folder / "target", new)
+    directory = tmp_path_factory.getbasetemp()
+    base, target = write(directory / "base", old), write(directory / "target", new)
     expected = [
         number
         for number in range(start, BLOCKS)
         if old.get(number, b"\0") != new.get(number, b"\0")
     ]
     assert blocks_of(changed(base, target, start * BLOCK_BYTES)) == expected
-    held = {number for number in new if number >= start}
-    assert held <= set(blocks_of(allocated(target, start * BLOCK_BYTES)))
+    written = {number for number in new if number >= start}
+    assert written <= set(blocks_of(allocated(target, start * BLOCK_BYTES)))
 
 
-def test_where_there_is_no_file_nothing_is_allocated(tmp_path: Path) -> None:
+def test_missing_image_has_no_allocated_blocks(tmp_path: Path) -> None:
     target = write(tmp_path / "target", {3: b"a"})
     assert list(allocated(None, 0)) == list(changed(None, None, 0)) == []
     assert blocks_of(changed(None, target, 0)) == blocks_of(changed(target, None, 0)) == [3]
@@ -85,7 +85,7 @@ def test_where_there_is_no_file_nothing_is_allocated(tmp_path: Path) -> None:
 
 @pytest.fixture
 def driver(tmp_path: Path) -> SmallDriver:
-    """Return a driver with two snapshots of `vol`, in the second of which three blocks differ."""
+    """Return a driver whose snapshots `old` and `new` of one disk differ in three blocks."""
     region = SmallRegion()
     region.add_disks(2)
     for name, disk, blocks in (
@@ -105,18 +105,18 @@ def delta(driver: SmallDriver, base: str = "old", target: str = "new", **fields:
     )
 
 
-def told(answer: Any) -> list[int]:
-    response = assert_ok(answer)
+def reported_blocks(result: Any) -> list[int]:
+    response = assert_ok(result)
     assert response.volume_capacity_bytes == 10 * GIB
     assert response.block_metadata_type == csi_pb2.VARIABLE_LENGTH
     return blocks_of((item.byte_offset, item.size_bytes) for item in response.block_metadata)
 
 
-def test_both_rpcs_tell_it(driver: SmallDriver) -> None:
-    assert told(driver.ask("GetMetadataAllocated", snapshot_id="new")) == [1, 2, 4, 9]
-    assert told(delta(driver)) == [2, 4, 9]
-    assert told(delta(driver, starting_offset=3 * BLOCK_BYTES)) == [4, 9]
-    assert told(delta(driver, starting_offset=10 * GIB)) == []
+def test_rpcs_report_allocated_and_changed_blocks(driver: SmallDriver) -> None:
+    assert reported_blocks(driver.ask("GetMetadataAllocated", snapshot_id="new")) == [1, 2, 4, 9]
+    assert reported_blocks(delta(driver)) == [2, 4, 9]
+    assert reported_blocks(delta(driver, starting_offset=3 * BLOCK_BYTES)) == [4, 9]
+    assert reported_blocks(delta(driver, starting_offset=10 * GIB)) == []
 
 
 @pytest.mark.parametrize(
@@ -132,58 +132,58 @@ def test_both_rpcs_tell_it(driver: SmallDriver) -> None:
         ({"target": ""}, "INVALID_ARGUMENT"),
     ],
 )
-def test_what_makes_no_sense_is_refused(
+def test_invalid_delta_request_is_rejected(
     fields: dict[str, Any], code: str, driver: SmallDriver
 ) -> None:
     assert delta(driver, **fields).code == code
 
 
-# --------------------------------------------------------------------------------- as a stream
+# ---------------------------------------------------------------------------------------- streaming
 
 
-def parts(driver: SmallDriver, most: int) -> list[list[int] | str]:
-    """Ask for what differs; return the blocks of each part, and the code if it is an error."""
+def stream_delta(driver: SmallDriver, max_results: int) -> list[list[int] | str]:
+    """Call GetMetadataDelta. Return each message's extent starts, then any error code."""
     request = csi_pb2.GetMetadataDeltaRequest(
-        base_snapshot_id="old", target_snapshot_id="new", max_results=most
+        base_snapshot_id="old", target_snapshot_id="new", max_results=max_results
     )
     sent: list[bytes | None] = []
-    ended: list[list[int] | str] = []
+    error_codes: list[list[int] | str] = []
     handler = driver.driver.handlers(None)["SnapshotMetadata"]["GetMetadataDelta"]
     try:
         handler(request.SerializeToString(), Peer(), sent.append)
         assert sent.pop() is None
     except Aborted as aborted:
-        ended = [aborted.code.name]
+        error_codes = [aborted.code.name]
     messages = [csi_pb2.GetMetadataDeltaResponse.FromString(part or b"") for part in sent]
     return [
         [item.byte_offset // BLOCK_BYTES for item in message.block_metadata] for message in messages
-    ] + ended
+    ] + error_codes
 
 
-def test_a_part_has_as_many_blocks_as_the_request_allows(driver: SmallDriver) -> None:
-    assert parts(driver, 2) == [[2, 4], [9]]
-    assert parts(driver, 0) == [[2, 4, 9]]
+def test_max_results_limits_the_extents_per_message(driver: SmallDriver) -> None:
+    assert stream_delta(driver, 2) == [[2, 4], [9]]
+    assert stream_delta(driver, 0) == [[2, 4, 9]]
     assert [entry.code for entry in driver.journal.entries()] == ["OK", "OK"]
     assert len(driver.journal.entries()[0].response()["block_metadata"]) == 3
 
 
-def test_an_answer_without_blocks_is_one_part(driver: SmallDriver) -> None:
+def test_empty_result_is_sent_as_one_message(driver: SmallDriver) -> None:
     driver.faults.create(a_fault(rpc="GetMetadataDelta", reply={"block_metadata": []}))
-    assert parts(driver, 2) == [[]]
+    assert stream_delta(driver, 2) == [[]]
 
 
-def test_a_stream_breaks_off_after_its_first_part(driver: SmallDriver) -> None:
+def test_fault_after_the_handler_fails_the_stream_after_one_message(driver: SmallDriver) -> None:
     driver.faults.create(a_fault(rpc="GetMetadataDelta", when="after", code="UNAVAILABLE", times=1))
-    assert parts(driver, 2) == [[2, 4], "UNAVAILABLE"]
-    assert parts(driver, 2) == [[2, 4], [9]]
+    assert stream_delta(driver, 2) == [[2, 4], "UNAVAILABLE"]
+    assert stream_delta(driver, 2) == [[2, 4], [9]]
 
 
-def test_a_stream_fails_before_it_begins(driver: SmallDriver) -> None:
+def test_fault_before_the_handler_fails_the_stream_with_no_messages(driver: SmallDriver) -> None:
     driver.faults.create(a_fault(rpc="GetMetadata*", code="UNAVAILABLE"))
-    assert parts(driver, 2) == ["UNAVAILABLE"]
+    assert stream_delta(driver, 2) == ["UNAVAILABLE"]
 
 
-def test_a_fault_changes_what_a_stream_tells(driver: SmallDriver) -> None:
+def test_reply_fault_overrides_the_streamed_blocks(driver: SmallDriver) -> None:
     block = {"byte_offset": 7 * BLOCK_BYTES, "size_bytes": 1}
     driver.faults.create(a_fault(rpc="GetMetadataDelta", reply={"block_metadata": [block]}))
-    assert parts(driver, 2) == [[7]]
+    assert stream_delta(driver, 2) == [[7]]

@@ -1,4 +1,4 @@
-"""Snapshots of volumes, alone and in groups, and volumes that are made of something."""
+"""Snapshots, group snapshots, and creating volumes from a snapshot or another volume."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ from tests.driver.small_driver import GIB, SmallDriver, assert_ok, in_zone, topo
 from tests.driver.test_listing import ids_of as volume_ids_of
 
 
-class Kept(Contents):
-    """What disks and snapshots hold, as a text each."""
+class InMemoryContents(Contents):
+    """Stores the contents of each disk and snapshot as a string."""
 
     def __init__(self) -> None:
         self.contents = {"vol": "hello"}
@@ -43,13 +43,13 @@ def driver_with(**options: Any) -> SmallDriver:
     region.add_instance("i-1", boot_disk="boot")
     region.add_instance("i-2", zone=OTHER_ZONE)
     region.operator.add_disk(Disk("vol", ZONE, size_gib=7))
-    return SmallDriver(region, contents=Kept(), **options)
+    return SmallDriver(region, contents=InMemoryContents(), **options)
 
 
 def contents(driver: SmallDriver) -> dict[str, str]:
-    kept = driver.driver.contents
-    assert isinstance(kept, Kept)
-    return kept.contents
+    storage = driver.driver.contents
+    assert isinstance(storage, InMemoryContents)
+    return storage.contents
 
 
 def snapshot(
@@ -62,12 +62,12 @@ def snapshot_id(driver: SmallDriver, name: str = "s", **fields: Any) -> str:
     return str(assert_ok(snapshot(driver, name, **fields)).snapshot.snapshot_id)
 
 
-def restored(driver: SmallDriver, snapshot_id: str, name: str = "new", **fields: Any) -> CallResult:
+def restore(driver: SmallDriver, snapshot_id: str, name: str = "new", **fields: Any) -> CallResult:
     source = {"snapshot": {"snapshot_id": snapshot_id}}
     return driver.create(name, volume_content_source=source, **fields)
 
 
-def cloned(driver: SmallDriver, volume_id: str, name: str = "new", **fields: Any) -> CallResult:
+def clone(driver: SmallDriver, volume_id: str, name: str = "new", **fields: Any) -> CallResult:
     return driver.create(name, volume_content_source={"volume": {"volume_id": volume_id}}, **fields)
 
 
@@ -75,18 +75,22 @@ def size(gib: int, limit: int = 0) -> dict[str, int]:
     return {"required_bytes": gib * GIB, "limit_bytes": limit * GIB}
 
 
-# --------------------------------------------------------------------------------- taking them
+# ----------------------------------------------------------------------------------------- creating
 
 
-def test_a_snapshot_tells_what_it_is_of() -> None:
+def test_snapshot_reports_its_source_size_and_creation_time() -> None:
     driver = driver_with()
-    taken = assert_ok(snapshot(driver)).snapshot
-    assert (taken.source_volume_id, taken.size_bytes, taken.ready_to_use) == ("vol", 7 * GIB, True)
-    assert taken.creation_time.ToJsonString() == "2026-01-01T00:00:00Z"
-    assert assert_ok(driver.ask("GetSnapshot", snapshot_id=taken.snapshot_id)).snapshot == taken
+    created = assert_ok(snapshot(driver)).snapshot
+    assert (created.source_volume_id, created.size_bytes, created.ready_to_use) == (
+        "vol",
+        7 * GIB,
+        True,
+    )
+    assert created.creation_time.ToJsonString() == "2026-01-01T00:00:00Z"
+    assert assert_ok(driver.ask("GetSnapshot", snapshot_id=created.snapshot_id)).snapshot == created
 
 
-def test_a_name_is_one_snapshot_of_one_volume() -> None:
+def test_create_snapshot_is_idempotent_by_name() -> None:
     driver = driver_with()
     first = assert_ok(snapshot(driver))
     driver.operator.remove_disk("vol")
@@ -95,29 +99,29 @@ def test_a_name_is_one_snapshot_of_one_volume() -> None:
 
 
 @pytest.mark.parametrize("volume", ["boot", "no-such"])
-def test_what_is_no_volume_has_no_snapshot(volume: str) -> None:
+def test_snapshot_of_a_boot_disk_or_unknown_volume_returns_not_found(volume: str) -> None:
     driver = driver_with()
     assert snapshot(driver, volume=volume).code == "NOT_FOUND"
     assert contents(driver) == {"vol": "hello"}
 
 
-def test_a_snapshot_is_there_before_it_is_ready() -> None:
+def test_snapshot_cannot_be_restored_until_it_is_ready() -> None:
     driver = driver_with(snapshot=Transition(after_seconds=5))
-    taken = assert_ok(snapshot(driver)).snapshot
-    assert not taken.ready_to_use
-    assert restored(driver, taken.snapshot_id).code == "ABORTED"
+    created = assert_ok(snapshot(driver)).snapshot
+    assert not created.ready_to_use
+    assert restore(driver, created.snapshot_id).code == "ABORTED"
     driver.runtime.advance(5)
     assert assert_ok(snapshot(driver)).snapshot.ready_to_use
-    assert restored(driver, taken.snapshot_id).ok
+    assert restore(driver, created.snapshot_id).ok
 
 
-def test_who_asks_again_and_again_learns_when_it_is_ready() -> None:
+def test_create_snapshot_retries_count_as_reads_toward_readiness() -> None:
     driver = driver_with(snapshot=Transition(after_reads=2))
     ready = [assert_ok(snapshot(driver)).snapshot.ready_to_use for _ in range(4)]
     assert ready == [False, False, False, True]
 
 
-def test_a_snapshot_can_be_held_until_an_operator_lets_it_go() -> None:
+def test_held_snapshot_becomes_ready_when_released() -> None:
     driver = driver_with(snapshot=Transition(held=True))
     snapshot(driver)
     driver.runtime.advance(1_000)
@@ -126,7 +130,7 @@ def test_a_snapshot_can_be_held_until_an_operator_lets_it_go() -> None:
     assert assert_ok(snapshot(driver)).snapshot.ready_to_use
 
 
-def test_a_snapshot_that_is_gone_is_deleted() -> None:
+def test_delete_snapshot_is_idempotent() -> None:
     driver = driver_with()
     id = snapshot_id(driver)
     for _ in range(2):
@@ -135,14 +139,14 @@ def test_a_snapshot_that_is_gone_is_deleted() -> None:
     assert contents(driver) == {"vol": "hello"}
 
 
-# -------------------------------------------------------------------------------- listing them
+# ------------------------------------------------------------------------------------------ listing
 
 
-def ids_of(answer: CallResult) -> list[str]:
-    return [entry.snapshot.snapshot_id for entry in assert_ok(answer).entries]
+def ids_of(result: CallResult) -> list[str]:
+    return [entry.snapshot.snapshot_id for entry in assert_ok(result).entries]
 
 
-def test_snapshots_are_listed_page_by_page_and_by_what_they_are() -> None:
+def test_list_snapshots_supports_pagination_and_filters() -> None:
     driver = driver_with()
     driver.region.add_disk("other")
     ids = [snapshot_id(driver, f"s-{n}", volume="other" if n == 2 else "vol") for n in range(5)]
@@ -161,34 +165,34 @@ def test_snapshots_are_listed_page_by_page_and_by_what_they_are() -> None:
     assert driver.ask("ListSnapshots", max_entries=-1).code == "INVALID_ARGUMENT"
 
 
-# ------------------------------------------------------------------------ volumes made of them
+# ---------------------------------------------------------------------------- restoring and cloning
 
 
-@pytest.mark.parametrize("make", [restored, cloned])
-def test_a_volume_has_what_its_source_had(make: Any) -> None:
+@pytest.mark.parametrize("create_from", [restore, clone])
+def test_restored_or_cloned_volume_has_the_source_contents(create_from: Any) -> None:
     driver = driver_with()
-    source = snapshot_id(driver) if make is restored else "vol"
-    contents(driver)["vol"] = "hello" if make is cloned else "later"
-    volume = assert_ok(make(driver, source)).volume
+    source = snapshot_id(driver) if create_from is restore else "vol"
+    contents(driver)["vol"] = "hello" if create_from is clone else "later"
+    volume = assert_ok(create_from(driver, source)).volume
     assert contents(driver)[volume.volume_id] == "hello"
     assert volume.capacity_bytes == 7 * GIB
     kind = volume.content_source.WhichOneof("type")
     assert getattr(getattr(volume.content_source, kind), f"{kind}_id") == source
-    assert assert_ok(make(driver, source)).volume == volume
-    assert make(driver, "another").code == driver.create("new").code == "ALREADY_EXISTS"
-    assert make(driver, "another", "newer").code == "NOT_FOUND"
+    assert assert_ok(create_from(driver, source)).volume == volume
+    assert create_from(driver, "another").code == driver.create("new").code == "ALREADY_EXISTS"
+    assert create_from(driver, "another", "newer").code == "NOT_FOUND"
 
 
-def test_a_repeat_is_ok_when_the_source_has_gone() -> None:
+def test_restore_retry_succeeds_after_the_snapshot_is_deleted() -> None:
     driver = driver_with()
     id = snapshot_id(driver)
-    volume = assert_ok(restored(driver, id))
+    volume = assert_ok(restore(driver, id))
     driver.ask("DeleteSnapshot", snapshot_id=id)
-    assert assert_ok(restored(driver, id)) == volume
+    assert assert_ok(restore(driver, id)) == volume
 
 
 @pytest.mark.parametrize(
-    ("wanted", "code", "gib"),
+    ("requested", "code", "gib"),
     [
         (size(9), "OK", 9),
         (size(0, 8), "OK", 7),
@@ -196,72 +200,72 @@ def test_a_repeat_is_ok_when_the_source_has_gone() -> None:
         (size(0, 6), "OUT_OF_RANGE", 0),
     ],
 )
-def test_a_volume_is_never_smaller_than_its_source(wanted: Any, code: str, gib: int) -> None:
+def test_new_volume_cannot_be_smaller_than_its_source(requested: Any, code: str, gib: int) -> None:
     driver = driver_with()
-    for answer in (
-        restored(driver, snapshot_id(driver), "a", capacity_range=wanted),
-        cloned(driver, "vol", "b", capacity_range=wanted),
+    for result in (
+        restore(driver, snapshot_id(driver), "a", capacity_range=requested),
+        clone(driver, "vol", "b", capacity_range=requested),
     ):
-        assert answer.code == code, answer.message
-        assert code != "OK" or assert_ok(answer).volume.capacity_bytes == gib * GIB
+        assert result.code == code, result.message
+        assert code != "OK" or assert_ok(result).volume.capacity_bytes == gib * GIB
     assert len(contents(driver)) == (4 if code == "OK" else 2)
 
 
 @pytest.mark.parametrize(
-    ("off", "make"), [(CREATE_DELETE_SNAPSHOT, restored), (CLONE_VOLUME, cloned)]
+    ("disabled", "create_from"), [(CREATE_DELETE_SNAPSHOT, restore), (CLONE_VOLUME, clone)]
 )
-def test_a_source_is_refused_rather_than_the_volume_left_empty(off: Any, make: Any) -> None:
-    driver = driver_with(switches={off: False})
+def test_content_source_is_rejected_without_its_capability(disabled: Any, create_from: Any) -> None:
+    driver = driver_with(switches={disabled: False})
     driver.operator.take_snapshot("snap", "vol")
-    answer = make(driver, "snap")
-    assert answer.code == "INVALID_ARGUMENT"
-    assert answer.message.startswith("volume_content_source.")
+    result = create_from(driver, "snap")
+    assert result.code == "INVALID_ARGUMENT"
+    assert result.message.startswith("volume_content_source.")
     assert driver.cloud_calls() == {}
 
 
-def test_a_copy_that_fails_leaves_nothing() -> None:
+def test_failed_copy_leaves_no_volume_or_snapshot() -> None:
     driver = driver_with()
     contents(driver)["vol"] = "damaged"
-    assert snapshot(driver).code == cloned(driver, "vol").code == "FAILED_PRECONDITION"
+    assert snapshot(driver).code == clone(driver, "vol").code == "FAILED_PRECONDITION"
     assert list(contents(driver)) == ["vol"]
     assert ids_of(driver.ask("ListSnapshots")) == []
     assert volume_ids_of(assert_ok(driver.call("ListVolumes"))) == ["vol"]
 
 
-# ------------------------------------------------------------------------------ where they are
+# ----------------------------------------------------------------------------------------- topology
 
 
-def test_a_snapshot_can_be_for_one_zone_only() -> None:
+def test_zonal_snapshot_can_be_restored_only_in_its_zone() -> None:
     driver = driver_with()
-    there = in_zone(OTHER_ZONE)
-    taken = assert_ok(snapshot(driver, accessibility_requirements=there)).snapshot
-    assert list(taken.accessible_topology) == [topology(OTHER_ZONE)]
-    here = restored(driver, taken.snapshot_id, "a", accessibility_requirements=in_zone(ZONE))
-    assert here.code == "RESOURCE_EXHAUSTED"
-    for name, wanted in (
+    other_zone = in_zone(OTHER_ZONE)
+    created = assert_ok(snapshot(driver, accessibility_requirements=other_zone)).snapshot
+    assert list(created.accessible_topology) == [topology(OTHER_ZONE)]
+    wrong_zone = restore(driver, created.snapshot_id, "a", accessibility_requirements=in_zone(ZONE))
+    assert wrong_zone.code == "RESOURCE_EXHAUSTED"
+    for name, requested in (
         ("b", {}),
         ("c", {"accessibility_requirements": in_zone(ZONE, OTHER_ZONE)}),
     ):
-        volume = assert_ok(restored(driver, taken.snapshot_id, name, **wanted)).volume
+        volume = assert_ok(restore(driver, created.snapshot_id, name, **requested)).volume
         assert list(volume.accessible_topology) == [topology(OTHER_ZONE)]
-    repeat = snapshot(driver, accessibility_requirements=in_zone(ZONE))
-    assert repeat.code == "ALREADY_EXISTS"
+    retry = snapshot(driver, accessibility_requirements=in_zone(ZONE))
+    assert retry.code == "ALREADY_EXISTS"
 
 
-def test_a_snapshot_that_is_everywhere_names_no_place() -> None:
+def test_snapshot_available_in_all_zones_reports_no_topology() -> None:
     driver = driver_with()
     everywhere = in_zone(ZONE, OTHER_ZONE)
     assert not assert_ok(snapshot(driver, "a")).snapshot.accessible_topology
-    answer = snapshot(driver, "b", accessibility_requirements=everywhere)
-    assert not assert_ok(answer).snapshot.accessible_topology
-    nowhere = snapshot(driver, "c", accessibility_requirements=in_zone("no-such"))
-    assert nowhere.code == "RESOURCE_EXHAUSTED"
+    result = snapshot(driver, "b", accessibility_requirements=everywhere)
+    assert not assert_ok(result).snapshot.accessible_topology
+    unknown_zone = snapshot(driver, "c", accessibility_requirements=in_zone("no-such"))
+    assert unknown_zone.code == "RESOURCE_EXHAUSTED"
 
 
-def test_without_the_capability_a_place_is_not_known() -> None:
+def test_snapshot_topology_is_ignored_without_the_capability() -> None:
     driver = driver_with(switches={SNAPSHOT_ACCESSIBILITY_CONSTRAINTS: False})
-    taken = assert_ok(snapshot(driver, accessibility_requirements=in_zone("no-such"))).snapshot
-    assert not taken.accessible_topology
+    created = assert_ok(snapshot(driver, accessibility_requirements=in_zone("no-such"))).snapshot
+    assert not created.accessible_topology
 
 
 # -------------------------------------------------------------------------------------- groups
@@ -271,11 +275,11 @@ def group(driver: SmallDriver, *volumes: str, name: str = "g", **fields: Any) ->
     return driver.ask("CreateVolumeGroupSnapshot", name=name, source_volume_ids=volumes, **fields)
 
 
-def members(taken: Any) -> dict[str, Any]:
-    """Return what names a group and its snapshots in a request."""
+def members(created: Any) -> dict[str, Any]:
+    """Return the request fields that identify a group snapshot and its members."""
     return {
-        "group_snapshot_id": taken.group_snapshot_id,
-        "snapshot_ids": [item.snapshot_id for item in taken.snapshots],
+        "group_snapshot_id": created.group_snapshot_id,
+        "snapshot_ids": [item.snapshot_id for item in created.snapshots],
     }
 
 
@@ -285,23 +289,23 @@ def two_volumes(**options: Any) -> SmallDriver:
     return driver
 
 
-def test_a_group_is_taken_at_one_moment() -> None:
+def test_group_members_share_a_creation_time_and_readiness() -> None:
     driver = two_volumes(snapshot=Transition(after_seconds=5))
-    taken = assert_ok(group(driver, "vol", "vol-2")).group_snapshot
-    assert [item.source_volume_id for item in taken.snapshots] == ["vol", "vol-2"]
-    assert {item.group_snapshot_id for item in taken.snapshots} == {taken.group_snapshot_id}
-    assert {item.creation_time.ToJsonString() for item in taken.snapshots} == {
-        taken.creation_time.ToJsonString()
+    created = assert_ok(group(driver, "vol", "vol-2")).group_snapshot
+    assert [item.source_volume_id for item in created.snapshots] == ["vol", "vol-2"]
+    assert {item.group_snapshot_id for item in created.snapshots} == {created.group_snapshot_id}
+    assert {item.creation_time.ToJsonString() for item in created.snapshots} == {
+        created.creation_time.ToJsonString()
     }
-    assert not taken.ready_to_use
+    assert not created.ready_to_use
     driver.runtime.advance(5)
     assert assert_ok(group(driver, "vol-2", "vol")).group_snapshot.ready_to_use
     assert assert_ok(
-        driver.ask("GetVolumeGroupSnapshot", **members(taken))
+        driver.ask("GetVolumeGroupSnapshot", **members(created))
     ).group_snapshot.ready_to_use
 
 
-def test_a_group_is_whole_or_not_there() -> None:
+def test_failed_group_snapshot_leaves_no_members() -> None:
     driver = two_volumes()
     assert group(driver, "vol", "no-such").code == "NOT_FOUND"
     contents(driver)["vol-2"] = "damaged"
@@ -310,7 +314,7 @@ def test_a_group_is_whole_or_not_there() -> None:
     assert contents(driver) == {"vol": "hello", "vol-2": "damaged"}
 
 
-def test_a_name_is_one_group_of_the_same_volumes_and_parameters() -> None:
+def test_group_retry_requires_the_same_volumes_and_parameters() -> None:
     driver = two_volumes()
     assert_ok(group(driver, "vol"))
     assert group(driver, "vol", "vol-2").code == "ALREADY_EXISTS"
@@ -318,16 +322,16 @@ def test_a_name_is_one_group_of_the_same_volumes_and_parameters() -> None:
     assert group(driver, "vol", "vol", name="other").code == "INVALID_ARGUMENT"
 
 
-def test_a_group_goes_as_a_whole() -> None:
+def test_group_snapshot_can_be_deleted_only_as_a_whole() -> None:
     driver = two_volumes()
-    taken = assert_ok(group(driver, "vol", "vol-2")).group_snapshot
-    one = taken.snapshots[0].snapshot_id
-    assert driver.ask("DeleteSnapshot", snapshot_id=one).code == "INVALID_ARGUMENT"
-    assert restored(driver, one).ok
-    some = {**members(taken), "snapshot_ids": [one]}
+    created = assert_ok(group(driver, "vol", "vol-2")).group_snapshot
+    member_id = created.snapshots[0].snapshot_id
+    assert driver.ask("DeleteSnapshot", snapshot_id=member_id).code == "INVALID_ARGUMENT"
+    assert restore(driver, member_id).ok
+    partial = {**members(created), "snapshot_ids": [member_id]}
     for rpc in ("GetVolumeGroupSnapshot", "DeleteVolumeGroupSnapshot"):
-        assert driver.ask(rpc, **some).code == "INVALID_ARGUMENT"
+        assert driver.ask(rpc, **partial).code == "INVALID_ARGUMENT"
     for _ in range(2):
-        assert driver.ask("DeleteVolumeGroupSnapshot", **members(taken)).ok
-    assert driver.ask("GetVolumeGroupSnapshot", **members(taken)).code == "NOT_FOUND"
+        assert driver.ask("DeleteVolumeGroupSnapshot", **members(created)).ok
+    assert driver.ask("GetVolumeGroupSnapshot", **members(created)).code == "NOT_FOUND"
     assert ids_of(driver.ask("ListSnapshots")) == []

@@ -1,4 +1,4 @@
-"""The one table from typed errors to gRPC codes."""
+"""The table that maps typed errors to gRPC status codes."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from mockdriver.faults.errors import InjectedFailure
 
 
 def subclasses(base: type[Exception]) -> Iterator[type[Exception]]:
-    """Yield the concrete errors under a base, in this program's modules."""
+    """Yield the subclasses of `base` that the cloud and driver error modules define."""
     for found in base.__subclasses__():
         if found.__module__ in (cloud_errors.__name__, driver_errors.__name__):
             yield found
@@ -25,16 +25,16 @@ def subclasses(base: type[Exception]) -> Iterator[type[Exception]]:
 ALL_ERRORS = [*subclasses(CloudError), *subclasses(DriverError)]
 
 
-def test_the_table_has_rows_for_these_errors_only() -> None:
+def test_table_covers_exactly_the_cloud_and_driver_errors() -> None:
     assert set(CODES) == set(ALL_ERRORS)
 
 
-def test_a_message_stays_far_below_what_a_header_can_hold() -> None:
+def test_long_error_message_is_truncated() -> None:
     _, message = status_of(driver_errors.NoAccessibleZone("zone, " * 10_000), "CreateVolume")
     assert len(message) < MAX_MESSAGE_CHARACTERS + 40
     assert message.endswith("… (60000 characters)")
 
 
-def test_what_a_fault_injects_has_a_code_and_a_message_of_its_own() -> None:
+def test_injected_failure_keeps_its_code_and_full_message() -> None:
     failure = InjectedFailure("DATA_LOSS", "m" * 2_000)
     assert status_of(failure, "Probe") == (grpc.StatusCode.DATA_LOSS, "m" * 2_000)

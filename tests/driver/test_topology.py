@@ -1,4 +1,4 @@
-"""Topology keys, and the choice of a zone."""
+"""Topology keys and zone selection."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def zone(name: str) -> csi_pb2.Topology:
 
 
 def choose(*, preferred: list[str] | None = None, requisite: list[str] | None = None) -> list[str]:
-    """Choose among three zones."""
+    """Return the order in which the three zones would be tried."""
     requirement = csi_pb2.TopologyRequirement(
         preferred=[zone(name) for name in preferred or []],
         requisite=[zone(name) for name in requisite or []],
@@ -37,16 +37,16 @@ def choose(*, preferred: list[str] | None = None, requisite: list[str] | None = 
         ("", "", {}),
     ],
 )
-def test_a_key_without_a_value_is_left_out_and_never_empty(
+def test_empty_topology_segments_are_omitted(
     zone_name: str, region: str, segments: dict[str, str]
 ) -> None:
     assert dict(KEYS.of_zone(zone_name, region).segments) == segments
 
 
-# ---------------------------------------------------------------------------------------- choice
+# ----------------------------------------------------------------------------------- zone selection
 
 
-def test_the_others_follow_in_the_order_of_preference_and_then_of_the_requisite_ones() -> None:
+def test_preferred_zones_are_tried_before_requisite_zones() -> None:
     everything = ["zone-b", "zone-a", "zone-c"]
     assert choose(preferred=["zone-c"], requisite=everything) == ["zone-c", "zone-b", "zone-a"]
     assert choose(preferred=["zone-c", "zone-a"], requisite=everything) == [
@@ -62,7 +62,7 @@ def test_the_others_follow_in_the_order_of_preference_and_then_of_the_requisite_
         ({}, ZONES),
     ],
 )
-def test_every_segment_given_must_fit_and_no_more(
+def test_zone_must_match_only_the_segments_in_the_requirement(
     segments: dict[str, str], chosen: list[str]
 ) -> None:
     requirement = csi_pb2.TopologyRequirement(requisite=[csi_pb2.Topology(segments=segments)])

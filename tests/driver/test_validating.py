@@ -1,4 +1,4 @@
-"""ValidateVolumeCapabilities: OK with `confirmed`, or OK with the reason why not."""
+"""ValidateVolumeCapabilities returns either `confirmed` or a message explaining why not."""
 
 from __future__ import annotations
 
@@ -43,40 +43,40 @@ def validate(driver: SmallDriver, volume: str = "vol", **fields: Any) -> CallRes
 
 
 def reason(driver: SmallDriver, volume: str = "vol", **fields: Any) -> str:
-    """Return why a volume is not confirmed."""
+    """Assert that the request is not confirmed, and return the message."""
     response = assert_ok(validate(driver, volume, **fields))
     assert not response.HasField("confirmed")
     return str(response.message)
 
 
-def test_a_field_that_the_driver_does_not_know_is_not_confirmed() -> None:
-    wanted = capability()
-    newer = csi_pb2.VolumeCapability.FromString(wanted.SerializeToString() + b"\x90\x03\x01")
-    assert newer != wanted
+def test_unknown_capability_field_is_omitted_from_the_confirmation() -> None:
+    requested = capability()
+    newer = csi_pb2.VolumeCapability.FromString(requested.SerializeToString() + b"\x90\x03\x01")
+    assert newer != requested
     response = assert_ok(validate(small_driver(), volume_capabilities=[newer]))
-    assert list(response.confirmed.volume_capabilities) == [wanted]
+    assert list(response.confirmed.volume_capabilities) == [requested]
 
 
-@pytest.mark.parametrize("is_known", [True, False])
-def test_a_mount_group_is_confirmed_by_who_knows_the_field(is_known: bool) -> None:
-    driver = small_driver(switches={VOLUME_MOUNT_GROUP: is_known})
-    wanted = capability()
-    wanted.mount.volume_mount_group = "7"
+@pytest.mark.parametrize("enabled", [True, False])
+def test_mount_group_is_confirmed_only_with_the_capability(enabled: bool) -> None:
+    driver = small_driver(switches={VOLUME_MOUNT_GROUP: enabled})
+    requested = capability()
+    requested.mount.volume_mount_group = "7"
     (confirmed,) = assert_ok(
-        validate(driver, volume_capabilities=[wanted])
+        validate(driver, volume_capabilities=[requested])
     ).confirmed.volume_capabilities
-    assert confirmed == (wanted if is_known else capability())
+    assert confirmed == (requested if enabled else capability())
 
 
 @pytest.mark.parametrize("mode", MULTI_NODE, ids=Mode.Mode.Name)
-def test_a_disk_for_one_node_is_not_confirmed_for_several(mode: AccessMode) -> None:
-    wanted = [capability(), capability(mode)]
-    assert reason(small_driver(), volume_capabilities=wanted) == (
+def test_multi_node_mode_is_not_confirmed_for_a_single_attach_disk(mode: AccessMode) -> None:
+    requested = [capability(), capability(mode)]
+    assert reason(small_driver(), volume_capabilities=requested) == (
         "volume_capabilities: the volume can be attached to only one node at a time"
     )
 
 
-def test_a_volume_is_confirmed_with_the_parameters_that_it_has() -> None:
+def test_only_the_creation_parameters_are_confirmed() -> None:
     driver, parameters = small_driver(), {"type": "fast"}
     volume = assert_ok(driver.create("pvc-1", parameters=parameters)).volume.volume_id
     assert dict(
@@ -89,7 +89,7 @@ def test_a_volume_is_confirmed_with_the_parameters_that_it_has() -> None:
     assert reason(driver, "vol", parameters=parameters).startswith("parameters: ")
 
 
-def test_what_this_driver_has_not_is_not_confirmed() -> None:
+def test_mismatched_context_or_mutable_parameters_are_not_confirmed() -> None:
     driver = small_driver()
     assert reason(driver, volume_context={"a": "b"}).startswith("volume_context: ")
     assert reason(driver, mutable_parameters={"a": "b"}).startswith("mutable_parameters: ")

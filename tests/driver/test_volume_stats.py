@@ -1,4 +1,4 @@
-"""NodeGetVolumeStats: what a volume is of, and what lies in it."""
+"""NodeGetVolumeStats: byte and inode usage, and path validation."""
 
 from __future__ import annotations
 
@@ -22,33 +22,33 @@ def node(tmp_path: Path) -> SmallNode:
 
 
 def usage(node: SmallNode, path: Path | None = None) -> dict[int, tuple[int, int, int]]:
-    """Return used, available and total by unit."""
+    """Return (used, available, total) for each unit."""
     response = assert_ok(node.stats(path=path))
     return {item.unit: (item.used, item.available, item.total) for item in response.usage}
 
 
-def test_files_use_bytes_and_names_use_inodes(node: SmallNode) -> None:
+def test_usage_counts_file_bytes_and_inodes(node: SmallNode) -> None:
     (node.target / "a").write_bytes(b"x" * 1000)
-    (node.target / "folder").mkdir()
-    (node.target / "folder" / "b").write_bytes(b"x" * 24)
+    (node.target / "directory").mkdir()
+    (node.target / "directory" / "b").write_bytes(b"x" * 24)
     found = usage(node)
     assert found[BYTES] == (1024, SIZE_GIB * GIB - 1024, SIZE_GIB * GIB)
     assert found[INODES][0] == 3
 
 
-def test_links_are_counted_and_not_followed(node: SmallNode, tmp_path: Path) -> None:
+def test_symlinks_are_counted_but_not_followed(node: SmallNode, tmp_path: Path) -> None:
     (tmp_path / "big").write_bytes(b"x" * 100_000)
     (tmp_path / "many").mkdir()
     for number in range(50):
         (tmp_path / "many" / str(number)).touch()
     (node.target / "to-a-file").symlink_to(tmp_path / "big")
-    (node.target / "to-a-folder").symlink_to(tmp_path / "many")
+    (node.target / "to-a-directory").symlink_to(tmp_path / "many")
     found = usage(node)
     assert found[BYTES][0] < 1_000
     assert found[INODES][0] == 2
 
 
-def test_a_block_volume_has_its_size_alone(tmp_path: Path) -> None:
+def test_block_volume_reports_only_its_total_size(tmp_path: Path) -> None:
     node = SmallNode(tmp_path)
     assert_ok(node.stage(wanted=BLOCK))
     assert_ok(node.publish(wanted=BLOCK))
@@ -58,22 +58,20 @@ def test_a_block_volume_has_its_size_alone(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("path", ["some/path", ".", "{}x", "{}/a"])
-def test_any_other_path_is_not_where_the_volume_is(path: str, node: SmallNode) -> None:
-    answer = node.stats(path=path.format(node.target))
-    assert answer.code == "NOT_FOUND"
-    assert answer.message.startswith("volume_path: volume 'vol-1' is not staged or published at ")
+def test_path_without_the_volume_returns_not_found(path: str, node: SmallNode) -> None:
+    result = node.stats(path=path.format(node.target))
+    assert result.code == "NOT_FOUND"
+    assert result.message.startswith("volume_path: volume 'vol-1' is not staged or published at ")
 
 
 @pytest.mark.parametrize("path", ["/", "//", "/..", "/\0", "/" + "x" * 300, "{}/.."])
-def test_a_path_that_no_volume_can_be_at_is_an_invalid_argument(path: str, node: SmallNode) -> None:
-    answer = node.stats(path=path.format(node.target))
-    assert answer.code == "INVALID_ARGUMENT"
-    assert answer.message.startswith("volume_path: ")
+def test_invalid_volume_path_returns_invalid_argument(path: str, node: SmallNode) -> None:
+    result = node.stats(path=path.format(node.target))
+    assert result.code == "INVALID_ARGUMENT"
+    assert result.message.startswith("volume_path: ")
 
 
-def test_a_target_that_somebody_replaced_by_a_link_is_an_empty_one(
-    node: SmallNode, tmp_path: Path
-) -> None:
+def test_target_replaced_by_a_symlink_reports_no_usage(node: SmallNode, tmp_path: Path) -> None:
     (tmp_path / "secret").write_bytes(b"x" * 100)
     node.target.rmdir()
     node.target.symlink_to(tmp_path)
@@ -81,7 +79,7 @@ def test_a_target_that_somebody_replaced_by_a_link_is_an_empty_one(
 
 
 @pytest.mark.slow
-def test_a_very_deep_or_very_full_folder_is_counted_in_part_and_soon(node: SmallNode) -> None:
+def test_usage_scan_is_bounded_in_deep_or_large_directories(node: SmallNode) -> None:
     deep = os.open(node.target, os.O_RDONLY)
     for _ in range(1_500):
         os.mkdir("d", dir_fd=deep)

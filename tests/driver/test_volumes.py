@@ -27,7 +27,7 @@ def capacity_range(required: int = 0, limit: int = 0) -> csi_pb2.CapacityRange:
 # -------------------------------------------------------------------------------------- creating
 
 
-def test_a_volume_is_a_disk_of_the_cloud() -> None:
+def test_create_volume_creates_a_cloud_disk() -> None:
     driver = two_zones()
     volume = assert_ok(driver.create("pvc-1", capacity_range=capacity_range(7 * GIB))).volume
     disk = driver.operator.disk(volume.volume_id)
@@ -36,7 +36,7 @@ def test_a_volume_is_a_disk_of_the_cloud() -> None:
     assert list(volume.accessible_topology) == [topology(disk.zone)]
 
 
-def test_the_same_name_gives_the_same_volume() -> None:
+def test_create_volume_is_idempotent_by_name() -> None:
     driver = two_zones()
     first = assert_ok(driver.create("pvc-1"))
     assert assert_ok(driver.create("pvc-1")) == first
@@ -48,11 +48,11 @@ def test_the_same_name_gives_the_same_volume() -> None:
     [*range(0x09), 0x0B, 0x0C, *range(0x0E, 0x20), *range(0x7F, 0xA0)],
     ids=lambda code: f"U+{code:04X}",
 )
-def test_a_control_character_in_a_name_is_an_invalid_argument(banned: int) -> None:
-    answer = two_zones().create(f"pvc{chr(banned)}1")
-    assert answer.code == "INVALID_ARGUMENT"
-    assert answer.message.startswith("name: must not contain control characters: ")
-    assert chr(banned) not in answer.message
+def test_name_with_a_control_character_is_rejected(banned: int) -> None:
+    result = two_zones().create(f"pvc{chr(banned)}1")
+    assert result.code == "INVALID_ARGUMENT"
+    assert result.message.startswith("name: must not contain control characters: ")
+    assert chr(banned) not in result.message
 
 
 # -------------------------------------------------------------------------------------- capacity
@@ -71,10 +71,10 @@ def test_a_control_character_in_a_name_is_an_invalid_argument(banned: int) -> No
         (2, 1, "INVALID_ARGUMENT"),
     ],
 )
-def test_a_size_that_cannot_be_had_makes_no_disk(required: int, limit: int, code: str) -> None:
+def test_invalid_capacity_range_creates_no_disk(required: int, limit: int, code: str) -> None:
     driver = two_zones()
-    answer = driver.create("pvc-1", capacity_range=capacity_range(required, limit))
-    assert answer.code == code
+    result = driver.create("pvc-1", capacity_range=capacity_range(required, limit))
+    assert result.code == code
     assert assert_ok(driver.create("pvc-1")).volume.volume_id == "vol-00000001"
 
 
@@ -90,36 +90,36 @@ def test_a_size_that_cannot_be_had_makes_no_disk(required: int, limit: int, code
         (-1, 0, "INVALID_ARGUMENT"),
     ],
 )
-def test_a_repeat_is_judged_by_the_size_that_the_volume_has(
+def test_create_retry_requires_a_range_that_includes_the_existing_size(
     required: int, limit: int, code: str
 ) -> None:
     driver = two_zones()
     assert_ok(driver.create("pvc-1", capacity_range=capacity_range(7 * GIB)))
-    answer = driver.create("pvc-1", capacity_range=capacity_range(required, limit))
-    assert answer.code == code
+    result = driver.create("pvc-1", capacity_range=capacity_range(required, limit))
+    assert result.code == code
 
 
 # ----------------------------------------------------------------------------------------- zones
 
 
-def test_a_zone_that_does_not_exist_is_refused_with_those_that_do() -> None:
-    answer = two_zones().create("pvc-1", accessibility_requirements=in_zone("zone-x"))
-    assert answer.code == "RESOURCE_EXHAUSTED"
-    assert answer.message.startswith("accessibility_requirements: ")
-    assert answer.message.endswith(f"the zones are: {ZONE}, {OTHER_ZONE}")
+def test_unknown_zone_error_lists_the_existing_zones() -> None:
+    result = two_zones().create("pvc-1", accessibility_requirements=in_zone("zone-x"))
+    assert result.code == "RESOURCE_EXHAUSTED"
+    assert result.message.startswith("accessibility_requirements: ")
+    assert result.message.endswith(f"the zones are: {ZONE}, {OTHER_ZONE}")
 
 
-def test_a_repeat_that_requires_another_zone_is_refused() -> None:
+def test_create_retry_for_a_different_zone_returns_already_exists() -> None:
     driver = two_zones()
     assert_ok(driver.create("pvc-1", accessibility_requirements=in_zone(ZONE)))
     for zone in (OTHER_ZONE, "zone-x"):
-        answer = driver.create("pvc-1", accessibility_requirements=in_zone(zone))
-        assert answer.code == "ALREADY_EXISTS"
-        assert "accessibility_requirements" in answer.message
+        result = driver.create("pvc-1", accessibility_requirements=in_zone(zone))
+        assert result.code == "ALREADY_EXISTS"
+        assert "accessibility_requirements" in result.message
 
 
 @pytest.mark.parametrize(
-    ("wanted", "problem"),
+    ("requirement", "message"),
     [
         (
             csi_pb2.TopologyRequirement(
@@ -134,18 +134,18 @@ def test_a_repeat_that_requires_another_zone_is_refused() -> None:
     ],
 )
 @pytest.mark.parametrize("exists", [False, True])
-def test_requirements_that_break_a_rule_are_an_invalid_argument(
-    wanted: csi_pb2.TopologyRequirement, problem: str, exists: bool
+def test_invalid_topology_requirement_returns_invalid_argument(
+    requirement: csi_pb2.TopologyRequirement, message: str, exists: bool
 ) -> None:
     driver = two_zones()
     if exists:
         assert_ok(driver.create("pvc-1"))
-    answer = driver.create("pvc-1", accessibility_requirements=wanted)
-    assert answer.code == "INVALID_ARGUMENT"
-    assert answer.message.startswith(problem)
+    result = driver.create("pvc-1", accessibility_requirements=requirement)
+    assert result.code == "INVALID_ARGUMENT"
+    assert result.message.startswith(message)
 
 
-def test_without_topology_the_requirement_is_not_known_and_none_is_answered() -> None:
+def test_topology_is_ignored_and_omitted_without_the_capability() -> None:
     driver = two_zones(switches={VOLUME_ACCESSIBILITY_CONSTRAINTS: False})
     volume = assert_ok(driver.create("pvc-1", accessibility_requirements=in_zone("zone-x"))).volume
     assert list(volume.accessible_topology) == []
@@ -155,12 +155,12 @@ def test_without_topology_the_requirement_is_not_known_and_none_is_answered() ->
 # -------------------------------------------------------------------------------------- deleting
 
 
-def test_an_attached_volume_cannot_be_deleted() -> None:
+def test_attached_volume_cannot_be_deleted() -> None:
     driver = two_zones()
     (volume,) = driver.publish_new(1)
-    answer = driver.delete(volume)
-    assert answer.code == "FAILED_PRECONDITION"
-    assert "'i-1'" in answer.message
+    result = driver.delete(volume)
+    assert result.code == "FAILED_PRECONDITION"
+    assert "'i-1'" in result.message
     assert driver.operator.has_disk(volume)
     assert_ok(driver.unpublish(volume))
     assert driver.delete(volume).ok

@@ -1,4 +1,4 @@
-"""Calls that wait for the cloud, and what else happens meanwhile."""
+"""Calls that block on a cloud transition, and their interaction with concurrent events."""
 
 from __future__ import annotations
 
@@ -17,18 +17,20 @@ TWO_SECONDS = Transition(after_seconds=2)
 THREE_READS = Transition(after_reads=3)
 
 
-def quiet(*, attach: Transition = IMMEDIATELY, detach: Transition = IMMEDIATELY) -> SmallDriver:
-    """Return a driver with one caller at a time and `vol` to publish on `i-1`."""
+def sequential_driver(
+    *, attach: Transition = IMMEDIATELY, detach: Transition = IMMEDIATELY
+) -> SmallDriver:
+    """Return a driver for sequential calls, with the disk `vol` and the instance `i-1`."""
     region = SmallRegion(attach=attach, detach=detach)
     region.add_instance(slots=3)
     region.add_disk("vol")
     return SmallDriver(region)
 
 
-def busy(
+def racing_driver_with_disks(
     seed: int = 0, *, attach: Transition = IMMEDIATELY, detach: Transition = IMMEDIATELY
 ) -> RacingDriver:
-    """Return a driver with many callers, `vol`, and `vol-shared` for `i-1` and `i-2`."""
+    """Return a driver for concurrent calls, with `vol`, `vol-shared`, `i-1` and `i-2`."""
     driver = RacingDriver(seed, attach=attach, detach=detach)
     driver.region.add_instance("i-1", slots=3)
     driver.region.add_instance("i-2", slots=3)
@@ -40,31 +42,31 @@ def busy(
 # ----------------------------------------------------------------------------------- one caller
 
 
-def test_a_publish_answers_when_the_attach_has_ended() -> None:
-    driver = quiet(attach=TWO_SECONDS)
+def test_publish_returns_when_the_attach_completes() -> None:
+    driver = sequential_driver(attach=TWO_SECONDS)
     assert driver.publish("vol").ok
     assert driver.runtime.now() == 2
     assert driver.region.states() == {"vol": "attached"}
 
 
-def test_an_attach_that_takes_three_reads_is_read_three_times_and_once_more() -> None:
-    driver = quiet(attach=THREE_READS)
+def test_publish_polls_until_the_attachment_is_reported_attached() -> None:
+    driver = sequential_driver(attach=THREE_READS)
     assert driver.publish("vol").ok
     assert driver.cloud_calls() == {"attach": 1, "describe_disks": 4}
     assert driver.region.states() == {"vol": "attached"}
 
 
-def test_a_publish_while_the_volume_is_leaving_this_node_is_aborted() -> None:
-    driver = quiet(detach=HELD)
+def test_publish_is_aborted_while_the_volume_is_detaching() -> None:
+    driver = sequential_driver(detach=HELD)
     assert_ok(driver.publish("vol"))
     driver.operator.detach("vol", "i-1")
-    answer = driver.publish("vol")
-    assert answer.code == "ABORTED"
-    assert "detaching" in answer.message
+    result = driver.publish("vol")
+    assert result.code == "ABORTED"
+    assert "detaching" in result.message
 
 
-def test_publishing_what_an_operator_is_attaching_adopts_it_and_waits() -> None:
-    driver = quiet(attach=TWO_SECONDS)
+def test_publish_adopts_and_waits_for_an_out_of_band_attach() -> None:
+    driver = sequential_driver(attach=TWO_SECONDS)
     driver.operator.attach("vol", "i-1")
     assert driver.publish("vol").ok
     assert driver.runtime.now() == 2
@@ -78,40 +80,40 @@ def test_publishing_what_an_operator_is_attaching_adopts_it_and_waits() -> None:
 
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("attach", [HELD, TWO_SECONDS], ids=["held", "timed"])
-def test_a_volume_that_is_detached_while_its_publish_waits_is_aborted(
+def test_waiting_publish_is_aborted_if_the_volume_is_detached(
     attach: Transition, seed: int
 ) -> None:
-    driver = busy(seed, attach=attach)
-    (answer,) = driver.run(
+    driver = racing_driver_with_disks(seed, attach=attach)
+    (result,) = driver.run(
         lambda: driver.publish("vol"),
         driver.silently(1, lambda: driver.operator.detach("vol", "i-1")),
     )[:1]
-    assert answer is not None
-    assert answer.code == "ABORTED"
-    assert answer.message == (
+    assert result is not None
+    assert result.code == "ABORTED"
+    assert result.message == (
         "disk 'vol' was detached from instance 'i-1' while this call waited for it"
     )
     driver.assert_at_rest()
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_later_attachment_is_not_taken_for_the_one_that_a_publish_waits_for(seed: int) -> None:
-    driver = busy(seed, attach=HELD)
+def test_waiting_publish_ignores_a_newer_attachment_of_the_same_disk(seed: int) -> None:
+    driver = racing_driver_with_disks(seed, attach=HELD)
 
-    def replace_it() -> None:
+    def reattach() -> None:
         driver.operator.detach("vol", "i-1")
         driver.operator.attach("vol", "i-1", immediately=True)
 
-    codes = driver.run_for_codes(lambda: driver.publish("vol"), driver.silently(1, replace_it))
+    codes = driver.run_for_codes(lambda: driver.publish("vol"), driver.silently(1, reattach))
     assert codes == ["ABORTED"]
 
 
-# ------------------------------------------------------------------------------ callers that leave
+# ------------------------------------------------------------------------------------- cancellation
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_publish_goes_on_where_a_caller_who_left_began_it(seed: int) -> None:
-    driver, peer = busy(seed, attach=HELD), Peer()
+def test_publish_retry_resumes_the_attach_of_a_canceled_call(seed: int) -> None:
+    driver, peer = racing_driver_with_disks(seed, attach=HELD), Peer()
     codes = driver.run_for_codes(
         lambda: driver.publish("vol", peer=peer),
         driver.silently(1, peer.hang_up),
@@ -123,8 +125,8 @@ def test_a_publish_goes_on_where_a_caller_who_left_began_it(seed: int) -> None:
     assert [item.number for item in driver.operator.attachments("i-1")] == [1]
 
 
-def test_a_call_that_does_not_wait_asks_for_no_news_of_its_caller() -> None:
-    driver, peer = quiet(), Peer()
+def test_nonblocking_call_registers_no_cancellation_callback() -> None:
+    driver, peer = sequential_driver(), Peer()
     assert_ok(driver.publish("vol", peer=peer))
     assert peer._callbacks == []
 
@@ -134,8 +136,8 @@ def test_a_call_that_does_not_wait_asks_for_no_news_of_its_caller() -> None:
 
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("node", ["i-1", ""], ids=["this node", "every node"])
-def test_while_a_publish_runs_calls_on_its_volume_are_aborted(node: str, seed: int) -> None:
-    driver = busy(seed, attach=HELD)
+def test_calls_on_a_volume_are_aborted_while_its_publish_runs(node: str, seed: int) -> None:
+    driver = racing_driver_with_disks(seed, attach=HELD)
     codes = driver.run_for_codes(
         lambda: driver.publish("vol"),
         driver.later(1, lambda: driver.publish("vol")),
@@ -150,8 +152,8 @@ def test_while_a_publish_runs_calls_on_its_volume_are_aborted(node: str, seed: i
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_while_a_publish_runs_other_nodes_and_volumes_are_not_affected(seed: int) -> None:
-    driver = busy(seed, attach=HELD)
+def test_running_publish_does_not_block_other_nodes_or_volumes(seed: int) -> None:
+    driver = racing_driver_with_disks(seed, attach=HELD)
     driver.region.add_disk("vol-other")
     writers = Mode.MULTI_NODE_MULTI_WRITER
     codes = driver.run_for_codes(
@@ -165,15 +167,15 @@ def test_while_a_publish_runs_other_nodes_and_volumes_are_not_affected(seed: int
     driver.assert_at_rest()
 
 
-# -------------------------------------------------------------------------------------- too many
+# ----------------------------------------------------------------------------------------- overload
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_waits_of_all_kinds_share_their_places(
+def test_all_kinds_of_blocked_calls_share_one_limit(
     seed: int, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setattr(in_flight, "MAX_WAITING", 4)
-    driver = busy(seed, attach=HELD)
+    driver = racing_driver_with_disks(seed, attach=HELD)
     driver.region.api.set_quota("delete_disk", Quota(delay_seconds=5))
     driver.faults.load(
         [
@@ -188,16 +190,16 @@ def test_waits_of_all_kinds_share_their_places(
         lambda: driver.call("ListVolumes"),
     ]
     later = [lambda: driver.call("ListVolumes"), driver.get_controller_info]
-    answers = driver.run(
+    results = driver.run(
         *waiting,
         *[driver.later(1, action) for action in later],
         driver.silently(2, driver.operator.release),
         driver.silently(2, driver.faults.release),
     )
-    codes = [answer.code for answer in answers if answer]
+    codes = [result.code for result in results if result]
     assert codes == ["OK", "OK", "OK", "OK", "UNAVAILABLE", "OK"]
-    assert answers[4] is not None
-    assert answers[4].message.startswith("4 calls are already blocked")
+    assert results[4] is not None
+    assert results[4].message.startswith("4 calls are already blocked")
     assert [record.getMessage() for record in caplog.records] == [
         "4 calls are blocked; rejecting further blocking calls",
         "calls rejected because too many were blocked: 1",

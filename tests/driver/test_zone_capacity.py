@@ -1,4 +1,4 @@
-"""Room for disks: GetCapacity, and where a volume goes when a zone is full."""
+"""Zone capacity: GetCapacity, and volume placement when a zone is full."""
 
 from __future__ import annotations
 
@@ -34,12 +34,12 @@ def two_zones(capacity_gib: int = CAPACITY_GIB, **options: Any) -> SmallDriver:
     return SmallDriver(region, **options)
 
 
-def ask(driver: SmallDriver, **fields: Any) -> CallResult:
+def get_capacity(driver: SmallDriver, **fields: Any) -> CallResult:
     return driver.call("GetCapacity", csi_pb2.GetCapacityRequest(**fields))
 
 
 def available_gib(driver: SmallDriver, **fields: Any) -> float:
-    return float(assert_ok(ask(driver, **fields)).available_capacity / GIB)
+    return float(assert_ok(get_capacity(driver, **fields)).available_capacity / GIB)
 
 
 def fill(driver: SmallDriver, zone: str, size_gib: int) -> None:
@@ -51,7 +51,7 @@ def fill(driver: SmallDriver, zone: str, size_gib: int) -> None:
 
 
 @pytest.mark.parametrize("zone", [ZONE, OTHER_ZONE])
-def test_the_room_of_a_zone_is_less_what_its_disks_have(zone: str) -> None:
+def test_available_capacity_subtracts_the_disks_in_the_zone(zone: str) -> None:
     driver = two_zones()
     fill(driver, zone, 30)
     assert_ok(driver.create("pvc-1", accessibility_requirements=in_zone(zone)))
@@ -61,8 +61,8 @@ def test_the_room_of_a_zone_is_less_what_its_disks_have(zone: str) -> None:
     assert available_gib(driver) == 2 * CAPACITY_GIB - 40
 
 
-def test_the_answer_tells_the_sizes_that_disks_can_have() -> None:
-    response = assert_ok(ask(two_zones()))
+def test_get_capacity_reports_minimum_and_maximum_volume_size() -> None:
+    response = assert_ok(get_capacity(two_zones()))
     assert response.maximum_volume_size.value == CAPACITY_GIB * GIB
     assert response.minimum_volume_size.value == GIB
 
@@ -85,33 +85,33 @@ def test_the_answer_tells_the_sizes_that_disks_can_have() -> None:
         ),
     ],
 )
-def test_what_cannot_be_created_is_refused_as_create_volume_does(
+def test_get_capacity_rejects_the_same_requests_as_create_volume(
     field: str, fields: dict[str, Any]
 ) -> None:
     driver = two_zones(switches={SINGLE_NODE_MULTI_WRITER: False})
-    answer = ask(driver, **fields)
-    assert answer.code == "INVALID_ARGUMENT"
-    assert answer.message.startswith(f"{field}: ")
+    result = get_capacity(driver, **fields)
+    assert result.code == "INVALID_ARGUMENT"
+    assert result.message.startswith(f"{field}: ")
     fields.setdefault("volume_capabilities", [capability()])
-    assert driver.create("pvc-1", **fields) == answer
+    assert driver.create("pvc-1", **fields) == result
 
 
 # -------------------------------------------------------------------------------------- full zones
 
 
-def test_a_zone_is_filled_to_the_last_gib() -> None:
+def test_create_volume_fails_once_the_zone_is_full() -> None:
     driver = two_zones()
     for number in range(10):
         assert_ok(driver.create(f"pvc-{number}", accessibility_requirements=in_zone(ZONE)))
-    answer = driver.create("pvc-10", accessibility_requirements=in_zone(ZONE))
-    assert answer.code == "RESOURCE_EXHAUSTED"
-    assert answer.message == f"zone '{ZONE}' has 0 GiB free, but 10 GiB is needed"
+    result = driver.create("pvc-10", accessibility_requirements=in_zone(ZONE))
+    assert result.code == "RESOURCE_EXHAUSTED"
+    assert result.message == f"zone '{ZONE}' has 0 GiB free, but 10 GiB is needed"
 
 
-def test_a_full_preferred_zone_gives_way_to_the_next() -> None:
+def test_create_volume_falls_back_when_the_preferred_zone_is_full() -> None:
     driver = two_zones()
     fill(driver, ZONE, CAPACITY_GIB)
-    wanted = in_zone(ZONE, OTHER_ZONE)
-    first = assert_ok(driver.create("pvc-1", accessibility_requirements=wanted)).volume
+    requirement = in_zone(ZONE, OTHER_ZONE)
+    first = assert_ok(driver.create("pvc-1", accessibility_requirements=requirement)).volume
     assert list(first.accessible_topology) == [topology(OTHER_ZONE)]
-    assert assert_ok(driver.create("pvc-1", accessibility_requirements=wanted)).volume == first
+    assert assert_ok(driver.create("pvc-1", accessibility_requirements=requirement)).volume == first

@@ -1,4 +1,4 @@
-"""What an operator does to attachments and disks by hand, as the driver meets it."""
+"""How the driver handles out-of-band changes to attachments and disks."""
 
 from __future__ import annotations
 
@@ -25,48 +25,48 @@ def driver() -> SmallDriver:
 
 
 @pytest.mark.parametrize("tag", [access.ACCESS_MODE, access.READONLY])
-def test_a_tag_of_the_drivers_that_an_operator_takes_away_is_another_use(
+def test_republish_returns_already_exists_after_a_driver_tag_is_removed(
     driver: SmallDriver, tag: str
 ) -> None:
     assert_ok(driver.publish("vol"))
     driver.operator.change_attachment("vol", "i-1", remove_tags=(tag,))
-    answer = driver.publish("vol")
-    assert answer.code == "ALREADY_EXISTS"
-    assert "none" in answer.message
+    result = driver.publish("vol")
+    assert result.code == "ALREADY_EXISTS"
+    assert "none" in result.message
     assert driver.unpublish("vol").ok
 
 
-@pytest.mark.parametrize("broken", ["{", "[]", "7", "[" * 30_000])
-def test_parameters_that_an_operator_has_broken_fit_no_request(
-    driver: SmallDriver, broken: str
+@pytest.mark.parametrize("corrupt", ["{", "[]", "7", "[" * 30_000])
+def test_create_retry_returns_already_exists_if_stored_parameters_are_corrupt(
+    driver: SmallDriver, corrupt: str
 ) -> None:
     volume = assert_ok(driver.create("pvc-1")).volume
     driver.operator.change_disk(
         volume.volume_id,
-        lambda disk: replace(disk, tags={**disk.tags, new_volumes.PARAMETERS_TAG: broken}),
+        lambda disk: replace(disk, tags={**disk.tags, new_volumes.PARAMETERS_TAG: corrupt}),
     )
-    answer = driver.create("pvc-1")
-    assert answer.code == "ALREADY_EXISTS"
-    assert answer.message.startswith("parameters: ")
+    result = driver.create("pvc-1")
+    assert result.code == "ALREADY_EXISTS"
+    assert result.message.startswith("parameters: ")
 
 
 @pytest.mark.parametrize("seed", range(8))
-def test_an_unpublish_whose_disk_is_put_back_is_no_success(seed: int) -> None:
+def test_unpublish_is_aborted_if_the_operator_reverts_the_detach(seed: int) -> None:
     driver = RacingDriver(seed, detach=HELD)
     driver.region.add_instance("i-1")
     driver.region.add_disk("vol")
     driver.region.publish("vol")
-    answers: list[CallResult] = []
+    results: list[CallResult] = []
 
-    def put_back() -> None:
-        while not answers:
+    def revert_detach() -> None:
+        while not results:
             (attachment,) = driver.region.operator.attachments("i-1")
             if attachment.state is AttachmentState.DETACHING:
                 driver.region.operator.change_attachment(
                     "vol", "i-1", state=AttachmentState.ATTACHED
                 )
 
-    driver.run(lambda: answers.append(driver.unpublish("vol")), put_back)
-    assert [answer.code for answer in answers] == ["ABORTED"]
-    assert "was kept attached" in answers[0].message
+    driver.run(lambda: results.append(driver.unpublish("vol")), revert_detach)
+    assert [result.code for result in results] == ["ABORTED"]
+    assert "was kept attached" in results[0].message
     assert driver.region.states() == {"vol": "attached"}
