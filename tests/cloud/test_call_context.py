@@ -10,8 +10,9 @@ from mockdriver.cloud import CallContext
 from mockdriver.cloud.errors import CallerGone
 from mockdriver.runtime import VirtualRuntime
 from tests.seeded_runtime import SeededRuntime
+from tests.seeds import seeds
 
-SEEDS = range(30)
+SEEDS = seeds(30)
 
 
 class Peer:

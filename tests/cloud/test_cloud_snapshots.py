@@ -9,6 +9,7 @@ from mockdriver.cloud.errors import Throttled
 from tests.cloud.consistency import check
 from tests.cloud.small_region import ZONE, SmallRegion
 from tests.seeded_runtime import SeededRuntime
+from tests.seeds import seeds
 
 
 def instance_with_disks() -> SmallRegion:
@@ -101,7 +102,7 @@ def attached(region: SmallRegion) -> object:
     return region.operator.wait_until_settled(region.operator.attach("vol", "i-1"), caller)
 
 
-@pytest.mark.parametrize("seed", range(25))
+@pytest.mark.parametrize("seed", seeds(25))
 def test_restore_wakes_callers_waiting_for_a_removed_attachment(seed: int) -> None:
     runtime = SeededRuntime(seed)
     region = SmallRegion(attach=Transition(held=True), runtime=runtime)

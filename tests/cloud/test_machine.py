@@ -6,10 +6,11 @@ import pytest
 from hypothesis import settings
 
 from tests.cloud.operator_machine import OperatorMachine
+from tests.seeds import examples
 
 pytestmark = pytest.mark.slow
 
 TestOperatorMachine = OperatorMachine.TestCase
 TestOperatorMachine.settings = settings(
-    derandomize=True, deadline=None, max_examples=100, stateful_step_count=40
+    derandomize=True, deadline=None, max_examples=examples(100), stateful_step_count=40
 )

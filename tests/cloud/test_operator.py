@@ -21,6 +21,7 @@ from mockdriver.cloud.errors import (
 from tests.cloud.consistency import check
 from tests.cloud.small_region import CO_TAGS, OTHER_ZONE, ZONE, SmallRegion
 from tests.seeded_runtime import SeededRuntime
+from tests.seeds import seeds
 
 HELD = Transition(held=True)
 
@@ -149,7 +150,7 @@ def test_adopted_attachment_keeps_its_operator_tags(region: SmallRegion) -> None
     assert region.publish("vol").tags == {**CO_TAGS, "owner": "me"}
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", seeds(20))
 @pytest.mark.parametrize("action", ["change", "remove_disk", "reattach"])
 def test_operator_changes_wake_callers_waiting_for_the_attachment(seed: int, action: str) -> None:
     runtime = SeededRuntime(seed)

@@ -17,8 +17,9 @@ from mockdriver.cloud.errors import CloudError
 from mockdriver.cloud.store import Store
 from tests.cloud.small_region import SmallRegion
 from tests.seeded_runtime import SeededRuntime
+from tests.seeds import seeds
 
-SEEDS = range(40)
+SEEDS = seeds(40)
 
 
 class YieldingStore(Store):
@@ -88,7 +89,7 @@ def test_concurrent_attaches_fill_exactly_the_free_slots(free: int, quota: Quota
 
 def test_only_one_of_two_instances_gets_a_single_attach_disk() -> None:
     winners: set[str] = set()
-    for seed in SEEDS:
+    for seed in range(40):  # not sampled: each instance must win at least once
         region = yielding_region(seed)
         region.add_instance("i-1", slots=1)
         region.add_instance("i-2", slots=1)

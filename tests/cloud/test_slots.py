@@ -7,6 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from mockdriver.cloud import InstanceType, slots
+from tests.seeds import examples
 
 DEDICATED = InstanceType(name="dedicated", slots=10)
 SHARED = InstanceType(name="shared", slots=10, network_interfaces_share_slots=True)
@@ -16,7 +17,7 @@ NO_LIMIT = InstanceType(name="no-limit", slots=None, network_interfaces_share_sl
 counts = st.integers(min_value=0, max_value=300)
 
 
-@settings(derandomize=True, deadline=None, max_examples=100)
+@settings(derandomize=True, deadline=None, max_examples=examples(100))
 @given(st.integers(min_value=0, max_value=200), counts, st.booleans(), st.booleans())
 def test_reported_limit_is_between_one_and_the_slot_count(
     slot_count: int, network_interfaces: int, shared: bool, boot_uses_slot: bool

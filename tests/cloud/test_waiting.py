@@ -14,8 +14,9 @@ from mockdriver.cloud import IMMEDIATELY, Attachment, CallContext, Transition
 from mockdriver.cloud.errors import CallerGone
 from tests.cloud.small_region import SmallRegion
 from tests.seeded_runtime import SeededRuntime
+from tests.seeds import seeds
 
-SEEDS = range(200)
+SEEDS = seeds(200)
 HELD = Transition(held=True)
 
 
@@ -181,9 +182,10 @@ def poll_until_settled(region: SmallRegion, attachment: Attachment, caller: Call
             caller.wait(current.pending.due_seconds)
 
 
+@pytest.mark.slow
 def test_api_poller_is_woken_by_release_and_detach() -> None:
     outcomes: set[str] = set()
-    for seed in SEEDS:
+    for seed in range(200):  # not sampled: both outcomes must occur
         setup = Waiters(seed, attach=HELD)
         operator = setup.region.operator
         results: list[str] = []

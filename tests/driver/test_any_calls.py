@@ -21,6 +21,7 @@ from mockdriver.co.calling import CallResult, call
 from mockdriver.co.csi_client import CsiClient
 from tests.driver.csi_model import CAPACITY_GIB, GIB, MUTABLE, NODES, SLOTS, CsiModel
 from tests.driver.small_driver import capability, request_class
+from tests.seeds import examples
 from tests.server.in_process import make
 
 CLIENTS = 3
@@ -269,4 +270,6 @@ def _invoke(client: CsiClient, spec: Call) -> CallResult:
 
 
 TestRandomCalls = pytest.mark.slow(RandomCalls.TestCase)
-TestRandomCalls.settings = settings(max_examples=60, stateful_step_count=30, deadline=None)
+TestRandomCalls.settings = settings(
+    max_examples=examples(60), stateful_step_count=30, deadline=None
+)

@@ -21,9 +21,10 @@ from tests.driver.racing_driver import RacingDriver
 from tests.driver.small_driver import Peer, SmallDriver, assert_ok
 from tests.faults.calls import a_fault, described
 from tests.requests import ids_of, volumes
+from tests.seeds import seeds
 
 PUBLISH, GET_INFO = "ControllerPublishVolume", "ControllerGetNodeInfo"
-SEEDS = range(6)
+SEEDS = seeds(6)
 
 
 def driver_with(*faults: FaultModel, **region_options: Any) -> Any:

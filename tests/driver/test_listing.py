@@ -18,6 +18,7 @@ from mockdriver.driver.capabilities import (
 from mockdriver.driver.controller import paging
 from tests.cloud.small_region import ZONE, SmallRegion
 from tests.driver.small_driver import SmallDriver, assert_ok
+from tests.seeds import examples
 
 
 def small_driver(disks: int = 0, **options: Any) -> SmallDriver:
@@ -193,7 +194,7 @@ def test_page_token_survives_volume_deletion() -> None:
 CHANGES = st.lists(st.sampled_from(["add", "add boot", "delete", "page"]), min_size=1, max_size=40)
 
 
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=examples(60), deadline=None)
 @given(changes=CHANGES, max_entries=st.integers(1, 4), start=st.integers(0, 8))
 def test_volume_that_exists_throughout_pagination_is_listed_exactly_once(
     changes: list[str], max_entries: int, start: int

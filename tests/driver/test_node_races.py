@@ -13,8 +13,9 @@ from mockdriver.co.calling import CallResult
 from tests.driver.racing_driver import Action, RacingDriver
 from tests.driver.small_driver import assert_ok
 from tests.driver.small_node import SmallNode
+from tests.seeds import seeds
 
-SEEDS = range(20)
+SEEDS = seeds(20)
 CODES = {"OK", "ABORTED"}
 
 

@@ -12,6 +12,7 @@ from mockdriver.driver import access, new_volumes
 from tests.cloud.small_region import SmallRegion
 from tests.driver.racing_driver import RacingDriver
 from tests.driver.small_driver import SmallDriver, assert_ok
+from tests.seeds import seeds
 
 HELD = Transition(held=True)
 
@@ -50,7 +51,7 @@ def test_create_retry_returns_already_exists_if_stored_parameters_are_corrupt(
     assert result.message.startswith("parameters: ")
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", seeds(8))
 def test_unpublish_is_aborted_if_the_operator_reverts_the_detach(seed: int) -> None:
     driver = RacingDriver(seed, detach=HELD)
     driver.region.add_instance("i-1")

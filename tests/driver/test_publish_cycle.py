@@ -15,6 +15,7 @@ from mockdriver.co.volume_records import VolumeRecords
 from tests.cloud.small_region import SmallRegion
 from tests.driver.small_driver import SmallDriver, assert_ok
 from tests.requests import ids_of
+from tests.seeds import examples
 
 NODES = ("i-1", "i-2")
 BOOT = "vol-boot"
@@ -183,4 +184,6 @@ class PublishCycle(RuleBasedStateMachine):
 
 
 TestPublishCycle = pytest.mark.slow(PublishCycle.TestCase)
-TestPublishCycle.settings = settings(max_examples=60, stateful_step_count=30, deadline=None)
+TestPublishCycle.settings = settings(
+    max_examples=examples(60), stateful_step_count=30, deadline=None
+)

@@ -14,6 +14,7 @@ from mockdriver.co.volume_records import VolumeRecords
 from tests.driver.racing_driver import Action, RacingDriver
 from tests.driver.small_driver import Peer, assert_ok
 from tests.requests import ids_of
+from tests.seeds import seeds
 
 TEN_MILLISECONDS = Transition(after_seconds=0.01)
 
@@ -42,7 +43,7 @@ def out_of_band(change: Callable[[], object]) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(50))
+@pytest.mark.parametrize("seed", seeds(50))
 def test_concurrent_publishes_fill_exactly_the_free_slots(seed: int) -> None:
     driver = RacingDriver(seed)
     driver.region.add_instance(slots=30, shared=True, interfaces=2, boot_disk="vol-boot")
@@ -98,7 +99,7 @@ def run_mixed_workload(seed: int) -> RacingDriver:
     return driver
 
 
-@pytest.mark.parametrize("seed", range(30))
+@pytest.mark.parametrize("seed", seeds(30))
 def test_mixed_workload_preserves_attachment_invariants(seed: int) -> None:
     driver = run_mixed_workload(seed)
     driver.assert_at_rest()
@@ -118,7 +119,7 @@ def test_same_seed_produces_an_identical_journal() -> None:
 # -------------------------------------------------------------------------- lookups during attaches
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", seeds(20))
 def test_racing_lookup_never_counts_co_volumes_as_out_of_band(seed: int) -> None:
     """KEP-6011, "Race Condition Mitigation": attaches and detaches race with lookups."""
     driver = RacingDriver(

@@ -15,6 +15,7 @@ from mockdriver.driver.mounts.contents import Contents
 from tests.cloud.small_region import SmallRegion
 from tests.driver.small_driver import GIB, Aborted, Peer, SmallDriver, assert_ok
 from tests.faults.calls import a_fault
+from tests.seeds import examples
 
 BLOCKS = 600
 """Large enough that an image is read in more than one chunk."""
@@ -57,7 +58,7 @@ numbers = st.integers(0, BLOCKS - 1)
 contents = st.dictionaries(numbers, st.sampled_from((b"a", b"b", b"\0")), max_size=20)
 
 
-@settings(deadline=None, max_examples=200)
+@settings(deadline=None, max_examples=examples(200))
 @given(old=contents, new=contents, start=numbers)
 def test_changed_returns_exactly_the_blocks_that_differ(
     old: dict[int, bytes], new: dict[int, bytes], start: int, tmp_path_factory: Any

@@ -10,8 +10,9 @@ from tests.cloud.small_region import SmallRegion
 from tests.driver.racing_driver import RacingDriver
 from tests.driver.small_driver import Mode, Peer, SmallDriver, add_shared_disk, assert_ok
 from tests.faults.calls import a_fault
+from tests.seeds import seeds
 
-SEEDS = range(8)
+SEEDS = seeds(8)
 HELD = Transition(held=True)
 TWO_SECONDS = Transition(after_seconds=2)
 THREE_READS = Transition(after_reads=3)
