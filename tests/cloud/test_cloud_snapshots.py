@@ -97,11 +97,6 @@ def test_load_does_not_reuse_attachment_numbers(
     check(region.cloud.core.store)
 
 
-def attached(region: SmallRegion) -> object:
-    caller = CallContext(region.runtime)
-    return region.operator.wait_until_settled(region.operator.attach("vol", "i-1"), caller)
-
-
 @pytest.mark.parametrize("seed", seeds(25))
 def test_restore_wakes_callers_waiting_for_a_removed_attachment(seed: int) -> None:
     runtime = SeededRuntime(seed)
@@ -109,16 +104,11 @@ def test_restore_wakes_callers_waiting_for_a_removed_attachment(seed: int) -> No
     region.add_instance("i-1")
     region.add_disk("vol")
     snapshot = region.cloud.snapshot()
-    ends: list[object] = []
+    attachment = region.operator.attach("vol", "i-1")
+    results: list[object] = []
 
-    def release_again_and_again() -> None:
-        # The attach may come after the restore, and then it is there to stay.
-        while not ends:
-            region.operator.release()
+    def wait() -> None:
+        results.append(region.operator.wait_until_settled(attachment, CallContext(runtime)))
 
-    runtime.run(
-        lambda: ends.append(attached(region)),
-        lambda: region.cloud.restore(snapshot),
-        release_again_and_again,
-    )
-    assert len(ends) == 1
+    runtime.run(wait, lambda: region.cloud.restore(snapshot))
+    assert results == [None]

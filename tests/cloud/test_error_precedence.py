@@ -11,7 +11,7 @@ from itertools import combinations
 
 import pytest
 
-from mockdriver.cloud import Transition, attaching
+from mockdriver.cloud import Attachment, AttachmentState, Transition, attaching
 from mockdriver.cloud.errors import (
     AlreadyAttached,
     AttachedElsewhere,
@@ -98,7 +98,7 @@ INCOMPATIBLE_PAIRS: set[tuple[ErrorClass, ErrorClass]] = {
 PAIRS = [pair for pair in combinations(ORDER, 2) if pair not in INCOMPATIBLE_PAIRS]
 
 
-def attach_with(setup: Setup) -> None:
+def attach_with(setup: Setup) -> Attachment:
     """Create the conditions in `setup`, then attach the disk `vol` to the instance `i-here`."""
     region = SmallRegion(detach=Transition(held=True))
     region.add_instance("i-here", slots=2)
@@ -117,7 +117,7 @@ def attach_with(setup: Setup) -> None:
     store.change_disk(
         replace(store.disks["vol"], max_attachments=setup.max_attachments, zone=setup.disk_zone)
     )
-    attaching.attach(
+    return attaching.attach(
         store,
         "vol" if setup.disk_known else "vol-unknown",
         "i-here" if setup.instance_known else "i-unknown",
@@ -126,7 +126,7 @@ def attach_with(setup: Setup) -> None:
 
 
 def test_attach_succeeds_when_no_error_applies() -> None:
-    attach_with(Setup())
+    assert attach_with(Setup()).state is AttachmentState.ATTACHED
 
 
 @pytest.mark.parametrize("error", ORDER, ids=lambda error: error.__name__)

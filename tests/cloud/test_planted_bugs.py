@@ -140,5 +140,5 @@ def test_state_machine_detects_the_planted_bug(bug: Bug, monkeypatch: pytest.Mon
             seeded = seed(number)(type("SeededMachine", (OperatorMachine,), {}))
             run_state_machine_as_test(seeded, settings=SETTINGS)
 
-    with pytest.raises(BaseException):  # noqa: B017, PT011 - any failure of the machine's
+    with pytest.raises(AssertionError):
         run_machine()

@@ -54,13 +54,13 @@ def test_list_volume_health_pages_through_unhealthy_volumes_only() -> None:
         set_health(driver, disk, Slow="DEGRADED")
     found: list[str] = []
     token = ""
-    while not found or token:
+    for _ in range(3):
         page = assert_ok(
             driver.ask("ControllerListVolumeHealth", max_entries=2, starting_token=token)
         )
         found += [entry.volume_id for entry in page.entries]
         token = page.next_token
-    assert found == disks
+    assert (found, token) == (disks, "")
     assert driver.ask("ControllerListVolumeHealth", starting_token="x").code == "ABORTED"
 
 
