@@ -140,5 +140,6 @@ def test_state_machine_detects_the_planted_bug(bug: Bug, monkeypatch: pytest.Mon
             seeded = seed(number)(type("SeededMachine", (OperatorMachine,), {}))
             run_state_machine_as_test(seeded, settings=SETTINGS)
 
-    with pytest.raises(AssertionError):
+    # A bug that lowers the limit already fails the attach in the state machine's setup.
+    with pytest.raises((AssertionError, SlotsExhausted)):
         run_machine()
