@@ -13,7 +13,7 @@ from mockdriver.driver.driver import Driver
 from mockdriver.driver.rpcs import RPCS
 from mockdriver.faults.engine import ActingFault
 from mockdriver.faults.errors import ERROR_DETAILS_KEY
-from mockdriver.faults.fault_model import Does, FaultModel, fault_to_dict
+from mockdriver.faults.fault_model import ActionKind, FaultModel, fault_to_dict
 from mockdriver.journal import Entry
 from mockdriver.validation.errors import InvalidInput
 from tests.cloud.small_region import SmallRegion
@@ -237,7 +237,7 @@ def test_journal_lists_the_faults_that_were_applied() -> None:
 class Shouting(FaultModel):
     """A fault model with an additional action."""
 
-    shout: Annotated[bool, Does.ANSWER] = False
+    shout: Annotated[bool, ActionKind.ANSWER] = False
 
 
 def test_new_fault_action_needs_only_a_field_and_a_handler(
