@@ -111,6 +111,7 @@ def test_mixed_workload_preserves_attachment_invariants(seed: int) -> None:
     assert driver.operator.slot_users("i-2") <= 3
 
 
+@pytest.mark.slow
 def test_same_seed_produces_an_identical_journal() -> None:
     for seed in range(3):
         assert run_mixed_workload(seed).journal_text() == run_mixed_workload(seed).journal_text()
