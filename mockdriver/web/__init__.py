@@ -1,1 +1,1 @@
-"""What the HTTP servers share: their addresses, and who may talk to them."""
+"""Code shared by the HTTP servers: binding, access control and the server thread."""

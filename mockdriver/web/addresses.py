@@ -1,4 +1,4 @@
-"""Addresses of HTTP servers, as options give them: which, is it free, is it this machine only."""
+"""Parses and binds the HOST:PORT addresses of the HTTP servers."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ _REASONS = {
 
 
 class HttpError(ValueError):
-    """What an option of an HTTP server asks for and cannot have, with the reason."""
+    """An HTTP server cannot start with the given options."""
 
 
-class Bound(NamedTuple):
-    """A socket that listens. `host` is as the option gave it, `port` the one it got."""
+class BoundSocket(NamedTuple):
+    """A listening socket. `host` is the option's value, and `port` is the port actually bound."""
 
     socket: socket.socket
     host: str
@@ -34,23 +34,24 @@ class Bound(NamedTuple):
         return f"http://{host}:{self.port}{path}"
 
 
-def listen(option: str, text: str) -> Bound:
-    """Listen at the address that an option gives as HOST:PORT; raises HttpError.
+def listen(option: str, text: str) -> BoundSocket:
+    """Listen on the HOST:PORT value of a command-line option. Raises HttpError.
 
-    Port 0 means any that is free. An IPv6 address stands in brackets, as in URLs.
+    Port 0 selects a free port. An IPv6 address must be in brackets, as in a URL.
     """
     try:
         host, port = parse_host_port(text)
     except EndpointError as error:
         raise HttpError(f"{option} {error}") from None
     try:
-        family, *_, where = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)[0]
-        # Two never share a port, but a server can start again where one has just ended.
-        listener = socket.create_server(where[:2], family=family)
+        family, *_, address = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)[0]
+        # This sets SO_REUSEADDR but not SO_REUSEPORT: a restarted server can rebind immediately,
+        # but two servers cannot share a port.
+        listener = socket.create_server(address[:2], family=family)
     except (socket.gaierror, UnicodeError):
         raise HttpError(f"{option} {quoted(text)}: cannot resolve the host name") from None
     except OSError as error:
         number = error.errno or errno.EIO
         reason = _REASONS.get(number, f"cannot listen on this address: {os.strerror(number)}")
         raise HttpError(f"{option} {quoted(text)}: {reason}") from None
-    return Bound(listener, host, listener.getsockname()[1], is_loopback(str(where[0])))
+    return BoundSocket(listener, host, listener.getsockname()[1], is_loopback(str(address[0])))

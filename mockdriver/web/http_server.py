@@ -1,4 +1,4 @@
-"""An HTTP server for an ASGI application, on a thread with an event loop of its own."""
+"""Runs an ASGI application on a dedicated thread and event loop."""
 
 from __future__ import annotations
 
@@ -13,29 +13,29 @@ from starlette.types import ASGIApp
 from uvicorn.protocols.http.h11_impl import H11Protocol
 
 from mockdriver.runtime import Runtime
-from mockdriver.web.addresses import Bound
+from mockdriver.web.addresses import BoundSocket
 
 MAX_CONNECTIONS = 100
-"""More are closed at once. A connection has one request at a time, so each has a thread."""
+"""Further connections are closed immediately. Each one can occupy one worker thread."""
 
 TIMEOUT_SECONDS = 10.0
-"""A connection on which nothing comes for so long, though it is the client's turn, is closed."""
+"""A connection is closed if the client sends nothing for this long while a request is expected."""
 
 _log = logging.getLogger("mockdriver")
 
 
 class HttpServer:
-    """Listens already; answers while its `with` block runs."""
+    """Serves requests on an already bound socket for the duration of a `with` block."""
 
-    def __init__(self, bound: Bound, app: ASGIApp, runtime: Runtime, path: str = "/") -> None:
+    def __init__(self, bound: BoundSocket, app: ASGIApp, runtime: Runtime, path: str = "/") -> None:
         self.url = bound.url(path)
         self._bound = bound
         self._runtime = runtime
-        self._told = ""
+        self._last_error = ""
         self._server = uvicorn.Server(
             uvicorn.Config(
                 app,
-                # What uvicorn brings itself, whatever else is installed.
+                # Use uvicorn's built-in implementations, even if uvloop or httptools is installed.
                 loop="asyncio",
                 http=_Connection,
                 ws="none",
@@ -45,7 +45,7 @@ class HttpServer:
                 log_config=None,
                 log_level="critical",
                 server_header=False,
-                # Nobody waits any more for answers that are under way when the server ends.
+                # Do not wait for requests in flight at shutdown.
                 timeout_graceful_shutdown=0,
                 backlog=MAX_CONNECTIONS,
             )
@@ -61,16 +61,16 @@ class HttpServer:
 
     async def _serve(self) -> None:
         loop = asyncio.get_running_loop()
-        loop.set_exception_handler(self._note)
+        loop.set_exception_handler(self._log_loop_error)
         loop.set_default_executor(ThreadPoolExecutor(MAX_CONNECTIONS, "http-call"))
         await self._server.serve(sockets=[self._bound.socket])
 
-    def _note(self, _: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        """Say once what asyncio tells again and again, such as that no descriptor is left."""
-        trouble = f"{context['message']}: {context.get('exception')}"
-        if trouble != self._told:
-            self._told = trouble
-            _log.warning("%s: %s", self.url, trouble)
+    def _log_loop_error(self, _: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        """Log an event loop error, such as descriptor exhaustion, unless it repeats the last."""
+        error = f"{context['message']}: {context.get('exception')}"
+        if error != self._last_error:
+            self._last_error = error
+            _log.warning("%s: %s", self.url, error)
 
 
 class _Connection(H11Protocol):
@@ -78,14 +78,14 @@ class _Connection(H11Protocol):
         super().connection_made(transport)
         if len(self.connections) > MAX_CONNECTIONS:
             transport.abort()
-        self._expect_more()
+        self._start_read_timeout()
 
     def data_received(self, data: bytes) -> None:
         super().data_received(data)
-        self._expect_more()
+        self._start_read_timeout()
 
-    def _expect_more(self) -> None:
-        # uvicorn has patience for ever with a request that has not come, or not all of it.
+    def _start_read_timeout(self) -> None:
+        # uvicorn has no timeout for a missing or incomplete request.
         if self.conn.their_state in (h11.IDLE, h11.SEND_BODY) and not self.timeout_keep_alive_task:
             self.timeout_keep_alive_task = self.loop.call_later(
                 TIMEOUT_SECONDS, self.transport.abort

@@ -1,4 +1,4 @@
-"""Addresses of HTTP servers: how they are written, which are taken, and whose they are."""
+"""Parsing and binding the addresses of HTTP servers."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from mockdriver.web.addresses import HttpError, is_loopback, listen
         *("127.0.0.1:-1", "127.0.0.1:65536", "127.0.0.1:٣", "127.0.0.1:" + "9" * 5000, "a b\n:1"),
     ],
 )
-def test_what_is_no_address_is_refused_with_what_is_allowed(text: str) -> None:
+def test_malformed_address_error_gives_the_expected_format(text: str) -> None:
     with pytest.raises(HttpError) as caught:
         listen("--metrics", text)
 
@@ -35,12 +35,12 @@ def test_what_is_no_address_is_refused_with_what_is_allowed(text: str) -> None:
         *((host, False) for host in ("0.0.0.0", "::", "10.0.0.1", "localhost.example.com", "")),
     ],
 )
-def test_loopback_is_this_machine_only(host: str, loopback: bool) -> None:
+def test_is_loopback_accepts_only_loopback_hosts(host: str, loopback: bool) -> None:
     assert is_loopback(host) == loopback
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "localhost", "[::1]", "0.0.0.0"])
-def test_a_free_port_is_found_and_no_other_server_gets_it(host: str) -> None:
+def test_port_zero_binds_a_free_port_exclusively(host: str) -> None:
     bound = listen("--x", f"{host}:0")
 
     with closing(bound.socket):
@@ -59,6 +59,6 @@ def test_a_free_port_is_found_and_no_other_server_gets_it(host: str) -> None:
         ("192.0.2.1", "this machine has no such address"),
     ],
 )
-def test_a_host_that_is_not_here_is_told(host: str, reason: str) -> None:
+def test_unresolvable_or_non_local_host_is_rejected(host: str, reason: str) -> None:
     with pytest.raises(HttpError, match=reason):
         listen("--x", f"{host}:0")

@@ -1,4 +1,4 @@
-"""Which requests an HTTP server answers, by their Host, Origin and token."""
+"""The Host, Origin and token checks of the HTTP servers."""
 
 from __future__ import annotations
 
@@ -8,18 +8,18 @@ from typing import Any
 
 import pytest
 
-from mockdriver.web.addresses import Bound
+from mockdriver.web.addresses import BoundSocket
 from mockdriver.web.guard import Guard, Token
 
-HERE = "127.0.0.1:8080"
+HOST = "127.0.0.1:8080"
 SECRET = "correct horse battery staple"
-OPEN, TOKEN = Token(None, 8080), Token(SECRET, 8080)
+NO_TOKEN, TOKEN = Token(None, 8080), Token(SECRET, 8080)
 
 
-def asked(
-    method: str = "POST", *, is_loopback: bool = True, token: Token = OPEN, **headers: Any
+def status_for(
+    method: str = "POST", *, is_loopback: bool = True, token: Token = NO_TOKEN, **headers: Any
 ) -> int:
-    """Return the status of an answer; 200 if the request was let through."""
+    """Send a request through the guard and return the status, which is 200 if it is allowed."""
     statuses = []
 
     async def app(scope: Any, receive: Any, send: Any) -> None:
@@ -28,22 +28,27 @@ def asked(
     async def send(message: Any) -> None:
         statuses.append(message.get("status"))
 
-    named = {name.replace("_", "-"): value for name, value in headers.items() if value is not None}
-    encoded = [(name.lower().encode(), value.encode("latin-1")) for name, value in named.items()]
+    http_headers = {
+        name.replace("_", "-"): value for name, value in headers.items() if value is not None
+    }
+    encoded = [
+        (name.lower().encode(), value.encode("latin-1")) for name, value in http_headers.items()
+    ]
     scope = {"type": "http", "method": method, "path": "/x", "headers": encoded}
     with socket.socket() as unused:
-        guard = Guard(app, Bound(unused, "127.0.0.1", 8080, is_loopback), token)
-        # Nothing here waits. The thread may have a loop already, that of a browser.
+        guard = Guard(app, BoundSocket(unused, "127.0.0.1", 8080, is_loopback), token)
+        # Run the coroutine directly: it never suspends, and Playwright may already have an event
+        # loop on this thread.
         with suppress(StopIteration):
             guard(scope, None, send).send(None)  # type: ignore[arg-type]
     return statuses[0] or 0
 
 
 @pytest.mark.parametrize(
-    "host", [HERE, "localhost:8080", "[::1]:8080", "127.0.0.1", "localhost:9999", "LOCALHOST"]
+    "host", [HOST, "localhost:8080", "[::1]:8080", "127.0.0.1", "localhost:9999", "LOCALHOST"]
 )
-def test_on_loopback_the_host_must_be_this_machine(host: str) -> None:
-    assert asked(Host=host) == 200
+def test_loopback_server_accepts_loopback_host_headers(host: str) -> None:
+    assert status_for(Host=host) == 200
 
 
 @pytest.mark.parametrize(
@@ -55,37 +60,37 @@ def test_on_loopback_the_host_must_be_this_machine(host: str) -> None:
         *("[::ffff:10.0.0.1]:8080", "127.0.0.1:8080@evil.example.com", "\xff"),
     ],
 )
-def test_a_name_of_another_site_that_leads_to_loopback_is_refused(host: str | None) -> None:
-    assert asked("GET", Host=host) == 421
-    assert asked("GET", Host=host, is_loopback=False) == 200, "it cannot know its names there"
+def test_loopback_server_rejects_other_host_headers(host: str | None) -> None:
+    assert status_for("GET", Host=host) == 421
+    assert status_for("GET", Host=host, is_loopback=False) == 200, "any host is allowed"
 
 
-@pytest.mark.parametrize("origin", [None, f"http://{HERE}", f"https://{HERE}"])
-def test_a_change_by_the_own_page_or_by_a_program_is_taken(origin: str | None) -> None:
-    assert asked(Host=HERE, Origin=origin) == 200
+@pytest.mark.parametrize("origin", [None, f"http://{HOST}", f"https://{HOST}"])
+def test_post_with_same_or_no_origin_is_allowed(origin: str | None) -> None:
+    assert status_for(Host=HOST, Origin=origin) == 200
 
 
 @pytest.mark.parametrize(
     "origin",
     [
         *("", "null", "http://evil.example.com", "http://127.0.0.1", "http://127.0.0.1:9090"),
-        *("http://localhost:8080", f"ftp://{HERE}", f"http://{HERE}.evil.example.com"),
-        *(f"http://evil.example.com@{HERE}", "http://[broken"),
+        *("http://localhost:8080", f"ftp://{HOST}", f"http://{HOST}.evil.example.com"),
+        *(f"http://evil.example.com@{HOST}", "http://[broken"),
     ],
 )
-def test_a_change_by_another_site_is_refused(origin: str) -> None:
-    assert asked(Host=HERE, Origin=origin) == 403
-    assert asked("GET", Host=HERE, Origin=origin) == 200
+def test_cross_origin_post_is_rejected(origin: str) -> None:
+    assert status_for(Host=HOST, Origin=origin) == 403
+    assert status_for("GET", Host=HOST, Origin=origin) == 200
 
 
 @pytest.mark.parametrize("site", ["cross-site", "same-site"])
-def test_what_the_browser_says_of_the_site_counts_too(site: str) -> None:
-    assert asked(Host=HERE, Sec_Fetch_Site=site) == 403
+def test_cross_site_sec_fetch_site_header_is_rejected(site: str) -> None:
+    assert status_for(Host=HOST, Sec_Fetch_Site=site) == 403
 
 
-def test_the_token_or_the_cookie_for_it_is_needed() -> None:
-    assert asked(Host=HERE, token=TOKEN, Authorization=f"Bearer {SECRET}") == 200
-    assert asked(Host=HERE, token=TOKEN, Cookie=f"mockdriver-8080={TOKEN.cookie}") == 200
+def test_bearer_token_or_session_cookie_is_accepted() -> None:
+    assert status_for(Host=HOST, token=TOKEN, Authorization=f"Bearer {SECRET}") == 200
+    assert status_for(Host=HOST, token=TOKEN, Cookie=f"mockdriver-8080={TOKEN.cookie}") == 200
 
 
 @pytest.mark.parametrize(
@@ -99,9 +104,11 @@ def test_the_token_or_the_cookie_for_it_is_needed() -> None:
         {"Cookie": f"mockdriver-8080={SECRET}"},
         {"Cookie": "mockdriver-8080="},
         {"Cookie": "mockdriver-8080=\xff\xfe"},
-        pytest.param({"Cookie": f"mockdriver-8080={Token(SECRET, 8080).cookie}"}, id="another's"),
+        pytest.param(
+            {"Cookie": f"mockdriver-8080={Token(SECRET, 8080).cookie}"}, id="other-server"
+        ),
         {"Cookie": "=;=;{}"},
     ],
 )
-def test_without_it_nothing_is_answered(headers: dict[str, Any]) -> None:
-    assert asked("GET", Host=HERE, token=TOKEN, **headers) == 401
+def test_missing_or_wrong_credentials_are_rejected(headers: dict[str, Any]) -> None:
+    assert status_for("GET", Host=HOST, token=TOKEN, **headers) == 401

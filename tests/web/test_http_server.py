@@ -1,4 +1,4 @@
-"""Connections of an HTTP server: how many there are, and who is silent too long."""
+"""The HTTP server's connection limit and read timeout."""
 
 from __future__ import annotations
 
@@ -14,53 +14,55 @@ from starlette.routing import Route
 
 from mockdriver.runtime import WallRuntime
 from mockdriver.web import http_server
-from mockdriver.web.addresses import Bound, listen
+from mockdriver.web.addresses import BoundSocket, listen
 from mockdriver.web.http_server import HttpServer
 from tests.waiting import TIMEOUT_SECONDS, wait_until
 
 
 @pytest.fixture
-def bound() -> Iterator[Bound]:
-    """Serve a word to whoever asks."""
+def bound() -> Iterator[BoundSocket]:
+    """Run an HTTP server with one route, and yield its socket."""
     bound = listen("--x", "127.0.0.1:0")
     app = Starlette(routes=[Route("/", lambda request: PlainTextResponse("here"))])
     with HttpServer(bound, app, WallRuntime()):
         yield bound
 
 
-def connect(bound: Bound) -> socket.socket:
+def connect(bound: BoundSocket) -> socket.socket:
     return socket.create_connection((bound.host, bound.port), timeout=TIMEOUT_SECONDS)
 
 
-def answers(bound: Bound) -> bool:
-    """Tell whether a new connection is answered."""
+def responds(bound: BoundSocket) -> bool:
+    """Return whether a request on a new connection succeeds."""
     with closing(
         http.client.HTTPConnection(bound.host, bound.port, timeout=TIMEOUT_SECONDS)
-    ) as one:
+    ) as connection:
         try:
-            one.request("GET", "/")
-            return one.getresponse().read() == b"here"
+            connection.request("GET", "/")
+            return connection.getresponse().read() == b"here"
         except OSError:
             return False
 
 
-def test_so_many_can_be_connected_and_no_more(
-    bound: Bound, monkeypatch: pytest.MonkeyPatch
+def test_connections_beyond_the_limit_are_closed(
+    bound: BoundSocket, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(http_server, "MAX_CONNECTIONS", 5)
     with ExitStack() as idle:
         for _ in range(5):
             idle.enter_context(connect(bound))
-        assert not answers(bound)
-    wait_until(lambda: answers(bound), "there is room again")
+        assert not responds(bound)
+    wait_until(lambda: responds(bound), "a connection to be accepted")
 
 
-@pytest.mark.parametrize("begun", [b"", b"GET / HT", b"POST / HTTP/1.1\r\nHost: x\r\nContent-Le"])
-def test_who_says_nothing_for_long_is_left(
-    begun: bytes, bound: Bound, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize(
+    "partial_request", [b"", b"GET / HT", b"POST / HTTP/1.1\r\nHost: x\r\nContent-Le"]
+)
+def test_stalled_client_is_disconnected_after_the_timeout(
+    partial_request: bytes, bound: BoundSocket, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(http_server, "TIMEOUT_SECONDS", 0.05)
-    with connect(bound) as silent:
-        silent.sendall(begun)
+    with connect(bound) as client:
+        client.sendall(partial_request)
         with suppress(ConnectionResetError):
-            assert silent.recv(1) == b""
+            assert client.recv(1) == b""
