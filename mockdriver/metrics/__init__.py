@@ -1,1 +1,1 @@
-"""Metrics for Prometheus. Needs the extra `metrics`."""
+"""Prometheus metrics. Requires the `metrics` extra."""

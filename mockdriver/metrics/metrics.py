@@ -1,8 +1,8 @@
-"""All metrics: histograms of calls, recorded as each ends, and gauges of the present state.
+"""Defines the metrics: latency histograms of completed calls, and gauges of the current state.
 
-`csi_plugin_operations_seconds`, its labels and the form of their values are those of
-kubernetes-csi/csi-lib-utils, so that dashboards made for other drivers show this one too. A node is
-`node_id`, as in CSI: the label `instance` is Prometheus' own.
+`csi_plugin_operations_seconds` has the same labels and value formats as in
+kubernetes-csi/csi-lib-utils, so dashboards built for other drivers work with this one. The node
+label is `node_id`, as in CSI, because Prometheus reserves `instance`.
 """
 
 from __future__ import annotations
@@ -46,24 +46,24 @@ PATH = "/metrics"
 
 _log = logging.getLogger("mockdriver")
 
-# Series of when each series began: a third more of everything, and nobody looks at them.
+# The `_created` series would enlarge every scrape, and nothing uses them.
 disable_created_metrics()  # type: ignore[no-untyped-call]
 
 BUCKETS_SECONDS = (
     *(0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05),
-    # From here on those of csi-lib-utils; a simulated cloud is quicker than a real one.
+    # The buckets of csi-lib-utils. The smaller ones above suit the faster simulated cloud.
     *(0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15, 25, 50, 120, 300, 600),
 )
 
 MAX_NODES = 1_000
-"""How many instances have series of their own: six each. The others are in the sums."""
+"""The number of instances that get per-node series (six each). Totals cover all instances."""
 
 USERS = ("boot", "network_interface", "csi", "out_of_band")
-"""Who can use a slot."""
+"""The kinds of device that can occupy a slot."""
 
 
 class Metric(NamedTuple):
-    """One metric, with the labels that it has besides `driver_name`."""
+    """A metric definition. `labels` omits `driver_name`, which every metric has."""
 
     name: str
     kind: str
@@ -117,22 +117,24 @@ NODE_MAX_VOLUMES = Metric(
 )
 
 METRICS = tuple(value for value in vars().copy().values() if isinstance(value, Metric))
-"""In the order in which they are documented."""
+"""All metrics, in the order of the documentation."""
 
 
 class CallMetrics:
-    """What is counted of calls. A call costs some microseconds here."""
+    """Records call latencies, at a cost of a few microseconds per call."""
 
     def __init__(self, registry: CollectorRegistry, driver_name: Callable[[], str]) -> None:
-        """`driver_name` is asked at each call: another scenario can have another one."""
+        """`driver_name` is a function because loading a scenario can change the name."""
         self._driver_name = driver_name
-        # labels() takes a lock and makes a key of text each time.
+        # Cached because labels() takes a lock and builds a string key on every call.
         self._operations = cache(_histogram(OPERATIONS, registry).labels)
         self._cloud_calls = cache(_histogram(CLOUD_CALLS, registry).labels)
 
     def record(self, entry: Entry) -> None:
         driver_name = self._driver_name()
-        method, code = _names(entry.request_type.DESCRIPTOR, entry.service, entry.rpc, entry.code)
+        method, code = _method_and_code_labels(
+            entry.request_type.DESCRIPTOR, entry.service, entry.rpc, entry.code
+        )
         self._operations(driver_name, method, code).observe(entry.duration_seconds)
         for call in entry.cloud_calls:
             if call.sent_by:  # A batch counts once, with the RPC that sent it.
@@ -142,8 +144,8 @@ class CallMetrics:
 
 
 @cache
-def _names(request: Any, service: str, rpc: str, code: str) -> tuple[str, str]:
-    """Return an RPC and a code as Go prints them, which is what dashboards look for."""
+def _method_and_code_labels(request: Any, service: str, rpc: str, code: str) -> tuple[str, str]:
+    """Return the method and code labels in grpc-go's format, which existing dashboards expect."""
     return f"/{request.file.package}.{service}/{rpc}", go_name(code)
 
 
@@ -153,18 +155,18 @@ def _histogram(metric: Metric, registry: CollectorRegistry) -> Histogram:
 
 
 class StateMetrics(Collector):
-    """Gauges of a world, looked up when somebody asks. That is no call of the cloud's API."""
+    """Computes gauges of the server state on each scrape, without calling the cloud API."""
 
-    def __init__(self, world: ServerState) -> None:
-        self._world = world
+    def __init__(self, state: ServerState) -> None:
+        self._state = state
 
     def describe(self) -> Iterable[GaugeMetricFamily]:
-        """Describe nothing: registering must not look through the cloud."""
+        """Return no metrics, so that registering the collector does not scan the cloud."""
         return ()
 
     def collect(self) -> Iterable[GaugeMetricFamily]:
         families: dict[Metric, GaugeMetricFamily] = {}
-        driver_name = self._world.driver.config.name
+        driver_name = self._state.driver.config.name
         for metric, value, *labels in self._samples():
             if metric not in families:
                 names = ("driver_name", *metric.labels)
@@ -173,16 +175,16 @@ class StateMetrics(Collector):
         return families.values()
 
     def _samples(self) -> Iterator[tuple[Any, ...]]:
-        world = self._world
-        yield INFO, 1, mockdriver.__version__, world.loaded.name
-        yield IN_FLIGHT, world.journal.in_flight()
-        for barrier in world.faults.barriers():
+        state = self._state
+        yield INFO, 1, mockdriver.__version__, state.loaded.name
+        yield IN_FLIGHT, state.journal.in_flight()
+        for barrier in state.faults.barriers():
             yield HELD, barrier.held, barrier.name
-        nodes, all_slots, all_users = 0, 0, Counter(dict.fromkeys(USERS, 0))
-        for nodes, (description, type_) in enumerate(_nodes(world.cloud), start=1):
+        nodes, total_slots, total_users = 0, 0, Counter(dict.fromkeys(USERS, 0))
+        for nodes, (description, type_) in enumerate(_nodes(state.cloud), start=1):
             users = slot_users(description, type_)
-            all_users.update(users)
-            all_slots += type_.slots or 0
+            total_users.update(users)
+            total_slots += type_.slots or 0
             if nodes > MAX_NODES:
                 continue
             id = description.instance.id
@@ -194,9 +196,9 @@ class StateMetrics(Collector):
             yield NODE_MAX_VOLUMES, info.max_volumes_per_node, id
         yield NODES, nodes
         yield NODES_SHOWN, min(nodes, MAX_NODES)
-        yield SLOTS, all_slots
+        yield SLOTS, total_slots
         for user in USERS:
-            yield SLOT_USERS, all_users[user], user
+            yield SLOT_USERS, total_users[user], user
 
 
 def slot_users(description: InstanceDescription, type_: InstanceType) -> Mapping[str, int]:
@@ -213,9 +215,9 @@ def slot_users(description: InstanceDescription, type_: InstanceType) -> Mapping
 
 
 def _nodes(cloud: Cloud) -> Iterator[tuple[InstanceDescription, InstanceType]]:
-    """Yield each instance and its type; the cloud is not stopped for all of them."""
+    """Yield each instance and its type, holding the cloud's lock for one instance at a time."""
     for instance in cloud.inspect(lambda store: list(store.instances)):
-        with suppress(InstanceNotFound):  # it has gone meanwhile
+        with suppress(InstanceNotFound):  # The instance was deleted during the scrape.
             yield cloud.inspect(partial(_node, instance=instance))
 
 
@@ -237,20 +239,20 @@ class _Exporter:
 
 
 def make_metrics(
-    world: ServerState,
+    state: ServerState,
     runtime: Runtime,
     address: str,
     on_call: Callable[[Callable[[Entry], None]], None],
 ) -> HttpServer:
-    """Return an endpoint that listens; raises HttpError.
+    """Return a bound HTTP server for the metrics. Raises HttpError.
 
-    `on_call` is given what wants to hear of each call that has ended.
+    `on_call` registers a listener for completed calls.
     """
     bound = listen(OPTION, address)
     registry = CollectorRegistry(auto_describe=False)
-    on_call(CallMetrics(registry, lambda: world.driver.config.name).record)
+    on_call(CallMetrics(registry, lambda: state.driver.config.name).record)
     ProcessCollector(registry=registry)
-    registry.register(StateMetrics(world))
+    registry.register(StateMetrics(state))
     app = Starlette(routes=[Route(PATH, _Exporter(registry), methods=["GET"])])
     server = HttpServer(bound, Guard(app, bound, Token(None, bound.port)), runtime, PATH)
     if not bound.is_loopback:

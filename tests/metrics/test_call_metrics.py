@@ -1,4 +1,4 @@
-"""What is counted of calls, and under which labels."""
+"""The call latency histograms and their labels."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from mockdriver.metrics.metrics import CallMetrics
 DRIVER = {"driver_name": "d"}
 
 
-def ended(code: str, duration_seconds: float, *cloud_calls: CloudCall) -> Entry:
-    """Return a call of ControllerGetNodeInfo that has ended."""
+def completed_call(code: str, duration_seconds: float, *cloud_calls: CloudCall) -> Entry:
+    """Return the journal entry of a completed ControllerGetNodeInfo call."""
     entry = Entry(
         started_seconds=0.0,
         service="Controller",
@@ -28,8 +28,8 @@ def ended(code: str, duration_seconds: float, *cloud_calls: CloudCall) -> Entry:
     return entry
 
 
-def recorded(*entries: Entry) -> CollectorRegistry:
-    """Return a registry that has seen some calls."""
+def registry_with(*entries: Entry) -> CollectorRegistry:
+    """Return a registry in which the entries have been recorded."""
     registry = CollectorRegistry()
     metrics = CallMetrics(registry, lambda: "d")
     for entry in entries:
@@ -37,8 +37,10 @@ def recorded(*entries: Entry) -> CollectorRegistry:
     return registry
 
 
-def test_calls_are_counted_by_method_and_code_as_other_csi_drivers_do() -> None:
-    registry = recorded(ended("OK", 0.0007), ended("OK", 2), ended("NOT_FOUND", 0.2))
+def test_csi_calls_are_counted_by_method_and_code() -> None:
+    registry = registry_with(
+        completed_call("OK", 0.0007), completed_call("OK", 2), completed_call("NOT_FOUND", 0.2)
+    )
 
     ok = DRIVER | {
         "method_name": "/csi.v1.Controller/ControllerGetNodeInfo",
@@ -54,16 +56,16 @@ def test_calls_are_counted_by_method_and_code_as_other_csi_drivers_do() -> None:
     assert registry.get_sample_value(f"{name}_count", not_found) == 1
 
 
-def test_calls_of_the_cloud_are_counted_by_api_and_outcome() -> None:
-    registry = recorded(
-        ended(
+def test_cloud_calls_are_counted_by_api_and_outcome() -> None:
+    registry = registry_with(
+        completed_call(
             "OK",
             1,
             CloudCall("attach", ("v",), 0.25, "Throttled"),
             CloudCall("attach", ("v",), 0.25, ""),
             CloudCall("describe_disks", ("v",), 0.0, ""),
         ),
-        ended("OK", 1, CloudCall("attach", ("v",), 0.25, "")),
+        completed_call("OK", 1, CloudCall("attach", ("v",), 0.25, "")),
     )
 
     def count(api: str, outcome: str) -> float | None:
@@ -76,8 +78,8 @@ def test_calls_of_the_cloud_are_counted_by_api_and_outcome() -> None:
     assert count("describe_disks", "ok") == 1
 
 
-def test_no_series_tells_when_another_one_began() -> None:
-    families = recorded(ended("OK", 1)).collect()
+def test_created_timestamp_series_are_not_exported() -> None:
+    families = registry_with(completed_call("OK", 1)).collect()
 
     assert not [
         sample.name

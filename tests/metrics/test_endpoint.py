@@ -1,4 +1,4 @@
-"""``serve --metrics``: the endpoint as Prometheus finds it."""
+"""The HTTP endpoint of `serve --metrics`."""
 
 from __future__ import annotations
 
@@ -25,16 +25,16 @@ from tests.waiting import TIMEOUT_SECONDS
 def get(
     url: str, path: str = "/metrics", method: str = "GET", **headers: str
 ) -> tuple[int, str, str]:
-    """Return status, content type and text of an answer."""
-    where = urlsplit(url)
-    connection = http.client.HTTPConnection(where.netloc, timeout=TIMEOUT_SECONDS)
+    """Send a request and return the response's status, content type and body."""
+    parts = urlsplit(url)
+    connection = http.client.HTTPConnection(parts.netloc, timeout=TIMEOUT_SECONDS)
     with closing(connection):
         connection.request(method, path, headers=headers)
         response = connection.getresponse()
         return response.status, response.headers["Content-Type"], response.read().decode()
 
 
-def test_a_server_counts_its_calls_and_says_where(serve: Serve) -> None:
+def test_server_prints_the_metrics_url_and_counts_calls(serve: Serve) -> None:
     server = serve("--metrics", "127.0.0.1:0", "--ready-file", "ready.json")
     url = json.loads((server.folder / "ready.json").read_text())["metrics"]
     assert f", metrics on {url}" in server.stdout().splitlines()[0]
@@ -49,9 +49,11 @@ def test_a_server_counts_its_calls_and_says_where(serve: Serve) -> None:
         assert server.stop() == 0
 
 
-def test_the_forms_that_prometheus_asks_for_are_known_and_nothing_else() -> None:
-    mock = make("scenario: s")
-    with make_metrics(mock.world, WallRuntime(), "127.0.0.1:0", mock.on_call.append) as endpoint:
+def test_endpoint_serves_prometheus_formats_and_rejects_other_requests() -> None:
+    server = make("scenario: s")
+    with make_metrics(
+        server.world, WallRuntime(), "127.0.0.1:0", server.on_call.append
+    ) as endpoint:
         status, content_type, text = get(endpoint.url)
         assert (status, content_type) == (200, "text/plain; version=0.0.4; charset=utf-8")
         assert 'csi_mock_info{driver_name="mock.csi.example.com",scenario="s",version="' in text
@@ -62,14 +64,14 @@ def test_the_forms_that_prometheus_asks_for_are_known_and_nothing_else() -> None
         assert get(endpoint.url, Host="evil.example.com")[0] == 421
 
 
-def test_an_address_that_others_can_reach_is_warned_of(caplog: pytest.LogCaptureFixture) -> None:
-    mock = make("scenario: s")
-    with make_metrics(mock.world, WallRuntime(), "0.0.0.0:0", mock.on_call.append):
+def test_non_loopback_address_logs_a_warning(caplog: pytest.LogCaptureFixture) -> None:
+    server = make("scenario: s")
+    with make_metrics(server.world, WallRuntime(), "0.0.0.0:0", server.on_call.append):
         pass
     assert "anyone who can reach this address" in caplog.text
 
 
-def without(package: str, *arguments: str) -> subprocess.CompletedProcess[str]:
+def run_without_package(package: str, *arguments: str) -> subprocess.CompletedProcess[str]:
     """Run mockdriver as if a package were not installed."""
     code = (
         f"import sys; sys.modules[{package!r}] = None; "
@@ -89,19 +91,21 @@ def without(package: str, *arguments: str) -> subprocess.CompletedProcess[str]:
 @pytest.mark.parametrize(
     ("extra", "package"), [("metrics", "prometheus_client"), ("dashboard", "starlette")]
 )
-def test_without_the_extra_it_is_told_what_to_install(extra: str, package: str) -> None:
-    done = without(package, "serve", f"--{extra}", "127.0.0.1:0")
+def test_missing_extra_error_gives_the_install_command(extra: str, package: str) -> None:
+    result = run_without_package(package, "serve", f"--{extra}", "127.0.0.1:0")
 
-    assert done.returncode == 1
-    assert done.stderr == (
+    assert result.returncode == 1
+    assert result.stderr == (
         f"Error: --{extra} requires the {extra} extra; install it with pip install "
         f"'mockdriver[{extra}]'\n"
     )
 
 
-def test_without_the_option_the_packages_are_not_even_looked_for() -> None:
+def test_optional_packages_are_not_imported_by_default() -> None:
     packages = "{'prometheus_client', 'starlette', 'uvicorn'}"
     code = f"import sys, mockdriver.cli.serve; print({packages} & {{*sys.modules}})"
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
+    result = subprocess.run(
+        [sys.executable, "-c", code], capture_output=True, text=True, check=True
+    )
 
-    assert done.stdout == "set()\n"
+    assert result.stdout == "set()\n"
