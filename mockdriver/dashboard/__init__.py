@@ -1,1 +1,1 @@
-"""The live page. Needs the extra `dashboard`."""
+"""The web dashboard. Requires the `dashboard` extra."""

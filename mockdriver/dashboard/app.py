@@ -1,4 +1,4 @@
-"""The page's HTTP application: its files, the gateway to the control API, and signing in."""
+"""The dashboard's HTTP application: static files, the control API gateway and the login form."""
 
 from __future__ import annotations
 
@@ -29,7 +29,14 @@ from starlette.staticfiles import StaticFiles
 
 from mockdriver.cloud import CallContext
 from mockdriver.control.services import ControlServices
-from mockdriver.dashboard.gateway import HTTP_STATUS, Call, Gateway, Refusal, not_allowed, to_dict
+from mockdriver.dashboard.gateway import (
+    HTTP_STATUS,
+    Call,
+    Gateway,
+    GatewayError,
+    invalid_input,
+    to_dict,
+)
 from mockdriver.runtime import Runtime
 from mockdriver.web.addresses import HttpError, listen
 from mockdriver.web.guard import LOGIN_PATH, Guard, Token
@@ -42,30 +49,30 @@ MIN_TOKEN_CHARACTERS = 16
 STATIC = Path(str(files("mockdriver.dashboard"))) / "static"
 
 MAX_BODY_BYTES = 2 * 1024 * 1024
-"""A scenario file has at most half of it."""
+"""Twice the size limit of a scenario file."""
 
 MAX_BATCH = 200
-"""Calls in one request of /api/batch."""
+"""The maximum number of calls in one /api/batch request."""
 
-MAX_BEHIND = 300
-"""Answers of a stream that wait to be sent; of more only the newest are, and the rest counted."""
+MAX_BUFFERED_RESPONSES = 300
+"""The maximum number of unsent responses per stream. Older ones are dropped and counted."""
 
 LINGER_SECONDS = 0.05
-"""How long answers of a stream are collected before they are sent together."""
+"""How long a stream collects responses before sending them as one event."""
 
-ALIVE_LOOKS = 300
-"""A stream is silent for so many of these at most, so that a browser which has gone is noticed."""
+KEEPALIVE_INTERVALS = 300
+"""Send a keepalive after this many idle linger intervals, to detect a disconnected browser."""
 
 NO_STORE = {"Cache-Control": "no-store"}
 
 Code = grpc.StatusCode
-_Answer = TypeVar("_Answer")
+_Result = TypeVar("_Result")
 
 
-def make_page(
+def make_dashboard(
     control: ControlServices, runtime: Runtime, address: str, token: str | None
 ) -> HttpServer:
-    """Return a page that listens; raises HttpError."""
+    """Return a bound HTTP server for the dashboard. Raises HttpError."""
     if token is not None and len(token) < MIN_TOKEN_CHARACTERS:
         raise HttpError(
             f"{TOKEN_OPTION}: must have at least {MIN_TOKEN_CHARACTERS} characters, "
@@ -78,25 +85,28 @@ def make_page(
             f"{OPTION} {address!r}: a non-loopback address requires authentication; "
             f"set {TOKEN_OPTION} or MOCKDRIVER_DASHBOARD_TOKEN, or choose 127.0.0.1"
         )
-    known = Token(token, bound.port)
-    page = Page(Gateway(control), runtime, known)
+    auth_token = Token(token, bound.port)
+    dashboard = Dashboard(Gateway(control), runtime, auth_token)
     app = Starlette(
         routes=[
-            Route("/", page.index),
-            Route(LOGIN_PATH, page.login_form, methods=["GET"]),
-            Route(LOGIN_PATH, page.login, methods=["POST"]),
-            Route("/api/batch", page.batch, methods=["POST"]),
-            Route("/api/{service}/{rpc}", page.call, methods=["POST"]),
-            Route("/api/{service}/{rpc}", page.stream, methods=["GET"]),
+            Route("/", dashboard.index),
+            Route(LOGIN_PATH, dashboard.login_form, methods=["GET"]),
+            Route(LOGIN_PATH, dashboard.login, methods=["POST"]),
+            Route("/api/batch", dashboard.batch, methods=["POST"]),
+            Route("/api/{service}/{rpc}", dashboard.call, methods=["POST"]),
+            Route("/api/{service}/{rpc}", dashboard.stream, methods=["GET"]),
             Mount("/static", StaticFiles(directory=STATIC)),
         ],
-        exception_handlers={Refusal: _answer_refusal, HTTPException: _answer_http_error},
+        exception_handlers={
+            GatewayError: _gateway_error_response,
+            HTTPException: _http_error_response,
+        },
     )
-    return HttpServer(bound, Guard(app, bound, known), runtime)
+    return HttpServer(bound, Guard(app, bound, auth_token), runtime)
 
 
-class Page:
-    """What each path answers."""
+class Dashboard:
+    """The request handlers of the dashboard's routes."""
 
     def __init__(self, gateway: Gateway, runtime: Runtime, token: Token) -> None:
         self._gateway = gateway
@@ -107,40 +117,42 @@ class Page:
         return FileResponse(STATIC / "index.html", headers={"Cache-Control": "no-cache"})
 
     async def login_form(self, request: Request) -> Response:
-        if not self._token.is_needed:
+        if not self._token.is_required:
             return RedirectResponse("/", status_code=303)
         return FileResponse(STATIC / "login.html", headers=NO_STORE)
 
     async def login(self, request: Request) -> Response:
         body = await _read_body(request)
-        [given, *_] = parse_qs(body.decode(errors="replace")).get("token", [""])
-        if not self._token.matches(given.strip()):
+        [submitted, *_] = parse_qs(body.decode(errors="replace")).get("token", [""])
+        if not self._token.matches(submitted.strip()):
             return RedirectResponse(f"{LOGIN_PATH}?wrong", status_code=303)
-        answer = RedirectResponse("/", status_code=303)
-        answer.set_cookie(
+        response = RedirectResponse("/", status_code=303)
+        response.set_cookie(
             self._token.cookie_name, self._token.cookie, httponly=True, samesite="strict"
         )
-        return answer
+        return response
 
     async def call(self, request: Request) -> Response:
-        call = self._read(request, await _read_json(request))
+        call = self._parse(request, await _read_json(request))
         if call.is_stream:
-            raise Refusal(Code.INVALID_ARGUMENT, "IsStream", "IsStream: streaming RPCs require GET")
-        return JSONResponse(await self._make(request, call), headers=NO_STORE)
+            raise GatewayError(
+                Code.INVALID_ARGUMENT, "IsStream", "IsStream: streaming RPCs require GET"
+            )
+        return JSONResponse(await self._invoke(request, call), headers=NO_STORE)
 
     async def batch(self, request: Request) -> Response:
-        wanted = await _read_json(request)
-        if not isinstance(wanted, list) or len(wanted) > MAX_BATCH:
-            raise not_allowed(f"the body must be a list of at most {MAX_BATCH} calls")
-        answers = [await self._answer(request, item) for item in wanted]
-        return JSONResponse(answers, headers=NO_STORE)
+        items = await _read_json(request)
+        if not isinstance(items, list) or len(items) > MAX_BATCH:
+            raise invalid_input(f"the body must be a list of at most {MAX_BATCH} calls")
+        responses = [await self._invoke_batch_item(request, item) for item in items]
+        return JSONResponse(responses, headers=NO_STORE)
 
     async def stream(self, request: Request) -> Response:
         try:
             body = json.loads(request.query_params.get("request", "{}"))
         except (ValueError, RecursionError):
-            raise not_allowed("the request query parameter must be valid JSON") from None
-        call = self._read(request, body)
+            raise invalid_input("the request query parameter must be valid JSON") from None
+        call = self._parse(request, body)
         if not call.is_stream:
             raise HTTPException(405, "POST it")
         return StreamingResponse(
@@ -148,79 +160,87 @@ class Page:
         )
 
     async def _events(self, call: Call) -> AsyncIterator[str]:
-        """Yield what a stream answers, collected for a moment. It never waits for its reader."""
-        answers: deque[Message] = deque(maxlen=MAX_BEHIND)
-        put = taken = silent = 0
-        caller = CallContext(self._runtime)
+        """Yield a stream's responses in batches. A slow client never blocks the stream."""
+        responses: deque[Message] = deque(maxlen=MAX_BUFFERED_RESPONSES)
+        received = consumed = idle_intervals = 0
+        context = CallContext(self._runtime)
 
-        def read() -> None:
-            nonlocal put
-            for answer in self._gateway.stream(call, caller):
-                answers.append(answer)
-                put += 1
+        def receive() -> None:
+            nonlocal received
+            for response in self._gateway.stream(call, context):
+                responses.append(response)
+                received += 1
 
         yield ": open\n\n"
-        reading = _on_thread(read)
+        receiver = _run_in_thread(receive)
         try:
-            while answers or not reading.done():
-                await asyncio.wait([reading], timeout=LINGER_SECONDS)
-                so_far = put  # before the look: what comes meanwhile is not skipped
-                batch = [answers.popleft() for _ in range(len(answers))]
-                silent = 0 if batch else silent + 1
+            while responses or not receiver.done():
+                await asyncio.wait([receiver], timeout=LINGER_SECONDS)
+                received_before = (
+                    received  # Read first, so that later arrivals do not count as skipped.
+                )
+                batch = [responses.popleft() for _ in range(len(responses))]
+                idle_intervals = 0 if batch else idle_intervals + 1
                 if batch:
-                    skipped = max(0, so_far - taken - len(batch))
-                    taken += skipped + len(batch)
-                    data = {"answers": [to_dict(answer) for answer in batch], "skipped": skipped}
+                    skipped = max(0, received_before - consumed - len(batch))
+                    consumed += skipped + len(batch)
+                    data = {
+                        "answers": [to_dict(response) for response in batch],
+                        "skipped": skipped,
+                    }
                     yield f"data: {json.dumps(data)}\n\n"
-                elif silent % ALIVE_LOOKS == 0:
+                elif idle_intervals % KEEPALIVE_INTERVALS == 0:
                     yield ": alive\n\n"
-            await reading
-        except Refusal as refusal:
-            yield f"event: refused\ndata: {json.dumps(refusal.to_dict())}\n\n"
+            await receiver
+        except GatewayError as error:
+            yield f"event: refused\ndata: {json.dumps(error.to_dict())}\n\n"
         finally:
-            caller.cancel()
+            context.cancel()
 
-    async def _answer(self, request: Request, item: object) -> dict[str, Any]:
+    async def _invoke_batch_item(self, request: Request, item: object) -> dict[str, Any]:
         try:
             if not isinstance(item, dict) or not isinstance(item.get("call"), str):
-                raise not_allowed('each item must look like {"call": "service/rpc", "request": {}}')
+                raise invalid_input(
+                    'each item must look like {"call": "service/rpc", "request": {}}'
+                )
             service, _, rpc = item["call"].partition("/")
-            call = self._gateway.read(service, rpc, item.get("request", {}))
+            call = self._gateway.parse(service, rpc, item.get("request", {}))
             if call.is_stream:
-                raise not_allowed("a batch cannot contain a streaming RPC")
-            return {"answer": await self._make(request, call)}
-        except Refusal as refusal:
-            return {"error": refusal.to_dict()}
+                raise invalid_input("a batch cannot contain a streaming RPC")
+            return {"answer": await self._invoke(request, call)}
+        except GatewayError as error:
+            return {"error": error.to_dict()}
 
-    def _read(self, request: Request, body: object) -> Call:
-        return self._gateway.read(request.path_params["service"], request.path_params["rpc"], body)
+    def _parse(self, request: Request, body: object) -> Call:
+        return self._gateway.parse(request.path_params["service"], request.path_params["rpc"], body)
 
-    async def _make(self, request: Request, call: Call) -> dict[str, Any]:
-        """Make a call, which leaves when the browser hangs up."""
-        caller = CallContext(self._runtime)
-        making = _on_thread(partial(self._gateway.make, call, caller))
-        hanging_up: asyncio.Future[Any] = asyncio.ensure_future(_disconnection(request))
+    async def _invoke(self, request: Request, call: Call) -> dict[str, Any]:
+        """Invoke a unary RPC, and cancel it if the client disconnects."""
+        context = CallContext(self._runtime)
+        invocation = _run_in_thread(partial(self._gateway.invoke, call, context))
+        disconnect: asyncio.Future[Any] = asyncio.ensure_future(_wait_for_disconnect(request))
         try:
-            await asyncio.wait((making, hanging_up), return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait((invocation, disconnect), return_when=asyncio.FIRST_COMPLETED)
         finally:
-            hanging_up.cancel()
-            caller.cancel()
-        return await making
+            disconnect.cancel()
+            context.cancel()
+        return await invocation
 
 
-def _on_thread(work: Callable[[], _Answer]) -> asyncio.Future[_Answer]:
+def _run_in_thread(function: Callable[[], _Result]) -> asyncio.Future[_Result]:
     try:
-        working = asyncio.get_running_loop().run_in_executor(None, work)
+        future = asyncio.get_running_loop().run_in_executor(None, function)
     except RuntimeError:
-        raise Refusal(
+        raise GatewayError(
             Code.UNAVAILABLE, "NoThread", "NoThread: the server has no free thread"
         ) from None
-    # Whoever hung up does not ask how it ended.
-    working.add_done_callback(lambda done: done.cancelled() or done.exception())
-    return working
+    # After a disconnect, nothing awaits the future. Retrieve its exception so that asyncio does not
+    # log it.
+    future.add_done_callback(lambda done: done.cancelled() or done.exception())
+    return future
 
 
-async def _disconnection(request: Request) -> None:
+async def _wait_for_disconnect(request: Request) -> None:
     while (await request.receive())["type"] != "http.disconnect":
         pass
 
@@ -237,22 +257,22 @@ async def _read_body(request: Request) -> bytes:
 async def _read_json(request: Request) -> object:
     content_type = request.headers.get("content-type", "").partition(";")[0].strip().lower()
     if content_type != "application/json":
-        # What forms of other sites can send is not JSON.
+        # A cross-site HTML form cannot send this content type.
         raise HTTPException(415, "Content-Type must be application/json")
     try:
         return json.loads(await _read_body(request) or b"{}")
     except (ValueError, RecursionError):
-        raise not_allowed("the body is not valid JSON") from None
+        raise invalid_input("the body is not valid JSON") from None
 
 
-async def _answer_refusal(request: Request, error: Exception) -> Response:
-    assert isinstance(error, Refusal)
+async def _gateway_error_response(request: Request, error: Exception) -> Response:
+    assert isinstance(error, GatewayError)
     return JSONResponse(
         error.to_dict(), status_code=HTTP_STATUS.get(error.code, 500), headers=NO_STORE
     )
 
 
-async def _answer_http_error(request: Request, error: Exception) -> Response:
+async def _http_error_response(request: Request, error: Exception) -> Response:
     assert isinstance(error, HTTPException)
     body = {"code": "INVALID_ARGUMENT", "error": "HttpError", "message": error.detail}
     return JSONResponse(body, status_code=error.status_code, headers=error.headers)

@@ -1,4 +1,4 @@
-"""The control API as JSON over HTTP: any RPC of any of its services, none of them by name."""
+"""Exposes every control API RPC as JSON over HTTP, using the service descriptors."""
 
 from __future__ import annotations
 
@@ -34,11 +34,11 @@ HTTP_STATUS: Mapping[grpc.StatusCode, int] = {
     Code.UNAVAILABLE: 503,
     Code.DEADLINE_EXCEEDED: 504,
 }
-"""The status of an answer by gRPC's code, else 500; the table is that of google.rpc.Code."""
+"""The HTTP status for each gRPC code, as defined by google.rpc.Code. Other codes map to 500."""
 
 
-class Refusal(Exception):
-    """An answer that is an error: gRPC's code, the name of the error, and a message."""
+class GatewayError(Exception):
+    """An error response: the gRPC code, the error's name and a message."""
 
     def __init__(self, code: grpc.StatusCode, error: str, message: str) -> None:
         self.code, self.error, self.message = code, error, message
@@ -50,7 +50,7 @@ class Refusal(Exception):
 
 @dataclass(frozen=True)
 class Call:
-    """One call of the control API, read but not made yet."""
+    """A parsed control API request and its method."""
 
     method: MethodDescriptor
     request: Message
@@ -61,57 +61,57 @@ class Call:
 
 
 class Gateway:
-    """Reads calls and makes them, which may take as long as it likes."""
+    """Parses and invokes control API calls. An invocation can block indefinitely."""
 
     def __init__(self, control: ControlServices) -> None:
         self._control = control
 
-    def read(self, service: str, rpc: str, body: object) -> Call:
-        """Return the call that a URL and a body mean; raises Refusal.
+    def parse(self, service: str, rpc: str, body: object) -> Call:
+        """Parse a request. Raises GatewayError.
 
-        `service` is the full name, `body` the request as the JSON of protobuf has it.
+        `service` is the fully qualified name, and `body` is the request in protobuf's JSON mapping.
         """
-        known = {item.full_name: item for item in DESCRIPTORS.values()}.get(service)
-        method = None if known is None else known.methods_by_name.get(rpc)
+        descriptor = {item.full_name: item for item in DESCRIPTORS.values()}.get(service)
+        method = None if descriptor is None else descriptor.methods_by_name.get(rpc)
         if method is None:
             name = quoted(f"{service}/{rpc}")
-            raise Refusal(Code.UNIMPLEMENTED, "NoSuchRpc", f"NoSuchRpc: unknown RPC {name}")
+            raise GatewayError(Code.UNIMPLEMENTED, "NoSuchRpc", f"NoSuchRpc: unknown RPC {name}")
         if not isinstance(body, dict):
-            raise not_allowed("the body must be a JSON object, such as {}")
+            raise invalid_input("the body must be a JSON object, such as {}")
         request = message_factory.GetMessageClass(method.input_type)()
         try:
             json_format.ParseDict(body, request)
         except json_format.ParseError as error:
-            raise not_allowed(_shortened(str(error))) from None
+            raise invalid_input(_truncate(str(error))) from None
         except RecursionError:
-            raise not_allowed("the body is nested too deeply") from None
+            raise invalid_input("the body is nested too deeply") from None
         return Call(method, request)
 
-    def make(self, call: Call, caller: CallContext) -> dict[str, Any]:
-        """Make a call that is no stream, and return its answer as plain data; raises Refusal."""
-        with _refusing(call):
-            return to_dict(self._begin(call, caller))
+    def invoke(self, call: Call, context: CallContext) -> dict[str, Any]:
+        """Invoke a unary RPC and return its response as a dict. Raises GatewayError."""
+        with _translate_errors(call):
+            return to_dict(self._dispatch(call, context))
 
-    def stream(self, call: Call, caller: CallContext) -> Iterator[Message]:
-        """Make a call that is a stream, and yield its answers; raises Refusal."""
-        with _refusing(call):
-            yield from self._begin(call, caller)
+    def stream(self, call: Call, context: CallContext) -> Iterator[Message]:
+        """Invoke a streaming RPC and yield its responses. Raises GatewayError."""
+        with _translate_errors(call):
+            yield from self._dispatch(call, context)
 
-    def _begin(self, call: Call, caller: CallContext) -> Any:
+    def _dispatch(self, call: Call, context: CallContext) -> Any:
         service = call.method.containing_service.name
-        return self._control.call(service, call.method.name, call.request, caller)
+        return self._control.call(service, call.method.name, call.request, context)
 
 
 @contextmanager
-def _refusing(call: Call) -> Iterator[None]:
+def _translate_errors(call: Call) -> Iterator[None]:
     try:
         yield
     except Exception as error:
-        raise Refusal(*status_of(error, call.method.name)) from error
+        raise GatewayError(*status_of(error, call.method.name)) from error
 
 
 def to_dict(message: Message) -> dict[str, Any]:
-    """Return a message as JSON has it, with fields named as in the proto and with zeros."""
+    """Convert a message to its JSON form, keeping proto field names and default values."""
     return json_format.MessageToDict(
         message,
         preserving_proto_field_name=True,
@@ -119,10 +119,10 @@ def to_dict(message: Message) -> dict[str, Any]:
     )
 
 
-def not_allowed(problem: str) -> Refusal:
-    """Return what refuses a request that is none, in the words of the control API."""
-    return Refusal(Code.INVALID_ARGUMENT, "InvalidInput", f"InvalidInput: {problem}")
+def invalid_input(problem: str) -> GatewayError:
+    """Return the error for a malformed request, in the control API's format."""
+    return GatewayError(Code.INVALID_ARGUMENT, "InvalidInput", f"InvalidInput: {problem}")
 
 
-def _shortened(text: str) -> str:
+def _truncate(text: str) -> str:
     return text if len(text) <= 300 else f"{text[:300]}…"

@@ -1,4 +1,4 @@
-"""A headless Chromium for the tests of the page."""
+"""Headless Chromium fixtures for the dashboard tests."""
 
 from __future__ import annotations
 
@@ -9,34 +9,34 @@ from typing import Any
 import pytest
 from playwright.sync_api import Browser, Page, Request, expect, sync_playwright
 
-from tests.dashboard.asking import Site, site
+from tests.dashboard.client import Dashboard, serve_dashboard
 from tests.waiting import TIMEOUT_SECONDS
 from tools import chromium
 
-_PATIENCE_MILLISECONDS = TIMEOUT_SECONDS * 1000
+_TIMEOUT_MILLISECONDS = TIMEOUT_SECONDS * 1000
 
 
 @pytest.fixture(scope="session")
 def browser() -> Iterator[Browser]:
     """Start one browser for all tests."""
-    expect.set_options(timeout=_PATIENCE_MILLISECONDS)
+    expect.set_options(timeout=_TIMEOUT_MILLISECONDS)
     with sync_playwright() as playwright:
-        started = playwright.chromium.launch(
+        browser = playwright.chromium.launch(
             executable_path=chromium.program(), args=chromium.flags()
         )
-        yield started
-        started.close()
+        yield browser
+        browser.close()
 
 
 class Tab:
-    """A tab that shows a site: `page` is Playwright's. It notes what went wrong in it."""
+    """A browser tab that shows the dashboard and records its requests and script errors."""
 
-    def __init__(self, site: Site, page: Page) -> None:
-        self.site = site
+    def __init__(self, dashboard: Dashboard, page: Page) -> None:
+        self.dashboard = dashboard
         self.page = page
         self.requests: list[str] = []
         self.errors: list[str] = []
-        page.on("request", self._note_request)
+        page.on("request", self._record_request)
         page.on("pageerror", lambda error: self.errors.append(str(error)))
         page.on(
             "console",
@@ -47,7 +47,7 @@ class Tab:
             ),
         )
 
-    def _note_request(self, request: Request) -> None:
+    def _record_request(self, request: Request) -> None:
         self.requests.append(request.url)
 
     def card(self, id: str) -> Any:
@@ -56,11 +56,11 @@ class Tab:
         return self.page.locator("li.card").filter(has=button)
 
     def slots(self, id: str) -> Any:
-        """Return the drawing of an instance's slots; its label says who uses them."""
+        """Return an instance's slot diagram, whose label lists the slot users."""
         return self.card(id).get_by_role("img")
 
     def dialog(self) -> Any:
-        """Return the dialog of the instance that is open."""
+        """Return the open instance dialog."""
         return self.page.get_by_role("dialog")
 
     def open(self, id: str) -> Any:
@@ -74,32 +74,36 @@ OpenTab = Callable[..., Tab]
 
 @pytest.fixture
 def open_tab(browser: Browser) -> Iterator[OpenTab]:
-    """Open sites in tabs of their own; fails if a script had an error, or asked elsewhere."""
-    with ExitStack() as opened:
+    """Yield a function that opens tabs. Fails on a script error or a request to another origin."""
+    with ExitStack() as stack:
         tabs: list[Tab] = []
 
-        def open_one(shown: Site | None = None, *, path: str = "", **settings: Any) -> Tab:
-            if shown is None:
-                shown = opened.enter_context(site())
+        def open_new_tab(
+            dashboard: Dashboard | None = None, *, path: str = "", **settings: Any
+        ) -> Tab:
+            if dashboard is None:
+                dashboard = stack.enter_context(serve_dashboard())
             context = browser.new_context(**settings)
-            opened.callback(context.close)
-            context.set_default_timeout(_PATIENCE_MILLISECONDS)
-            tab = Tab(shown, context.new_page())
+            stack.callback(context.close)
+            context.set_default_timeout(_TIMEOUT_MILLISECONDS)
+            tab = Tab(dashboard, context.new_page())
             tabs.append(tab)
-            tab.page.goto(shown.url.removesuffix("/") + path)
+            tab.page.goto(dashboard.url.removesuffix("/") + path)
             return tab
 
-        yield open_one
+        yield open_new_tab
         for tab in tabs:
             assert tab.errors == []
-            elsewhere = [url for url in tab.requests if not url.startswith(tab.site.url)]
-            assert elsewhere == []
+            external_requests = [
+                url for url in tab.requests if not url.startswith(tab.dashboard.url)
+            ]
+            assert external_requests == []
 
 
 @pytest.fixture
 def tab(open_tab: OpenTab) -> Tab:
-    """Return a tab with the small scenario, loaded."""
-    opened = open_tab()
-    expect(opened.page.locator("li.card")).to_have_count(2)
-    expect(opened.page.locator("#live")).to_have_text("live")
-    return opened
+    """Return a tab that has finished loading the default scenario."""
+    tab = open_tab()
+    expect(tab.page.locator("li.card")).to_have_count(2)
+    expect(tab.page.locator("#live")).to_have_text("live")
+    return tab

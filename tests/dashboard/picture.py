@@ -1,4 +1,4 @@
-"""The picture of docs/dashboard.md anew: `python -m tests.dashboard.picture`."""
+"""Regenerates the screenshot in docs/dashboard.md: `python -m tests.dashboard.picture`."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from playwright.sync_api import ViewportSize, expect, sync_playwright
 
 from csi_spec import csi_pb2
 from mockdriver.co.calling import call
-from tests.dashboard.asking import site
+from tests.dashboard.client import serve_dashboard
 from tests.docs.blocks import ROOT
 from tests.requests import begin_publish, create, published_ids
 from tests.waiting import wait_until
 from tools import chromium
 
-PICTURE = ROOT / "docs" / "dashboard.png"
+SCREENSHOT = ROOT / "docs" / "dashboard.png"
 SIZE: ViewportSize = {"width": 1280, "height": 730}
 
 SCENARIO = """
@@ -37,28 +37,31 @@ faults:
 
 
 def main() -> None:
-    """Serve the scenario, make some calls, and write the picture."""
-    with site("--seed", "0", scenario=SCENARIO) as shown, sync_playwright() as playwright:
+    """Serve the scenario, make some calls and save the screenshot."""
+    with (
+        serve_dashboard("--seed", "0", scenario=SCENARIO) as dashboard,
+        sync_playwright() as playwright,
+    ):
         browser = playwright.chromium.launch(
             executable_path=chromium.program(), args=chromium.flags()
         )
         page = browser.new_page(viewport=SIZE)
-        page.goto(shown.url)
+        page.goto(dashboard.url)
         expect(page.locator("#live")).to_have_text("live")
-        with shown.server.connect() as client:
+        with dashboard.server.connect() as client:
             for node_id in ("i-worker-1", "i-worker-2"):
                 request = csi_pb2.ControllerGetNodeInfoRequest(node_id=node_id)
                 call(client.controller.ControllerGetNodeInfo, request)
             call(client.controller.CreateVolume, create("pvc-1"))
-            shown.call("Cloud/SetTransitions", {"attach": "held"})
+            dashboard.call("Cloud/SetTransitions", {"attach": "held"})
             publishing = begin_publish(client, "vol-00000001", "i-worker-1")
             wait_until(lambda: "vol-00000001" in published_ids(client, "i-worker-1"), "the publish")
             expect(page.locator(".slot.attaching")).to_have_count(1)
-            page.wait_for_timeout(1500)  # until what is new has stopped moving
-            page.screenshot(path=PICTURE, animations="disabled")
+            page.wait_for_timeout(1500)  # Let the entry animations finish.
+            page.screenshot(path=SCREENSHOT, animations="disabled")
             publishing.cancel()
         browser.close()
-    sys.stdout.write(f"{PICTURE.relative_to(ROOT)}: {PICTURE.stat().st_size} bytes\n")
+    sys.stdout.write(f"{SCREENSHOT.relative_to(ROOT)}: {SCREENSHOT.stat().st_size} bytes\n")
 
 
 if __name__ == "__main__":

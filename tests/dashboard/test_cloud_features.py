@@ -1,7 +1,7 @@
 import pytest
 from playwright.sync_api import expect
 
-from tests.dashboard.asking import site
+from tests.dashboard.client import serve_dashboard
 
 pytestmark = pytest.mark.browser
 
@@ -17,8 +17,8 @@ cloud:
 
 
 def test_dashboard_shows_devices_and_controls_power(open_tab):
-    with site(scenario=SCENARIO) as shown:
-        tab = open_tab(shown)
+    with serve_dashboard(scenario=SCENARIO) as dashboard:
+        tab = open_tab(dashboard)
         expect(tab.page.locator("#facts")).to_contain_text("providerawsregionus-east-1read lag5s")
         expect(tab.slots("i-1")).to_have_text("BGGLC")
         dialog = tab.open("i-1")

@@ -1,4 +1,4 @@
-"""Who may use the page: hosts, sites and tokens; and what its answers forbid the browser."""
+"""The dashboard's authentication and security headers."""
 
 from __future__ import annotations
 
@@ -7,28 +7,30 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.dashboard.asking import Answer, Site, site
+from tests.dashboard.client import Dashboard, Response, serve_dashboard
 
 TOKEN = "correct horse battery staple"
 
 
 @pytest.fixture(scope="module")
-def page() -> Iterator[Site]:
-    """Return a page without a token, whose cloud no test changes."""
-    with site() as made:
-        yield made
+def dashboard() -> Iterator[Dashboard]:
+    """A dashboard without a token, shared by tests that do not modify the cloud."""
+    with serve_dashboard() as dashboard:
+        yield dashboard
 
 
 @pytest.fixture(scope="module")
-def guarded() -> Iterator[Site]:
-    """Return a page with a token, which others could reach."""
-    with site("--dashboard", "0.0.0.0:0", variables={"MOCKDRIVER_DASHBOARD_TOKEN": TOKEN}) as made:
-        yield made
+def protected() -> Iterator[Dashboard]:
+    """A dashboard on a non-loopback address, which requires a token."""
+    with serve_dashboard(
+        "--dashboard", "0.0.0.0:0", variables={"MOCKDRIVER_DASHBOARD_TOKEN": TOKEN}
+    ) as dashboard:
+        yield dashboard
 
 
 @pytest.mark.parametrize("path", ["/", "/static/style.css", "/static/none.js", "/none"])
-def test_every_answer_forbids_what_is_not_needed(path: str, page: Site) -> None:
-    headers = page.ask("GET", path).headers
+def test_every_response_has_security_headers(path: str, dashboard: Dashboard) -> None:
+    headers = dashboard.request("GET", path).headers
 
     policy = headers["Content-Security-Policy"]
     assert policy.startswith("default-src 'none'; ")
@@ -41,71 +43,71 @@ def test_every_answer_forbids_what_is_not_needed(path: str, page: Site) -> None:
     assert "uvicorn" not in (headers["Server"] or "")
 
 
-def test_no_other_method_changes_or_tells_anything(page: Site) -> None:
-    assert page.ask("OPTIONS", "/api/batch").status == 405
-    assert page.ask("PUT", "/").status == 405
-    assert page.ask("GET", "/api/batch").status in (404, 405)
+def test_unsupported_http_methods_are_rejected(dashboard: Dashboard) -> None:
+    assert dashboard.request("OPTIONS", "/api/batch").status == 405
+    assert dashboard.request("PUT", "/").status == 405
+    assert dashboard.request("GET", "/api/batch").status in (404, 405)
 
 
 @pytest.mark.parametrize(
     "path", ["/static/../app.py", "/static/..%2fapp.py", "/static//etc/passwd", "/static/"]
 )
-def test_no_other_files_are_served(path: str, page: Site) -> None:
-    assert page.ask("GET", path).status in (404, 405)
+def test_static_route_serves_only_static_files(path: str, dashboard: Dashboard) -> None:
+    assert dashboard.request("GET", path).status in (404, 405)
 
 
-def test_without_the_token_nothing_is_shown_or_done(guarded: Site) -> None:
-    for answer in (
-        guarded.call("Cloud/Attach", {"instance": "i-1", "disk": "vol-x"}),
-        guarded.ask("GET", "/static/main.js"),
-        guarded.call("Cloud/GetCloud", Authorization="Bearer wrong"),
-        guarded.call("Cloud/GetCloud", Cookie=f"mockdriver-{guarded.port}=\xff"),
+def test_requests_without_a_valid_token_are_rejected(protected: Dashboard) -> None:
+    for response in (
+        protected.call("Cloud/Attach", {"instance": "i-1", "disk": "vol-x"}),
+        protected.request("GET", "/static/main.js"),
+        protected.call("Cloud/GetCloud", Authorization="Bearer wrong"),
+        protected.call("Cloud/GetCloud", Cookie=f"mockdriver-{protected.port}=\xff"),
     ):
-        assert answer.status == 401
-        assert answer.json["code"] == "UNAUTHENTICATED"
-        assert answer.headers["WWW-Authenticate"] == "Bearer"
-    assert "Traceback" not in guarded.server.log()
+        assert response.status == 401
+        assert response.json["code"] == "UNAUTHENTICATED"
+        assert response.headers["WWW-Authenticate"] == "Bearer"
+    assert "Traceback" not in protected.server.log()
 
 
-def test_a_program_gives_the_token_as_a_header(guarded: Site) -> None:
+def test_bearer_token_is_accepted(protected: Dashboard) -> None:
     headers = {"Authorization": f"Bearer {TOKEN}"}
 
-    assert guarded.call("Cloud/GetCloud", **headers).json["instances"] == "2"
+    assert protected.call("Cloud/GetCloud", **headers).json["instances"] == "2"
 
 
-def test_a_browser_gives_it_once_and_gets_a_cookie(guarded: Site) -> None:
-    first = guarded.ask("GET", "/")
+def test_login_exchanges_the_token_for_a_cookie(protected: Dashboard) -> None:
+    first = protected.request("GET", "/")
     assert (first.status, first.headers["Location"]) == (303, "/login")
-    assert b"token" in guarded.ask("GET", "/login").body
+    assert b"token" in protected.request("GET", "/login").body
 
-    wrong = login(guarded, "wrong")
-    assert (wrong.status, wrong.headers["Location"]) == (303, "/login?wrong")
-    assert wrong.headers["Set-Cookie"] is None
+    rejected = login(protected, "wrong")
+    assert (rejected.status, rejected.headers["Location"]) == (303, "/login?wrong")
+    assert rejected.headers["Set-Cookie"] is None
 
-    right = login(guarded, TOKEN)
-    assert (right.status, right.headers["Location"]) == (303, "/")
-    cookie = right.headers["Set-Cookie"]
+    accepted = login(protected, TOKEN)
+    assert (accepted.status, accepted.headers["Location"]) == (303, "/")
+    cookie = accepted.headers["Set-Cookie"]
     assert "HttpOnly" in cookie
     assert "SameSite=strict" in cookie
     assert TOKEN not in cookie
-    assert guarded.ask("GET", "/", Cookie=cookie.partition(";")[0]).status == 200
+    assert protected.request("GET", "/", Cookie=cookie.partition(";")[0]).status == 200
 
 
-def login(page: Site, token: str, **headers: str) -> Answer:
-    """Send the form."""
+def login(dashboard: Dashboard, token: str, **headers: str) -> Response:
+    """Submit the login form."""
     body = "token=" + token.replace(" ", "+")
     headers = {"Content_Type": "application/x-www-form-urlencoded", **headers}
-    return page.ask("POST", "/login", body, **headers)
+    return dashboard.request("POST", "/login", body, **headers)
 
 
-def test_where_no_token_is_needed_there_is_nothing_to_sign_in_to(page: Site) -> None:
-    assert page.ask("GET", "/login").headers["Location"] == "/"
-    assert login(page, "anything").headers["Set-Cookie"] is None
+def test_login_is_disabled_without_a_token(dashboard: Dashboard) -> None:
+    assert dashboard.request("GET", "/login").headers["Location"] == "/"
+    assert login(dashboard, "anything").headers["Set-Cookie"] is None
 
 
-def test_the_token_is_in_no_log_and_no_ready_file(guarded: Site) -> None:
-    login(guarded, TOKEN)
+def test_token_is_absent_from_output_and_ready_file(protected: Dashboard) -> None:
+    login(protected, TOKEN)
 
-    said = guarded.server.log() + guarded.server.stdout()
-    said += (guarded.server.folder / "r.json").read_text(encoding="utf-8")
-    assert TOKEN not in said
+    output = protected.server.log() + protected.server.stdout()
+    output += (protected.server.folder / "r.json").read_text(encoding="utf-8")
+    assert TOKEN not in output

@@ -1,25 +1,25 @@
-"""``serve --dashboard``: addresses, tokens, and what is told when they are wrong."""
+"""The --dashboard and --dashboard-token options, and their errors."""
 
 from __future__ import annotations
 
 import pytest
 
 from tests.conftest import Serve
-from tests.dashboard.asking import site
+from tests.dashboard.client import serve_dashboard
 
 
-def test_the_ready_line_tells_where_the_page_is() -> None:
-    with site() as page:
-        assert f", dashboard on {page.url}" in page.server.stdout().splitlines()[0]
+def test_ready_line_includes_the_dashboard_url() -> None:
+    with serve_dashboard() as dashboard:
+        assert f", dashboard on {dashboard.url}" in dashboard.server.stdout().splitlines()[0]
 
 
-def test_both_http_servers_run_beside_each_other() -> None:
-    with site("--metrics", "127.0.0.1:0") as page:
-        assert page.call("Cloud/GetCloud").status == 200
-        assert page.server.stop() == 0
+def test_dashboard_and_metrics_can_run_together() -> None:
+    with serve_dashboard("--metrics", "127.0.0.1:0") as dashboard:
+        assert dashboard.call("Cloud/GetCloud").status == 200
+        assert dashboard.server.stop() == 0
 
 
-def test_an_address_that_others_can_reach_needs_a_token(serve: Serve) -> None:
+def test_non_loopback_address_requires_a_token(serve: Serve) -> None:
     server = serve("--dashboard", "0.0.0.0:0", ready=False)
 
     assert server.exit_code() == 1
@@ -41,7 +41,9 @@ def test_an_address_that_others_can_reach_needs_a_token(serve: Serve) -> None:
         ),
     ],
 )
-def test_mistakes_are_told_in_one_line(flags: list[str], reason: str, serve: Serve) -> None:
+def test_invalid_option_prints_a_one_line_error(
+    flags: list[str], reason: str, serve: Serve
+) -> None:
     server = serve(*flags, ready=False)
 
     assert server.exit_code() == 1
@@ -52,12 +54,12 @@ def test_mistakes_are_told_in_one_line(flags: list[str], reason: str, serve: Ser
     assert not server.path.exists()
 
 
-def test_nothing_but_calls_and_our_own_words_is_logged() -> None:
-    with site() as page:
-        page.ask("GET", "/")
-        page.ask("GET", "/none")
-        page.call("Cloud/GetInstance", {"id": "none"})
-        page.server.stop()
+def test_http_requests_are_not_logged() -> None:
+    with serve_dashboard() as dashboard:
+        dashboard.request("GET", "/")
+        dashboard.request("GET", "/none")
+        dashboard.call("Cloud/GetInstance", {"id": "none"})
+        dashboard.server.stop()
 
-        lines = [line.split(" ", 1)[1] for line in page.server.log().splitlines()]
+        lines = [line.split(" ", 1)[1] for line in dashboard.server.log().splitlines()]
     assert [line for line in lines if not line.startswith("INFO SIGTERM")] == ["INFO stopped"]

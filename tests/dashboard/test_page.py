@@ -1,4 +1,4 @@
-"""The page in a browser: what one sees, and what one can do."""
+"""The dashboard's UI, tested in a browser."""
 
 from __future__ import annotations
 
@@ -14,10 +14,9 @@ from playwright.sync_api import Browser, Route, expect
 from csi_spec import csi_pb2
 from mockdriver.co.calling import call
 from mockdriver.runtime import WallRuntime
-from tests.dashboard.asking import site
+from tests.dashboard.client import serve_dashboard
 from tests.dashboard.conftest import OpenTab, Tab
-from tests.requests import begin_publish, ids_of, is_ready, publish, published_ids
-from tests.requests import call_ok as answer_of
+from tests.requests import begin_publish, call_ok, ids_of, is_ready, publish, published_ids
 from tests.waiting import wait_until
 
 pytestmark = pytest.mark.browser
@@ -31,23 +30,23 @@ cloud:
     - {count: 2000, id: "c-{n}", type: c, zone: region-1b, published: 1}
 """
 
-ODD = """
-scenario: odd
+EDGE_CASES = """
+scenario: edge-cases
 cloud:
   instance_types:
-    apart: {slots: 8, boot_disk_uses_slot: false}
+    dedicated: {slots: 8, boot_disk_uses_slot: false}
     shared: {slots: 3, network_interfaces_share_slots: true}
     many: {slots: 1000}
   instances:
-    - {id: i-apart, type: apart, boot_disk: b, network_interfaces: 2}
+    - {id: i-dedicated, type: dedicated, boot_disk: b, network_interfaces: 2}
     - {id: i-over, type: shared, network_interfaces: 5}
     - {id: i-many, type: many, attached: 3, published: 100}
     - {id: i-unlimited, attached: 1}
-    - {id: "<img src=x onerror=alert(1)>", type: apart}
+    - {id: "<img src=x onerror=alert(1)>", type: dedicated}
 """
 
 
-def test_the_page_shows_each_instance_with_who_uses_its_slots(tab: Tab) -> None:
+def test_instance_cards_show_slot_usage(tab: Tab) -> None:
     expect(tab.slots("i-1")).to_have_attribute(
         "aria-label", "4 slots: 1 boot disk, 1 network interface, 1 CSI volume, 1 free"
     )
@@ -60,30 +59,30 @@ def test_the_page_shows_each_instance_with_who_uses_its_slots(tab: Tab) -> None:
     expect(tab.page.locator("#facts")).to_contain_text("instances2")
 
 
-def test_the_page_shows_what_the_driver_would_answer(tab: Tab) -> None:
-    # The boot disk is listed, and no CO has published it.
+def test_node_info_panel_matches_the_driver_response(tab: Tab) -> None:
+    # The response lists the boot disk, which counts as a non-CSI attachment.
     expect(tab.card("i-1").locator(".info")).to_have_text(
         "Effective limit 23 reported \N{MINUS SIGN} 1 non-CSI attachment"
     )
 
     info = tab.open("i-1").locator("#node-info")
 
-    with tab.site.server.connect() as client:
+    with tab.dashboard.server.connect() as client:
         request = csi_pb2.ControllerGetNodeInfoRequest(node_id="i-1")
-        answer = answer_of(client.controller.ControllerGetNodeInfo, request)
-    expect(info).to_contain_text(f"max_volumes_per_node{answer.max_volumes_per_node}")
-    for id in ids_of(answer):
+        response = call_ok(client.controller.ControllerGetNodeInfo, request)
+    expect(info).to_contain_text(f"max_volumes_per_node{response.max_volumes_per_node}")
+    for id in ids_of(response):
         expect(info.get_by_text(id, exact=True)).to_be_visible()
-    for key, value in answer.accessible_topology.segments.items():
+    for key, value in response.accessible_topology.segments.items():
         expect(info).to_contain_text(f"{key}: {value}")
 
 
-def test_odd_instances_are_drawn_too(open_tab: OpenTab) -> None:
-    with site(scenario=ODD) as odd:
-        tab = open_tab(odd)
+def test_edge_case_instances_are_rendered(open_tab: OpenTab) -> None:
+    with serve_dashboard(scenario=EDGE_CASES) as dashboard:
+        tab = open_tab(dashboard)
 
-        expect(tab.slots("i-apart")).to_have_attribute("aria-label", "8 slots: 8 free")
-        expect(tab.card("i-apart")).to_contain_text("Not using a slot: b, 2 interfaces")
+        expect(tab.slots("i-dedicated")).to_have_attribute("aria-label", "8 slots: 8 free")
+        expect(tab.card("i-dedicated")).to_contain_text("Not using a slot: b, 2 interfaces")
         expect(tab.slots("i-over")).to_have_attribute(
             "aria-label", "3 slots: 5 network interfaces, 2 over the limit"
         )
@@ -96,13 +95,13 @@ def test_odd_instances_are_drawn_too(open_tab: OpenTab) -> None:
             "aria-label", "1,000 slots: 100 CSI volumes, 3 out-of-band disks, 897 free"
         )
         expect(tab.card("i-many").locator(".part")).to_have_count(2)
-        # An id is text, whatever is in it.
+        # Markup in an ID is rendered as text.
         expect(tab.page.get_by_text("<img src=x onerror=alert(1)>")).to_be_visible()
 
 
-def test_a_publish_is_shown_as_it_happens(tab: Tab) -> None:
-    tab.site.call("Cloud/SetTransitions", {"attach": "held"})
-    with tab.site.server.connect() as client:
+def test_publish_progress_is_shown_live(tab: Tab) -> None:
+    tab.dashboard.call("Cloud/SetTransitions", {"attach": "held"})
+    with tab.dashboard.server.connect() as client:
         publishing = begin_publish(client, "vol-free", "i-1")
 
         row = tab.page.locator("#call-list > li").filter(has_text="ControllerPublishVolume")
@@ -123,9 +122,9 @@ def test_a_publish_is_shown_as_it_happens(tab: Tab) -> None:
         expect(tab.card("i-1").locator(".slot.csi:not(.attaching)")).to_have_count(2)
 
 
-def test_a_call_that_is_refused_is_shown_with_its_message_and_what_it_asked(tab: Tab) -> None:
+def test_failed_call_shows_its_request_and_error(tab: Tab) -> None:
     request = publish("vol-none", "i-1", secrets={"password": "very-secret"})
-    with tab.site.server.connect() as client:
+    with tab.dashboard.server.connect() as client:
         call(client.controller.ControllerPublishVolume, request)
 
     row = tab.page.locator("#call-list > li").filter(has_text="ControllerPublishVolume")
@@ -140,7 +139,7 @@ def test_a_call_that_is_refused_is_shown_with_its_message_and_what_it_asked(tab:
 
 def test_calls_can_be_filtered_paused_and_cleared(tab: Tab) -> None:
     rows = tab.page.locator("#call-list > li")
-    with tab.site.server.connect() as client:
+    with tab.dashboard.server.connect() as client:
         for node_id in ("i-1", "none"):
             request = csi_pb2.ControllerGetNodeInfoRequest(node_id=node_id)
             call(client.controller.ControllerGetNodeInfo, request)
@@ -166,26 +165,26 @@ def test_calls_can_be_filtered_paused_and_cleared(tab: Tab) -> None:
 
     tab.page.locator("#clear-calls").click()
     expect(rows).to_have_count(0)
-    assert tab.site.call("Journal/CountCalls").json["count"] == "0"
+    assert tab.dashboard.call("Journal/CountCalls").json["count"] == "0"
 
 
-def test_calls_from_before_are_listed(open_tab: OpenTab) -> None:
-    with site() as shown, shown.server.connect() as client:
+def test_calls_made_before_page_load_are_listed(open_tab: OpenTab) -> None:
+    with serve_dashboard() as dashboard, dashboard.server.connect() as client:
         published_ids(client, "i-1")
 
-        tab = open_tab(shown)
+        tab = open_tab(dashboard)
 
         expect(tab.page.locator("#call-list .rpc")).to_have_text(["ControllerGetNodeInfo"])
 
 
-def test_a_disk_is_attached_by_the_form_and_detached_again(tab: Tab) -> None:
+def test_instance_dialog_attaches_and_detaches_a_disk(tab: Tab) -> None:
     dialog = tab.open("i-1")
     dialog.get_by_role("textbox", name="Disk").fill("vol-new")
     dialog.get_by_role("button", name="Attach", exact=True).click()
 
     expect(dialog.get_by_role("status")).to_have_text("vol-new: attached.")
     expect(tab.card("i-1").locator(".slot.out-of-band")).to_have_count(1)
-    with tab.site.server.connect() as client:
+    with tab.dashboard.server.connect() as client:
         assert "vol-new" in published_ids(client, "i-1")
 
         dialog.get_by_role("button", name="Detach vol-new").click()
@@ -195,7 +194,7 @@ def test_a_disk_is_attached_by_the_form_and_detached_again(tab: Tab) -> None:
         assert "vol-new" not in published_ids(client, "i-1")
 
 
-def test_what_the_cloud_refuses_is_told_and_can_be_forced(tab: Tab) -> None:
+def test_attach_error_is_shown_and_can_be_forced(tab: Tab) -> None:
     dialog = tab.open("i-1")
     for disk in ("vol-4", "vol-5"):
         dialog.get_by_role("textbox", name="Disk").fill(disk)
@@ -211,7 +210,7 @@ def test_what_the_cloud_refuses_is_told_and_can_be_forced(tab: Tab) -> None:
     expect(tab.card("i-1").locator(".used")).to_have_attribute("data-level", "over")
 
 
-def test_interfaces_are_added_and_removed(tab: Tab) -> None:
+def test_instance_dialog_adds_and_removes_network_interfaces(tab: Tab) -> None:
     dialog = tab.open("i-2")
     dialog.get_by_role("button", name="Add an interface").click()
 
@@ -224,14 +223,14 @@ def test_interfaces_are_added_and_removed(tab: Tab) -> None:
     expect(tab.card("i-2").locator(".slot.interface")).to_have_count(0)
 
 
-def test_faults_are_shown_with_counters_and_switched(tab: Tab) -> None:
+def test_faults_show_counters_and_can_be_toggled(tab: Tab) -> None:
     fault = tab.page.locator("#fault-list > li").filter(has_text="flaky")
     switch = tab.page.get_by_role("switch", name="Fault flaky")
     expect(switch).to_be_checked()
     expect(fault).to_contain_text("ControllerGetNodeInfo, on i-2")
     expect(fault).to_contain_text("returns UNAVAILABLE")
     expect(fault).to_contain_text("fired 0 of 2, matched 0")
-    with tab.site.server.connect() as client:
+    with tab.dashboard.server.connect() as client:
         request = csi_pb2.ControllerGetNodeInfoRequest(node_id="i-2")
         assert call(client.controller.ControllerGetNodeInfo, request).code == "UNAVAILABLE"
         expect(fault).to_contain_text("fired 1 of 2, matched 1")
@@ -246,13 +245,13 @@ def test_faults_are_shown_with_counters_and_switched(tab: Tab) -> None:
         assert call(client.controller.ControllerGetNodeInfo, request).code == "UNAVAILABLE"
 
 
-def test_calls_that_are_held_are_shown_and_released(tab: Tab) -> None:
+def test_held_calls_are_shown_and_can_be_released(tab: Tab) -> None:
     barrier = tab.page.locator("#barriers > li")
     expect(barrier).to_have_text("barrier lookup holds 0 calls")
     switch = tab.page.get_by_role("switch", name="Fault gate")
     switch.click()
     expect(switch).to_be_checked()
-    with tab.site.server.connect() as client:
+    with tab.dashboard.server.connect() as client:
         request = csi_pb2.ControllerGetNodeInfoRequest(node_id="i-1")
         held = client.controller.ControllerGetNodeInfo.future(request)
         expect(barrier).to_contain_text("holds 1 call")
@@ -263,7 +262,7 @@ def test_calls_that_are_held_are_shown_and_released(tab: Tab) -> None:
         expect(barrier).to_have_text("barrier lookup holds 0 calls")
 
 
-def test_a_fault_is_added_and_removed_by_the_page(tab: Tab) -> None:
+def test_faults_can_be_added_and_removed(tab: Tab) -> None:
     tab.page.get_by_text("Add a fault").click()
     form = tab.page.locator("#fault-form")
     form.get_by_label("RPC").fill("DeleteVolume")
@@ -280,9 +279,9 @@ def test_a_fault_is_added_and_removed_by_the_page(tab: Tab) -> None:
     expect(fault).to_have_count(0)
 
 
-def test_one_can_start_over(tab: Tab) -> None:
-    tab.site.call("Cloud/Attach", {"instance": "i-2", "disk": "vol-free"})
-    tab.site.call("Faults/ClearFaults")
+def test_reset_and_scenario_load_replace_the_state(tab: Tab) -> None:
+    tab.dashboard.call("Cloud/Attach", {"instance": "i-2", "disk": "vol-free"})
+    tab.dashboard.call("Faults/ClearFaults")
     expect(tab.card("i-2").locator(".slot.out-of-band")).to_have_count(2)
     expect(tab.page.locator("#fault-list > li")).to_have_count(0)
     tab.page.once("dialog", lambda dialog: dialog.dismiss())
@@ -303,60 +302,60 @@ def test_one_can_start_over(tab: Tab) -> None:
     expect(tab.page.locator("#facts")).to_contain_text("scenariothree-zones")
 
 
-def test_a_cloud_of_5000_is_searched_and_paged(open_tab: OpenTab) -> None:
-    with site(scenario=LARGE) as large:
-        tab = open_tab(large)
-        page, cards, where = tab.page, tab.page.locator("li.card"), tab.page.locator("#range")
-        expect(where).to_have_text("1 to 24 of 5,000 instances")
+def test_large_cloud_can_be_searched_and_paginated(open_tab: OpenTab) -> None:
+    with serve_dashboard(scenario=LARGE) as dashboard:
+        tab = open_tab(dashboard)
+        page, cards, range_label = tab.page, tab.page.locator("li.card"), tab.page.locator("#range")
+        expect(range_label).to_have_text("1 to 24 of 5,000 instances")
         expect(cards).to_have_count(24)
 
         page.get_by_role("button", name="Next").click()
-        expect(where).to_have_text("25 to 48 of 5,000 instances")
+        expect(range_label).to_have_text("25 to 48 of 5,000 instances")
         expect(cards.first.get_by_role("button")).to_have_text("m-25")
         page.get_by_role("button", name="Next").click()
         page.get_by_role("button", name="Previous").click()
-        expect(where).to_have_text("25 to 48 of 5,000 instances")
+        expect(range_label).to_have_text("25 to 48 of 5,000 instances")
         page.get_by_role("button", name="First").click()
-        expect(where).to_have_text("1 to 24 of 5,000 instances")
+        expect(range_label).to_have_text("1 to 24 of 5,000 instances")
         expect(page.get_by_role("button", name="Previous")).to_have_attribute(
             "aria-disabled", "true"
         )
 
         page.get_by_role("searchbox", name="Find").fill("c-1999")
-        expect(where).to_have_text("1 to 1 of 1 instance")
+        expect(range_label).to_have_text("1 to 1 of 1 instance")
         expect(tab.slots("c-1999")).to_have_attribute(
             "aria-label", "16 slots: 1 CSI volume, 15 free"
         )
         page.get_by_role("searchbox", name="Find").fill("m-200?")
-        expect(where).to_have_text("1 to 10 of 10 instances")
+        expect(range_label).to_have_text("1 to 10 of 10 instances")
         page.get_by_role("searchbox", name="Find").fill("nothing-like-that")
-        expect(where).to_have_text("0 instances")
+        expect(range_label).to_have_text("0 instances")
         expect(page.locator("#no-instances")).to_have_text("No matching instances.")
 
         page.get_by_role("searchbox", name="Find").fill("")
         page.get_by_label("Per page").select_option("96")
         expect(cards).to_have_count(96)
         page.get_by_label("Type").select_option("c")
-        expect(where).to_have_text("1 to 96 of 2,000 instances")
+        expect(range_label).to_have_text("1 to 96 of 2,000 instances")
         page.get_by_label("Type").select_option("")
         page.get_by_label("Zone").select_option("region-1a")
-        expect(where).to_have_text("1 to 96 of 3,000 instances")
+        expect(range_label).to_have_text("1 to 96 of 3,000 instances")
 
 
-def test_an_answer_that_comes_late_is_not_taken_for_another_page(open_tab: OpenTab) -> None:
-    with site(scenario=LARGE) as large:
-        page, late = open_tab(large).page, list[Route]()
+def test_late_response_does_not_overwrite_the_current_page(open_tab: OpenTab) -> None:
+    with serve_dashboard(scenario=LARGE) as dashboard:
+        page, delayed_routes = open_tab(dashboard).page, list[Route]()
         expect(page.locator("#range")).to_have_text("1 to 24 of 5,000 instances")
-        page.route("**/api/batch", late.append, times=1)
+        page.route("**/api/batch", delayed_routes.append, times=1)
         with page.expect_request("**/api/batch"):
             page.evaluate("document.dispatchEvent(new Event('visibilitychange'))")
         page.get_by_role("button", name="Next").click()
-        late[0].continue_()
+        delayed_routes[0].continue_()
         expect(page.locator("li.card").first.get_by_role("button")).to_have_text("m-25")
         expect(page.locator("#range")).to_have_text("25 to 48 of 5,000 instances")
 
 
-def test_everything_can_be_done_by_keyboard(tab: Tab) -> None:
+def test_dashboard_is_usable_with_only_a_keyboard(tab: Tab) -> None:
     page = tab.page
     page.keyboard.press("Tab")
     expect(page.get_by_role("link", name="Skip to the cloud")).to_be_focused()
@@ -379,7 +378,7 @@ def test_everything_can_be_done_by_keyboard(tab: Tab) -> None:
     _tab_until(tab, lambda: _is_focused(detach))
     page.keyboard.press("Enter")
     expect(detach).to_have_count(0)
-    # The focus stays in the dialog, in the place of what has gone.
+    # Focus stays in the dialog after the focused button is removed.
     assert tab.dialog().evaluate("dialog => dialog.contains(document.activeElement)")
     assert page.evaluate("() => document.activeElement !== document.body")
 
@@ -397,35 +396,35 @@ def _is_focused(element: object) -> bool:
     return bool(element.evaluate("one => one === document.activeElement"))  # type: ignore[attr-defined]
 
 
-def _tab_until(tab: Tab, arrived: object) -> None:
+def _tab_until(tab: Tab, condition: object) -> None:
     for _ in range(60):
         tab.page.keyboard.press("Tab")
-        if arrived():  # type: ignore[operator]
+        if condition():  # type: ignore[operator]
             return
-    raise AssertionError("the Tab key does not lead there")
+    raise AssertionError("the element is not reachable with the Tab key")
 
 
-def test_every_control_has_a_name(tab: Tab) -> None:
+def test_every_control_has_an_accessible_name(tab: Tab) -> None:
     tab.open("i-1")
     expect(tab.dialog().get_by_role("button", name="Detach i-1-published-1")).to_be_visible()
 
-    nameless = tab.page.evaluate(
+    unnamed = tab.page.evaluate(
         """() => [...document.querySelectorAll("input, select, button, [role=switch], summary")]
             .filter((one) => !one.ariaLabel && !one.labels?.length && !one.textContent.trim())
             .map((one) => one.outerHTML)"""
     )
 
-    assert nameless == []
+    assert unnamed == []
 
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
-def test_the_page_follows_the_system_and_the_button(scheme: str, open_tab: OpenTab) -> None:
+def test_theme_follows_the_system_until_overridden(scheme: str, open_tab: OpenTab) -> None:
     tab = open_tab(color_scheme=scheme)
     button = tab.page.get_by_role("button", name="Theme")
 
     def is_dark() -> bool:
-        ground = tab.page.evaluate("() => getComputedStyle(document.body).backgroundColor")
-        return sum(map(int, re.findall(r"\d+", ground)[:3])) < 384
+        background = tab.page.evaluate("() => getComputedStyle(document.body).backgroundColor")
+        return sum(map(int, re.findall(r"\d+", background)[:3])) < 384
 
     assert is_dark() == (scheme == "dark")
     button.click()
@@ -439,9 +438,9 @@ def test_the_page_follows_the_system_and_the_button(scheme: str, open_tab: OpenT
     assert is_dark()
 
 
-def test_a_narrow_window_needs_no_scrolling_sideways(open_tab: OpenTab) -> None:
-    with site(scenario=ODD) as odd:
-        tab = open_tab(odd, viewport={"width": 340, "height": 700})
+def test_narrow_viewport_has_no_horizontal_overflow(open_tab: OpenTab) -> None:
+    with serve_dashboard(scenario=EDGE_CASES) as dashboard:
+        tab = open_tab(dashboard, viewport={"width": 340, "height": 700})
         expect(tab.page.locator("li.card")).to_have_count(5)
 
         def overflow() -> int:
@@ -459,27 +458,27 @@ def test_a_narrow_window_needs_no_scrolling_sideways(open_tab: OpenTab) -> None:
         assert overflow() <= 0
 
 
-def test_a_server_that_goes_away_and_comes_back_is_noticed(open_tab: OpenTab) -> None:
-    with closing(socket.create_server(("127.0.0.1", 0))) as free:
-        port = free.getsockname()[1]
+def test_dashboard_reconnects_after_a_server_restart(open_tab: OpenTab) -> None:
+    with closing(socket.create_server(("127.0.0.1", 0))) as listener:
+        port = listener.getsockname()[1]
     flags = ("--dashboard", f"127.0.0.1:{port}")
-    with site(*flags) as first:
+    with serve_dashboard(*flags) as first:
         tab = open_tab(first)
         expect(tab.page.locator("#live")).to_have_text("live")
         assert first.server.stop() == 0
         expect(tab.page.locator("#live")).to_contain_text("disconnected")
 
-    with site(*flags, scenario="{scenario: s, cloud: {instances: [{id: i-new}]}}"):
+    with serve_dashboard(*flags, scenario="{scenario: s, cloud: {instances: [{id: i-new}]}}"):
         expect(tab.page.locator("#live")).to_have_text("live")
         expect(tab.card("i-new")).to_be_visible()
         expect(tab.card("i-1")).to_have_count(0)
-    tab.errors.clear()  # the stream that was cut
+    tab.errors.clear()  # The restart interrupted the event stream, which logs an error.
 
 
-def test_a_token_is_asked_for_once(open_tab: OpenTab) -> None:
+def test_login_persists_across_page_reloads(open_tab: OpenTab) -> None:
     token = "0123456789abcdef"
-    with site(variables={"MOCKDRIVER_DASHBOARD_TOKEN": token}) as guarded:
-        tab = open_tab(guarded)
+    with serve_dashboard(variables={"MOCKDRIVER_DASHBOARD_TOKEN": token}) as dashboard:
+        tab = open_tab(dashboard)
         field = tab.page.get_by_label("Token")
         field.fill("a wrong one that is long")
         tab.page.get_by_role("button", name="Sign in").click()
@@ -514,7 +513,7 @@ Promise.allSettled([...tries.map(read), fetch("{url}").then((answer) => answer.t
 
 @pytest.fixture
 def evil_site() -> Iterator[ThreadingHTTPServer]:
-    """Serve a page that attacks; its text is set by the test."""
+    """Serve a cross-site page. The test sets its HTML."""
 
     class Handler(BaseHTTPRequestHandler):
         text = ""
@@ -536,23 +535,23 @@ def evil_site() -> Iterator[ThreadingHTTPServer]:
     thread.join()
 
 
-def test_a_page_of_another_site_can_neither_change_nor_read(
+def test_cross_site_page_cannot_read_or_modify_state(
     browser: Browser, evil_site: ThreadingHTTPServer
 ) -> None:
-    with site() as shown, closing(browser.new_context()) as context:
-        evil_site.RequestHandlerClass.text = EVIL.format(url=shown.url)  # type: ignore[attr-defined]
+    with serve_dashboard() as dashboard, closing(browser.new_context()) as context:
+        evil_site.RequestHandlerClass.text = EVIL.format(url=dashboard.url)  # type: ignore[attr-defined]
         page = context.new_page()
         page.goto(f"http://localhost:{evil_site.server_address[1]}/")
 
         expect(page).to_have_title("done, saw 0")
         frame = page.frames[1]
-        wait_until(lambda: frame.url.startswith("chrome-error"), "the frame to be refused")
-        instance = shown.call("Cloud/GetInstance", {"id": "i-2"}).json
+        wait_until(lambda: frame.url.startswith("chrome-error"), "the browser to block the frame")
+        instance = dashboard.call("Cloud/GetInstance", {"id": "i-2"}).json
         assert [item["disk"] for item in instance["attachments"]] == ["vol-2"]
 
 
-def test_the_stream_keeps_up_when_calls_are_quick(tab: Tab) -> None:
-    with tab.site.server.connect() as client:
+def test_call_list_keeps_up_with_a_burst(tab: Tab) -> None:
+    with tab.dashboard.server.connect() as client:
         for _ in range(500):
             published_ids(client, "i-1")
 

@@ -1,4 +1,4 @@
-"""The page's own files: nothing from elsewhere, nothing inline, colours that can be read."""
+"""Checks the static files for external resources, inline code and color contrast."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from mockdriver.dashboard.app import STATIC
 
 FILES = sorted(STATIC.iterdir())
 SCRIPTS = [path for path in FILES if path.suffix == ".js"]
-PAGES = [path for path in FILES if path.suffix == ".html"]
+HTML_FILES = [path for path in FILES if path.suffix == ".html"]
 
-READ_ON = [
+COLOR_PAIRS = [
     ("text", "ground"),
     ("text", "surface"),
     ("text", "raised"),
@@ -33,22 +33,22 @@ READ_ON = [
     ("on-csi", "csi"),
     ("on-out-of-band", "out-of-band"),
 ]
-"""Which colour is read on which."""
+"""Pairs of foreground and background colors."""
 
-LEAST_CONTRAST = 4.5
-"""What WCAG 2 asks of text (success criterion 1.4.3)."""
+MIN_CONTRAST = 4.5
+"""The WCAG 2 minimum for text (success criterion 1.4.3)."""
 
 
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.name)
-def test_no_file_names_an_outside_address(path: Path) -> None:
+def test_static_file_references_no_external_url(path: Path) -> None:
     text = path.read_text(encoding="utf-8").replace("http://www.w3.org/2000/svg", "")
 
     assert re.findall(r"(?:[a-z]+:)?//[a-z0-9]", text.lower()) == []
     assert "@import" not in text
 
 
-@pytest.mark.parametrize("path", PAGES, ids=lambda path: path.name)
-def test_a_page_has_no_script_and_no_style_of_its_own(path: Path) -> None:
+@pytest.mark.parametrize("path", HTML_FILES, ids=lambda path: path.name)
+def test_html_has_no_inline_scripts_or_styles(path: Path) -> None:
     text = path.read_text(encoding="utf-8")
 
     assert re.findall(r"<style|\sstyle=|\son[a-z]+=|javascript:", text) == []
@@ -57,7 +57,7 @@ def test_a_page_has_no_script_and_no_style_of_its_own(path: Path) -> None:
 
 
 @pytest.mark.parametrize("path", SCRIPTS, ids=lambda path: path.name)
-def test_a_script_writes_text_and_never_markup(path: Path) -> None:
+def test_script_never_writes_raw_html(path: Path) -> None:
     text = path.read_text(encoding="utf-8")
 
     assert (
@@ -65,48 +65,48 @@ def test_a_script_writes_text_and_never_markup(path: Path) -> None:
     )
 
 
-def test_every_element_that_scripts_look_for_is_in_a_page() -> None:
-    pages = "".join(path.read_text(encoding="utf-8") for path in PAGES)
+def test_element_ids_used_by_scripts_exist_in_the_html() -> None:
+    html = "".join(path.read_text(encoding="utf-8") for path in HTML_FILES)
     scripts = "".join(path.read_text(encoding="utf-8") for path in SCRIPTS)
 
-    wanted = {*re.findall(r'(?:byId|getElementById)\("([a-z-]+)"\)', scripts)}
-    assert len(wanted) > 30
-    assert [id for id in sorted(wanted) if f'id="{id}"' not in pages] == []
+    referenced_ids = {*re.findall(r'(?:byId|getElementById)\("([a-z-]+)"\)', scripts)}
+    assert len(referenced_ids) > 30
+    assert [id for id in sorted(referenced_ids) if f'id="{id}"' not in html] == []
 
 
-def colours() -> dict[str, tuple[str, str]]:
-    """Return the colours of the style sheet by name, for light and for dark."""
+def colors() -> dict[str, tuple[str, str]]:
+    """Return the style sheet's (light, dark) colors by name."""
     text = (STATIC / "style.css").read_text(encoding="utf-8")
     pairs = re.findall(r"--([a-z-]+): light-dark\((#[0-9a-f]{6}), (#[0-9a-f]{6})\)", text)
     single = re.findall(r"--([a-z-]+): (#[0-9a-f]{6});", text)
     return {name: (light, dark) for name, light, dark in pairs} | {
-        name: (colour, colour) for name, colour in single
+        name: (color, color) for name, color in single
     }
 
 
-def luminance(colour: str) -> float:
-    """Return the relative luminance of a colour, as WCAG 2 defines it."""
-    parts = [int(colour[place : place + 2], 16) / 255 for place in (1, 3, 5)]
+def luminance(color: str) -> float:
+    """Return a color's relative luminance, as defined by WCAG 2."""
+    parts = [int(color[index : index + 2], 16) / 255 for index in (1, 3, 5)]
     red, green, blue = [
         part / 12.92 if part <= 0.04045 else ((part + 0.055) / 1.055) ** 2.4 for part in parts
     ]
     return 0.2126 * red + 0.7152 * green + 0.0722 * blue
 
 
-def contrast(one: str, other: str) -> float:
-    """Return the contrast ratio of two colours."""
-    darker, lighter = sorted([luminance(one), luminance(other)])
+def contrast(first: str, second: str) -> float:
+    """Return the contrast ratio of two colors."""
+    darker, lighter = sorted([luminance(first), luminance(second)])
     return (lighter + 0.05) / (darker + 0.05)
 
 
-def test_contrast_is_computed_as_wcag_does() -> None:
+def test_contrast_matches_wcag_reference_values() -> None:
     assert contrast("#000000", "#ffffff") == pytest.approx(21)
     assert contrast("#777777", "#ffffff") == pytest.approx(4.48, abs=0.01)
 
 
 @pytest.mark.parametrize("theme", [0, 1], ids=["light", "dark"])
-@pytest.mark.parametrize(("text", "ground"), READ_ON)
-def test_text_can_be_read(text: str, ground: str, theme: int) -> None:
-    known = colours()
+@pytest.mark.parametrize(("text", "background"), COLOR_PAIRS)
+def test_text_colors_meet_the_minimum_contrast(text: str, background: str, theme: int) -> None:
+    palette = colors()
 
-    assert contrast(known[text][theme], known[ground][theme]) >= LEAST_CONTRAST
+    assert contrast(palette[text][theme], palette[background][theme]) >= MIN_CONTRAST

@@ -1,4 +1,4 @@
-"""A server with a page, and asking it over HTTP as a program does."""
+"""Starts a server with a dashboard, and sends HTTP requests to it."""
 
 from __future__ import annotations
 
@@ -31,8 +31,8 @@ faults:
 
 
 @dataclass(frozen=True)
-class Answer:
-    """An answer, its body read."""
+class Response:
+    """An HTTP response with its complete body."""
 
     status: int
     headers: http.client.HTTPMessage
@@ -40,52 +40,49 @@ class Answer:
 
     @property
     def json(self) -> Any:
-        """The body as JSON."""
         return json.loads(self.body)
 
 
 @dataclass(frozen=True)
-class Site:
-    """A page that is served."""
+class Dashboard:
+    """An HTTP client for a running server's dashboard."""
 
     server: Serving
     url: str
 
     @property
     def port(self) -> int:
-        """Its port on 127.0.0.1."""
         port = urlsplit(self.url).port
         assert port is not None
         return port
 
     @property
     def host(self) -> str:
-        """What a browser sends as Host."""
+        """The Host header that a browser would send."""
         return f"127.0.0.1:{self.port}"
 
-    def ask(
+    def request(
         self, method: str, path: str, body: str | bytes | None = None, **headers: str
-    ) -> Answer:
-        """Send a request; `_` in the name of a header stands for `-`."""
+    ) -> Response:
+        """Send a request. Underscores in header names become hyphens."""
         with closing(self.connect()) as connection:
-            named = {name.replace("_", "-"): value for name, value in headers.items()}
-            connection.request(method, path, body=body, headers=named)
+            http_headers = {name.replace("_", "-"): value for name, value in headers.items()}
+            connection.request(method, path, body=body, headers=http_headers)
             response = connection.getresponse()
-            return Answer(response.status, response.headers, response.read())
+            return Response(response.status, response.headers, response.read())
 
-    def call(self, rpc: str, request: object = None, **headers: str) -> Answer:
-        """Make a call: `call("Cloud/Attach", {...})`."""
+    def call(self, rpc: str, request: object = None, **headers: str) -> Response:
+        """Call a control API RPC, such as `call("Cloud/Attach", {...})`."""
         body = json.dumps({} if request is None else request)
         headers = {"Content_Type": "application/json", **headers}
-        return self.ask("POST", f"/api/{PACKAGE}.{rpc}", body, **headers)
+        return self.request("POST", f"/api/{PACKAGE}.{rpc}", body, **headers)
 
     def connect(self) -> http.client.HTTPConnection:
-        """Return a connection."""
         return http.client.HTTPConnection("127.0.0.1", self.port, timeout=TIMEOUT_SECONDS)
 
     @contextmanager
     def stream(self, rpc: str, request: object = None) -> Iterator[Iterator[tuple[str, Any]]]:
-        """Follow a stream; yields its events, each a name and data."""
+        """Open a streaming RPC, and yield an iterator of (event name, data) pairs."""
         with closing(self.connect()) as connection:
             query = quote(json.dumps(request or {}))
             connection.request("GET", f"/api/{PACKAGE}.{rpc}?request={query}")
@@ -113,9 +110,11 @@ def _events(response: HTTPResponse) -> Iterator[tuple[str, Any]]:
 
 
 @contextmanager
-def site(*flags: str, scenario: str = SCENARIO, **settings: Any) -> Iterator[Site]:
-    """Serve a scenario with a page while the block runs."""
-    page = ("--dashboard", "127.0.0.1:0") if "--dashboard" not in flags else ()
-    with serving(*page, *flags, "--ready-file", "r.json", scenario=scenario, **settings) as server:
-        said = json.loads((server.folder / "r.json").read_text(encoding="utf-8"))
-        yield Site(server, said["dashboard"])
+def serve_dashboard(*flags: str, scenario: str = SCENARIO, **settings: Any) -> Iterator[Dashboard]:
+    """Run a server with a dashboard for the duration of the block."""
+    default_flags = ("--dashboard", "127.0.0.1:0") if "--dashboard" not in flags else ()
+    with serving(
+        *default_flags, *flags, "--ready-file", "r.json", scenario=scenario, **settings
+    ) as server:
+        ready_file = json.loads((server.folder / "r.json").read_text(encoding="utf-8"))
+        yield Dashboard(server, ready_file["dashboard"])
