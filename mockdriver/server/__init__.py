@@ -1,1 +1,1 @@
-"""The composition root: cloud, driver, journal and sockets made into a running server."""
+"""The composition root: assembles the cloud, driver, journal and sockets into a server."""

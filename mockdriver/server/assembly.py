@@ -65,7 +65,7 @@ class RunningServer:
 def running_server(config: ServerConfig) -> Iterator[RunningServer]:
     """Serve for the duration of the block.
 
-    Everything is checked and bound before stored data is touched, so that a refused start changes
+    Everything is checked and bound before stored data is touched, so that a failed start changes
     nothing. Raises ScenarioErrors, OptionError, EndpointError, HttpError or ChangeNotKept.
     """
     _raise_descriptor_limit()
@@ -73,12 +73,12 @@ def running_server(config: ServerConfig) -> Iterator[RunningServer]:
     require_threads(runtime)
     log = LogWriter(runtime, standard_error(), LogFormat(config.log_format))
     logging.basicConfig(level=logging.INFO, handlers=[log])
-    # Closed in reverse: calls end before the files that they write to.
-    with ExitStack() as if_refused, ExitStack() as files, ExitStack() as listeners:
-        remove_new_directories(config, if_refused)
+    # Closed in reverse order, so that calls finish before their log and journal files close.
+    with ExitStack() as on_failure, ExitStack() as files, ExitStack() as listeners:
+        remove_new_directories(config, on_failure)
         writers: list[LineWriter] = [log]
         server = _make_server(config, runtime, writers)
-        storage = Storage(config, server.world, if_refused)
+        storage = Storage(config, server.world, on_failure)
         if config.node is not None:
             with option_errors("--node", CannotJoin):
                 server.world.join(config.node)
@@ -93,7 +93,7 @@ def running_server(config: ServerConfig) -> Iterator[RunningServer]:
         )
         urls = {name: item.url for name, item in http.items()}
         ready_file = _ready_file(config, server, plan, urls)
-        # Sockets are watched on a separate clock, because users can stop or advance the mock's.
+        # The socket watcher has its own clock, because users can stop or advance the server's.
         listening = Listening(server, plan, WallRuntime(), _registrations(config, server, plan))
         log.start()
         files.callback(log.close)
@@ -111,7 +111,7 @@ def running_server(config: ServerConfig) -> Iterator[RunningServer]:
                 writers.append(files.enter_context(JournalFile(runtime, config.journal_path)))
         server.on_call += [writer.call for writer in writers]
         storage.open(files)
-        if_refused.pop_all()
+        on_failure.pop_all()
 
         for item in http.values():
             listeners.enter_context(item)
@@ -233,5 +233,5 @@ def _log_warnings(server: MockServer) -> None:
     if server.name != loaded.driver.name:
         for problem in plugin_name_problems(server.name, loaded.driver.topology_keys):
             _log.warning("--driver-name: %s", problem)
-    for sentence in server.world.driver.config.capabilities.broken_invariants():
-        _log.warning("the capabilities are inconsistent: %s", sentence)
+    for problem in server.world.driver.config.capabilities.broken_invariants():
+        _log.warning("the capabilities are inconsistent: %s", problem)

@@ -61,9 +61,9 @@ class OptionError(ValueError):
 
 
 @contextmanager
-def option_errors(option: str, kind: type[Exception]) -> Iterator[None]:
-    """Report an exception of this kind as an OptionError."""
+def option_errors(option: str, error_type: type[Exception]) -> Iterator[None]:
+    """Re-raise exceptions of `error_type` as OptionError."""
     try:
         yield
-    except kind as error:
+    except error_type as error:
         raise OptionError(option, str(error)) from None

@@ -1,7 +1,7 @@
-"""The gRPC health service, grpc.health.v1.Health: whether this server serves.
+"""The gRPC health service, grpc.health.v1.Health.
 
-Container probes, service meshes and `mockdriver wait` ask it. It has no Watch: clients then ask by
-Check, and no stop has to wait for watchers.
+Container probes, service meshes and `mockdriver wait` use it. Watch is not implemented: clients
+fall back to Check, and shutdown never has to wait for a watcher.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ _Response = health_pb2.HealthCheckResponse
 
 
 class Health:
-    """Whether a server serves; the same on all of its sockets, and for all of their services."""
+    """The serving status, which all sockets and services of a server share."""
 
     def __init__(self) -> None:
         self.serving = False

@@ -1,4 +1,4 @@
-"""The HTTP servers beside the sockets: metrics and the page, each only if it is asked for."""
+"""Creates the optional HTTP servers for metrics and the dashboard."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ EXTRAS = {
     "metrics": ("prometheus_client", "starlette", "uvicorn"),
     "dashboard": ("starlette", "uvicorn"),
 }
-"""The packages of each extra, by the names under which they are imported."""
+"""The import names of each extra's packages."""
 
 
 def http_servers(
@@ -28,22 +28,22 @@ def http_servers(
     dashboard: str | None = None,
     token: str | None = None,
 ) -> dict[str, HttpServer]:
-    """Return those that options ask for, by the option's name. They listen; raises HttpError."""
-    # Imported only if asked for: they need packages that may not be there, and take their time.
+    """Bind the enabled HTTP servers and return them by option name. Raises HttpError."""
+    # Imported lazily, because their dependencies are optional and slow to import.
     servers = {}
     if metrics is not None:
-        with _needing("metrics"):
+        with _require_extra("metrics"):
             from mockdriver.metrics.metrics import make_metrics  # noqa: PLC0415
         servers["metrics"] = make_metrics(server.world, runtime, metrics, server.on_call.append)
     if dashboard is not None:
-        with _needing("dashboard"):
-            from mockdriver.dashboard.app import make_page  # noqa: PLC0415
-        servers["dashboard"] = make_page(server.control, runtime, dashboard, token)
+        with _require_extra("dashboard"):
+            from mockdriver.dashboard.app import make_dashboard  # noqa: PLC0415
+        servers["dashboard"] = make_dashboard(server.control, runtime, dashboard, token)
     return servers
 
 
 @contextmanager
-def _needing(extra: str) -> Iterator[None]:
+def _require_extra(extra: str) -> Iterator[None]:
     try:
         yield
     except ModuleNotFoundError as error:

@@ -1,9 +1,9 @@
-"""Registration with kubelets: a socket in a folder that a kubelet watches says who and where.
+"""Registers the driver with kubelets, replacing the node-driver-registrar sidecar.
 
-What node-driver-registrar does for other drivers, so that none is needed. The kubelet sees the
-socket appear, asks GetInfo, calls NodeGetInfo on the CSI socket that it is told of, and says by
-NotifyRegistrationStatus what came of it. When the socket goes away it takes the driver off the
-node's list. The API is package pluginregistration, v1 of k8s.io/kubelet.
+The server creates a socket in a directory that the kubelet watches. The kubelet calls GetInfo on
+it, calls NodeGetInfo on the CSI socket that GetInfo returned, and reports the result with
+NotifyRegistrationStatus. When the socket is removed, the kubelet deregisters the driver. The API is
+pluginregistration/v1 in k8s.io/kubelet.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ from mockdriver.server.plugin_server import PluginServer
 from mockdriver.server.router import Router
 from mockdriver.server.sockets import SocketServer
 
-FOLDER_OPTION = "--kubelet-registration-dir"
+DIRECTORY_OPTION = "--kubelet-registration-dir"
 SOCKET_OPTION = "--kubelet-csi-socket"
 
 NODE, INDEX = "{node}", "{index}"
@@ -43,21 +43,22 @@ SERVICE = pluginregistration_pb2.DESCRIPTOR.services_by_name["Registration"]
 
 PLUGIN_TYPE = "CSIPlugin"
 SUPPORTED_VERSIONS = ("1.0.0",)
-"""The one version that stands for all of CSI 1.x; kubelets take no other of these."""
+"""By convention, 1.0.0 stands for all of CSI 1.x in plugin registration."""
 
-SHOWN_CHARACTERS = 1_000
-"""A kubelet's text is cut here: it says what failed, with the errors below it."""
+MAX_ERROR_CHARACTERS = 1_000
+"""The length at which a kubelet's error message is truncated in the log."""
 
 _GRACE_SECONDS = 1.0
-"""For calls in flight. They wait for nothing."""
+"""The shutdown grace period for registration calls, which never block."""
 
 _log = logging.getLogger("mockdriver")
 
 
 class Registration(NamedTuple):
-    """What one kubelet finds: the registration socket, and where it says that the CSI socket is.
+    """One node's registration socket and the CSI socket that it advertises.
 
-    `endpoint` is the path as the kubelet sees it, which may be in another mount namespace.
+    `endpoint` is the CSI socket's path as seen by the kubelet, which may be in another mount
+    namespace.
     """
 
     path: Path
@@ -71,32 +72,33 @@ class Registration(NamedTuple):
 def plan_registrations(
     plan: ListeningPlan, *, folder: str, csi_socket: str | None, driver_name: str
 ) -> tuple[Registration, ...]:
-    """Return what to register for what the two options say; raises EndpointError.
+    """Return the registrations for the two --kubelet options. Raises EndpointError.
 
-    Registered are the nodes of --node-socket-dir, or without it the endpoint's node.
+    With --node-socket-dir, each of its nodes is registered. Otherwise, the endpoint's node is.
     """
-    planned = tuple(
+    registrations = tuple(
         Registration(
             path=_registration_path(_expand(folder, node_id, index), driver_name),
             node_id=node_id,
-            endpoint=_as_the_kubelet_sees_it(path, csi_socket, node_id, index),
+            endpoint=_advertised_endpoint(path, csi_socket, node_id, index),
         )
         for index, (node_id, path) in enumerate(_csi_sockets(plan).items())
     )
-    if len({registration.path for registration in planned}) < len(planned):
+    if len({registration.path for registration in registrations}) < len(registrations):
         raise EndpointError(
-            f"{FOLDER_OPTION} {folder!r}: {len(planned)} nodes would share one registration "
-            f"socket; add the {NODE} placeholder to the path, or select one node with --nodes"
+            f"{DIRECTORY_OPTION} {folder!r}: {len(registrations)} nodes would share one "
+            f"registration socket; add the {NODE} placeholder to the path, or select one node "
+            "with --nodes"
         )
-    return planned
+    return registrations
 
 
 def path_component(node_id: str) -> str:
-    """Return a node's id as one name in a path, different for each id.
+    """Encode a node ID as a single path component. Distinct IDs give distinct results.
 
-    All but letters, digits, `-`, `_` and dots is encoded as in URLs, with `~` in the place of `%`:
-    gRPC in Go, and so a kubelet, takes a socket's path for a URL and decodes what has a `%`. A dot
-    at the start is encoded too: no id leads to another folder.
+    Everything except letters, digits, `-`, `_` and `.` is percent-encoded, but with `~` instead of
+    `%`, because the kubelet's grpc-go parses socket paths as URLs and would decode `%`. A leading
+    dot is also encoded, so that `.` and `..` cannot select another directory.
     """
     encoded = quote(node_id, safe="").replace("~", "%7E").replace("%", "~")
     return f"~2E{encoded[1:]}" if encoded.startswith(".") else encoded
@@ -107,38 +109,38 @@ def _expand(template: str, node_id: str, index: int) -> str:
 
 
 def _csi_sockets(plan: ListeningPlan) -> Mapping[str, Path]:
-    """Return the CSI socket of each node to register; raises EndpointError if there is none."""
+    """Return the CSI socket of each node to register. Raises EndpointError if there is none."""
     sockets = plan.node_sockets
-    if plan.folder is None and plan.role is Role.CONTROLLER:
+    if plan.node_socket_dir is None and plan.role is Role.CONTROLLER:
         raise EndpointError(
-            f"{FOLDER_OPTION}: a kubelet registers a Node service, and --role controller has "
+            f"{DIRECTORY_OPTION}: a kubelet registers a Node service, and --role controller has "
             "none; use --role node or all, or serve nodes with --node-socket-dir"
         )
-    if plan.folder is None and plan.node_id is not None and plan.endpoint is not None:
+    if plan.node_socket_dir is None and plan.node_id is not None and plan.endpoint is not None:
         if isinstance(plan.endpoint, TcpAddress):
-            raise EndpointError(f"{FOLDER_OPTION}: a kubelet requires a Unix socket endpoint")
+            raise EndpointError(f"{DIRECTORY_OPTION}: a kubelet requires a Unix socket endpoint")
         sockets = {plan.node_id: plan.endpoint}
     if not sockets:
-        raise EndpointError(f"{FOLDER_OPTION}: the cloud has no instance to register")
+        raise EndpointError(f"{DIRECTORY_OPTION}: the cloud has no instance to register")
     return sockets
 
 
-def _registration_path(folder: str, driver_name: str) -> Path:
-    if not folder:
+def _registration_path(directory: str, driver_name: str) -> Path:
+    if not directory:
         raise EndpointError(
-            f"{FOLDER_OPTION}: the value is empty; expected the plugins_registry directory of a "
+            f"{DIRECTORY_OPTION}: the value is empty; expected the plugins_registry directory of a "
             "kubelet"
         )
-    absolute = os.path.abspath(folder)  # noqa: PTH100 - Path.absolute() keeps `..`
+    absolute = os.path.abspath(directory)  # noqa: PTH100 - Path.absolute() keeps `..`
     path = Path(absolute) / f"{driver_name}-reg.sock"
     try:
         check_socket_path_length(path)
-    except EndpointError as mistake:
-        raise EndpointError(f"{FOLDER_OPTION}: {mistake}") from None
+    except EndpointError as error:
+        raise EndpointError(f"{DIRECTORY_OPTION}: {error}") from None
     return path
 
 
-def _as_the_kubelet_sees_it(path: Path, csi_socket: str | None, node_id: str, index: int) -> str:
+def _advertised_endpoint(path: Path, csi_socket: str | None, node_id: str, index: int) -> str:
     if csi_socket is not None:
         if not csi_socket.removeprefix("unix:").startswith("/"):
             raise EndpointError(
@@ -147,8 +149,8 @@ def _as_the_kubelet_sees_it(path: Path, csi_socket: str | None, node_id: str, in
             )
         try:
             path = parse_endpoint(_expand(csi_socket, node_id, index))
-        except EndpointError as mistake:
-            raise EndpointError(f"{SOCKET_OPTION}: {mistake}") from None
+        except EndpointError as error:
+            raise EndpointError(f"{SOCKET_OPTION}: {error}") from None
     try:
         str(path).encode()
     except UnicodeEncodeError:
@@ -163,32 +165,35 @@ def _as_the_kubelet_sees_it(path: Path, csi_socket: str | None, node_id: str, in
 
 
 class RegistrationSocket:
-    """Tells one kubelet of one node. Its loss does not end the server: the CSI socket is there."""
+    """Advertises one node to its kubelet.
+
+    Losing this socket does not stop the server, because clients can still reach the CSI socket.
+    """
 
     def __init__(self, server: PluginServer, registration: Registration) -> None:
         self.path = registration.path
         self._registration = registration
-        self._mock = server
+        self._server = server
         self._router = Router(server.threads)
         methods = _methods(registration, server.name, server.journal)
         self._router.add(SERVICE.full_name, methods, server.threads.health)
         self._router.add_reflection()
         self._socket: SocketServer | None = None
-        self._made = 0
-        self._trouble = ""
+        self._generation = 0
+        self._last_error = ""
 
     def open(self) -> None:
-        """Make the socket, and its folder if there is none; raises EndpointError.
+        """Create the socket and, if necessary, its directory. Raises EndpointError.
 
-        The CSI socket must answer by now: a kubelet may call at once.
+        The CSI socket must already be serving, because the kubelet may call it immediately.
         """
-        _make_folder(self.path.parent)
+        _ensure_directory(self.path.parent)
         try:
-            bind_as = hidden_name(self.path, self._made)
+            bind_as = hidden_name(self.path, self._generation)
             self._socket = SocketServer(self.path, self._router, bind_as)
-        except EndpointError as mistake:
-            raise EndpointError(f"{FOLDER_OPTION}: {mistake}") from None
-        self._made += 1
+        except EndpointError as error:
+            raise EndpointError(f"{DIRECTORY_OPTION}: {error}") from None
+        self._generation += 1
         _log.info(
             "registration socket %s advertises node %r with the CSI socket %s",
             self.path,
@@ -197,51 +202,52 @@ class RegistrationSocket:
         )
 
     def look(self) -> None:
-        """Make the socket again if it has gone, and say so; say once if that is not possible."""
+        """Recreate the socket if it was removed or replaced. A repeated failure is logged once."""
         if self._socket is not None:
-            if self._socket.file.is_there():
+            if self._socket.file.exists():
                 return
             _log.warning("registration socket %s was removed or replaced", self.path)
             self.close()
         try:
             self.open()
-        except EndpointError as mistake:
-            if str(mistake) != self._trouble:
-                self._trouble = str(mistake)
+        except EndpointError as error:
+            if str(error) != self._last_error:
+                self._last_error = str(error)
                 _log.warning(
-                    "cannot recreate the registration socket and will keep retrying: %s", mistake
+                    "cannot recreate the registration socket and will keep retrying: %s", error
                 )
         else:
-            self._trouble = ""
+            self._last_error = ""
 
     def close(self) -> None:
-        """Remove the socket, which makes the kubelet forget the driver."""
+        """Remove the socket, which makes the kubelet deregister the driver."""
         if self._socket is not None:
-            self._mock.retire(self._socket, _GRACE_SECONDS)
+            self._server.begin_close(self._socket, _GRACE_SECONDS)
             self._socket = None
 
 
-def hidden_name(path: Path, made: int) -> Path:
-    """Return the name under which gRPC binds a registration socket before it is moved to `path`.
+def hidden_name(path: Path, generation: int) -> Path:
+    """Return the temporary name that gRPC binds before the socket is renamed to `path`.
 
-    Kubelets ignore names that begin with a dot: none asks before the socket is at its place. The
-    number keeps a socket that is made again apart from the one before, whose end gRPC cleans up.
+    The kubelet ignores names that start with a dot, so it does not connect before the rename. The
+    generation number gives a recreated socket a different name from its predecessor, whose path
+    gRPC unlinks on shutdown.
     """
-    return path.with_name(f".{made % 10}{path.name[2:]}")
+    return path.with_name(f".{generation % 10}{path.name[2:]}")
 
 
-def _make_folder(folder: Path) -> None:
-    if folder.is_dir():
+def _ensure_directory(directory: Path) -> None:
+    if directory.is_dir():
         return
     try:
-        folder.mkdir(parents=True, exist_ok=True)
+        directory.mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise EndpointError(
-            f"{FOLDER_OPTION} {str(folder)!r}: cannot create the directory: {error.strerror}"
+            f"{DIRECTORY_OPTION} {str(directory)!r}: cannot create the directory: {error.strerror}"
         ) from None
     _log.warning(
         "created the missing registration directory %s; check that a kubelet watches this path",
-        folder,
+        directory,
     )
 
 
@@ -261,20 +267,20 @@ def _methods(
                 "the kubelet at %s failed to register node %r: %s",
                 registration.path,
                 registration.node_id,
-                _shown(status.error),
+                _quote_untrusted(status.error),
             )
         return pluginregistration_pb2.RegistrationStatusResponse()
 
     methods = {"GetInfo": lambda _: info, "NotifyRegistrationStatus": notify}
     return {
         name: grpc.unary_unary_rpc_method_handler(
-            _recorded(name, method, registration.node_id, journal)
+            _with_journal(name, method, registration.node_id, journal)
         )
         for name, method in methods.items()
     }
 
 
-def _recorded(
+def _with_journal(
     name: str, method: Callable[[Any], Message], node_id: str, journal: Journal
 ) -> Handler:
     rpc = SERVICE.methods_by_name[name]
@@ -297,8 +303,8 @@ def _recorded(
     return handle
 
 
-def _shown(text: str) -> str:
-    """Return text from outside in quotes, cut, with all escaped that a terminal might obey."""
-    if len(text) > SHOWN_CHARACTERS:
-        return f"{text[:SHOWN_CHARACTERS]!r}… ({len(text)} characters)"
+def _quote_untrusted(text: str) -> str:
+    """Quote and truncate an untrusted string, escaping terminal control characters."""
+    if len(text) > MAX_ERROR_CHARACTERS:
+        return f"{text[:MAX_ERROR_CHARACTERS]!r}… ({len(text)} characters)"
     return repr(text)

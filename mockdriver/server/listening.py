@@ -1,4 +1,4 @@
-"""Which sockets a server listens on, with what on each."""
+"""Plans, opens and watches a server's sockets."""
 
 from __future__ import annotations
 
@@ -25,45 +25,45 @@ from mockdriver.server.runtime_files import AnnouncedFile
 from mockdriver.state.server_state import Endpoints
 
 MAX_NODES = 256
-"""Each socket has a gRPC server with threads of its own."""
+"""The limit on node sockets, each of which needs its own gRPC server and threads."""
 
 INDEX = "index.json"
-"""The file in the folder of the nodes' sockets that tells which socket is which node's."""
+"""The file in --node-socket-dir that maps node IDs to socket paths."""
 
-LOOK_SECONDS = 1.0
-"""The pause between two looks at whether the sockets are still there."""
+WATCH_INTERVAL_SECONDS = 1.0
+"""How often the server checks that its sockets still exist."""
 
 CONTROL_OFF = "off"
-"""Says in the place of an endpoint that the control API is not served."""
+"""The --control-endpoint value that disables the control API."""
 
 
 @dataclass(frozen=True)
 class ListeningPlan:
-    """The endpoint with its role and node, and the sockets of other nodes in a folder.
+    """The main endpoint with its role and node, and any per-node sockets.
 
-    `control` is where the control API is: at the endpoint, on a socket of its own, or nowhere.
-    With `follow` the endpoint's node is the first one of whatever scenario is loaded.
+    `control` is the control API's address: the main endpoint, a separate one, or None if disabled.
+    If `follow` is true, the endpoint serves the first node of whichever scenario is loaded.
     """
 
     endpoint: Address | None
     role: Role
     node_id: str | None
     node_sockets: Mapping[str, Path] = field(default_factory=dict)
-    folder: Path | None = None
+    node_socket_dir: Path | None = None
     control: Address | None = None
     follow: bool = False
 
     def __str__(self) -> str:
         parts = []
         if self.endpoint is not None:
-            what = (
+            served = (
                 "controller" if self.role is Role.CONTROLLER else f"node {self.node_id or 'none'}"
             )
-            parts.append(f"{what}, listening on {endpoint_url(self.endpoint)}")
-        if self.folder is not None:
+            parts.append(f"{served}, listening on {endpoint_url(self.endpoint)}")
+        if self.node_socket_dir is not None:
             count = len(self.node_sockets)
             nodes = "1 node" if count == 1 else f"{count} nodes"
-            parts.append(f"{nodes} in {self.folder}, see index.json")
+            parts.append(f"{nodes} in {self.node_socket_dir}, see index.json")
         if self.control is not None and self.control != self.endpoint:
             parts.append(f"control API on {endpoint_url(self.control)}")
         return ", ".join(parts)
@@ -79,15 +79,16 @@ def plan_listening(
     control_endpoint: str | None = None,
     follow: bool = False,
 ) -> ListeningPlan:
-    """Return the plan for what the command line says; raises EndpointError.
+    """Build the plan from the command-line options. Raises EndpointError.
 
-    Without an endpoint there is the default one, unless only nodes are served and have a folder.
+    `endpoint` defaults to DEFAULT_ENDPOINT, except that --role node with --node-socket-dir needs no
+    main endpoint.
     """
     sockets: Mapping[str, Path] = {}
     if node_socket_dir is not None:
         node_socket_dir = node_socket_dir.absolute()
-        # By its place among them, since an id can be any text.
-        sockets = {id: node_socket_dir / f"{place}.sock" for place, id in enumerate(node_ids)}
+        # Sockets are named by index, because a node ID can be any string.
+        sockets = {id: node_socket_dir / f"{index}.sock" for index, id in enumerate(node_ids)}
         check_socket_path_length(
             max(
                 sockets.values(),
@@ -105,19 +106,19 @@ def plan_listening(
 
 
 def choose_nodes(ids: Sequence[str], patterns: Iterable[str]) -> list[str]:
-    """Return the ids that one of the patterns matches, in the scenario's order; all without any.
+    """Return the IDs that match any pattern, in scenario order. No patterns select all.
 
-    A pattern is an id, or one with `*`, `?` and `[…]` as shells have them. Raises EndpointError
-    for a pattern that matches nothing, and for more nodes than `MAX_NODES`.
+    A pattern is an ID or a shell glob with `*`, `?` and `[…]`. Raises EndpointError if a pattern
+    matches nothing or more than `MAX_NODES` nodes are selected.
     """
-    wanted = dict.fromkeys(ids) if not (listed := list(patterns)) else {}
+    selected = dict.fromkeys(ids) if not (pattern_list := list(patterns)) else {}
     known = frozenset(ids)
-    for pattern in listed:
+    for pattern in pattern_list:
         matches = [pattern] if pattern in known else fnmatch.filter(ids, pattern)
         if not matches:
             raise EndpointError(f"--nodes: the cloud has no instance {quoted(pattern)}")
-        wanted |= dict.fromkeys(matches)
-    chosen = [id for id in ids if id in wanted]
+        selected |= dict.fromkeys(matches)
+    chosen = [id for id in ids if id in selected]
     if len(chosen) > MAX_NODES:
         raise EndpointError(
             f"--nodes: {len(chosen)} nodes are selected, but the limit is {MAX_NODES}; select fewer"
@@ -126,19 +127,22 @@ def choose_nodes(ids: Sequence[str], patterns: Iterable[str]) -> list[str]:
 
 
 class Announcement(Protocol):
-    """Tells others of the sockets: made when they answer, taken back before they go."""
+    """Advertises the sockets to clients: a ready file, an index or a kubelet registration.
+
+    It is opened after the sockets start serving, and closed before they stop.
+    """
 
     def open(self) -> None:
-        """Make what others find; raises EndpointError."""
+        """Publish the announcement. Raises EndpointError."""
 
     def look(self) -> None:
-        """Look after it, now and then."""
+        """Restore the announcement if necessary. Called periodically."""
 
     def close(self) -> None: ...
 
 
 class Listening:
-    """A server that listens as planned, from `open` to `close`."""
+    """Manages the sockets and announcements of a ListeningPlan, from `open` to `close`."""
 
     def __init__(
         self,
@@ -147,23 +151,22 @@ class Listening:
         runtime: Runtime,
         announcements: Sequence[Announcement] = (),
     ) -> None:
-        """`announcements` are made in their order, and taken back in the opposite one."""
+        """`announcements` are opened in order and closed in reverse order."""
         self._server = server
         self._plan = plan
         self._runtime = runtime
         self._announcements = list(announcements)
-        if plan.folder is not None:
+        if plan.node_socket_dir is not None:
             index = {id: str(path) for id, path in plan.node_sockets.items()}
-            name = f"--node-socket-dir {str(plan.folder)!r}: {INDEX}"
-            self._announcements.insert(0, AnnouncedFile(plan.folder / INDEX, index, name))
+            name = f"--node-socket-dir {str(plan.node_socket_dir)!r}: {INDEX}"
+            self._announcements.insert(0, AnnouncedFile(plan.node_socket_dir / INDEX, index, name))
         self._closing = runtime.event()
         self._lock = runtime.lock()
 
     def open(self) -> None:
-        """Open all sockets; raises EndpointError.
+        """Open all sockets. Raises EndpointError.
 
-        Only then the health service says so, and what is announced is announced: who reads of a
-        socket can connect.
+        The health status and the announcements come last, so a client that sees either can connect.
         """
         plan, server = self._plan, self._server
         server.world.endpoints = Endpoints(
@@ -179,13 +182,13 @@ class Listening:
             )
         if plan.control is not None and plan.control != plan.endpoint:
             server.listen_for_control(plan.control)
-        if plan.folder is not None:
+        if plan.node_socket_dir is not None:
             try:
-                plan.folder.mkdir(exist_ok=True)
+                plan.node_socket_dir.mkdir(exist_ok=True)
             except OSError as error:
                 raise EndpointError(
-                    f"--node-socket-dir {str(plan.folder)!r}: cannot create the directory: "
-                    f"{error.strerror}"
+                    f"--node-socket-dir {str(plan.node_socket_dir)!r}: cannot create the "
+                    f"directory: {error.strerror}"
                 ) from None
             for node_id, path in plan.node_sockets.items():
                 server.listen(path, node_id, Role.NODE, control=False)
@@ -199,15 +202,17 @@ class Listening:
         announcement.open()
 
     def watch(self, on_loss: Callable[[list[Path]], None]) -> None:
-        """Call `on_loss` once, on another thread, when somebody takes a socket away.
+        """Start a thread that calls `on_loss` once if a socket is removed or replaced.
 
-        No client could find the server any more, and it would live on unseen. What is announced
-        is looked after besides.
+        Without its socket, the server would keep running unreachable. The thread also maintains the
+        announcements.
         """
 
-        def look_again_and_again() -> None:
-            while not self._runtime.wait(self._closing, self._runtime.now() + LOOK_SECONDS):
-                # Under the lock: what close() removes is not lost.
+        def watch_sockets() -> None:
+            while not self._runtime.wait(
+                self._closing, self._runtime.now() + WATCH_INTERVAL_SECONDS
+            ):
+                # The lock keeps a socket that close() removes from being reported as lost.
                 with self._lock:
                     if self._closing.is_set():
                         return
@@ -218,10 +223,10 @@ class Listening:
                     for announcement in self._announcements:
                         announcement.look()
 
-        self._runtime.start(look_again_and_again, "socket-watch")
+        self._runtime.start(watch_sockets, "socket-watch")
 
     def close(self, grace_seconds: float) -> None:
-        """Take back what was announced, take no new calls, let those in flight finish, clean up."""
+        """Close the announcements, then drain the calls in flight and remove the sockets."""
         with self._lock:
             self._closing.set()
         for announcement in reversed(self._announcements):

@@ -1,4 +1,4 @@
-"""A running mock: a cloud, the driver in front of it, and the driver's sockets."""
+"""The mock server: a simulated cloud, its CSI driver and the driver's sockets."""
 
 from __future__ import annotations
 
@@ -32,19 +32,19 @@ from mockdriver.state.server_state import ServerState
 
 
 class MockServer(PluginServer):
-    """Driver and sockets over a cloud that outlives them."""
+    """Serves the driver and the control API. The cloud outlives both the driver and the sockets."""
 
-    def __init__(self, world: ServerState, on_call: list[Callable[[Entry], None]]) -> None:
-        """`on_call` are told of each call that has ended; more may be added before the first."""
-        super().__init__(world.runtime, world.driver.config.name, world.journal)
-        self.world = world
-        self.cloud = world.cloud
-        self.faults = world.faults
+    def __init__(self, state: ServerState, on_call: list[Callable[[Entry], None]]) -> None:
+        """`on_call` holds the listeners for completed calls. Add to it before serving starts."""
+        super().__init__(state.runtime, state.driver.config.name, state.journal)
+        self.world = state
+        self.cloud = state.cloud
+        self.faults = state.faults
         self.on_call = on_call
-        self.control = ControlServices(world)
-        self._csi: list[CsiRouter] = []
-        self._following: list[CsiRouter] = []
-        world.on_switch(self._switch)
+        self.control = ControlServices(state)
+        self._csi_routers: list[CsiRouter] = []
+        self._following_routers: list[CsiRouter] = []
+        state.on_switch(self._switch_driver)
 
     def listen(
         self,
@@ -55,16 +55,16 @@ class MockServer(PluginServer):
         control: bool = True,
         follow: bool = False,
     ) -> None:
-        """Serve the services of a role on a socket; `node_id` is what a Node service runs on.
+        """Serve a role's CSI services on a socket. Raises EndpointError.
 
-        With `control` the control API is served there too. With `follow` the node is the first one
-        of each scenario that is loaded later. Raises EndpointError.
+        `node_id` is the node of the Node service. `control` also serves the control API. `follow`
+        switches to the first node of each scenario that is loaded later.
         """
-        csi = CsiRouter(self.threads, self.world.driver, node_id, role)
-        self._csi.append(csi)
+        router = CsiRouter(self.threads, self.world.driver, node_id, role)
+        self._csi_routers.append(router)
         if follow:
-            self._following.append(csi)
-        self._open(path, csi, control=control)
+            self._following_routers.append(router)
+        self._open(path, router, control=control)
 
     def listen_for_control(self, path: Address) -> None:
         self._open(path, Router(self.threads), control=True)
@@ -79,19 +79,19 @@ class MockServer(PluginServer):
         self.world.stop_driver()  # Slow cloud calls outlive their callers.
         super()._finish_calls()
 
-    def _switch(self, driver: Driver, loaded: LoadedScenario) -> None:
+    def _switch_driver(self, driver: Driver, loaded: LoadedScenario) -> None:
         instances = loaded.instances
-        for csi in self._following:
-            csi.node_id = instances[0] if instances else None
-            if csi.role is not Role.CONTROLLER:
-                self.world.endpoints.node_id = csi.node_id
-        for csi in self._csi:
-            csi.serve(driver)
+        for router in self._following_routers:
+            router.node_id = instances[0] if instances else None
+            if router.role is not Role.CONTROLLER:
+                self.world.endpoints.node_id = router.node_id
+        for router in self._csi_routers:
+            router.serve(driver)
 
 
 @dataclass(frozen=True)
 class DriverOverrides:
-    """What the command line says about the driver; it beats the scenario."""
+    """Driver settings from the command line, which take precedence over the scenario."""
 
     name: str | None = None
     node_info_reply: str | None = None
@@ -138,23 +138,23 @@ def make_server(
     end_process: EndProcess | None = None,
     agents: AgentRegistry | None = None,
 ) -> MockServer:
-    """Return a server for the scenario's driver over a cloud; it does not listen yet.
+    """Return a server for the scenario's driver, not yet listening.
 
-    The newest `journal_size` calls are remembered. `end_process` ends the process for a fault;
-    without it only the call ends.
+    The journal keeps the latest `journal_size` calls. An `exit` fault calls `end_process`; if that
+    is None, the fault ends only the call.
     """
     on_call: list[Callable[[Entry], None]] = []
 
-    def tell(entry: Entry) -> None:
+    def notify_listeners(entry: Entry) -> None:
         for listener in on_call:
             listener(entry)
 
-    journal = Journal(runtime, capacity=journal_size, on_end=tell)
+    journal = Journal(runtime, capacity=journal_size, on_end=notify_listeners)
     faults = FaultEngine(runtime, loaded.faults)
 
     def make_driver(loaded: LoadedScenario, mounts: MountTables) -> Driver:
         config = driver_config(loaded.driver, overrides)
         return Driver(config, cloud, runtime, journal, faults, end_process, mounts)
 
-    world = ServerState(runtime, loaded, cloud, journal, faults, make_driver, agents)
-    return MockServer(world, on_call)
+    state = ServerState(runtime, loaded, cloud, journal, faults, make_driver, agents)
+    return MockServer(state, on_call)

@@ -12,7 +12,7 @@ from mockdriver.server.router import Router
 from mockdriver.server.sockets import GrpcServer, SocketServer, TcpServer
 from mockdriver.server.threads import ServerThreads
 
-_LOOK_SECONDS = 0.1
+_POLL_SECONDS = 0.1
 
 
 class PluginServer:
@@ -45,24 +45,25 @@ class PluginServer:
             self.threads.start()
         self._sockets.append(listener)
 
-    def retire(self, socket: GrpcServer, grace_seconds: float) -> None:
-        """Take no new calls on a socket and remove it; calls in flight may finish for so long."""
+    def begin_close(self, socket: GrpcServer, grace_seconds: float) -> None:
+        """Remove a socket and reject new calls. Calls in flight get `grace_seconds` to finish."""
         socket.begin_stop(grace_seconds)
         self._stopping.append(socket)
 
     def stop(self, grace_seconds: float) -> None:
-        """Take no new calls, let those in flight finish, remove the sockets."""
+        """Reject new calls, drain those in flight and remove the sockets."""
         while self._sockets:
-            self.retire(self._sockets.pop(), grace_seconds)
-        idle_looks = 0
+            self.begin_close(self._sockets.pop(), grace_seconds)
+        idle_polls = 0
         while self._stopping:
-            if not self._stopping[-1].has_stopped(_LOOK_SECONDS):
-                idle_looks = idle_looks + 1 if self.threads.are_idle() else 0
-                # A peer may keep a connection or a stream for ever. Not at the first look: what the
-                # last call has answered is on its way.
-                if idle_looks < 2:
+            if not self._stopping[-1].has_stopped(_POLL_SECONDS):
+                idle_polls = idle_polls + 1 if self.threads.are_idle() else 0
+                # A peer can keep a connection or stream open forever, so close it once the pools
+                # are idle. Wait for a second idle poll, because the last response may still be in
+                # transit.
+                if idle_polls < 2:
                     continue
-                self._stopping[-1].end()
+                self._stopping[-1].force_stop()
             self._stopping.pop()
         self._finish_calls()
 
@@ -74,5 +75,5 @@ class PluginServer:
         return [
             server.path
             for server in tuple(self._sockets)
-            if isinstance(server, SocketServer) and not server.file.is_there()
+            if isinstance(server, SocketServer) and not server.file.exists()
         ]

@@ -51,10 +51,10 @@ def _register_v1() -> None:
 
 
 class _Reflection(reflection.ReflectionServicer):  # type: ignore[misc] # has no types
-    """The library's, with the JSON name of each field.
+    """Extends the library's servicer to include each field's JSON name.
 
-    protoc leaves them out of the descriptors that it writes for Python. Without them grpcurl prints
-    `node_id`, where it prints `nodeId` for a driver written in Go.
+    protoc omits JSON names from the descriptors that it generates for Python. Without them, grpcurl
+    prints `node_id` instead of the `nodeId` that it prints for a Go driver.
     """
 
     def ServerReflectionInfo(self, requests: Any, context: Any) -> Iterator[Any]:  # noqa: N802
@@ -69,29 +69,29 @@ class _Reflection(reflection.ReflectionServicer):  # type: ignore[misc] # has no
 def with_json_names(file: bytes) -> bytes:
     """Return a serialized FileDescriptorProto in which each field has its JSON name."""
     proto = FileDescriptorProto.FromString(file)
-    _name_fields(proto.message_type)
+    _set_json_names(proto.message_type)
     return proto.SerializeToString()
 
 
-def _name_fields(messages: Iterable[DescriptorProto]) -> None:
+def _set_json_names(messages: Iterable[DescriptorProto]) -> None:
     for message in messages:
         for field in message.field:
-            field.json_name = re.sub("_(.?)", lambda found: found[1].upper(), field.name)
-        _name_fields(message.nested_type)
+            field.json_name = re.sub("_(.?)", lambda match: match[1].upper(), field.name)
+        _set_json_names(message.nested_type)
 
 
 class _PoolWithMethods:
-    """The descriptor pool of the program, which finds methods too.
+    """Wraps the default descriptor pool so that symbol lookups also find methods.
 
-    Protobuf's own finds fields and enum values by their full names, but no methods; that is what
-    `grpcurl describe csi.v1.Controller.ControllerGetNodeInfo` asks for.
+    Protobuf's pool finds fields and enum values by full name, but not methods, which `grpcurl
+    describe csi.v1.Controller.ControllerGetNodeInfo` needs.
     """
 
     def __getattr__(self, name: str) -> Any:
         return getattr(Default(), name)
 
-    def FindFileContainingSymbol(self, symbol: str) -> FileDescriptor:  # noqa: N802 - protobuf's
-        """Return the file that describes `symbol`; raises KeyError."""
+    def FindFileContainingSymbol(self, symbol: str) -> FileDescriptor:  # noqa: N802 - protobuf API
+        """Return the file that defines `symbol`. Raises KeyError."""
         try:
             return Default().FindFileContainingSymbol(symbol)
         except KeyError:

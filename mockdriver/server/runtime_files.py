@@ -1,4 +1,4 @@
-"""Files that a server makes for others to find, and removes when it ends."""
+"""Files that a server creates for its clients and removes on exit."""
 
 from __future__ import annotations
 
@@ -13,34 +13,34 @@ from typing import Any, Protocol
 from mockdriver.cloud.errors import quoted
 from mockdriver.endpoint import EndpointError
 
-MAX_FORMER_BYTES = 1024 * 1024
-"""A ready file has less than this, so what is larger is somebody else's."""
+MAX_READY_FILE_BYTES = 1024 * 1024
+"""A larger file cannot be a ready file, so it is never read or replaced."""
 
 
-class Own(Protocol):
+class Removable(Protocol):
     def remove(self) -> None: ...
 
 
-THERE: set[Own] = set()
-"""What goes away with the process, also when that ends at once."""
+THERE: set[Removable] = set()
+"""The files and directories to remove on exit, even if graceful shutdown is skipped."""
 
 
-class OwnFile:
-    """A file that a server has made, a socket for one; it goes away with the server."""
+class RuntimeFile:
+    """A file that this process created, such as a socket, and removes on exit."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
         self._identity = _identity(path)
         THERE.add(self)
 
-    def is_there(self) -> bool:
-        """Tell whether the file is still at its path, and no other one in its place."""
+    def exists(self) -> bool:
+        """Return whether the path still refers to the same file."""
         return _identity(self._path) == self._identity
 
     def remove(self) -> None:
-        """Remove the file, unless another process has put its own in the place."""
+        """Remove the file, unless another process has replaced it."""
         THERE.discard(self)
-        if self._identity is not None and self.is_there():
+        if self._identity is not None and self.exists():
             with contextlib.suppress(OSError):
                 self._path.unlink()
 
@@ -51,69 +51,69 @@ def remove_own_files() -> None:
 
 
 class AnnouncedFile:
-    """A file of JSON that is there from `open`, when all sockets answer, to `close`."""
+    """A JSON file that exists while the server's sockets are serving."""
 
     def __init__(self, path: Path, contents: object, name: str) -> None:
-        """`name` is what a mistake calls the file: the option that it comes from."""
+        """`name` identifies the file in error messages, usually by its option."""
         self._path = path
         self._contents = contents
         self._name = name
-        self._file: OwnFile | None = None
+        self._file: RuntimeFile | None = None
 
     def open(self) -> None:
-        """Write the file so that readers find all of it or none; raises EndpointError."""
-        draft = self._path.with_name(f".{self._path.name}.{os.getpid()}")
+        """Write the file atomically. Raises EndpointError."""
+        temporary = self._path.with_name(f".{self._path.name}.{os.getpid()}")
         try:
-            # Made anew, so that no link that somebody has put there is followed.
-            draft.unlink(missing_ok=True)
-            with draft.open("x", encoding="utf-8") as file:
+            # Unlink and create exclusively, so that a symlink at this path is not followed.
+            temporary.unlink(missing_ok=True)
+            with temporary.open("x", encoding="utf-8") as file:
                 file.write(json.dumps(self._contents, indent=1) + "\n")
-            draft.replace(self._path)
+            temporary.replace(self._path)
         except OSError as error:
             with contextlib.suppress(OSError):
-                draft.unlink()
+                temporary.unlink()
             raise EndpointError(f"{self._name} cannot be written: {error.strerror}") from None
-        self._file = OwnFile(self._path)
+        self._file = RuntimeFile(self._path)
 
     def close(self) -> None:
         if self._file is not None:
             self._file.remove()
 
     def look(self) -> None:
-        """Do nothing: who has read the file may remove it."""
+        """Do not recreate the file: a client may remove it after reading it."""
 
 
 def _identity(path: Path) -> tuple[int, int] | None:
     try:
-        found = os.lstat(path)
+        status = os.lstat(path)
     except OSError:
         return None
-    return found.st_dev, found.st_ino
+    return status.st_dev, status.st_ino
 
 
 class ReadyFile(AnnouncedFile):
-    """What an earlier server has left there is removed at once: who waits must not read it."""
+    """The --ready-file. A stale one is removed early, so that a waiting client cannot read it."""
 
     def __init__(self, path: Path, contents: Mapping[str, Any]) -> None:
-        """Make way for the file; raises EndpointError."""
-        # An absolute path: whoever removes it later may be in another folder.
+        """Check the path and remove a stale ready file. Raises EndpointError."""
+        # Use an absolute path, because the working directory may change before removal.
         path = Path(os.path.abspath(path))  # noqa: PTH100 - Path.absolute() keeps `..`
         super().__init__(path, contents, f"--ready-file {quoted(str(path))}:")
-        problem = _make_way(path)
+        problem = _prepare_path(path)
         if problem is not None:
             raise EndpointError(f"{self._name} {problem}")
 
 
-def _make_way(path: Path) -> str | None:
-    """Remove what a server that runs no more has left; return why the file cannot be there."""
+def _prepare_path(path: Path) -> str | None:
+    """Remove a stale ready file. Return the reason if the path is unusable, or else None."""
     if not path.parent.is_dir():
         return f"cannot find the directory {str(path.parent)!r}; create it first"
     if not os.access(path.parent, os.W_OK | os.X_OK):
         return f"this user cannot write to the directory {str(path.parent)!r}"
     try:
-        former = _former(path)
-        # That of a server which runs is let be until this one is ready: it may never be.
-        if former is not None and not _runs(former.get("pid")):
+        previous = _read_previous(path)
+        # Keep a running server's file until this server is ready, because startup may still fail.
+        if previous is not None and not _is_running(previous.get("pid")):
             path.unlink(missing_ok=True)
     except ValueError:
         return "the path exists and is not a ready file; remove it or choose another path"
@@ -122,27 +122,28 @@ def _make_way(path: Path) -> str | None:
     return None
 
 
-def _former(path: Path) -> Mapping[str, Any] | None:
-    """Return what an earlier server has written there, or None if there is no file.
+def _read_previous(path: Path) -> Mapping[str, Any] | None:
+    """Return the contents of an existing ready file, or None if there is no file.
 
-    An empty file, as `mktemp` makes it, says nothing. Raises ValueError for something else.
+    An empty file, such as `mktemp` creates, gives an empty dict. Raises ValueError for any other
+    kind of file.
     """
     try:
-        found = os.lstat(path)
+        status = os.lstat(path)
     except FileNotFoundError:
         return None
-    if not stat.S_ISREG(found.st_mode) or found.st_size > MAX_FORMER_BYTES:
+    if not stat.S_ISREG(status.st_mode) or status.st_size > MAX_READY_FILE_BYTES:
         raise ValueError(path)
-    if found.st_size == 0:
+    if status.st_size == 0:
         return {}
-    former = json.loads(path.read_text(encoding="utf-8"))
-    if not isinstance(former, dict) or not {"pid", "version", "driver_name"} <= former.keys():
+    previous = json.loads(path.read_text(encoding="utf-8"))
+    if not isinstance(previous, dict) or not {"pid", "version", "driver_name"} <= previous.keys():
         raise ValueError(path)
-    return former
+    return previous
 
 
-def _runs(pid: object) -> bool:
-    """Tell whether another process has this pid."""
+def _is_running(pid: object) -> bool:
+    """Return whether another process has this PID."""
     if not isinstance(pid, int) or pid <= 0 or pid == os.getpid():
         return False
     try:

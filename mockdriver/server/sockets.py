@@ -19,22 +19,22 @@ from mockdriver.endpoint import (
     grpc_target,
 )
 from mockdriver.server.router import Router
-from mockdriver.server.runtime_files import OwnFile
+from mockdriver.server.runtime_files import RuntimeFile
 
 MAX_RECEIVE_BYTES = 64 * 1024 * 1024
-"""So that an oversized field reaches our own check, which names it, before gRPC's does."""
+"""Large enough that the driver's validation, which names the field, rejects oversized requests."""
 
 MAX_PENDING_CALLS = 1_000_000
 MAX_CONNECTIONS = 100_000
 
 
-def make_way(path: Path) -> None:
-    """Make sure that a socket can be bound at `path`; raises EndpointError.
+def prepare_socket_path(path: Path) -> None:
+    """Check that a socket can be bound at `path`. Raises EndpointError.
 
-    A socket that nobody answers on is left from a killed process and removed. One that somebody
-    answers on is in use; anything else in the way is not ours to remove.
+    A stale socket from a killed process is removed. A socket that accepts connections, or any other
+    kind of file, is an error and is left untouched.
     """
-    _require_folder(path)
+    _require_directory(path)
     try:
         mode = os.lstat(path).st_mode
     except FileNotFoundError:
@@ -44,7 +44,7 @@ def make_way(path: Path) -> None:
             f"endpoint {str(path)!r}: the path exists and is not a socket; remove it or "
             "choose another path"
         )
-    if _answers(path):
+    if _has_listener(path):
         raise EndpointError(
             f"endpoint {str(path)!r}: the socket is in use by another process; stop it or "
             "choose another path"
@@ -54,37 +54,37 @@ def make_way(path: Path) -> None:
 
 
 def name_to_bind(path: Path) -> Path:
-    """Return another name in the same folder, no longer than `path`, for gRPC to bind.
+    """Return a temporary name for gRPC to bind, in the same directory and no longer than `path`.
 
-    When gRPC stops listening it removes whatever socket lies at the path that it was given, be it
-    another process's. So it gets this name, and the socket is moved to `path` once it is bound.
+    On shutdown, gRPC unlinks the socket at the path that it bound, even if another process has
+    replaced it. To prevent that, gRPC binds this name and the socket is then renamed to `path`.
     """
     first = "_" if path.name.startswith("~") else "~"
     return path.with_name(first + path.name[1:])
 
 
-def _require_folder(path: Path) -> None:
-    folder = path.parent
+def _require_directory(path: Path) -> None:
+    directory = path.parent
     try:
-        mode = folder.stat().st_mode
+        mode = directory.stat().st_mode
     except FileNotFoundError:
         raise EndpointError(
-            f"endpoint {str(path)!r}: cannot find the directory {str(folder)!r}; create it first"
+            f"endpoint {str(path)!r}: cannot find the directory {str(directory)!r}; create it first"
         ) from None
     except OSError as error:
         raise EndpointError(
-            f"endpoint {str(path)!r}: the directory {str(folder)!r} cannot be used: "
+            f"endpoint {str(path)!r}: the directory {str(directory)!r} cannot be used: "
             f"{error.strerror}"
         ) from None
     if not stat.S_ISDIR(mode):
-        raise EndpointError(f"endpoint {str(path)!r}: {str(folder)!r} is not a directory")
-    if not os.access(folder, os.W_OK | os.X_OK):
+        raise EndpointError(f"endpoint {str(path)!r}: {str(directory)!r} is not a directory")
+    if not os.access(directory, os.W_OK | os.X_OK):
         raise EndpointError(
-            f"endpoint {str(path)!r}: this user cannot write to the directory {str(folder)!r}"
+            f"endpoint {str(path)!r}: this user cannot write to the directory {str(directory)!r}"
         )
 
 
-def _answers(path: Path) -> bool:
+def _has_listener(path: Path) -> bool:
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as probe:
         probe.settimeout(1.0)
         try:
@@ -92,7 +92,7 @@ def _answers(path: Path) -> bool:
         except (ConnectionRefusedError, FileNotFoundError):
             return False
         except (BlockingIOError, TimeoutError):
-            # The listener's queue is full (EAGAIN on Linux, a wait elsewhere): it is alive.
+            # The listener is alive, but its backlog is full (EAGAIN on Linux, a timeout elsewhere).
             return True
         except OSError as error:
             reason = os.strerror(error.errno or errno.EIO)
@@ -107,18 +107,18 @@ class GrpcServer:
 
     def __init__(self, router: Router, options: Sequence[tuple[str, int]] = ()) -> None:
         descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-        # No maximum_concurrent_rpcs: gRPC would answer RESOURCE_EXHAUSTED by itself, and a CO
-        # would take that for a full node.
+        # maximum_concurrent_rpcs is not set: gRPC would return RESOURCE_EXHAUSTED, which a CO
+        # interprets as a full node.
         self._server = grpc.server(
             router.threads.rejections,
             handlers=[router],
             options=[
                 ("grpc.max_receive_message_length", MAX_RECEIVE_BYTES),
                 ("grpc.so_reuseport", 0),
-                # Connections past half of all descriptors are closed: gRPC would retry each second
-                # to take them, and say so, and nothing else could open a file.
+                # Limit connections to half of the file descriptors. If they ran out, no file could
+                # be opened, and gRPC would log a failed accept every second.
                 ("grpc.max_allowed_incoming_connections", min(descriptors // 2, MAX_CONNECTIONS)),
-                # Else gRPC cancels calls where thousands come at once.
+                # With the default limits, gRPC cancels calls in a burst of thousands.
                 ("grpc.server.max_pending_requests", MAX_PENDING_CALLS),
                 ("grpc.server.max_pending_requests_hard_limit", MAX_PENDING_CALLS),
                 *options,
@@ -126,17 +126,17 @@ class GrpcServer:
         )
 
     def begin_stop(self, grace_seconds: float) -> None:
-        """Take no new calls; calls in flight may finish for so long."""
+        """Reject new calls. Calls in flight get `grace_seconds` to finish."""
         try:
             self._stopped = self._server.stop(grace_seconds)
-        except RuntimeError:  # the system has no thread left, which gRPC needs to wait
+        except RuntimeError:  # gRPC could not start the thread that times the grace period.
             self._stopped = self._server.stop(None)
 
-    def has_stopped(self, patience_seconds: float = 0) -> bool:
-        return self._stopped.wait(patience_seconds)
+    def has_stopped(self, timeout_seconds: float = 0) -> bool:
+        return self._stopped.wait(timeout_seconds)
 
-    def end(self) -> None:
-        """End what still goes on, connections without calls for one."""
+    def force_stop(self) -> None:
+        """Cancel the remaining calls and close all connections, including idle ones."""
         self._server.stop(None)
 
 
@@ -164,17 +164,18 @@ class TcpServer(GrpcServer):
 
 
 class SocketServer(GrpcServer):
-    """Answers on one socket as soon as it is made."""
+    """Serves one Unix socket, starting on construction."""
 
     def __init__(self, path: Path, router: Router, bind_as: Path | None = None) -> None:
-        """Bind and start; raises EndpointError.
+        """Bind and start. Raises EndpointError.
 
-        `bind_as` is another name in the folder to bind first, if the usual one will not do.
+        `bind_as` overrides the temporary name from `name_to_bind`. It must be in the same
+        directory.
         """
         self.path = path
-        make_way(path)
+        prepare_socket_path(path)
         bound = bind_as or name_to_bind(path)
-        make_way(bound)
+        prepare_socket_path(bound)
         super().__init__(router)
         try:
             self._server.add_insecure_port(grpc_target(bound))
@@ -188,7 +189,7 @@ class SocketServer(GrpcServer):
             raise EndpointError(
                 f"endpoint {str(path)!r}: cannot bind the socket: {error.strerror}"
             ) from None
-        self.file = OwnFile(path)
+        self.file = RuntimeFile(path)
 
     def begin_stop(self, grace_seconds: float) -> None:
         super().begin_stop(grace_seconds)

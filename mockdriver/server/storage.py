@@ -21,25 +21,25 @@ _log = logging.getLogger("mockdriver")
 class Storage:
     """The data that outlives a server. Both steps raise OptionError."""
 
-    def __init__(self, config: ServerConfig, world: ServerState, if_refused: ExitStack) -> None:
-        """Load the stored cloud into `world`, and check that the volumes belong to it."""
-        self._state: StatePersister | None = None
+    def __init__(self, config: ServerConfig, state: ServerState, on_failure: ExitStack) -> None:
+        """Load the stored cloud into `state`, and check that the volumes belong to it."""
+        self._persister: StatePersister | None = None
         self._claim: VolumeClaim | None = None
-        path, contents = config.state_path, world.driver.contents
+        path, contents = config.state_path, state.driver.contents
         if isinstance(contents, VolumesDirectory):
-            if_refused.callback(contents.abandon)
+            on_failure.callback(contents.abandon)
         _require_distinct_files(config)
         if path is not None:
             with option_errors("--state", StateFileError):
-                self._state = StatePersister(path, world, start_over=config.resets_state)
-        resumes = self._state is not None and not self._state.is_new
+                self._persister = StatePersister(path, state, start_over=config.resets_state)
+        resumes = self._persister is not None and not self._persister.is_new
         if resumes:
-            _log.info("using %s instead of the cloud of scenario %s", path, world.loaded.name)
+            _log.info("using %s instead of the cloud of scenario %s", path, state.loaded.name)
         if isinstance(contents, VolumesDirectory):
             self._claim = VolumeClaim(
                 contents,
                 owner=TEMPORARY if path is None else os.path.realpath(path),
-                ids=world.content_ids(),
+                ids=state.content_ids(),
                 resumes=resumes,
                 resets=config.resets_state,
                 is_default=config.volumes_dir is None,
@@ -49,15 +49,15 @@ class Storage:
 
     def open(self, stack: ExitStack) -> None:
         """Apply --reset-state, and store every change until `stack` closes."""
-        if self._state is not None:
+        if self._persister is not None:
             with option_errors("--state", StateFileError):
-                self._state.open()
-            stack.callback(self._state.close)
+                self._persister.open()
+            stack.callback(self._persister.close)
         if self._claim is not None:
             with option_errors("--volumes-dir", OSError):
                 self._claim.take()
-        if self._state is not None:
-            self._state.follow()
+        if self._persister is not None:
+            self._persister.follow()
 
 
 def volumes_dir(config: ServerConfig) -> Path:
@@ -69,14 +69,14 @@ def volumes_dir(config: ServerConfig) -> Path:
     return Path(f"{owner}.volumes")
 
 
-def remove_new_directories(config: ServerConfig, if_refused: ExitStack) -> None:
-    """Arrange for a refused start to remove the empty directories that it created."""
+def remove_new_directories(config: ServerConfig, on_failure: ExitStack) -> None:
+    """Arrange for a failed start to remove the empty directories that it created."""
     volumes = volumes_dir(config) if config.node_mounts == BIND else None
     options = (config.node_socket_dir, config.registration_dir, volumes)
     for directory in (Path(option) for option in options if option):
         for path in (*reversed(directory.parents), directory):
             if not os.path.lexists(path):
-                if_refused.callback(_remove_if_empty, path)
+                on_failure.callback(_remove_if_empty, path)
 
 
 def _remove_if_empty(path: Path) -> None:
@@ -85,13 +85,19 @@ def _remove_if_empty(path: Path) -> None:
 
 
 def _require_distinct_files(config: ServerConfig) -> None:
-    users = {}
+    options_by_path = {}
     if config.scenario and os.path.lexists(config.scenario):
-        users[os.path.realpath(config.scenario)] = "--scenario"
+        options_by_path[os.path.realpath(config.scenario)] = "--scenario"
     for option, path in (
         ("--state", config.state_path),
         ("--journal", config.journal_path),
         ("--ready-file", config.ready_file),
     ):
-        if path and (user := users.setdefault(os.path.realpath(path), option)) != option:
-            raise OptionError(option, f"{path} is already used for {user}; choose another path")
+        if (
+            path
+            and (other_option := options_by_path.setdefault(os.path.realpath(path), option))
+            != option
+        ):
+            raise OptionError(
+                option, f"{path} is already used for {other_option}; choose another path"
+            )

@@ -20,7 +20,7 @@ CONTROL_THREADS = 200
 """Each waiting control RPC and each stream occupies a thread."""
 
 MAX_CALLS = 100_000
-"""The most running and queued RPCs per pool."""
+"""The maximum number of running and queued RPCs per pool."""
 
 MAX_IDLE_THREADS = 32
 """Per pool. Further threads exit when their RPC ends."""

@@ -1,4 +1,4 @@
-"""A server inside the test's process: as quick to start as a function call."""
+"""Runs a server in the test's process, which avoids the cost of starting one."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ SCENARIO = "{scenario: small, cloud: {instances: [{id: i-1}]}}"
 
 
 def make(scenario: str = SCENARIO, runtime: Runtime | None = None, **settings: Any) -> MockServer:
-    """Return a server that does not listen yet."""
+    """Return a server that is not yet listening."""
     loaded, runtime = loads(scenario), runtime or WallRuntime()
     return make_server(loaded, build(loaded, runtime), runtime, **settings)
 
 
 @contextmanager
 def listening(path: Path, scenario: str = SCENARIO) -> Iterator[CsiClient]:
-    """Serve a scenario on a socket while the block runs; yield a connection to it."""
+    """Serve a scenario on a socket for the duration of the block, and yield a client."""
     server = make(scenario)
     try:
         server.listen(path, "i-1")

@@ -1,4 +1,4 @@
-"""A kubelet's side of the plugin registration API."""
+"""A client that plays the kubelet's part in the plugin registration API."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.requests import call_ok
 
 
 class Kubelet:
-    """A connection to a registration socket, for a `with` block."""
+    """A connection to a registration socket, to be used as a context manager."""
 
     def __init__(self, socket: Path) -> None:
         self.channel = grpc.insecure_channel(
@@ -34,28 +34,27 @@ class Kubelet:
         self.channel.close()
 
     def get_info(self) -> pluginregistration_pb2.PluginInfo:
-        """Ask who the plugin is."""
         info = call_ok(self._stub.GetInfo, pluginregistration_pb2.InfoRequest())
         assert isinstance(info, pluginregistration_pb2.PluginInfo)
         return info
 
     def notify(self, *, registered: bool, error: str = "") -> None:
-        """Say whether the plugin has been registered."""
+        """Call NotifyRegistrationStatus."""
         status = pluginregistration_pb2.RegistrationStatus(
             plugin_registered=registered, error=error
         )
         call_ok(self._stub.NotifyRegistrationStatus, status)
 
 
-def endpoint_told_at(socket: Path) -> str:
-    """Return where a registration socket says that the CSI socket is."""
+def advertised_endpoint(socket: Path) -> str:
+    """Return the CSI socket path that a registration socket advertises."""
     with Kubelet(socket) as kubelet:
         return kubelet.get_info().endpoint
 
 
-def answers(socket: Path) -> bool:
-    """Tell whether somebody answers on a registration socket."""
+def responds(socket: Path) -> bool:
+    """Return whether GetInfo succeeds on a registration socket."""
     try:
-        return bool(endpoint_told_at(socket))
+        return bool(advertised_endpoint(socket))
     except grpc.RpcError:
         return False

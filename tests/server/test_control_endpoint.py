@@ -1,4 +1,4 @@
-"""Where the control API is: at the endpoint, at a socket of its own, or nowhere."""
+"""The control API can share the CSI endpoint, use a separate socket or be disabled."""
 
 from __future__ import annotations
 
@@ -13,11 +13,13 @@ from tests.conftest import Serve
 from tests.requests import is_ready
 from tests.waiting import TIMEOUT_SECONDS
 
-TWO = "{scenario: two, cloud: {instances: [{id: i-1}, {id: i-2}], transitions: {attach: held}}}"
+TWO_NODES = (
+    "{scenario: two, cloud: {instances: [{id: i-1}, {id: i-2}], transitions: {attach: held}}}"
+)
 
 
 class Control:
-    """An operator's connection to a socket."""
+    """A minimal control API client."""
 
     def __init__(self, path: Path) -> None:
         self.channel = grpc.insecure_channel(
@@ -27,8 +29,8 @@ class Control:
         self.state = state_pb2_grpc.StateStub(self.channel)
 
     def instances(self) -> int:
-        answer = self.cloud.GetCloud(cloud_pb2.GetCloudRequest(), timeout=TIMEOUT_SECONDS)
-        return answer.instances
+        response = self.cloud.GetCloud(cloud_pb2.GetCloudRequest(), timeout=TIMEOUT_SECONDS)
+        return response.instances
 
     def server(self) -> state_pb2.Server:
         request = state_pb2.GetServerRequest()
@@ -41,8 +43,8 @@ class Control:
         self.channel.close()
 
 
-def answers_for_the_cloud(path: Path) -> str:
-    """Return the code of a call of the Cloud service at a socket."""
+def get_cloud_status(path: Path) -> str:
+    """Call GetCloud on a socket and return the status code's name."""
     with Control(path) as control:
         try:
             control.instances()
@@ -51,50 +53,50 @@ def answers_for_the_cloud(path: Path) -> str:
     return "OK"
 
 
-def test_it_is_at_the_endpoint_by_default(serve: Serve) -> None:
-    server = serve(scenario=TWO)
+def test_control_api_shares_the_csi_endpoint_by_default(serve: Serve) -> None:
+    server = serve(scenario=TWO_NODES)
     with Control(server.path) as control:
         assert control.instances() == 2
-        told = control.server()
-    assert told.endpoint == told.control_endpoint == f"unix://{server.path}"
-    assert (told.node_id, told.scenario) == ("i-1", "two")
+        info = control.server()
+    assert info.endpoint == info.control_endpoint == f"unix://{server.path}"
+    assert (info.node_id, info.scenario) == ("i-1", "two")
 
 
-def test_it_can_have_a_socket_of_its_own_without_which_the_server_ends(serve: Serve) -> None:
-    server = serve("--control-endpoint", "control.sock", scenario=TWO)
-    own = server.folder / "control.sock"
-    assert f"control API on unix://{own}" in server.stdout()
-    with Control(own) as control, server.connect() as csi:
+def test_separate_control_socket_is_served_and_watched(serve: Serve) -> None:
+    server = serve("--control-endpoint", "control.sock", scenario=TWO_NODES)
+    control_socket = server.folder / "control.sock"
+    assert f"control API on unix://{control_socket}" in server.stdout()
+    with Control(control_socket) as control, server.connect() as csi:
         assert control.instances() == 2
-        assert control.server().control_endpoint == f"unix://{own}"
+        assert control.server().control_endpoint == f"unix://{control_socket}"
         assert is_ready(csi)
-        # The server looks after its sockets by another clock.
+        # Stopping the clock must not stop the socket watcher, which has its own clock.
         clock = state_pb2_grpc.ClockStub(control.channel)
         clock.StopClock(state_pb2.StopClockRequest(), timeout=TIMEOUT_SECONDS)
-    assert answers_for_the_cloud(server.path) == "UNIMPLEMENTED"
-    own.unlink()
+    assert get_cloud_status(server.path) == "UNIMPLEMENTED"
+    control_socket.unlink()
     assert server.exit_code() == 1
     assert "was removed or replaced" in server.log()
     assert list(server.folder.glob("*.sock")) == []
 
 
-def test_it_can_be_switched_off(serve: Serve) -> None:
-    server = serve(scenario=TWO, variables={"MOCKDRIVER_CONTROL_ENDPOINT": "off"})
-    assert answers_for_the_cloud(server.path) == "UNIMPLEMENTED"
+def test_control_api_can_be_disabled(serve: Serve) -> None:
+    server = serve(scenario=TWO_NODES, variables={"MOCKDRIVER_CONTROL_ENDPOINT": "off"})
+    assert get_cloud_status(server.path) == "UNIMPLEMENTED"
     with server.connect() as csi:
         assert is_ready(csi)
 
 
-def test_nodes_in_a_folder_can_be_steered_from_a_socket_of_its_own(serve: Serve) -> None:
+def test_control_socket_works_without_a_main_endpoint(serve: Serve) -> None:
     server = serve(
         *("--node-socket-dir", "nodes", "--role", "node", "--control-endpoint", "control.sock"),
-        scenario=TWO,
-        told_where=False,
+        scenario=TWO_NODES,
+        add_endpoint=False,
     )
     with Control(server.folder / "control.sock") as control:
-        told = control.server()
+        info = control.server()
     nodes = server.folder / "nodes"
-    assert dict(told.node_endpoints) == {
+    assert dict(info.node_endpoints) == {
         "i-1": f"unix://{nodes}/0.sock", "i-2": f"unix://{nodes}/1.sock",
     }  # fmt: skip
-    assert (told.endpoint, told.node_id) == ("", "")
+    assert (info.endpoint, info.node_id) == ("", "")

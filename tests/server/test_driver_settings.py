@@ -1,4 +1,4 @@
-"""Driver settings and the rule assertion, through a real server."""
+"""Driver settings and `verify_rules`, tested through a real server."""
 
 import pytest
 
@@ -12,35 +12,35 @@ LONG_ID = "/disks/" + "a" * 900
 
 
 @pytest.fixture(scope="module")
-def mock():
+def server():
     with start() as driver:
         yield driver
 
 
-def load(mock, cloud=CLOUD, **driver):
-    mock.load({"scenario": "s", "driver": driver, "cloud": cloud})
+def load(server, cloud=CLOUD, **driver):
+    server.load({"scenario": "s", "driver": driver, "cloud": cloud})
 
 
-def attach(mock, volume="v"):
-    publish = mock.csi.controller.ControllerPublishVolume
+def attach(server, volume="v"):
+    publish = server.csi.controller.ControllerPublishVolume
     publish(volume_id=volume, node_id="i-1", volume_capability=CAPABILITY)
 
 
-def stage(mock, path, volume="v"):
+def stage(server, path, volume="v"):
     fields = {
         "volume_id": volume,
         "staging_target_path": str(path),
         "volume_capability": CAPABILITY,
     }
-    mock.csi.node.NodeStageVolume(**fields)
+    server.csi.node.NodeStageVolume(**fields)
     return fields
 
 
-def test_rejection_of_a_long_id_names_the_setting(mock):
-    load(mock)
+def test_rejection_of_a_long_id_names_the_setting(server):
+    load(server)
     for attempt in (
-        lambda: attach(mock, LONG_ID),
-        lambda: mock.cloud.AddDisk(id=LONG_ID),
+        lambda: attach(server, LONG_ID),
+        lambda: server.cloud.AddDisk(id=LONG_ID),
     ):
         with pytest.raises((CsiError, ControlError), match=r"driver\.max_volume_id_bytes"):
             attempt()
@@ -54,44 +54,44 @@ def test_scenario_with_a_long_id_loads_with_a_warning(cloud):
     assert "driver.max_volume_id_bytes" in str(warning)
 
 
-def test_long_id_works_with_the_setting(mock, tmp_path):
-    load(mock, max_volume_id_bytes=1024)
-    mock.cloud.AddDisk(id=LONG_ID)
-    attach(mock, LONG_ID)
+def test_long_id_works_with_the_setting(server, tmp_path):
+    load(server, max_volume_id_bytes=1024)
+    server.cloud.AddDisk(id=LONG_ID)
+    attach(server, LONG_ID)
     target = tmp_path / "target"
-    mock.csi.node.NodePublishVolume(target_path=str(target), **stage(mock, tmp_path, LONG_ID))
+    server.csi.node.NodePublishVolume(target_path=str(target), **stage(server, tmp_path, LONG_ID))
     assert target.is_dir()
-    mock.csi.node.NodeUnpublishVolume(volume_id=LONG_ID, target_path=str(target))
+    server.csi.node.NodeUnpublishVolume(volume_id=LONG_ID, target_path=str(target))
     assert not target.exists()
-    mock.verify_rules()
+    server.verify_rules()
 
 
-def test_node_without_credentials_never_calls_the_cloud(mock, tmp_path):
-    load(mock, node_credentials=False, capabilities={"controller": {"EXPAND_VOLUME": False}})
-    info = mock.csi.node.NodeGetInfo()
+def test_node_without_credentials_never_calls_the_cloud(server, tmp_path):
+    load(server, node_credentials=False, capabilities={"controller": {"EXPAND_VOLUME": False}})
+    info = server.csi.node.NodeGetInfo()
     assert (info.max_volumes_per_node, len(info.accessible_topology.segments)) == (0, 2)
-    stage(mock, tmp_path)
+    stage(server, tmp_path)
     with pytest.raises(CsiError, match="node_credentials"):
-        mock.csi.node.NodeExpandVolume(
+        server.csi.node.NodeExpandVolume(
             volume_id="v", volume_path=str(tmp_path), capacity_range={"required_bytes": 2**40}
         )
-    assert sum(api.calls for api in mock.cloud.ListApis().apis) == 0
+    assert sum(api.calls for api in server.cloud.ListApis().apis) == 0
 
 
-def test_rule_history_survives_a_driver_restart_but_not_a_reset(mock, tmp_path):
-    load(mock)
-    mock.fail("ControllerPublishVolume", reply={"publish_context": {"device": "sdb"}})
-    attach(mock)
-    mock.control.state.RestartDriver()
-    stage(mock, tmp_path)
+def test_rule_history_survives_a_driver_restart_but_not_a_reset(server, tmp_path):
+    load(server)
+    server.fail("ControllerPublishVolume", reply={"publish_context": {"device": "sdb"}})
+    attach(server)
+    server.control.state.RestartDriver()
+    stage(server, tmp_path)
     with pytest.raises(AssertionError, match=r"publish-context: .* 'device' is missing"):
-        mock.verify_rules()
-    mock.verify_rules(ignore=["publish-context"])
+        server.verify_rules()
+    server.verify_rules(ignore=["publish-context"])
     with pytest.raises(ControlError, match="did you mean"):
-        mock.verify_rules(ignore=["publish-contxt"])
-    mock.reset()
-    stage(mock, tmp_path)
-    mock.verify_rules()
+        server.verify_rules(ignore=["publish-contxt"])
+    server.reset()
+    stage(server, tmp_path)
+    server.verify_rules()
 
 
 def test_story_step_fails_after_a_violation():

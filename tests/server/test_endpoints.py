@@ -1,4 +1,4 @@
-"""Which endpoints are understood, and that sockets with odd names can be listened on."""
+"""Parsing endpoints, and listening on sockets with unusual names."""
 
 from __future__ import annotations
 
@@ -17,33 +17,41 @@ from tests.requests import is_ready
 from tests.server.in_process import listening
 from tests.serving import serving
 
-ODD_NAMES = ("a b.sock", "100%.sock", "%41.sock", "größe-体积.sock", "a#b.sock", "a?b=c.sock", "~")
+UNUSUAL_NAMES = (
+    "a b.sock",
+    "100%.sock",
+    "%41.sock",
+    "größe-体积.sock",
+    "a#b.sock",
+    "a?b=c.sock",
+    "~",
+)
 
 
 @pytest.fixture
-def folder() -> Iterator[Path]:
-    """A folder whose name leaves room for a socket's."""
+def directory() -> Iterator[Path]:
+    """A temporary directory whose path is short enough for Unix sockets."""
     with TemporaryDirectory(prefix="mockdriver-test-") as name:
         yield Path(name)
 
 
-@pytest.mark.parametrize("written", ["csi.sock", "./csi.sock", "x/../csi.sock"])
-def test_a_plain_relative_path_is_relative_to_the_working_folder(
-    written: str, folder: Path, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("endpoint", ["csi.sock", "./csi.sock", "x/../csi.sock"])
+def test_relative_path_resolves_against_the_working_directory(
+    endpoint: str, directory: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.chdir(folder)
+    monkeypatch.chdir(directory)
 
-    assert parse_endpoint(written) == folder / "csi.sock"
+    assert parse_endpoint(endpoint) == directory / "csi.sock"
 
 
 @pytest.mark.parametrize("scheme", ["", "unix:", "unix://"])
-@pytest.mark.parametrize("name", ODD_NAMES)
-def test_a_path_is_taken_as_it_is_written(scheme: str, name: str) -> None:
+@pytest.mark.parametrize("name", UNUSUAL_NAMES)
+def test_special_characters_in_a_path_are_not_decoded(scheme: str, name: str) -> None:
     assert parse_endpoint(f"{scheme}/run/{name}") == Path("/run") / name
 
 
 @pytest.mark.parametrize(
-    ("written", "reason"),
+    ("endpoint", "reason"),
     [
         ("tcp://127.0.0.1:10000", "expected a Unix socket"),
         ("tcp:/run/csi.sock", "expected a Unix socket"),
@@ -57,25 +65,25 @@ def test_a_path_is_taken_as_it_is_written(scheme: str, name: str) -> None:
         ("/run/" + "ü" * 52, "has 109 bytes"),
     ],
 )
-def test_what_is_no_endpoint_is_refused_with_the_reason(written: str, reason: str) -> None:
-    with pytest.raises(EndpointError, match=reason) as refused:
-        parse_endpoint(written)
-    assert not written or repr(written) in str(refused.value)
+def test_invalid_endpoint_is_rejected_with_a_reason(endpoint: str, reason: str) -> None:
+    with pytest.raises(EndpointError, match=reason) as caught:
+        parse_endpoint(endpoint)
+    assert not endpoint or repr(endpoint) in str(caught.value)
 
 
-@pytest.mark.parametrize("name", [*ODD_NAMES, "s", "~s", "_", None])
-def test_a_socket_with_an_odd_name_is_answered_on_and_removed(
-    name: str | None, folder: Path
+@pytest.mark.parametrize("name", [*UNUSUAL_NAMES, "s", "~s", "_", None])
+def test_socket_with_an_unusual_name_is_served_and_removed(
+    name: str | None, directory: Path
 ) -> None:
-    name = name or "s" * (MAX_PATH_BYTES - len(os.fsencode(folder)) - 1)  # the longest
-    with listening(folder / name) as client:
+    name = name or "s" * (MAX_PATH_BYTES - len(os.fsencode(directory)) - 1)  # the maximum length
+    with listening(directory / name) as client:
         assert is_ready(client)
-        assert [path.name for path in folder.iterdir()] == [name]
+        assert [path.name for path in directory.iterdir()] == [name]
 
-    assert list(folder.iterdir()) == []
+    assert list(directory.iterdir()) == []
 
 
-def test_a_path_that_is_no_text_is_listened_on_and_printed(serve: Serve) -> None:
+def test_non_utf8_path_is_served_and_printed(serve: Serve) -> None:
     name = b"\xff \xc3\xbc.sock"
     server = serve(endpoint=os.fsdecode(name), variables={"PYTHONIOENCODING": "utf-8:strict"})
 
@@ -85,8 +93,8 @@ def test_a_path_that_is_no_text_is_listened_on_and_printed(serve: Serve) -> None
     assert server.stop() == 0
 
 
-def test_the_endpoint_can_be_given_as_other_drivers_take_it(folder: Path) -> None:
-    path = folder / "a b%41ü#c?d.sock"
+def test_csi_endpoint_variable_sets_the_endpoint(directory: Path) -> None:
+    path = directory / "a b%41ü#c?d.sock"
 
     with serving(variables={"CSI_ENDPOINT": f"unix://{path}"}) as server:
         assert server.stdout().splitlines()[0].endswith(f"listening on unix://{path}")
@@ -96,9 +104,9 @@ def test_the_endpoint_can_be_given_as_other_drivers_take_it(folder: Path) -> Non
 
 
 @pytest.mark.parametrize("endpoint", ["tcp://127.0.0.1", "unix://relative", "/" + "s" * 107])
-def test_a_wrong_endpoint_is_told_in_one_line(endpoint: str) -> None:
-    done = CliRunner().invoke(main, ["serve"], env={"CSI_ENDPOINT": endpoint})
+def test_invalid_endpoint_prints_a_one_line_error(endpoint: str) -> None:
+    result = CliRunner().invoke(main, ["serve"], env={"CSI_ENDPOINT": endpoint})
 
-    assert done.exit_code == 1
-    assert done.stderr.startswith(f"Error: endpoint {endpoint!r}: ")
-    assert done.stderr.count("\n") == 1
+    assert result.exit_code == 1
+    assert result.stderr.startswith(f"Error: endpoint {endpoint!r}: ")
+    assert result.stderr.count("\n") == 1

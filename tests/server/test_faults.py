@@ -1,4 +1,4 @@
-"""Faults through a real server: what a client sees, and what other clients do not notice."""
+"""Fault injection through a real server, and its isolation from other clients."""
 
 from __future__ import annotations
 
@@ -30,12 +30,12 @@ from tests.server.in_process import make
 from tests.serving import environment
 from tests.waiting import TIMEOUT_SECONDS, wait_until
 
-HELD = 200
+HELD_CALLS = 200
 CLOUD = f"""
 scenario: faulty
 cloud:
   instances: [{{id: i-1}}]
-  disks: [{", ".join(f"{{id: vol-{n}}}" for n in range(HELD))}]
+  disks: [{", ".join(f"{{id: vol-{n}}}" for n in range(HELD_CALLS))}]
 """
 GET_INFO = csi_pb2.ControllerGetNodeInfoRequest(node_id="i-1")
 GATE = a_fault(name="gate", rpc="ControllerPublishVolume", hold="gate")
@@ -47,13 +47,13 @@ def scenario(*faults: dict[str, Any]) -> str:
 
 
 @contextmanager
-def served(*faults: FaultModel) -> Iterator[tuple[MockServer, CsiClient, CsiClient]]:
-    """Serve in this process, with faults; yield the server and two connections to it."""
+def serve_with_faults(*faults: FaultModel) -> Iterator[tuple[MockServer, CsiClient, CsiClient]]:
+    """Run an in-process server with faults, and yield it with two clients."""
     server = make(CLOUD)
     server.faults.load(faults)
-    # Not below pytest's folder, whose long names leave too few bytes for a socket's.
-    with tempfile.TemporaryDirectory(prefix="mockdriver-test-") as folder:
-        path = Path(folder) / "csi.sock"
+    # pytest's tmp_path can be too long for a Unix socket path.
+    with tempfile.TemporaryDirectory(prefix="mockdriver-test-") as directory:
+        path = Path(directory) / "csi.sock"
         try:
             server.listen(path, "i-1")
             with CsiClient(path) as client, CsiClient(path) as other:
@@ -62,24 +62,24 @@ def served(*faults: FaultModel) -> Iterator[tuple[MockServer, CsiClient, CsiClie
             server.stop(0)
 
 
-def held(server: MockServer) -> int:
+def held_count(server: MockServer) -> int:
     return sum(barrier.held for barrier in server.faults.barriers())
 
 
 # -------------------------------------------------------------------------------- over the socket
 
 
-def test_message_and_details_travel_with_the_code(serve: Serve) -> None:
+def test_fault_message_and_details_reach_the_client(serve: Serve) -> None:
     message = "kein Platz: 💽\n100 % voll"
     detail = {"@type": "google.rpc.QuotaFailure", "violations": [{"subject": "zone z"}]}
-    full = {
+    fault = {
         "rpc": "*",
         "request": {"node_id": "i-1"},
         "code": "RESOURCE_EXHAUSTED",
         "message": message,
         "details": [detail],
     }
-    server = serve(scenario=scenario(full))
+    server = serve(scenario=scenario(fault))
     with server.connect() as client:
         with pytest.raises(grpc.RpcError) as caught:
             client.controller.ControllerGetNodeInfo(GET_INFO, timeout=TIMEOUT_SECONDS)
@@ -92,18 +92,18 @@ def test_message_and_details_travel_with_the_code(serve: Serve) -> None:
 
 
 @pytest.mark.parametrize("message", ["m" * 7_000, "ö" * 1_100, "\x00%" * 1_100, "💽" * 580])
-def test_the_longest_messages_arrive_with_their_code(serve: Serve, message: str) -> None:
-    long = {"rpc": "ControllerGetNodeInfo", "code": "ABORTED", "message": message}
-    server = serve(scenario=scenario(long))
+def test_maximum_length_fault_message_reaches_the_client(serve: Serve, message: str) -> None:
+    fault = {"rpc": "ControllerGetNodeInfo", "code": "ABORTED", "message": message}
+    server = serve(scenario=scenario(fault))
     with server.connect() as client:
-        for _ in range(20):  # past its soft limit gRPC refuses some, by chance
-            found = call(client.controller.ControllerGetNodeInfo, GET_INFO)
-            assert (found.code, found.message) == ("ABORTED", message)
+        for _ in range(20):  # Above its soft metadata limit, gRPC rejects responses at random.
+            result = call(client.controller.ControllerGetNodeInfo, GET_INFO)
+            assert (result.code, result.message) == ("ABORTED", message)
 
 
-def test_what_waits_for_a_fault_keeps_no_server_from_stopping(serve: Serve) -> None:
-    slow = {"rpc": "ControllerPublishVolume", "delay": "1h"}
-    server = serve("--grace-seconds", "0.2", scenario=scenario(slow))
+def test_delayed_calls_do_not_block_shutdown(serve: Serve) -> None:
+    fault = {"rpc": "ControllerPublishVolume", "delay": "1h"}
+    server = serve("--grace-seconds", "0.2", scenario=scenario(fault))
     with server.connect() as client:
         pending = [begin_publish(client, f"vol-{n}", "i-1") for n in range(20)]
         assert is_ready(client)
@@ -114,53 +114,53 @@ def test_what_waits_for_a_fault_keeps_no_server_from_stopping(serve: Serve) -> N
 # ------------------------------------------------------------------------------------- barriers
 
 
-def test_while_200_calls_are_held_others_are_answered() -> None:
-    with served(GATE) as (server, client, other):
-        calls = [begin_publish(client, f"vol-{n}", "i-1") for n in range(HELD)]
-        wait_until(lambda: held(server) == HELD, "all are held")
+def test_held_calls_do_not_starve_other_calls() -> None:
+    with serve_with_faults(GATE) as (server, client, other):
+        calls = [begin_publish(client, f"vol-{n}", "i-1") for n in range(HELD_CALLS)]
+        wait_until(lambda: held_count(server) == HELD_CALLS, "all calls to be held")
 
         assert all(is_ready(other) for _ in range(50))
         assert published_ids(other, "i-1") == []
         assert not any(item.done() for item in calls)
 
         assert server.faults.release("gate", 50) == 50
-        wait_until(lambda: sum(item.done() for item in calls) == 50, "50 go on")
+        wait_until(lambda: sum(item.done() for item in calls) == 50, "50 calls to finish")
         assert len(published_ids(other, "i-1")) == 50
-        assert held(server) == HELD - 50
+        assert held_count(server) == HELD_CALLS - 50
 
         server.faults.clear()
-        assert Counter(item.code().name for item in calls) == {"OK": HELD}
+        assert Counter(item.code().name for item in calls) == {"OK": HELD_CALLS}
 
 
 @pytest.mark.slow
-def test_past_the_most_calls_that_can_wait_the_next_is_unavailable() -> None:
-    slow = a_fault(name="slow", rpc="ControllerGetNodeInfo", hold="gate")
-    with served(slow) as (server, client, other):
+def test_call_beyond_the_blocked_call_limit_is_unavailable() -> None:
+    fault = a_fault(name="slow", rpc="ControllerGetNodeInfo", hold="gate")
+    with serve_with_faults(fault) as (server, client, other):
         method: Any = client.controller.ControllerGetNodeInfo
         calls = [method.future(GET_INFO, timeout=TIMEOUT_SECONDS) for _ in range(MAX_WAITING)]
-        wait_until(lambda: held(server) == MAX_WAITING, "all are held")
+        wait_until(lambda: held_count(server) == MAX_WAITING, "all calls to be held")
 
-        refused = call(other.controller.ControllerGetNodeInfo, GET_INFO)
-        assert refused.code == "UNAVAILABLE"
-        assert refused.message.startswith(f"{MAX_WAITING} calls are already blocked")
+        rejected = call(other.controller.ControllerGetNodeInfo, GET_INFO)
+        assert rejected.code == "UNAVAILABLE"
+        assert rejected.message.startswith(f"{MAX_WAITING} calls are already blocked")
         assert is_ready(other)
 
         assert server.faults.release() == MAX_WAITING
         assert {item.code().name for item in calls} == {"OK"}
 
 
-# ------------------------------------------------------------------------------- the process ends
+# ------------------------------------------------------------------------------------- process exit
 
 
-def test_a_fault_ends_the_process_as_a_crash_would(serve: Serve) -> None:
-    die = {"name": "die", "rpc": "ControllerPublishVolume", "when": "after", "exit": 137}
+def test_exit_fault_ends_the_process_without_cleanup(serve: Serve) -> None:
+    fault = {"name": "die", "rpc": "ControllerPublishVolume", "when": "after", "exit": 137}
     journal = "journal.jsonl"
-    server = serve("--journal", journal, scenario=scenario(die))
+    server = serve("--journal", journal, scenario=scenario(fault))
     with server.connect() as client:
         pending = begin_publish(client, "vol-0", "i-1")
         assert pending.code() is grpc.StatusCode.UNAVAILABLE
     assert server.exit_code() == 137
-    assert server.path.is_socket(), "a crash removes nothing"
+    assert server.path.is_socket(), "a crash must leave the socket behind"
     assert "fault die ends the process with exit code 137" in server.log()
     assert "ControllerPublishVolume UNAVAILABLE" in server.log()
     lines = (server.folder / journal).read_text(encoding="utf-8").splitlines()
@@ -172,14 +172,14 @@ def test_a_fault_ends_the_process_as_a_crash_would(serve: Serve) -> None:
         assert is_ready(client)
 
 
-@pytest.mark.parametrize("exit_code", [9, 0], ids=["a fault", "SIGTERM"])
-def test_a_reader_of_the_log_that_has_stalled_does_not_keep_the_process_alive(
+@pytest.mark.parametrize("exit_code", [9, 0], ids=["exit-fault", "SIGTERM"])
+def test_stalled_log_reader_does_not_prevent_exit(
     exit_code: int,
 ) -> None:
-    with tempfile.TemporaryDirectory(prefix="mockdriver-test-") as folder, full_pipe() as log:
-        file, path = Path(folder) / "scenario.yaml", Path(folder) / "csi.sock"
-        does = {"exit": exit_code} if exit_code else {"code": "ABORTED"}
-        file.write_text(scenario({"rpc": "NodeGetInfo", **does}), encoding="utf-8")
+    with tempfile.TemporaryDirectory(prefix="mockdriver-test-") as directory, full_pipe() as log:
+        file, path = Path(directory) / "scenario.yaml", Path(directory) / "csi.sock"
+        action = {"exit": exit_code} if exit_code else {"code": "ABORTED"}
+        file.write_text(scenario({"rpc": "NodeGetInfo", **action}), encoding="utf-8")
         command = [sys.executable, "-m", "mockdriver", "serve", "--scenario", str(file)]
         process = subprocess.Popen(
             [*command, "--endpoint", str(path)],
@@ -191,8 +191,8 @@ def test_a_reader_of_the_log_that_has_stalled_does_not_keep_the_process_alive(
             assert process.stdout is not None
             assert process.stdout.readline()
             with CsiClient(path) as client:
-                answer = call(client.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest())
-                assert answer.code == ("UNAVAILABLE" if exit_code else "ABORTED")
+                result = call(client.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest())
+                assert result.code == ("UNAVAILABLE" if exit_code else "ABORTED")
             if exit_code == 0:
                 process.terminate()
             assert process.wait(TIMEOUT_SECONDS) == exit_code
@@ -203,15 +203,15 @@ def test_a_reader_of_the_log_that_has_stalled_does_not_keep_the_process_alive(
 
 @contextmanager
 def full_pipe() -> Iterator[int]:
-    """Yield the end for writing of a pipe that nobody reads and that takes nothing more."""
-    reading, writing = os.pipe()
+    """Yield the write end of a full pipe that is never read."""
+    read_end, write_end = os.pipe()
     try:
-        os.set_blocking(writing, False)
+        os.set_blocking(write_end, False)
         with suppress(BlockingIOError):
-            while os.write(writing, b"x" * 4_096):
+            while os.write(write_end, b"x" * 4_096):
                 pass
-        os.set_blocking(writing, True)
-        yield writing
+        os.set_blocking(write_end, True)
+        yield write_end
     finally:
-        os.close(reading)
-        os.close(writing)
+        os.close(read_end)
+        os.close(write_end)

@@ -1,4 +1,4 @@
-"""As many publishes succeed as there are free slots, however many arrive at once."""
+"""Concurrent publishes fill exactly the free slots of a node."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.conftest import Serve
 from tests.requests import begin_publish, published_ids
 
 ROUNDS = 10
-FREE = 27
+FREE_SLOTS = 27
 CALLS = 100
 
 DISKS = ", ".join(f"{{id: vol-{r}-{n}}}" for r in range(ROUNDS) for n in range(CALLS))
@@ -31,9 +31,9 @@ cloud:
 
 
 @pytest.mark.slow
-def test_100_publishes_at_once_fill_27_slots_exactly(serve: Serve) -> None:
+def test_concurrent_publishes_fill_exactly_the_free_slots(serve: Serve) -> None:
     server = serve(scenario=SCENARIO)
-    # Several connections, as several CO processes have them: one would put the calls in line.
+    # Use several connections, like several CO processes. A single one would serialize the requests.
     clients = [CsiClient(server.path) for _ in range(4)]
     rounds = []
     for number in range(ROUNDS):
@@ -41,8 +41,8 @@ def test_100_publishes_at_once_fill_27_slots_exactly(serve: Serve) -> None:
         calls = [begin_publish(clients[n % 4], f"vol-{number}-{n}", node) for n in range(CALLS)]
         codes = Counter(future.code().name for future in calls)
         rounds.append((codes["OK"], codes["RESOURCE_EXHAUSTED"]))
-        assert len(published_ids(clients[0], node)) == FREE + 1
+        assert len(published_ids(clients[0], node)) == FREE_SLOTS + 1
     for client in clients:
         client.close()
 
-    assert rounds == [(FREE, CALLS - FREE)] * ROUNDS
+    assert rounds == [(FREE_SLOTS, CALLS - FREE_SLOTS)] * ROUNDS

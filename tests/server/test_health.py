@@ -1,4 +1,4 @@
-"""The gRPC health service: a socket that is open serves only once all are, until the stop."""
+"""The gRPC health service."""
 
 from __future__ import annotations
 
@@ -21,22 +21,22 @@ NOT_SERVING = health_pb2.HealthCheckResponse.NOT_SERVING
 
 
 @contextmanager
-def health_of(path: Path) -> Iterator[Any]:
+def health_client(path: Path) -> Iterator[Any]:
     """Connect to a socket's health service."""
     with grpc.insecure_channel(grpc_target(path)) as channel:
         yield health_pb2_grpc.HealthStub(channel)
 
 
 def check(health: Any, service: str = "") -> Any:
-    """Ask once how a service is."""
+    """Call Check and return the serving status."""
     request = health_pb2.HealthCheckRequest(service=service)
     return health.Check(request, timeout=TIMEOUT_SECONDS).status
 
 
-def test_it_tells_of_the_services_of_its_socket_and_of_no_others(tmp_path: Path) -> None:
+def test_health_covers_only_the_services_of_its_socket(tmp_path: Path) -> None:
     server = make()
     server.listen(tmp_path / "c.sock", None, Role.CONTROLLER, control=False)
-    with health_of(tmp_path / "c.sock") as health:
+    with health_client(tmp_path / "c.sock") as health:
         assert check(health) == NOT_SERVING
         server.health.serving = True
         assert check(health) == check(health, "csi.v1.Controller") == SERVING
@@ -48,7 +48,7 @@ def test_it_tells_of_the_services_of_its_socket_and_of_no_others(tmp_path: Path)
             caught.value
         )
 
-        answer = health.List(health_pb2.HealthListRequest(), timeout=TIMEOUT_SECONDS)
-        assert {"", "csi.v1.Identity", "csi.v1.Controller"} <= answer.statuses.keys()
-        assert "csi.v1.Node" not in answer.statuses
+        response = health.List(health_pb2.HealthListRequest(), timeout=TIMEOUT_SECONDS)
+        assert {"", "csi.v1.Identity", "csi.v1.Controller"} <= response.statuses.keys()
+        assert "csi.v1.Node" not in response.statuses
     server.stop(0)

@@ -1,6 +1,7 @@
-"""Hostile values in each field of each RPC, over a socket: a code of the spec, the field named.
+"""Sends hostile values in every field of every RPC, over a socket.
 
-Every request is one that would succeed but for the one value that is planted in it.
+Each request is valid except for one value. The response must have a code that the CSI spec allows,
+and an INVALID_ARGUMENT message must name the field.
 """
 
 from __future__ import annotations
@@ -39,23 +40,23 @@ cloud:
     - {id: snap-2, disk: vol-1, tags: {csi-group-snapshot: group-1}}
 """
 
-TEXTS = [
+HOSTILE_STRINGS = [
     *("", " ", "\0", "\n", "\r\n", "\t", "\x1b[31m", "\x7f", "\x85", "\u2028", "\u202e", "\ufeff"),
     *("../../etc/passwd", "/etc/passwd", "/dev/null", "/proc/self/mem", "/", "//", ".", "..", "~"),
     *("%s%n%x", "{}{0}{x!r}", "${HOME}", "$(touch pwned)", "`id`", "; rm -rf x", "' OR 1=1 --"),
     *("<script>", '{"a": 1}', "!!python/object:os.system", "\U0001f600" * 30, "e\u0301" * 40),
     *("-1", "0", "9" * 100, "NaN", "null", "true", "vol-1\0", "vol-1 ", "VOL-1", "boot"),
 ]
-"""What is no id, name, path or token of anything, or no longer one when it is read carelessly."""
+"""Strings that careless handling of an ID, name, path or token could misinterpret."""
 
 UNKNOWN_FIELDS = b"\xfa\x3e\x05hello" + b"\xf8\x3e\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"
-"""Two fields that CSI does not define: text, and the largest number there is."""
+"""Two fields that CSI does not define: a string and the largest possible varint."""
 
-CODES = {
+ALLOWED_CODES = {
     "CreateVolume": {"ALREADY_EXISTS", "OUT_OF_RANGE", "RESOURCE_EXHAUSTED"},
     "DeleteVolume": {"FAILED_PRECONDITION"},
     "ControllerPublishVolume": {"NOT_FOUND", "ALREADY_EXISTS", "FAILED_PRECONDITION"},
-    "ControllerUnpublishVolume": {"FAILED_PRECONDITION"},  # a boot disk stays where it is
+    "ControllerUnpublishVolume": {"FAILED_PRECONDITION"},  # A boot disk cannot be detached.
     "ValidateVolumeCapabilities": {"NOT_FOUND"},
     "ListVolumes": {"ABORTED"},
     "ControllerGetVolume": {"NOT_FOUND"},
@@ -79,29 +80,29 @@ CODES = {
     "NodeExpandVolume": {"NOT_FOUND"},
     "NodeGetVolumeHealth": {"NOT_FOUND"},
 }
-"""What each RPC may answer besides OK and INVALID_ARGUMENT, by the spec's tables."""
+"""The codes that the spec allows for each RPC, besides OK and INVALID_ARGUMENT."""
 
-_OTHERS = {
+_FIELD_OVERRIDES = {
     "DeleteVolume": {"volume_id": "vol-not-there"},
     "ControllerUnpublishVolume": {"volume_id": "vol-free"},
     "DeleteSnapshot": {"snapshot_id": "snap-not-there"},
     "DeleteVolumeGroupSnapshot": {"group_snapshot_id": "group-not-there"},
 }
-"""Whom calls are about that would else take something away from the calls after them."""
+"""Field overrides that keep destructive RPCs away from the resources that later tests need."""
 
-WATCHED_BESIDES = (Path("/etc/passwd"), Path("/dev/null"))
+WATCHED_SYSTEM_FILES = (Path("/etc/passwd"), Path("/dev/null"))
 
 
 @dataclass(frozen=True)
 class Target:
-    """A server, a connection to it, and the folder in which it may do what it is told."""
+    """The server under test, a channel to it, and the directory for staging and target paths."""
 
     server: Serving
     channel: grpc.Channel
-    folder: Path
+    directory: Path
 
     def send(self, rpc: str, request: Message | bytes) -> CallResult:
-        """Send a request of an RPC."""
+        """Send a request message, or raw bytes, to an RPC."""
         row = next(row for row in RPCS if row.name == rpc)
         body = request if isinstance(request, bytes) else request.SerializeToString()
         response = getattr(csi_pb2, f"{rpc}Response")
@@ -110,11 +111,11 @@ class Target:
         )
         return call(method, body)
 
-    def sound(self, rpc: str) -> Any:
+    def valid_request(self, rpc: str) -> Any:
         """Return a request that succeeds."""
         request: Any = getattr(csi_pb2, f"{rpc}Request")()
         values = {
-            "name": "pvc-sound",
+            "name": "pvc-valid",
             "volume_id": "vol-1",
             "source_volume_id": "vol-1",
             "source_volume_ids": ["vol-1"],
@@ -124,10 +125,10 @@ class Target:
             "group_snapshot_id": "group-1",
             "snapshot_ids": ["snap-2"],
             "node_id": "i-1",
-            "staging_target_path": str(self.folder / "staging"),
-            "target_path": str(self.folder / "pods" / "target"),
-            "volume_path": str(self.folder / "staging"),
-            **_OTHERS.get(rpc, {}),
+            "staging_target_path": str(self.directory / "staging"),
+            "target_path": str(self.directory / "pods" / "target"),
+            "volume_path": str(self.directory / "staging"),
+            **_FIELD_OVERRIDES.get(rpc, {}),
         }
         for name, field in request.DESCRIPTOR.fields_by_name.items():
             if name in values and field.is_repeated:
@@ -143,70 +144,70 @@ class Target:
         return request
 
     def undo(self, rpc: str, request: Any) -> None:
-        """Take back what a request may have done, so that the next one finds things as before."""
+        """Revert a request's effects on the node, so that the next request sees the same state."""
         reverse = {
             "NodeStageVolume": "NodeUnstageVolume",
             "NodePublishVolume": "NodeUnpublishVolume",
         }.get(rpc)
         if reverse is not None:
-            undoing = getattr(csi_pb2, f"{reverse}Request")()
-            for name in undoing.DESCRIPTOR.fields_by_name:
-                setattr(undoing, name, getattr(request, name))
-            self.send(reverse, undoing)
-        self.send("NodeStageVolume", self.sound("NodeStageVolume"))
+            undo_request = getattr(csi_pb2, f"{reverse}Request")()
+            for name in undo_request.DESCRIPTOR.fields_by_name:
+                setattr(undo_request, name, getattr(request, name))
+            self.send(reverse, undo_request)
+        self.send("NodeStageVolume", self.valid_request("NodeStageVolume"))
 
     def state(self) -> State:
-        """Return all that must not change."""
-        others = {
+        """Return a snapshot of the filesystem state that must not change."""
+        system_files = {
             str(path): (path.stat().st_mode, path.stat().st_size, path.stat().st_nlink)
-            for path in WATCHED_BESIDES
+            for path in WATCHED_SYSTEM_FILES
         }
         roots = {
             str(root): tuple(sorted(root.iterdir())) for root in (Path("/"), self.server.folder)
         }
-        return {**state_of(self.folder), **others, **roots}
+        return {**state_of(self.directory), **system_files, **roots}
 
 
 @pytest.fixture(scope="module")
 def target() -> Iterator[Target]:
-    """One server for all tests here: none of them may harm it, or get a secret out of it."""
+    """A server shared by all tests. Teardown checks that it is healthy and logged no secret."""
     with ExitStack() as stack:
-        folder = Path(stack.enter_context(TemporaryDirectory(prefix="mockdriver-test-")))
-        (folder / "staging").mkdir()
-        (folder / "pods").mkdir()
-        canaries(folder)
+        directory = Path(stack.enter_context(TemporaryDirectory(prefix="mockdriver-test-")))
+        (directory / "staging").mkdir()
+        (directory / "pods").mkdir()
+        canaries(directory)
         server = stack.enter_context(serving(scenario=SCENARIO))
         options = [("grpc.max_receive_message_length", -1)]
         channel = grpc.insecure_channel(grpc_target(server.path), options=options)
         with channel:
-            target = Target(server, channel, folder)
+            target = Target(server, channel, directory)
             target.undo("", None)
-            # So that no test, whichever comes first, makes a volume of this name with parameters.
-            target.send("CreateVolume", target.sound("CreateVolume"))
+            # Create this volume first, so that no test can create it with other parameters.
+            target.send("CreateVolume", target.valid_request("CreateVolume"))
             yield target
         with server.connect() as client:
             assert is_ready(client)
         assert server.stop() == 0
         log = server.log()
-    for word in ("Traceback", " INTERNAL ", " UNKNOWN ", "\x1b", "\u2028", "\x85"):
-        assert word not in log
+    for fragment in ("Traceback", " INTERNAL ", " UNKNOWN ", "\x1b", "\u2028", "\x85"):
+        assert fragment not in log
     assert SECRET not in log
 
 
-def judge(rpc: str, field: str, answer: CallResult) -> None:
-    """Assert that an answer is one that the spec allows, and names the field if it is refused."""
-    assert answer.code in {"OK", "INVALID_ARGUMENT", *CODES.get(rpc, ())}, answer
-    if answer.code == "INVALID_ARGUMENT":
-        assert answer.message.startswith((f"{field}: ", f"{field}[", f"{field}.")), answer.message
-        assert len(answer.message) < 500
-    assert not any(ord(character) < 0x20 for character in answer.message)
+def assert_allowed_result(rpc: str, field: str, result: CallResult) -> None:
+    """Assert that the spec allows the code, and that INVALID_ARGUMENT names the field."""
+    assert result.code in {"OK", "INVALID_ARGUMENT", *ALLOWED_CODES.get(rpc, ())}, result
+    if result.code == "INVALID_ARGUMENT":
+        assert result.message.startswith((f"{field}: ", f"{field}[", f"{field}.")), result.message
+        assert len(result.message) < 500
+    assert not any(ord(character) < 0x20 for character in result.message)
 
 
 RPC_NAMES = [rpc.name for rpc in RPCS]
 
 
 def string_fields() -> list[tuple[str, str]]:
-    """Return RPC and name of each string that a request itself has."""
+    """Return (RPC, field name) for each top-level string field of a request."""
     return [
         (rpc.name, field.name)
         for rpc in RPCS
@@ -221,52 +222,56 @@ def request_fields(rpc: Rpc) -> list[Any]:
 
 
 @pytest.mark.parametrize("rpc", RPC_NAMES)
-def test_what_is_sound_succeeds(rpc: str, target: Target) -> None:
-    request = target.sound(rpc)
+def test_baseline_request_succeeds(rpc: str, target: Target) -> None:
+    request = target.valid_request(rpc)
     assert target.send(rpc, request).code == "OK"
     target.undo(rpc, request)
 
 
 @pytest.mark.parametrize(("rpc", "field"), string_fields(), ids=lambda value: value)
-def test_hostile_text_gets_a_code_of_the_spec(rpc: str, field: str, target: Target) -> None:
+def test_hostile_string_field_returns_an_allowed_code(rpc: str, field: str, target: Target) -> None:
     before = target.state()
-    for text in TEXTS:
-        # Where it is a path, also as a name in a folder that is there.
-        inside = [f"{target.folder}/canaries/{text}"] if field.endswith("_path") else []
+    for text in HOSTILE_STRINGS:
+        # For a path field, also try the string as a name in an existing directory.
+        inside = [f"{target.directory}/canaries/{text}"] if field.endswith("_path") else []
         for value in (text, *inside):
-            if rpc == "NodePublishVolume" and field == "target_path" and is_free(value, target):
-                continue  # the driver would be right to make a folder there
-            request = target.sound(rpc)
+            if (
+                rpc == "NodePublishVolume"
+                and field == "target_path"
+                and is_unused_path(value, target)
+            ):
+                continue  # This is a valid target path.
+            request = target.valid_request(rpc)
             if request.DESCRIPTOR.fields_by_name[field].is_repeated:
                 getattr(request, field)[:] = [value]
             else:
                 setattr(request, field, value)
-            judge(rpc, field, target.send(rpc, request))
+            assert_allowed_result(rpc, field, target.send(rpc, request))
             target.undo(rpc, request)
     assert target.state() == before
 
 
-def is_free(value: str, target: Target) -> bool:
-    """Tell whether a path is one where a target can be made: nothing is in its way."""
+def is_unused_path(value: str, target: Target) -> bool:
+    """Return whether a path is absolute and unused, so that a target could be created there."""
     path = Path(value.replace("\0", ""))
     return path.is_absolute() and not os.path.lexists(path) and ".." not in path.parts
 
 
-def test_a_target_of_any_name_is_made_and_removed(target: Target) -> None:
+def test_target_with_a_hostile_name_is_created_and_removed(target: Target) -> None:
     before = target.state()
-    for text in TEXTS:
+    for text in HOSTILE_STRINGS:
         if "/" in text or text in {"", ".", ".."} or "\0" in text or len(text.encode()) > 255:
             continue
-        request = target.sound("NodePublishVolume")
-        request.target_path = f"{target.folder}/pods/{text}"
+        request = target.valid_request("NodePublishVolume")
+        request.target_path = f"{target.directory}/pods/{text}"
         assert target.send("NodePublishVolume", request).ok
-        assert [path.name for path in (target.folder / "pods").iterdir()] == [text]
+        assert [path.name for path in (target.directory / "pods").iterdir()] == [text]
         target.undo("NodePublishVolume", request)
         assert target.state() == before
 
 
-def maps() -> list[tuple[str, str]]:
-    """Return RPC and name of each map that a request itself has."""
+def map_fields() -> list[tuple[str, str]]:
+    """Return (RPC, field name) for each top-level map field of a request."""
     return [
         (rpc.name, field.name)
         for rpc in RPCS
@@ -275,31 +280,31 @@ def maps() -> list[tuple[str, str]]:
     ]
 
 
-@pytest.mark.parametrize(("rpc", "field"), maps(), ids=lambda value: value)
-def test_hostile_text_in_maps_gets_a_code_of_the_spec(rpc: str, field: str, target: Target) -> None:
+@pytest.mark.parametrize(("rpc", "field"), map_fields(), ids=lambda value: value)
+def test_hostile_map_entry_returns_an_allowed_code(rpc: str, field: str, target: Target) -> None:
     before = target.state()
-    for text in TEXTS:
+    for text in HOSTILE_STRINGS:
         for entry in ({text: text}, {"max_attachments": text}):
-            request = target.sound(rpc)
+            request = target.valid_request(rpc)
             getattr(request, field).update(entry)
-            judge(rpc, field, target.send(rpc, request))
+            assert_allowed_result(rpc, field, target.send(rpc, request))
             target.undo(rpc, request)
     assert target.state() == before
 
 
 def nested_strings() -> list[Place]:
-    """Return the strings and maps that lie inside of messages."""
+    """Return the string and map fields of nested messages."""
     return [place for place in PLACES if "." in place.path]
 
 
 @pytest.mark.parametrize("place", nested_strings(), ids=str)
-def test_hostile_text_deeper_down_gets_a_code_of_the_spec(place: Place, target: Target) -> None:
+def test_nested_field_of_any_length_returns_an_allowed_code(place: Place, target: Target) -> None:
     outer = place.path.split(".")[0].split("[")[0]
     for size in (0, 1, 127, 200):
-        request = target.sound(place.rpc)
+        request = target.valid_request(place.rpc)
         if size >= 101 or not place.path.endswith(("segments", "mount_flags")):
             place.fill(request, size)
-        judge(place.rpc, outer, target.send(place.rpc, request))
+        assert_allowed_result(place.rpc, outer, target.send(place.rpc, request))
         target.undo(place.rpc, request)
 
 
@@ -308,24 +313,24 @@ NUMBERS = [0, 1, -1, 2**31 - 1, -(2**31), 2**63 - 1, -(2**63), 2**62]
 
 @pytest.mark.parametrize("limit", NUMBERS)
 @pytest.mark.parametrize("required", NUMBERS)
-def test_every_number_of_bytes_gets_a_code_of_the_spec(
+def test_extreme_capacity_range_returns_an_allowed_code(
     required: int, limit: int, target: Target
 ) -> None:
-    request = target.sound("CreateVolume")
+    request = target.valid_request("CreateVolume")
     request.name = f"pvc-{required}-{limit}"
     request.capacity_range.required_bytes = required
     request.capacity_range.limit_bytes = limit
-    answer = target.send("CreateVolume", request)
-    judge("CreateVolume", "capacity_range", answer)
+    result = target.send("CreateVolume", request)
+    assert_allowed_result("CreateVolume", "capacity_range", result)
     if required < 0 or limit < 0:
-        assert answer.code == "INVALID_ARGUMENT"
+        assert result.code == "INVALID_ARGUMENT"
 
 
 @pytest.mark.parametrize("number", [number for number in NUMBERS if abs(number) <= 2**31])
-def test_every_number_of_entries_gets_a_code_of_the_spec(number: int, target: Target) -> None:
-    answer = target.send("ListVolumes", csi_pb2.ListVolumesRequest(max_entries=number))
-    judge("ListVolumes", "max_entries", answer)
-    assert (answer.code == "OK") == (number >= 0)
+def test_extreme_max_entries_returns_an_allowed_code(number: int, target: Target) -> None:
+    result = target.send("ListVolumes", csi_pb2.ListVolumesRequest(max_entries=number))
+    assert_allowed_result("ListVolumes", "max_entries", result)
+    assert (result.code == "OK") == (number >= 0)
 
 
 @pytest.mark.parametrize("number", [0, 8, 99, -1, 2**31 - 1, -(2**31)])
@@ -339,61 +344,59 @@ def test_every_number_of_entries_gets_a_code_of_the_spec(number: int, target: Ta
     ],
     ids=str,
 )
-def test_an_access_mode_that_does_not_exist_is_named(
+def test_unknown_access_mode_error_names_the_field(
     rpc: str, field: str, number: int, target: Target
 ) -> None:
-    request = target.sound(rpc)
-    wanted = getattr(request, field)
-    capability = wanted[0] if field.endswith("ies") else wanted
+    request = target.valid_request(rpc)
+    value = getattr(request, field)
+    capability = value[0] if field.endswith("ies") else value
     capability.access_mode.mode = number
-    answer = target.send(rpc, request)
-    assert answer.code == "INVALID_ARGUMENT"
-    place = f"{field}[0]" if field.endswith("ies") else field
-    assert answer.message.startswith(f"{place}.access_mode.mode: ")
+    result = target.send(rpc, request)
+    assert result.code == "INVALID_ARGUMENT"
+    path = f"{field}[0]" if field.endswith("ies") else field
+    assert result.message.startswith(f"{path}.access_mode.mode: ")
 
 
 @pytest.mark.parametrize("rpc", RPC_NAMES)
-def test_unknown_fields_change_nothing(rpc: str, target: Target) -> None:
-    request = target.sound(rpc)
+def test_unknown_fields_are_ignored(rpc: str, target: Target) -> None:
+    request = target.valid_request(rpc)
     body = UNKNOWN_FIELDS + request.SerializeToString() + UNKNOWN_FIELDS
     assert target.send(rpc, body).code == "OK"
     target.undo(rpc, request)
 
 
 @pytest.mark.parametrize("rpc", RPC_NAMES)
-def test_no_secret_comes_out_of_any_field(rpc: str, target: Target) -> None:
+def test_responses_never_contain_secrets(rpc: str, target: Target) -> None:
     for volume in ("vol-1", "vol-no-such", "\0"):
-        request = target.sound(rpc)
+        request = target.valid_request(rpc)
         plant(request)
         if "volume_id" in request.DESCRIPTOR.fields_by_name:
             request.volume_id = volume
-        answer = target.send(rpc, request)
-        assert SECRET not in str(answer)
-        # And where the bytes end in the middle, or go on with nonsense.
+        result = target.send(rpc, request)
+        assert SECRET not in str(result)
+        # Also try a truncated request and one with trailing garbage.
         for body in (request.SerializeToString()[:-3], request.SerializeToString() + b"\xff"):
             assert SECRET not in str(target.send(rpc, body))
-        target.undo(rpc, target.sound(rpc))
+        target.undo(rpc, target.valid_request(rpc))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("place", PLACES, ids=str)
-def test_five_megabytes_in_any_field_are_named_in_a_short_message(
-    place: Place, target: Target
-) -> None:
-    request = target.sound(place.rpc)
+def test_oversized_field_is_named_in_a_short_error(place: Place, target: Target) -> None:
+    request = target.valid_request(place.rpc)
     place.fill(request, 5_000_000)
-    answer = target.send(place.rpc, request)
-    assert answer.code == "INVALID_ARGUMENT"
-    assert answer.message.startswith(f"{place.path}: has 5000000 bytes")
-    assert len(answer.message) < 500
+    result = target.send(place.rpc, request)
+    assert result.code == "INVALID_ARGUMENT"
+    assert result.message.startswith(f"{place.path}: has 5000000 bytes")
+    assert len(result.message) < 500
 
 
-def test_a_long_list_of_topologies_gets_a_code_of_the_spec(target: Target) -> None:
-    request = target.sound("CreateVolume")
+def test_huge_unmatched_topology_list_returns_resource_exhausted(target: Target) -> None:
+    request = target.valid_request("CreateVolume")
     request.name = "pvc-of-nowhere"
-    wanted = csi_pb2.Topology(segments={"topology.mock.csi.example.com/zone": "z" * 100})
-    request.accessibility_requirements.requisite.extend([wanted] * 20_000)
-    # No zone matches: the spec's code for that, and not one that gRPC made up.
+    topology = csi_pb2.Topology(segments={"topology.mock.csi.example.com/zone": "z" * 100})
+    request.accessibility_requirements.requisite.extend([topology] * 20_000)
+    # No zone matches, so the spec requires this code.
     assert target.send("CreateVolume", request).code == "RESOURCE_EXHAUSTED"
 
 
@@ -405,17 +408,21 @@ def test_a_long_list_of_topologies_gets_a_code_of_the_spec(target: Target) -> No
         "csi.v1.Controller/VolumeGetHealth",
     ],
 )
-def test_what_is_not_served_is_unimplemented(method: str, target: Target) -> None:
+def test_unknown_method_returns_unimplemented(method: str, target: Target) -> None:
     assert call(target.channel.unary_unary(f"/{method}"), b"").code == "UNIMPLEMENTED"
 
 
-def test_every_field_of_every_rpc_is_among_these() -> None:
-    found = {*string_fields(), *maps(), *((place.rpc, place.path) for place in nested_strings())}
-    everything = {
+def test_hostile_cases_cover_every_string_and_map_field() -> None:
+    covered = {
+        *string_fields(),
+        *map_fields(),
+        *((place.rpc, place.path) for place in nested_strings()),
+    }
+    expected = {
         (rpc.name, place.removesuffix("[0]"))
         for rpc in RPCS
         for place, _, _ in places(
             cast(Descriptor, getattr(csi_pb2, f"{rpc.name}Request").DESCRIPTOR)
         )
     }
-    assert found == everything
+    assert covered == expected

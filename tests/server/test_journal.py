@@ -1,4 +1,4 @@
-"""`serve --journal` and `--journal-size`, and the log form of Kubernetes' e2e suite."""
+"""`serve --journal`, and the log format for the Kubernetes e2e suite."""
 
 from __future__ import annotations
 
@@ -29,18 +29,18 @@ def make_calls(server: Serving) -> None:
         call(client.controller.ControllerPublishVolume, publish("vol-1", "i-none"))
 
 
-def lines_of(path: Path) -> list[dict[str, Any]]:
+def read_journal(path: Path) -> list[dict[str, Any]]:
     text = path.read_text(encoding="utf-8")
     assert text.endswith("\n")
     return [json.loads(line) for line in text.splitlines()]
 
 
-def test_each_call_is_a_line_of_the_journal_when_the_server_has_stopped(serve: Serve) -> None:
+def test_journal_has_one_line_per_call_after_shutdown(serve: Serve) -> None:
     server = serve("--journal", "calls.jsonl", scenario=SCENARIO)
     make_calls(server)
     assert server.stop() == 0
 
-    calls = lines_of(server.folder / "calls.jsonl")
+    calls = read_journal(server.folder / "calls.jsonl")
 
     assert [(item["sequence"], item["rpc"], item["code_number"]) for item in calls] == [
         (1, "GetPluginInfo", 0),
@@ -61,19 +61,19 @@ def test_each_call_is_a_line_of_the_journal_when_the_server_has_stopped(serve: S
         ("/dev/null", "'/dev/null' is not a regular file"),
     ],
 )
-def test_a_journal_that_cannot_be_written_is_refused(
+def test_unwritable_journal_path_is_rejected(
     path: str, text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    done = CliRunner().invoke(main, ["serve", "--endpoint", "csi.sock", "--journal", path])
-    assert done.exit_code == 2
-    assert done.stderr.splitlines()[-1] == f"Error: Invalid value for --journal: {text}"
+    result = CliRunner().invoke(main, ["serve", "--endpoint", "csi.sock", "--journal", path])
+    assert result.exit_code == 2
+    assert result.stderr.splitlines()[-1] == f"Error: Invalid value for --journal: {text}"
 
 
 # ------------------------------------------------------------------------ Kubernetes' e2e suite
 
 
-def test_the_log_of_kubernetes_e2e_suite_has_a_line_for_each_call_and_remarks_as_text(
+def test_kubernetes_e2e_log_has_json_calls_and_text_messages(
     serve: Serve,
 ) -> None:
     server = serve("--log-format", "kubernetes-e2e", scenario=SCENARIO)

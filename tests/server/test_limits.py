@@ -1,4 +1,4 @@
-"""What a server does where threads run out, calls come in thousands, and peers are silent."""
+"""Server behavior under thread exhaustion, descriptor exhaustion and idle connections."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ from mockdriver.endpoint import EndpointError, grpc_target
 from mockdriver.runtime import Thread, WallRuntime
 from mockdriver.server import threads
 from tests.conftest import Serve
-from tests.dashboard.asking import site
+from tests.dashboard.client import serve_dashboard
 from tests.requests import begin_publish, is_ready, published_ids
 from tests.server.in_process import make
-from tests.server.test_health import NOT_SERVING, check, health_of
+from tests.server.test_health import NOT_SERVING, check, health_client
 from tests.waiting import wait_until
 
 DISKS = ", ".join(f"{{id: vol-{n}}}" for n in range(10))
@@ -36,23 +36,23 @@ cloud: {{instances: [{{id: i-1}}], disks: [{DISKS}], transitions: {{attach: held
 """
 
 
-class Sparse(WallRuntime):
-    """A runtime whose system has only so many threads left."""
+class ThreadLimitedRuntime(WallRuntime):
+    """A runtime that can start only `threads_left` more threads."""
 
-    left = 1_000
+    threads_left = 1_000
 
     def start(self, target: Callable[[], None], name: str) -> Thread:
-        if self.left == 0:
+        if self.threads_left == 0:
             raise RuntimeError("can't start new thread")
-        self.left -= 1
+        self.threads_left -= 1
         return super().start(target, name)
 
 
 def test_control_api_has_a_spare_thread_when_none_can_be_started(tmp_path):
-    runtime = Sparse()
+    runtime = ThreadLimitedRuntime()
     server = make(HELD, runtime=runtime)
     server.listen(tmp_path / "s", "i-1")
-    runtime.left = 0
+    runtime.threads_left = 0
     previous_call = threading.Event()
     server.threads.control.submit(previous_call.wait)
     try:
@@ -63,52 +63,52 @@ def test_control_api_has_a_spare_thread_when_none_can_be_started(tmp_path):
         server.stop(0)
 
 
-def test_where_no_thread_is_left_a_call_is_refused_and_the_server_lives_on(
+def test_thread_exhaustion_rejects_calls_and_recovers(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    runtime = Sparse()
+    runtime = ThreadLimitedRuntime()
     server = make(HELD, runtime=runtime)
     server.listen(tmp_path / "s", "i-1")
-    runtime.left = 2
+    runtime.threads_left = 2
     with CsiClient(tmp_path / "s") as client, ControlClient(tmp_path / "s") as control:
         calls = [begin_publish(client, f"vol-{n}", "i-1") for n in range(10)]
-        wait_until(lambda: sum(item.done() for item in calls) == 7, "three wait, no more can")
+        wait_until(lambda: sum(item.done() for item in calls) == 7, "seven calls to be rejected")
         assert {item.code().name for item in calls if item.done()} == {"UNAVAILABLE"}
         assert is_ready(client)
         assert control.cloud.GetCloud().attachments == 3
 
-        runtime.left = 1_000
+        runtime.threads_left = 1_000
         assert len(published_ids(client, "i-1")) == 3
         assert client.controller.ListVolumes(csi_pb2.ListVolumesRequest()).entries
         assert [item.getMessage() for item in caplog.records] == [
             "the csi thread pool is exhausted; rejecting calls",
             "the csi thread pool recovered after rejecting 7 calls",
         ]
-        monkeypatch.setattr(threading.Thread, "start", no_thread)
+        monkeypatch.setattr(threading.Thread, "start", fail_to_start)
         server.stop(3600)
         monkeypatch.undo()
         assert {item.code().name for item in calls} <= {"UNAVAILABLE", "CANCELLED"}
 
 
-def test_a_server_does_not_begin_with_too_few_threads() -> None:
-    runtime = Sparse()
+def test_startup_fails_with_too_few_threads() -> None:
+    runtime = ThreadLimitedRuntime()
     threads.require_threads(runtime)
-    runtime.left = 20
+    runtime.threads_left = 20
     with pytest.raises(EndpointError, match="cannot start 32 threads"):
         threads.require_threads(runtime)
 
 
-def no_thread(thread: threading.Thread) -> None:
+def fail_to_start(thread: threading.Thread) -> None:
     raise RuntimeError("can't start new thread")
 
 
-def reflected(path: Path) -> list[str]:
-    """Return the services that a socket tells of."""
+def reflected_services(path: Path) -> list[str]:
+    """Return the services that a socket lists through reflection."""
     with grpc.insecure_channel(grpc_target(path)) as channel:
         return list(ProtoReflectionDescriptorDatabase(channel).get_services())
 
 
-def test_calls_past_the_threads_wait_those_past_the_most_are_refused_and_others_answered(
+def test_full_csi_queue_rejects_calls_without_affecting_other_services(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(threads, "CSI_THREADS", 2)
@@ -117,27 +117,27 @@ def test_calls_past_the_threads_wait_those_past_the_most_are_refused_and_others_
     server.listen(tmp_path / "s", "i-1")
     with CsiClient(tmp_path / "s") as client:
         calls = [begin_publish(client, f"vol-{n}", "i-1") for n in range(10)]
-        wait_until(lambda: sum(item.done() for item in calls) == 5, "five are refused")
+        wait_until(lambda: sum(item.done() for item in calls) == 5, "five calls to be rejected")
         assert is_ready(client)
-        with health_of(tmp_path / "s") as health:
+        with health_client(tmp_path / "s") as health:
             assert check(health) == NOT_SERVING
-        assert "csi.v1.Node" in reflected(tmp_path / "s")
+        assert "csi.v1.Node" in reflected_services(tmp_path / "s")
 
-        def all_have_ended() -> bool:
+        def all_finished() -> bool:
             server.cloud.operator.release()
             return all(item.done() for item in calls)
 
-        wait_until(all_have_ended, "the end of all calls")
+        wait_until(all_finished, "all calls to finish")
         assert Counter(item.code().name for item in calls) == {"OK": 5, "UNAVAILABLE": 5}
     server.stop(0)
 
 
-@pytest.mark.parametrize("said", [b"", b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0"])
-def test_a_connection_without_calls_delays_no_stop(said: bytes, serve: Serve) -> None:
+@pytest.mark.parametrize("preface", [b"", b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0"])
+def test_idle_connection_does_not_delay_shutdown(preface: bytes, serve: Serve) -> None:
     server = serve("--grace-seconds", "3600")
-    with socket.socket(socket.AF_UNIX) as silent, server.connect() as client:
-        silent.connect(str(server.path))
-        silent.sendall(said)
+    with socket.socket(socket.AF_UNIX) as idle, server.connect() as client:
+        idle.connect(str(server.path))
+        idle.sendall(preface)
         assert is_ready(client)
         with ControlClient(server.path) as control:
             control.journal.WatchCalls()
@@ -145,43 +145,48 @@ def test_a_connection_without_calls_delays_no_stop(said: bytes, serve: Serve) ->
             assert server.stop() == 0
 
 
-def test_where_no_descriptor_is_left_what_is_open_goes_on_and_the_log_is_quiet() -> None:
-    with site("--metrics", "127.0.0.1:0") as page, page.server.connect() as client:
-        pid = page.server.process.pid
+def test_descriptor_exhaustion_keeps_connections_working_and_logs_once() -> None:
+    with (
+        serve_dashboard("--metrics", "127.0.0.1:0") as dashboard,
+        dashboard.server.connect() as client,
+    ):
+        pid = dashboard.server.process.pid
         assert is_ready(client)
-        most = len([*Path(f"/proc/{pid}/fd").iterdir()]) + 5
-        resource.prlimit(pid, resource.RLIMIT_NOFILE, (most, most))
-        with ExitStack() as opened:
+        limit = len([*Path(f"/proc/{pid}/fd").iterdir()]) + 5
+        resource.prlimit(pid, resource.RLIMIT_NOFILE, (limit, limit))
+        with ExitStack() as stack:
             for _ in range(30):
-                opened.enter_context(socket.create_connection(("127.0.0.1", page.port)))
-            wait_until(lambda: "Too many open files" in page.server.log(), "none is left")
+                stack.enter_context(socket.create_connection(("127.0.0.1", dashboard.port)))
+            wait_until(
+                lambda: "Too many open files" in dashboard.server.log(), "descriptors to run out"
+            )
 
             for _ in range(100):
                 assert is_ready(client)
 
         def is_served() -> bool:
             try:
-                return page.call("Cloud/GetCloud").status == 200
+                return dashboard.call("Cloud/GetCloud").status == 200
             except OSError:
                 return False
 
-        wait_until(is_served, "there is room again")
-        assert page.server.log().count("Too many open files") == 1
+        wait_until(is_served, "the dashboard to recover")
+        assert dashboard.server.log().count("Too many open files") == 1
 
 
 @pytest.mark.parametrize("kind", ["csi", "identity", "control", "health"])
-def test_calls_beyond_the_threads_wait_for_one(kind: str) -> None:
+def test_calls_beyond_the_thread_limit_are_queued(kind: str) -> None:
     pool = getattr(threads.ServerThreads(WallRuntime()), kind)
-    go_on, done = threading.Event(), list[None]()
+    release, done = threading.Event(), list[None]()
 
     def work() -> None:
-        go_on.wait()
+        release.wait()
         done.append(None)
 
     for _ in range(1_500):
         assert pool.admits()
         pool.submit(work)
-    go_on.set()
+    release.set()
     pool.shutdown()
     assert len(done) == 1_500
 
@@ -197,6 +202,6 @@ def test_pool_releases_threads_after_a_burst():
         release.set()
         assert peak == 200
         assert all(future.result() for future in futures)
-        wait_until(lambda: alive() == threads.MAX_IDLE_THREADS, "surplus threads exit")
+        wait_until(lambda: alive() == threads.MAX_IDLE_THREADS, "surplus threads to exit")
         assert isinstance(pool.submit(int, "x").exception(), ValueError)
     assert alive() == 0

@@ -1,4 +1,4 @@
-"""The log: one line a call, for people or for programs, and never a secret."""
+"""The server's log, in text and JSON formats."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ TIME = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z"
 
 
 def make_calls(client: CsiClient) -> None:
-    """Make five calls, some of which fail, with names that could break a line."""
+    """Make five calls. One fails, and two contain line breaks."""
     call(client.identity.GetPluginInfo, csi_pb2.GetPluginInfoRequest())
     call(client.controller.ControllerGetNodeInfo, node_info("i-1"))
     call(client.controller.ControllerGetNodeInfo, node_info("i-\n\r\u2028none"))
@@ -43,8 +43,8 @@ CALLS = [
 SCENARIO = "{scenario: small, cloud: {instances: [{id: i-1}], disks: [{id: vol-1}]}}"
 
 
-def lines_of(serve: Serve, *flags: str) -> list[str]:
-    """Return the log of a server with the five calls, and of its end."""
+def log_lines(serve: Serve, *flags: str) -> list[str]:
+    """Start a server, make the five calls, stop it and return its log lines."""
     server = serve(*flags, scenario=SCENARIO)
     with server.connect() as client:
         make_calls(client)
@@ -54,11 +54,11 @@ def lines_of(serve: Serve, *flags: str) -> list[str]:
     return lines
 
 
-def test_text_has_one_line_a_call_with_time_rpc_and_code(serve: Serve) -> None:
-    *lines, signal, stopped = lines_of(serve)
+def test_text_log_has_one_line_per_call(serve: Serve) -> None:
+    *lines, signal, stopped = log_lines(serve)
 
-    found = [re.match(rf"{TIME} (\w+) (\w+) \d+\.\d+ms ", line) for line in lines]
-    assert [match and match.groups() for match in found] == CALLS
+    matches = [re.match(rf"{TIME} (\w+) (\w+) \d+\.\d+ms ", line) for line in lines]
+    assert [match and match.groups() for match in matches] == CALLS
     assert '{"node_id":"i-1"} -> {"accessible_topology"' in lines[1]
     assert r'{"node_id":"i-\n\r\u2028none"}' in lines[2]
     assert "message=" in lines[2]
@@ -68,8 +68,8 @@ def test_text_has_one_line_a_call_with_time_rpc_and_code(serve: Serve) -> None:
     assert stopped.endswith(" INFO stopped")
 
 
-def test_json_has_one_object_a_line_also_for_remarks(serve: Serve) -> None:
-    parsed = [json.loads(line) for line in lines_of(serve, "--log-format", "json")]
+def test_json_log_has_one_object_per_line(serve: Serve) -> None:
+    parsed = [json.loads(line) for line in log_lines(serve, "--log-format", "json")]
 
     assert all(re.fullmatch(TIME, item["time"]) for item in parsed)
     calls = [item for item in parsed if "rpc" in item]
@@ -80,12 +80,12 @@ def test_json_has_one_object_a_line_also_for_remarks(serve: Serve) -> None:
     assert "does not exist" in calls[2]["message"]
     assert calls[3]["response"]["volume"]["volume_id"].startswith("vol-")
     assert calls[4]["node_id"] == "i-1"
-    remarks = [item for item in parsed if "rpc" not in item]
-    assert [item["level"] for item in remarks] == ["INFO", "INFO"]
-    assert remarks[-1]["message"] == "stopped"
+    messages = [item for item in parsed if "rpc" not in item]
+    assert [item["level"] for item in messages] == ["INFO", "INFO"]
+    assert messages[-1]["message"] == "stopped"
 
 
-def test_what_is_odd_is_served_and_warned_about(serve: Serve) -> None:
+def test_questionable_configuration_starts_with_warnings(serve: Serve) -> None:
     scenario = """
 scenario: crowded
 cloud:
@@ -108,7 +108,7 @@ cloud:
     assert all(text in line for text, line in zip(expected, warnings, strict=True))
 
 
-def test_a_log_that_nobody_reads_holds_up_neither_calls_nor_the_end(tmp_path: Path) -> None:
+def test_unread_log_blocks_neither_calls_nor_shutdown(tmp_path: Path) -> None:
     path = tmp_path / "csi.sock"
     command = [sys.executable, "-m", "mockdriver", "serve", "--endpoint", str(path)]
     with subprocess.Popen(

@@ -1,4 +1,4 @@
-"""--node-socket-dir: many nodes of a scenario in one process, and the index that names them."""
+"""--node-socket-dir: one socket per node in a single process, listed in index.json."""
 
 from __future__ import annotations
 
@@ -23,36 +23,36 @@ from tests.conftest import Serve
 from tests.requests import CAPABILITY, call_ok, is_ready
 from tests.serving import Serving
 
-LONG = "i" * 256
-IDS = ["i-1", "i-2", "rack/7/../node", "../../etc/passwd", "größe 体积", "{n}*?[x]", LONG]
+LONG_ID = "i" * 256
+IDS = ["i-1", "i-2", "rack/7/../node", "../../etc/passwd", "größe 体积", "{n}*?[x]", LONG_ID]
 SCENARIO = json.dumps({"scenario": "many", "cloud": {"instances": [{"id": id} for id in IDS]}})
 
 
 @pytest.fixture
-def folder() -> Iterator[Path]:
-    """A folder whose name leaves room for a socket's."""
+def directory() -> Iterator[Path]:
+    """A temporary directory whose path is short enough for Unix sockets."""
     with TemporaryDirectory(prefix="mockdriver-test-") as name:
         yield Path(name)
 
 
-def index_in(folder: Path) -> dict[str, Path]:
-    text = (folder / "index.json").read_text(encoding="utf-8")
+def read_index(directory: Path) -> dict[str, Path]:
+    text = (directory / "index.json").read_text(encoding="utf-8")
     return {id: Path(path) for id, path in json.loads(text).items()}
 
 
 def node_id_at(path: Path) -> str:
-    """Return the id that the node on a socket has of itself."""
+    """Return the node ID that NodeGetInfo reports on a socket."""
     with CsiClient(path) as client:
         info = call_ok(client.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest())
     return str(info.node_id)
 
 
-def names_in(folder: Path) -> list[str]:
-    return sorted(path.name for path in folder.iterdir())
+def names_in(directory: Path) -> list[str]:
+    return sorted(path.name for path in directory.iterdir())
 
 
-def refused(serve: Serve, *flags: Any, scenario: str = SCENARIO) -> str:
-    """Start a server that must not start; return its one line."""
+def startup_error(serve: Serve, *flags: Any, scenario: str = SCENARIO) -> str:
+    """Start a server that must fail, and return its error line."""
     server: Serving = serve(*flags, scenario=scenario, ready=False)
     assert server.exit_code() == 1
     assert "Traceback" not in server.log()
@@ -62,22 +62,22 @@ def refused(serve: Serve, *flags: Any, scenario: str = SCENARIO) -> str:
 # ------------------------------------------------------------------------------------- the sockets
 
 
-def test_each_node_has_a_socket_and_the_index_tells_which(serve: Serve, folder: Path) -> None:
-    server = serve("--node-socket-dir", folder, scenario=SCENARIO)
-    index = index_in(folder)
+def test_index_maps_each_node_to_its_socket(serve: Serve, directory: Path) -> None:
+    server = serve("--node-socket-dir", directory, scenario=SCENARIO)
+    index = read_index(directory)
     assert list(index) == IDS
     assert [path.name for path in index.values()] == [f"{n}.sock" for n in range(len(IDS))]
-    assert {path.parent for path in index.values()} == {folder}
+    assert {path.parent for path in index.values()} == {directory}
     assert [node_id_at(path) for path in index.values()] == IDS
-    assert f"{len(IDS)} nodes in {folder}, see index.json" in server.stdout().splitlines()[0]
+    assert f"{len(IDS)} nodes in {directory}, see index.json" in server.stdout().splitlines()[0]
 
     assert server.stop() == 0
-    assert names_in(folder) == []
+    assert names_in(directory) == []
 
 
-def test_a_socket_of_a_node_has_no_controller(serve: Serve, folder: Path) -> None:
-    server = serve("--node-socket-dir", folder, "--role", "controller", scenario=SCENARIO)
-    with CsiClient(index_in(folder)["i-2"]) as client:
+def test_node_socket_has_no_controller_service(serve: Serve, directory: Path) -> None:
+    server = serve("--node-socket-dir", directory, "--role", "controller", scenario=SCENARIO)
+    with CsiClient(read_index(directory)["i-2"]) as client:
         assert is_ready(client)
         request = csi_pb2.ControllerGetCapabilitiesRequest()
         assert call(client.controller.ControllerGetCapabilities, request).code == "UNIMPLEMENTED"
@@ -86,17 +86,17 @@ def test_a_socket_of_a_node_has_no_controller(serve: Serve, folder: Path) -> Non
         assert call(client.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest()).code == "UNIMPLEMENTED"
 
 
-def test_nodes_share_the_cloud_and_have_their_own_volumes(serve: Serve, folder: Path) -> None:
+def test_volume_can_be_staged_only_on_its_attached_node(serve: Serve, directory: Path) -> None:
     scenario = """
 scenario: two
 cloud:
   instances: [{id: i-1, attached: [vol-1]}, {id: i-2, attached: [vol-2]}]
 """
-    serve("--node-socket-dir", folder, scenario=scenario)
-    staging = folder / "staging"
+    serve("--node-socket-dir", directory, scenario=scenario)
+    staging = directory / "staging"
     staging.mkdir()
     codes = {}
-    for id, path in index_in(folder).items():
+    for id, path in read_index(directory).items():
         with CsiClient(path) as client:
             request = csi_pb2.NodeStageVolumeRequest(
                 volume_id="vol-1", staging_target_path=str(staging), volume_capability=CAPABILITY
@@ -105,33 +105,33 @@ cloud:
     assert codes == {"i-1": "OK", "i-2": "FAILED_PRECONDITION"}
 
 
-def test_nodes_alone_have_no_other_endpoint(serve: Serve, folder: Path) -> None:
+def test_node_role_with_socket_dir_has_no_main_endpoint(serve: Serve, directory: Path) -> None:
     server = serve(
-        *("--node-socket-dir", "nodes", "--role", "node"), scenario=SCENARIO, told_where=False
+        *("--node-socket-dir", "nodes", "--role", "node"), scenario=SCENARIO, add_endpoint=False
     )
     printed = server.stdout().splitlines()
     assert len(printed) == 1
     assert "listening on" not in printed[0]
-    assert node_id_at(index_in(server.folder / "nodes")["i-2"]) == "i-2"
+    assert node_id_at(read_index(server.folder / "nodes")["i-2"]) == "i-2"
 
 
 @pytest.mark.slow
-def test_as_many_nodes_as_are_allowed_are_served(serve: Serve, folder: Path) -> None:
+def test_maximum_number_of_nodes_is_served(serve: Serve, directory: Path) -> None:
     scenario = f"{{scenario: x, cloud: {{instances: {{count: {MAX_NODES}, id: 'i-{{n}}'}}}}}}"
-    server = serve("--node-socket-dir", folder, scenario=scenario)
-    index = index_in(folder)
+    server = serve("--node-socket-dir", directory, scenario=scenario)
+    index = read_index(directory)
     assert len(index) == MAX_NODES
     for number in (1, 100, MAX_NODES):
         assert node_id_at(index[f"i-{number}"]) == f"i-{number}"
     assert server.stop() == 0
-    assert names_in(folder) == []
+    assert names_in(directory) == []
 
 
-# ------------------------------------------------------------------------------------ which nodes
+# ----------------------------------------------------------------------------------- node selection
 
 
 @pytest.mark.parametrize(
-    ("patterns", "chosen"),
+    ("patterns", "expected"),
     [
         ([], IDS),
         (["*"], IDS),
@@ -141,69 +141,75 @@ def test_as_many_nodes_as_are_allowed_are_served(serve: Serve, folder: Path) -> 
         (["*/*"], ["rack/7/../node", "../../etc/passwd"]),
         (["i-[!1]"], ["i-2"]),
         (["{n}*?[x]"], ["{n}*?[x]"]),
-        (["iiii*"], [LONG]),
+        (["iiii*"], [LONG_ID]),
     ],
 )
-def test_nodes_are_chosen_by_id_or_pattern_in_the_order_of_the_scenario(
-    patterns: list[str], chosen: list[str]
+def test_nodes_are_selected_by_id_or_glob_in_scenario_order(
+    patterns: list[str], expected: list[str]
 ) -> None:
-    assert choose_nodes(IDS, patterns) == chosen
+    assert choose_nodes(IDS, patterns) == expected
 
 
-def test_what_cannot_be_served_is_told_in_one_line_and_nothing_is_made(
-    serve: Serve, folder: Path
-) -> None:
-    many = "{scenario: x, cloud: {instances: {count: 300, id: 'i-{n}'}}}"
-    room = MAX_PATH_BYTES - len(str(folder)) - len("/0.sock") - 1
-    too_long = folder / ("f" * (room + 1))
-    for directory, flags, reason in [
-        (folder, [], "--nodes: 300 nodes are selected, but the limit is 256; select fewer"),
-        (folder, ["--nodes", "x*"], "--nodes: the cloud has no instance 'x*'"),
-        (folder / "a" / "b", ["--nodes", "i-1"], "directory: No such file or directory"),
+def test_invalid_node_options_fail_without_creating_files(serve: Serve, directory: Path) -> None:
+    scenario = "{scenario: x, cloud: {instances: {count: 300, id: 'i-{n}'}}}"
+    max_name_bytes = MAX_PATH_BYTES - len(str(directory)) - len("/0.sock") - 1
+    too_long = directory / ("f" * (max_name_bytes + 1))
+    for socket_dir, flags, reason in [
+        (directory, [], "--nodes: 300 nodes are selected, but the limit is 256; select fewer"),
+        (directory, ["--nodes", "x*"], "--nodes: the cloud has no instance 'x*'"),
+        (directory / "a" / "b", ["--nodes", "i-1"], "directory: No such file or directory"),
         (too_long, ["--nodes", "i-1"], "the limit for a Unix socket is 107"),
     ]:
-        line = refused(serve, "--node-socket-dir", directory, *flags, scenario=many)
+        line = startup_error(serve, "--node-socket-dir", socket_dir, *flags, scenario=scenario)
         assert reason in line
-    assert names_in(folder) == []
-    serve("--node-socket-dir", folder / ("f" * room), "--nodes", "i-29?", scenario=many)
-    assert list(index_in(folder / ("f" * room))) == [f"i-{number}" for number in range(290, 300)]
+    assert names_in(directory) == []
+    serve(
+        "--node-socket-dir",
+        directory / ("f" * max_name_bytes),
+        "--nodes",
+        "i-29?",
+        scenario=scenario,
+    )
+    assert list(read_index(directory / ("f" * max_name_bytes))) == [
+        f"i-{number}" for number in range(290, 300)
+    ]
 
 
 # ------------------------------------------------------------------------------- several processes
 
 
-def test_a_server_leaves_what_others_have_in_the_folder(serve: Serve, folder: Path) -> None:
-    first = serve("--node-socket-dir", folder, scenario=SCENARIO)
-    before = (folder / "index.json").read_text(encoding="utf-8")
-    line = refused(serve, "--node-socket-dir", folder)
-    assert f"endpoint '{folder}/0.sock': the socket is in use by another process" in line
-    assert (folder / "index.json").read_text(encoding="utf-8") == before
-    assert node_id_at(folder / "0.sock") == IDS[0]
+def test_socket_dir_is_reusable_only_after_its_server_exits(serve: Serve, directory: Path) -> None:
+    first = serve("--node-socket-dir", directory, scenario=SCENARIO)
+    before = (directory / "index.json").read_text(encoding="utf-8")
+    line = startup_error(serve, "--node-socket-dir", directory)
+    assert f"endpoint '{directory}/0.sock': the socket is in use by another process" in line
+    assert (directory / "index.json").read_text(encoding="utf-8") == before
+    assert node_id_at(directory / "0.sock") == IDS[0]
 
     first.send(signal.SIGKILL)
     first.exit_code()
-    assert "index.json" in names_in(folder), "a killed process cannot clean up"
-    second = serve("--node-socket-dir", folder, "--nodes", "i-2", scenario=SCENARIO)
-    assert index_in(folder) == {"i-2": folder / "0.sock"}
-    assert node_id_at(folder / "0.sock") == "i-2"
+    assert "index.json" in names_in(directory), "a killed process cannot clean up"
+    second = serve("--node-socket-dir", directory, "--nodes", "i-2", scenario=SCENARIO)
+    assert read_index(directory) == {"i-2": directory / "0.sock"}
+    assert node_id_at(directory / "0.sock") == "i-2"
     assert second.stop() == 0
-    assert not {"index.json", "0.sock"} & set(names_in(folder))
+    assert not {"index.json", "0.sock"} & set(names_in(directory))
 
 
 @pytest.mark.parametrize("mounts", ["directory", "none"])
-def test_publishing_makes_a_folder_unless_it_is_told_not_to(
-    mounts: str, serve: Serve, folder: Path
+def test_publish_creates_the_target_unless_mounts_are_disabled(
+    mounts: str, serve: Serve, directory: Path
 ) -> None:
     scenario = "{scenario: one, cloud: {instances: [{id: i-1, attached: [vol-1]}]}}"
     server = serve(variables={"MOCKDRIVER_NODE_MOUNTS": mounts}, scenario=scenario)
-    target = folder / "target"
-    staged: Any = {"volume_id": "vol-1", "staging_target_path": str(folder)}
-    staged["volume_capability"] = CAPABILITY
-    publish = csi_pb2.NodePublishVolumeRequest(target_path=str(target), **staged)
+    target = directory / "target"
+    fields: Any = {"volume_id": "vol-1", "staging_target_path": str(directory)}
+    fields["volume_capability"] = CAPABILITY
+    publish = csi_pb2.NodePublishVolumeRequest(target_path=str(target), **fields)
     unpublish = csi_pb2.NodeUnpublishVolumeRequest(volume_id="vol-1", target_path=str(target))
     with server.connect() as client:
-        call_ok(client.node.NodeStageVolume, csi_pb2.NodeStageVolumeRequest(**staged))
+        call_ok(client.node.NodeStageVolume, csi_pb2.NodeStageVolumeRequest(**fields))
         call_ok(client.node.NodePublishVolume, publish)
         assert target.exists() == (mounts == "directory")
         call_ok(client.node.NodeUnpublishVolume, unpublish)
-    assert names_in(folder) == []
+    assert names_in(directory) == []

@@ -1,4 +1,4 @@
-"""`serve --node-mounts bind`: what volumes hold outlives the process, as the cloud does."""
+"""`serve --node-mounts bind`: volume data persists across restarts, together with the cloud."""
 
 from __future__ import annotations
 
@@ -25,7 +25,10 @@ def _own_mounts() -> Iterator[None]:
 
 
 def start(state: Path, *flags: str) -> AbstractContextManager[Serving]:
-    """Start a server that has this process's mounts, which those that are forked have not."""
+    """Start a server in this process's mount namespace.
+
+    Setting PYTHONIOENCODING bypasses the fork server, which may be in another namespace.
+    """
     return serving(
         *("--state", state, "--node-mounts", "bind", "--capability", "STAGE_UNSTAGE_VOLUME=off"),
         *flags,
@@ -35,7 +38,7 @@ def start(state: Path, *flags: str) -> AbstractContextManager[Serving]:
 
 @pytest.mark.usefixtures("_own_mounts")
 @pytest.mark.parametrize("kind", ["folder", "ext4", "block"])
-def test_a_killed_server_is_followed_by_one_that_has_its_volumes(kind: str, tmp_path: Path) -> None:
+def test_volume_data_survives_a_killed_server(kind: str, tmp_path: Path) -> None:
     state, target = tmp_path / "state.db", tmp_path / "target"
     file = target if kind == "block" else target / "file"
     request = csi_pb2.NodePublishVolumeRequest(
@@ -85,8 +88,8 @@ def test_a_killed_server_is_followed_by_one_that_has_its_volumes(kind: str, tmp_
     ],
 )
 def test_start_deletes_volumes_only_on_request(tmp_path, owner, flags, starts, keeps):
-    def resolved(word):
-        return str(tmp_path / word) if word.endswith(".db") else word
+    def resolved(argument):
+        return str(tmp_path / argument) if argument.endswith(".db") else argument
 
     for name in ("a.db", "b.db"):
         PersistedServer(tmp_path / name).state.close()
@@ -116,7 +119,7 @@ def test_volumes_of_a_server_without_state_are_set_aside(tmp_path, state):
         assert (tmp_path / "vol-manual/files").exists(), "the scenario has this disk"
 
 
-def test_refused_start_leaves_no_volumes_directory(tmp_path):
+def test_failed_start_leaves_no_volumes_directory(tmp_path):
     flags = ("--node-mounts", "bind", "--volumes-dir", tmp_path / "a/b", "--metrics", "invalid")
     with serving(*flags, ready=False) as server:
         assert server.exit_code() in (1, 2)

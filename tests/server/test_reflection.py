@@ -1,4 +1,4 @@
-"""What the server tells of its own schema."""
+"""gRPC server reflection."""
 
 from __future__ import annotations
 
@@ -16,24 +16,24 @@ from mockdriver.endpoint import grpc_target
 from mockdriver.server.reflection import with_json_names
 
 
-def fields(message: DescriptorProto, descriptor: Descriptor) -> Iterator[tuple[str, str]]:
-    """Yield each field's JSON name, as it is told and as protobuf itself has it."""
+def json_names(message: DescriptorProto, descriptor: Descriptor) -> Iterator[tuple[str, str]]:
+    """Yield each field's JSON name, as reflected and as protobuf computes it."""
     for field in message.field:
         yield field.json_name, descriptor.fields_by_name[field.name].json_name
     for nested in message.nested_type:
-        yield from fields(nested, descriptor.nested_types_by_name[nested.name])
+        yield from json_names(nested, descriptor.nested_types_by_name[nested.name])
 
 
-def test_each_field_has_the_json_name_that_protobuf_gives_it() -> None:
+def test_reflected_json_names_match_protobuf() -> None:
     for file in (csi_pb2.DESCRIPTOR, cloud_pb2.DESCRIPTOR):
-        told = FileDescriptorProto.FromString(with_json_names(file.serialized_pb))
-        for message in told.message_type:
-            for name, expected in fields(message, file.message_types_by_name[message.name]):
+        reflected = FileDescriptorProto.FromString(with_json_names(file.serialized_pb))
+        for message in reflected.message_type:
+            for name, expected in json_names(message, file.message_types_by_name[message.name]):
                 assert name == expected != ""
 
 
 @pytest.mark.parametrize("version", ["v1", "v1alpha"])
-def test_each_version_describes_itself(serve, version):
+def test_each_reflection_version_describes_its_own_service(serve, version):
     service = f"grpc.reflection.{version}.ServerReflection"
     request = reflection_pb2.ServerReflectionRequest(file_containing_symbol=service)
     with grpc.insecure_channel(grpc_target(serve().path)) as channel:

@@ -1,4 +1,4 @@
-"""Which services a socket has: those of its role, and Identity in each."""
+"""A socket serves the CSI services of its role, plus Identity."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ cloud: {instances: [{id: i-1}, {id: i-2}]}
 
 @pytest.fixture(scope="module")
 def sockets() -> Iterator[dict[Role, Path]]:
-    """Serve one driver on a socket for each role."""
+    """Serve one driver on one socket per role."""
     server = make(NODES)
     with TemporaryDirectory(prefix="mockdriver-test-") as name:
         paths = {role: Path(name) / f"{role}.sock" for role in Role}
@@ -49,16 +49,16 @@ def sockets() -> Iterator[dict[Role, Path]]:
 
 @pytest.mark.parametrize("role", Role)
 @pytest.mark.parametrize("rpc", RPCS, ids=lambda rpc: rpc.name)
-def test_a_socket_has_the_rpcs_of_its_role_and_no_others(
+def test_socket_serves_only_the_rpcs_of_its_role(
     rpc: Rpc, role: Role, sockets: dict[Role, Path]
 ) -> None:
     with grpc.insecure_channel(grpc_target(sockets[role])) as channel:
-        got = call(channel.unary_unary(f"/csi.v1.{rpc.service}/{rpc.name}"), b"")
-    assert (got.code == "UNIMPLEMENTED") == (rpc.service not in SERVICES[role])
+        result = call(channel.unary_unary(f"/csi.v1.{rpc.service}/{rpc.name}"), b"")
+    assert (result.code == "UNIMPLEMENTED") == (rpc.service not in SERVICES[role])
 
 
 @pytest.mark.parametrize("role", Role)
-def test_reflection_lists_what_is_there(role: Role, sockets: dict[Role, Path]) -> None:
+def test_reflection_lists_the_services_of_the_role(role: Role, sockets: dict[Role, Path]) -> None:
     with grpc.insecure_channel(grpc_target(sockets[role])) as channel:
         listed = set(ProtoReflectionDescriptorDatabase(channel).get_services())
     assert {name for name in listed if not name.startswith("mockdriver.control.")} == {
@@ -69,11 +69,11 @@ def test_reflection_lists_what_is_there(role: Role, sockets: dict[Role, Path]) -
     }
 
 
-# --------------------------------------------------------------------------------- from the outside
+# -------------------------------------------------------------------------------- the --role option
 
 
 def unimplemented(client: CsiClient) -> dict[str, bool]:
-    """Return for Controller and Node whether the socket does not have them."""
+    """Return whether each of the Controller and Node services is unimplemented."""
     calls: dict[str, Any] = {
         "controller": (
             client.controller.ControllerGetCapabilities,
@@ -81,11 +81,11 @@ def unimplemented(client: CsiClient) -> dict[str, bool]:
         ),
         "node": (client.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest()),
     }
-    return {name: call(*each).code == "UNIMPLEMENTED" for name, each in calls.items()}
+    return {name: call(*arguments).code == "UNIMPLEMENTED" for name, arguments in calls.items()}
 
 
 @pytest.mark.parametrize(
-    ("flags", "variables", "says", "missing"),
+    ("flags", "variables", "ready_text", "missing"),
     [
         ([], {}, "node i-1, listening on unix://", set()),
         (["--role", "controller"], {}, "controller, listening on unix://", {"node"}),
@@ -94,14 +94,14 @@ def unimplemented(client: CsiClient) -> dict[str, bool]:
     ],
     ids=lambda value: None,
 )
-def test_the_role_is_chosen_at_the_start(
-    flags: list[str], variables: dict[str, str], says: str, missing: set[str], serve: Serve
+def test_role_is_set_by_flag_or_environment(
+    flags: list[str], variables: dict[str, str], ready_text: str, missing: set[str], serve: Serve
 ) -> None:
     server = serve(*flags, variables=variables, scenario=NODES)
     with server.connect() as client:
-        found = unimplemented(client)
-    assert {name for name, is_missing in found.items() if is_missing} == missing
+        services = unimplemented(client)
+    assert {name for name, is_missing in services.items() if is_missing} == missing
     first, *lines = server.stdout().splitlines()
-    assert says in first
-    # The lines to copy are about a socket that has everything.
+    assert ready_text in first
+    # The example commands are printed only if the socket serves every service.
     assert bool(lines) == (not missing)

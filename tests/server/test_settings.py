@@ -1,4 +1,4 @@
-"""What a server is told, by options, the environment and the scenario, and which of them wins."""
+"""Server settings and their precedence: flag, environment, scenario."""
 
 from __future__ import annotations
 
@@ -26,28 +26,28 @@ cloud:
 
 
 def options() -> list[Any]:
-    """Return all options of all commands, as parameters of a test."""
+    """Return a test parameter for each option of each command."""
     context = click.Context(main)
-    found = []
+    parameters = []
     for name in COMMANDS:
         command = main.get_command(context, name)
         assert command is not None
-        found += [
+        parameters += [
             pytest.param(name, option, id=f"{name} {max(option.opts, key=len)}")
             for option in command.params
-            # ctl looks at its variables when it connects: they depend on who is asked.
+            # ctl reads its endpoint variables on connecting, because they depend on the service.
             if isinstance(option, click.Option) and (name, option.name) != ("ctl", "endpoint")
         ]
-    return found
+    return parameters
 
 
 @pytest.mark.parametrize(("command", "option"), options())
-def test_every_flag_can_be_given_by_environment(command: str, option: click.Option) -> None:
+def test_every_flag_has_an_environment_variable(command: str, option: click.Option) -> None:
     names = [option.envvar] if isinstance(option.envvar, str) else option.envvar
 
     flag = next(name[2:] for name in option.opts if name.startswith("--"))
     flag = flag.replace("-", "_").upper()
-    # With the command's name where another command gives the same variable another meaning.
+    # The name includes the command if another command uses the flag differently.
     allowed = {f"MOCKDRIVER_{flag}", f"MOCKDRIVER_{command.upper()}_{flag}"}
     assert allowed & set(names or ())
 
@@ -56,14 +56,14 @@ def test_every_flag_can_be_given_by_environment(command: str, option: click.Opti
 
 
 def identity(server: Any) -> tuple[str, csi_pb2.NodeGetInfoResponse]:
-    """Return the plugin's name and what its node answers to the flag."""
+    """Return the plugin name and the NodeGetInfo response with controller_get_node_info set."""
     with server.connect() as client:
         info = call_ok(client.identity.GetPluginInfo, csi_pb2.GetPluginInfoRequest())
         flagged = csi_pb2.NodeGetInfoRequest(controller_get_node_info=True)
         return info.name, call_ok(client.node.NodeGetInfo, flagged)
 
 
-def test_without_flags_the_scenario_decides_and_the_first_instance_is_the_node(
+def test_defaults_come_from_the_scenario_and_its_first_instance(
     serve: Serve,
 ) -> None:
     server = serve(scenario=ZONES)
@@ -77,7 +77,7 @@ def test_without_flags_the_scenario_decides_and_the_first_instance_is_the_node(
     )
 
 
-def test_flags_beat_the_scenario(serve: Serve) -> None:
+def test_flags_override_the_scenario(serve: Serve) -> None:
     flags = ["--driver-name", "of.the.flag", "--node", "i-2", "--node-info-reply", "misleading"]
     name, info = identity(serve(*flags, scenario=ZONES))
 
@@ -89,7 +89,7 @@ def test_flags_beat_the_scenario(serve: Serve) -> None:
     }
 
 
-def test_the_environment_sets_what_the_flags_set(serve: Serve) -> None:
+def test_environment_variables_configure_the_server(serve: Serve) -> None:
     server = serve(
         variables={
             "MOCKDRIVER_ENDPOINT": "csi.sock",
@@ -129,7 +129,7 @@ def test_the_environment_sets_what_the_flags_set(serve: Serve) -> None:
         (["an-argument"], "unexpected extra argument"),
     ],
 )
-def test_a_wrong_flag_is_refused_with_what_is_allowed(flags: list[str], reason: str) -> None:
+def test_invalid_flag_error_lists_the_allowed_values(flags: list[str], reason: str) -> None:
     result = CliRunner().invoke(main, ["serve", *flags])
 
     assert result.exit_code == click.UsageError.exit_code
@@ -148,15 +148,15 @@ cloud: {{instance_types: {{t: {{slots: 9}}}}, instances: [{{id: i-1, type: t}}]}
 
 def advertised(client: CsiClient) -> dict[str, set[str]]:
     """Return the names of the capabilities that controller and node advertise."""
-    answers = {
+    responses = {
         "controller": call_ok(
             client.controller.ControllerGetCapabilities, csi_pb2.ControllerGetCapabilitiesRequest()
         ),
         "node": call_ok(client.node.NodeGetCapabilities, csi_pb2.NodeGetCapabilitiesRequest()),
     }
     return {
-        service: {item.rpc.Type.Name(item.rpc.type) for item in found.capabilities}
-        for service, found in answers.items()
+        service: {item.rpc.Type.Name(item.rpc.type) for item in response.capabilities}
+        for service, response in responses.items()
     }
 
 
@@ -164,7 +164,7 @@ def everything_but(*switched_off: str) -> dict[str, set[str]]:
     return {service: {*NAMES[service]} - {*switched_off} for service in ("controller", "node")}
 
 
-def test_what_is_off_is_as_if_it_had_never_been_written(serve: Serve) -> None:
+def test_disabled_capability_is_neither_advertised_nor_implemented(serve: Serve) -> None:
     with serve(scenario=SCENARIO.format("")).connect() as client:
         assert advertised(client) == everything_but()
 
@@ -173,17 +173,17 @@ def test_what_is_off_is_as_if_it_had_never_been_written(serve: Serve) -> None:
     with serve(variables=variables, scenario=off).connect() as client:
         assert advertised(client) == everything_but("GET_NODE_INFO", "NODE_INFO_FROM_CONTROLLER")
         request = csi_pb2.ControllerGetNodeInfoRequest(node_id="i-1")
-        refusal = call(client.controller.ControllerGetNodeInfo, request)
-        assert refusal.code == "UNIMPLEMENTED"
-        assert "controller.GET_NODE_INFO" in refusal.message
-        # The flag is one of the things that had never been written: the node answers in full.
+        result = call(client.controller.ControllerGetNodeInfo, request)
+        assert result.code == "UNIMPLEMENTED"
+        assert "controller.GET_NODE_INFO" in result.message
+        # Without the capability, the node ignores the request's flag and returns full information.
         flagged = csi_pb2.NodeGetInfoRequest(controller_get_node_info=True)
         info = call_ok(client.node.NodeGetInfo, flagged)
         assert info == call_ok(client.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest())
         assert info.max_volumes_per_node == 9
 
 
-def test_the_flag_beats_the_environment_and_the_scenario(serve: Serve) -> None:
+def test_capability_flag_overrides_environment_and_scenario(serve: Serve) -> None:
     off = "GET_NODE_INFO: false, CREATE_DELETE_VOLUME: false, PUBLISH_UNPUBLISH_VOLUME: false"
     server = serve(
         *("--capability", "GET_NODE_INFO=on"),
@@ -192,6 +192,6 @@ def test_the_flag_beats_the_environment_and_the_scenario(serve: Serve) -> None:
     )
 
     with server.connect() as client:
-        # click takes an option from the flags or else from the environment, never from both
+        # click reads an option from flags or from the environment, and never merges the two.
         expected = everything_but("CREATE_DELETE_VOLUME", "PUBLISH_UNPUBLISH_VOLUME")
         assert advertised(client) == expected

@@ -1,4 +1,4 @@
-"""`serve --state`: killed and started again, and with no room left."""
+"""`serve --state`: restarts after SIGKILL, write failures and failed starts."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ def create_volume(server: Serving, name: str) -> str:
 
 def volumes(server: Serving) -> set[str]:
     with server.connect() as csi:
-        listed = call_ok(csi.controller.ListVolumes, csi_pb2.ListVolumesRequest())
-        return {entry.volume.volume_id for entry in listed.entries}
+        response = call_ok(csi.controller.ListVolumes, csi_pb2.ListVolumesRequest())
+        return {entry.volume.volume_id for entry in response.entries}
 
 
-def test_a_killed_server_is_followed_by_one_that_knows_all(tmp_path: Path) -> None:
+def test_state_survives_a_killed_server(tmp_path: Path) -> None:
     state = tmp_path / "state.db"
     with serving("--state", state) as server:
         volume_id = create_volume(server, "pvc-1")
@@ -47,28 +47,28 @@ def test_a_killed_server_is_followed_by_one_that_knows_all(tmp_path: Path) -> No
         assert volume_id not in volumes(server)
 
 
-def test_a_change_that_finds_no_room_is_refused_and_has_not_happened(tmp_path: Path) -> None:
+def test_change_is_rolled_back_if_it_cannot_be_persisted(tmp_path: Path) -> None:
     state = tmp_path / "state.db"
     with serving("--state", state) as server:
         resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, (60_000, 60_000))
         before = volumes(server)
-        told, refusal = set[str](), None
-        while refusal is None:
+        created, write_error = set[str](), None
+        while write_error is None:
             try:
-                told.add(create_volume(server, f"pvc-{len(told)}"))
+                created.add(create_volume(server, f"pvc-{len(created)}"))
             except grpc.RpcError as error:
-                refusal = error
-        assert refusal.code() is grpc.StatusCode.UNAVAILABLE
-        assert "the change could not be written to the state file" in str(refusal.details())
-        assert volumes(server) == before | told
+                write_error = error
+        assert write_error.code() is grpc.StatusCode.UNAVAILABLE
+        assert "the change could not be written to the state file" in str(write_error.details())
+        assert volumes(server) == before | created
         server.send(signal.SIGKILL)
         server.exit_code()
     with serving("--state", state) as server:
-        assert volumes(server) == before | told
+        assert volumes(server) == before | created
 
 
 @pytest.mark.slow
-def test_what_clients_were_told_is_there_after_each_of_20_kills() -> None:
+def test_acknowledged_changes_survive_20_kills() -> None:
     Run(seed=1, size=0.34).go(seconds=1, attacks=[many_kills])
 
 
@@ -87,7 +87,7 @@ def test_what_clients_were_told_is_there_after_each_of_20_kills() -> None:
     ],
     ids=" ".join,
 )
-def test_refused_start_changes_nothing(tmp_path, state, flags):
+def test_failed_start_changes_no_files(tmp_path, state, flags):
     PersistedServer(tmp_path / "old.db").state.close()
     before = (tmp_path / "old.db").read_bytes()
     with serving(

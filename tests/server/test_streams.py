@@ -1,4 +1,4 @@
-"""An answer in parts, over a socket: the parts come one by one, and an error may come between."""
+"""Streaming RPCs over a socket, including an error in the middle of a stream."""
 
 from __future__ import annotations
 
@@ -21,20 +21,20 @@ faults: [{rpc: GetMetadataAllocated, calls: 2, when: after, code: UNAVAILABLE}]
 """
 
 
-def received(stream: Any) -> tuple[list[int], str]:
-    """Return the offsets of the blocks that came, and how the stream ended."""
+def read_stream(stream: Any) -> tuple[list[int], str]:
+    """Return the offsets of the received blocks and the stream's final status code."""
     offsets = []
     try:
-        for part in stream:
-            (block,) = part.block_metadata
+        for response in stream:
+            (block,) = response.block_metadata
             offsets.append(block.byte_offset)
     except grpc.RpcError as error:
-        failed: Any = error  # it is a grpc.Call too
+        failed: Any = error  # The error is also a grpc.Call.
         return offsets, failed.code().name
     return offsets, "OK"
 
 
-def test_parts_come_before_an_error(tmp_path: Path) -> None:
+def test_stream_delivers_responses_before_an_injected_error(tmp_path: Path) -> None:
     write(tmp_path / "snap-1", {1: b"a", 3: b"a", 5: b"a"})
     server = make(SCENARIO, overrides=DriverOverrides(contents=Images(tmp_path)))
     socket = tmp_path / "csi.sock"
@@ -43,9 +43,9 @@ def test_parts_come_before_an_error(tmp_path: Path) -> None:
         with grpc.insecure_channel(grpc_target(socket)) as channel:
             stub = csi_pb2_grpc.SnapshotMetadataStub(channel)
             request = csi_pb2.GetMetadataAllocatedRequest(snapshot_id="snap-1", max_results=1)
-            ask = stub.GetMetadataAllocated
-            ended = [received(ask(request, timeout=TIMEOUT_SECONDS)) for _ in range(3)]
+            method = stub.GetMetadataAllocated
+            results = [read_stream(method(request, timeout=TIMEOUT_SECONDS)) for _ in range(3)]
     finally:
         server.stop(0)
-    whole = [4096, 3 * 4096, 5 * 4096]
-    assert ended == [(whole, "OK"), (whole[:1], "UNAVAILABLE"), (whole, "OK")]
+    all_offsets = [4096, 3 * 4096, 5 * 4096]
+    assert results == [(all_offsets, "OK"), (all_offsets[:1], "UNAVAILABLE"), (all_offsets, "OK")]

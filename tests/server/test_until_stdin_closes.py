@@ -1,4 +1,4 @@
-"""With --until-stdin-closes a server does not outlive whoever started it."""
+"""With --until-stdin-closes, a server does not outlive its parent process."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.requests import is_ready
 from tests.serving import environment
 from tests.waiting import TIMEOUT_SECONDS, wait_until
 
-STARTER = """
+PARENT_SCRIPT = """
 import subprocess, sys, threading
 def start():
     global server
@@ -31,16 +31,16 @@ server.stdout.readline()
 print(server.pid, flush=True)
 threading.Event().wait()
 """
-"""A program that starts a server, on a thread that ends, and tells its number once it is ready."""
+"""Starts a server from a short-lived thread, and prints its PID once it is ready."""
 
 
 @contextmanager
-def started(folder: Path) -> Iterator[subprocess.Popen[bytes]]:
-    """Start a server whose standard input the test holds."""
+def start_server(directory: Path) -> Iterator[subprocess.Popen[bytes]]:
+    """Start a server whose standard input is a pipe from the test."""
     process = subprocess.Popen(
         [
             *(sys.executable, "-m", "mockdriver", "serve", "--until-stdin-closes"),
-            *("--endpoint", str(folder / "csi.sock")),
+            *("--endpoint", str(directory / "csi.sock")),
         ],
         env=environment(),
         stdin=subprocess.PIPE,
@@ -57,8 +57,8 @@ def started(folder: Path) -> Iterator[subprocess.Popen[bytes]]:
         process.communicate()
 
 
-def test_a_server_ends_well_when_standard_input_is_closed(tmp_path: Path) -> None:
-    with started(tmp_path) as process:
+def test_server_exits_cleanly_when_stdin_closes(tmp_path: Path) -> None:
+    with start_server(tmp_path) as process:
         _, log = process.communicate(timeout=TIMEOUT_SECONDS)  # closes standard input
 
     assert process.returncode == 0
@@ -66,8 +66,8 @@ def test_a_server_ends_well_when_standard_input_is_closed(tmp_path: Path) -> Non
     assert list(tmp_path.iterdir()) == []
 
 
-def test_a_server_in_the_background_of_a_shell_goes_on(serve: Serve) -> None:
-    server = serve("--until-stdin-closes")  # its standard input is /dev/null, as a shell has it
+def test_server_keeps_running_if_stdin_is_not_a_pipe(serve: Serve) -> None:
+    server = serve("--until-stdin-closes")  # stdin is /dev/null, as in a background job.
 
     wait_until(lambda: "standard input is not a pipe" in server.log(), "the warning")
     with server.connect() as client:
@@ -75,23 +75,23 @@ def test_a_server_in_the_background_of_a_shell_goes_on(serve: Serve) -> None:
     assert server.stop() == 0
 
 
-def test_a_server_ends_when_its_starter_is_killed_and_not_with_a_thread_of_it(
+def test_server_exits_with_its_parent_process_not_its_parent_thread(
     tmp_path: Path,
 ) -> None:
     path = tmp_path / "csi.sock"
-    starter = subprocess.Popen(
-        [sys.executable, "-c", STARTER, "--endpoint", str(path)],
+    parent = subprocess.Popen(
+        [sys.executable, "-c", PARENT_SCRIPT, "--endpoint", str(path)],
         env=environment(),
         stdout=subprocess.PIPE,
         stderr=subprocess.DEVNULL,
     )
-    assert starter.stdout
-    number = int(starter.stdout.readline())
-    os.kill(number, 0)
+    assert parent.stdout
+    pid = int(parent.stdout.readline())
+    os.kill(pid, 0)
     assert path.is_socket()
 
-    starter.send_signal(signal.SIGKILL)
-    starter.communicate()
+    parent.send_signal(signal.SIGKILL)
+    parent.communicate()
 
-    # Its process is nobody's child here; the socket is the last thing that it removes.
-    wait_until(lambda: not path.exists(), "the end of the server")
+    # The server is not this process's child, so wait for its last action: removing the socket.
+    wait_until(lambda: not path.exists(), "the server to exit")

@@ -1,4 +1,4 @@
-"""Thousands of calls at once: all are answered, and those that may not wait are counted."""
+"""Thousands of concurrent calls, and the limit on blocked calls."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ from mockdriver.driver.in_flight import MAX_WAITING
 from mockdriver.endpoint import grpc_target
 from tests.conftest import Serve
 from tests.requests import is_ready, publish
-from tests.server.test_health import SERVING, check, health_of
+from tests.server.test_health import SERVING, check, health_client
 from tests.waiting import wait_until
 
 NODES, VOLUMES = 50, 5_000
 
 
-def scenario_of(volumes: int, *, held: bool) -> str:
-    """Return a cloud of many disks, in which attaching takes no time or never ends by itself."""
+def make_scenario(volumes: int, *, held: bool) -> str:
+    """Return a scenario with many disks. Attachments are instant, or held until released."""
     return json.dumps(
         {
             "scenario": "many",
@@ -40,8 +40,8 @@ def scenario_of(volumes: int, *, held: bool) -> str:
     )
 
 
-def begin_all(clients: list[CsiClient], volumes: int) -> list[Any]:
-    """Begin to publish volumes, on many nodes, and as many lookups of one more."""
+def start_calls(clients: list[CsiClient], volumes: int) -> list[Any]:
+    """Start one publish per volume across many nodes, and as many lookups of another node."""
     request = csi_pb2.ControllerGetNodeInfoRequest(node_id=f"i-{NODES + 1}")
     calls: list[Any] = []
     for number in range(1, volumes + 1):
@@ -52,37 +52,40 @@ def begin_all(clients: list[CsiClient], volumes: int) -> list[Any]:
     return calls
 
 
-def codes_of(calls: list[Any]) -> Counter[str]:
+def count_codes(calls: list[Any]) -> Counter[str]:
     return Counter(item.code().name for item in calls)
 
 
 @pytest.mark.slow
-def test_5000_publishes_and_5000_lookups_at_once_are_all_answered(serve: Serve) -> None:
-    server = serve(scenario=scenario_of(VOLUMES, held=False))
+def test_5000_concurrent_publishes_and_lookups_all_succeed(serve: Serve) -> None:
+    server = serve(scenario=make_scenario(VOLUMES, held=False))
     with ExitStack() as stack:
         clients = [stack.enter_context(CsiClient(server.path)) for _ in range(8)]
-        assert codes_of(begin_all(clients, VOLUMES)) == {"OK": 2 * VOLUMES}
+        assert count_codes(start_calls(clients, VOLUMES)) == {"OK": 2 * VOLUMES}
 
 
-def test_while_as_many_wait_as_may_others_are_answered(serve: Serve) -> None:
-    server = serve(scenario=scenario_of(1_000, held=True))
+def test_other_services_respond_at_the_blocked_call_limit(serve: Serve) -> None:
+    server = serve(scenario=make_scenario(1_000, held=True))
     with (
         server.connect() as client,
         ControlClient(server.path) as control,
-        health_of(server.path) as health,
+        health_client(server.path) as health,
         grpc.insecure_channel(grpc_target(server.path)) as channel,
     ):
-        calls = begin_all([client], 1_000)
-        wait_until(lambda: sum(item.done() for item in calls) == 2_000 - MAX_WAITING, "800 wait")
+        calls = start_calls([client], 1_000)
+        wait_until(
+            lambda: sum(item.done() for item in calls) == 2_000 - MAX_WAITING,
+            "the unblocked calls to finish",
+        )
         assert is_ready(client)
         assert check(health) == SERVING
         assert "csi.v1.Node" in ProtoReflectionDescriptorDatabase(channel).get_services()
         assert control.cloud.GetCloud().attachments == MAX_WAITING
-        refused = next(item for item in calls[::2] if item.done())
-        assert refused.details().startswith(
+        rejected = next(item for item in calls[::2] if item.done())
+        assert rejected.details().startswith(
             f"{MAX_WAITING} calls are already blocked on the cloud or"
         )
         control.cloud.Release()
-        assert codes_of(calls[::2]) == {"OK": MAX_WAITING, "UNAVAILABLE": 1_000 - MAX_WAITING}
-        told = f"calls rejected because too many were blocked: {1_000 - MAX_WAITING}"
-        wait_until(lambda: told in server.log(), "the log tells it")
+        assert count_codes(calls[::2]) == {"OK": MAX_WAITING, "UNAVAILABLE": 1_000 - MAX_WAITING}
+        expected = f"calls rejected because too many were blocked: {1_000 - MAX_WAITING}"
+        wait_until(lambda: expected in server.log(), "the rejection count in the log")

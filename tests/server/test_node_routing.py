@@ -1,4 +1,4 @@
-"""A call of the Node service can say which node it means, whatever socket it comes to."""
+"""Request metadata can route a Node RPC to any node, whichever socket receives it."""
 
 from __future__ import annotations
 
@@ -38,44 +38,44 @@ def client(server: Any, tmp_path: Path) -> Iterator[CsiClient]:
         yield client
 
 
-def info(client: CsiClient, node: str | None) -> Any:
-    """Ask a node about itself."""
+def node_get_info(client: CsiClient, node: str | None) -> Any:
+    """Call NodeGetInfo on `node`, or on the socket's default node if it is None."""
     metadata = () if node is None else ((NODE_KEY, quote(node)),)
     return client.node.NodeGetInfo(csi_pb2.NodeGetInfoRequest(), timeout=60, metadata=metadata)
 
 
 @pytest.mark.parametrize("node", ["i-1", "i-2", "knoten ä%"])
-def test_the_node_that_is_named_answers(client: CsiClient, node: str) -> None:
-    assert info(client, node).node_id == node
+def test_metadata_routes_the_call_to_the_named_node(client: CsiClient, node: str) -> None:
+    assert node_get_info(client, node).node_id == node
 
 
-def test_without_a_name_the_sockets_own_node_answers(client: CsiClient) -> None:
-    info(client, "i-2")
+def test_call_without_metadata_uses_the_default_node(client: CsiClient) -> None:
+    node_get_info(client, "i-2")
 
-    assert info(client, None).node_id == "i-1"
+    assert node_get_info(client, None).node_id == "i-1"
 
 
-def test_a_node_that_was_added_a_moment_ago_answers(client: CsiClient, tmp_path: Path) -> None:
+def test_newly_added_node_is_routable(client: CsiClient, tmp_path: Path) -> None:
     with ControlClient(tmp_path / "csi.sock") as control:
         control.cloud.AddInstance(id="i-3", type="t")
         control.state.RestartDriver()
 
-        assert info(client, "i-3").max_volumes_per_node == 4
+        assert node_get_info(client, "i-3").max_volumes_per_node == 4
 
 
-def test_a_node_that_is_not_there_is_not_found_and_not_kept(server: Any, client: CsiClient) -> None:
-    kept = server.world.driver._nodes
-    before = len(kept)
+def test_unknown_node_returns_not_found_and_is_not_cached(server: Any, client: CsiClient) -> None:
+    node_cache = server.world.driver._nodes
+    before = len(node_cache)
     for number in range(20):
-        with pytest.raises(grpc.RpcError) as refused:
-            info(client, f"i-none-{number}")
-        assert refused.value.code() is grpc.StatusCode.NOT_FOUND
+        with pytest.raises(grpc.RpcError) as caught:
+            node_get_info(client, f"i-none-{number}")
+        assert caught.value.code() is grpc.StatusCode.NOT_FOUND
 
-    assert len(kept) == before
+    assert len(node_cache) == before
 
 
-def test_the_record_of_calls_says_which_node_was_asked(client: CsiClient, tmp_path: Path) -> None:
-    info(client, "i-2")
+def test_journal_records_the_routed_node(client: CsiClient, tmp_path: Path) -> None:
+    node_get_info(client, "i-2")
 
     with ControlClient(tmp_path / "csi.sock") as control:
         [call] = control.calls("NodeGetInfo").list()

@@ -1,4 +1,4 @@
-"""How a server ends: by which signals, what becomes of calls in flight, what it leaves."""
+"""Server shutdown: signals, draining calls in flight and cleanup."""
 
 from __future__ import annotations
 
@@ -21,21 +21,19 @@ from tests.waiting import wait_until
 Code = grpc.StatusCode
 
 
-def attaching(how: str) -> str:
-    """Return a scenario with one instance and one disk, whose attaching takes this long."""
+def attach_scenario(transition: str) -> str:
+    """Return a scenario with one instance, one disk and the given attach transition."""
     return f"""
         scenario: attaching
         cloud:
           instances: [{{id: i-1}}]
           disks: [{{id: vol-1}}]
-          transitions: {{attach: {how}}}
+          transitions: {{attach: {transition}}}
     """
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT, signal.SIGHUP])
-def test_a_server_that_is_told_to_stop_ends_well_and_leaves_nothing(
-    number: signal.Signals, serve: Serve
-) -> None:
+def test_signal_causes_a_clean_shutdown(number: signal.Signals, serve: Serve) -> None:
     server = serve()
 
     server.send(number)
@@ -46,13 +44,13 @@ def test_a_server_that_is_told_to_stop_ends_well_and_leaves_nothing(
     assert server.log().endswith(" INFO stopped\n")
 
 
-def test_a_call_in_flight_finishes_within_the_grace(serve: Serve) -> None:
-    server = serve(scenario=attaching("after 1s"))
+def test_call_in_flight_finishes_within_the_grace_period(serve: Serve) -> None:
+    server = serve(scenario=attach_scenario("after 1s"))
     with server.connect() as client:
         publishing = begin_publish(client, "vol-1", "i-1")
-        wait_until(lambda: published_ids(client, "i-1"), "the publish has begun")
+        wait_until(lambda: published_ids(client, "i-1"), "the publish to start")
 
-        # Two at once, as `timeout` sends them, are one.
+        # Two simultaneous signals, such as `timeout` sends, count as one.
         for number in (signal.SIGSTOP, signal.SIGTERM, signal.SIGINT, signal.SIGCONT):
             server.send(number)
 
@@ -61,11 +59,11 @@ def test_a_call_in_flight_finishes_within_the_grace(serve: Serve) -> None:
     assert not server.path.exists()
 
 
-def test_a_call_that_outlasts_the_grace_is_ended(serve: Serve) -> None:
-    server = serve("--grace-seconds", "0.2", scenario=attaching("held"))
+def test_call_is_cancelled_after_the_grace_period(serve: Serve) -> None:
+    server = serve("--grace-seconds", "0.2", scenario=attach_scenario("held"))
     with server.connect() as client:
         publishing = begin_publish(client, "vol-1", "i-1")
-        wait_until(lambda: published_ids(client, "i-1"), "the publish has begun")
+        wait_until(lambda: published_ids(client, "i-1"), "the publish to start")
 
         server.send(signal.SIGTERM)
 
@@ -75,44 +73,44 @@ def test_a_call_that_outlasts_the_grace_is_ended(serve: Serve) -> None:
     assert "ControllerPublishVolume CANCELLED" in server.log()
 
 
-def test_who_watches_the_calls_delays_no_stop(serve: Serve) -> None:
+def test_journal_watcher_does_not_delay_shutdown(serve: Serve) -> None:
     server = serve("--grace-seconds", "3600")
     with ControlClient(server.path) as control, control.journal.WatchCalls():
         assert server.stop() == 0
 
 
-def test_a_server_that_stops_takes_no_new_calls(serve: Serve) -> None:
-    server = serve("--grace-seconds", "3600", scenario=attaching("held"))
+def test_draining_server_rejects_new_calls(serve: Serve) -> None:
+    server = serve("--grace-seconds", "3600", scenario=attach_scenario("held"))
     with server.connect() as client:
         publishing = begin_publish(client, "vol-1", "i-1")
-        wait_until(lambda: published_ids(client, "i-1"), "the publish has begun")
+        wait_until(lambda: published_ids(client, "i-1"), "the publish to start")
 
         server.send(signal.SIGTERM)
-        wait_until(lambda: not server.path.exists(), "the socket is gone")
+        wait_until(lambda: not server.path.exists(), "the socket to be removed")
 
-        # CANCELLED if it was sent before this connection heard of the end.
+        # The code is CANCELLED if the call was sent before the client received GOAWAY.
         late = call(client.identity.Probe, csi_pb2.ProbeRequest())
         assert late.code in ("UNAVAILABLE", "CANCELLED")
-        with server.connect() as new:
-            assert call(new.identity.Probe, csi_pb2.ProbeRequest()).code == "UNAVAILABLE"
-        assert not publishing.done(), "the call in flight goes on"
+        with server.connect() as new_client:
+            assert call(new_client.identity.Probe, csi_pb2.ProbeRequest()).code == "UNAVAILABLE"
+        assert not publishing.done(), "the call must still be in flight"
 
         publishing.cancel()
-    assert server.exit_code() == 0, "nothing is left to wait for"
+    assert server.exit_code() == 0, "the server must exit once no call is in flight"
 
 
 @pytest.mark.parametrize("first", [signal.SIGTERM, signal.SIGINT])
 @pytest.mark.parametrize("second", [signal.SIGTERM, signal.SIGINT])
-def test_a_second_signal_ends_the_server_at_once(
+def test_second_signal_exits_immediately(
     first: signal.Signals, second: signal.Signals, serve: Serve
 ) -> None:
-    server = serve("--grace-seconds", "3600", scenario=attaching("held"))
+    server = serve("--grace-seconds", "3600", scenario=attach_scenario("held"))
     with server.connect() as client:
         publishing = begin_publish(client, "vol-1", "i-1")
-        wait_until(lambda: published_ids(client, "i-1"), "the publish has begun")
+        wait_until(lambda: published_ids(client, "i-1"), "the publish to start")
 
         server.send(first)
-        wait_until(lambda: "shutting down" in server.log(), "the first signal has arrived")
+        wait_until(lambda: "shutting down" in server.log(), "shutdown to start")
 
         assert server.signal_until_exit(second) == 128 + second
         assert publishing.code() is Code.UNAVAILABLE
@@ -130,11 +128,9 @@ def pipe_without_reader() -> IO[bytes]:
 
 
 @pytest.mark.parametrize("output", [full_disk, pipe_without_reader])
-def test_nobody_has_to_read_what_the_server_prints(
-    output: Callable[[], IO[bytes]], serve: Serve
-) -> None:
-    with output() as nobody:
-        server = serve(ready=False, printing_to=nobody)
+def test_server_tolerates_unwritable_stdout(output: Callable[[], IO[bytes]], serve: Serve) -> None:
+    with output() as broken_output:
+        server = serve(ready=False, stdout=broken_output)
         wait_until(server.path.exists, "the socket")
         with server.connect() as client:
             assert is_ready(client, wait_for_ready=True)
@@ -144,7 +140,7 @@ def test_nobody_has_to_read_what_the_server_prints(
     assert "Traceback" not in server.log()
 
 
-def test_a_server_whose_socket_is_deleted_says_so_and_ends(serve: Serve) -> None:
+def test_server_exits_with_an_error_if_its_socket_is_deleted(serve: Serve) -> None:
     server = serve()
     server.path.unlink()
 

@@ -1,4 +1,4 @@
-"""What lies at a socket's path already: whose it is, and what becomes of it."""
+"""Starting a server when a socket or another file already exists at its path."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ import pytest
 
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.endpoint import EndpointError
-from mockdriver.server.sockets import make_way, name_to_bind
+from mockdriver.server.sockets import name_to_bind, prepare_socket_path
 from tests.conftest import Serve
 from tests.requests import begin_publish, is_ready, published_ids
 from tests.server.in_process import listening, make
@@ -25,28 +25,28 @@ NOBODY = 65534
 
 
 @pytest.fixture
-def folder() -> Iterator[Path]:
-    """A folder that everybody can look into."""
+def directory() -> Iterator[Path]:
+    """A world-readable temporary directory."""
     with TemporaryDirectory(prefix="mockdriver-test-") as name:
         Path(name).chmod(0o755)
         yield Path(name)
 
 
-def answers(path: Path) -> bool:
-    """Tell whether a mockdriver answers Probe on a socket."""
+def responds(path: Path) -> bool:
+    """Return whether Probe succeeds on a socket."""
     with CsiClient(path) as client:
         return is_ready(client)
 
 
-def leave_stale(path: Path) -> None:
-    """Leave a socket at `path` that nobody answers on, as a killed process does."""
-    with socket.socket(socket.AF_UNIX) as left:
-        left.bind(str(path))
+def make_stale_socket(path: Path) -> None:
+    """Create a socket without a listener, as a killed process leaves behind."""
+    with socket.socket(socket.AF_UNIX) as stale:
+        stale.bind(str(path))
 
 
 @contextmanager
 def another_listener(path: Path, backlog: int = 5) -> Iterator[None]:
-    """Listen on `path`, as another program does, without ever accepting."""
+    """Listen on `path` like an unrelated process, without accepting connections."""
     with socket.socket(socket.AF_UNIX) as other:
         other.bind(str(path))
         other.listen(backlog)
@@ -55,14 +55,14 @@ def another_listener(path: Path, backlog: int = 5) -> Iterator[None]:
 
 @contextmanager
 def as_nobody() -> Iterator[None]:
-    """Give up root's rights, if these tests have them, until the block ends.
+    """Drop root privileges, if any, for the duration of the block.
 
-    Root may write everywhere. The real user id counts too: it is what os.access looks at.
+    Root can write anywhere. The real user ID must change too, because os.access checks it.
     """
     if os.getuid() != 0:
         yield
         return
-    os.setreuid(NOBODY, 0)  # leaves 0 as the saved id, the way back
+    os.setreuid(NOBODY, 0)  # Keeps 0 as the saved user ID, so that root can be restored.
     os.seteuid(NOBODY)
     try:
         yield
@@ -71,8 +71,8 @@ def as_nobody() -> Iterator[None]:
         os.setreuid(0, 0)
 
 
-def test_a_server_starts_again_where_one_was_killed(serve: Serve, folder: Path) -> None:
-    path = folder / "csi.sock"
+def test_server_replaces_the_stale_socket_of_a_killed_server(serve: Serve, directory: Path) -> None:
+    path = directory / "csi.sock"
     killed = serve(endpoint=path)
     killed.send(signal.SIGKILL)
     assert killed.exit_code() == -signal.SIGKILL
@@ -80,20 +80,20 @@ def test_a_server_starts_again_where_one_was_killed(serve: Serve, folder: Path) 
 
     second = serve(endpoint=path)
 
-    assert answers(path)
+    assert responds(path)
     assert second.stop() == 0
-    assert list(folder.iterdir()) == []
+    assert list(directory.iterdir()) == []
 
 
-def test_a_server_starts_where_one_was_killed_while_it_started(folder: Path) -> None:
-    path = folder / "csi.sock"
-    leave_stale(name_to_bind(path))
+def test_server_removes_a_stale_temporary_socket(directory: Path) -> None:
+    path = directory / "csi.sock"
+    make_stale_socket(name_to_bind(path))
 
     with listening(path):
-        assert [item.name for item in folder.iterdir()] == ["csi.sock"]
+        assert [item.name for item in directory.iterdir()] == ["csi.sock"]
 
 
-def test_a_path_in_use_is_refused_and_the_first_server_goes_on(serve: Serve) -> None:
+def test_socket_in_use_is_rejected_without_disturbing_its_server(serve: Serve) -> None:
     first = serve()
 
     second = serve(endpoint=first.path, ready=False)
@@ -103,20 +103,20 @@ def test_a_path_in_use_is_refused_and_the_first_server_goes_on(serve: Serve) -> 
         f"Error: endpoint '{first.path}': the socket is in use by another process; stop it "
         "or choose another path\n"
     )
-    assert answers(first.path)
+    assert responds(first.path)
     assert first.stop() == 0
 
 
-def test_a_listener_that_is_too_busy_to_accept_is_in_use(folder: Path) -> None:
-    path = folder / "csi.sock"
-    with another_listener(path, backlog=0), ExitStack() as waiting:
-        for _ in range(3):  # fills the queue of whoever listens
-            client = waiting.enter_context(socket.socket(socket.AF_UNIX))
+def test_listener_with_a_full_backlog_counts_as_in_use(directory: Path) -> None:
+    path = directory / "csi.sock"
+    with another_listener(path, backlog=0), ExitStack() as stack:
+        for _ in range(3):  # Fill the listener's backlog.
+            client = stack.enter_context(socket.socket(socket.AF_UNIX))
             client.setblocking(False)
             client.connect_ex(str(path))
 
         with pytest.raises(EndpointError, match="in use"):
-            make_way(path)
+            prepare_socket_path(path)
         assert path.is_socket()
 
 
@@ -132,12 +132,12 @@ def make_pipe(path: Path) -> None:
     os.mkfifo(path)
 
 
-@pytest.mark.parametrize("put", [make_file, Path.mkdir, make_dangling_link, make_pipe])
-def test_what_is_no_socket_is_refused_and_left_alone(
-    put: Callable[[Path], None], folder: Path
+@pytest.mark.parametrize("create", [make_file, Path.mkdir, make_dangling_link, make_pipe])
+def test_non_socket_file_is_rejected_and_preserved(
+    create: Callable[[Path], None], directory: Path
 ) -> None:
-    path = folder / "csi.sock"
-    put(path)
+    path = directory / "csi.sock"
+    create(path)
     before = os.lstat(path)
 
     with pytest.raises(EndpointError, match="the path exists and is not a socket"):
@@ -149,40 +149,42 @@ def test_what_is_no_socket_is_refused_and_left_alone(
         before.st_mode,
         before.st_size,
     )
-    assert [item.name for item in folder.iterdir()] == ["csi.sock"]
+    assert [item.name for item in directory.iterdir()] == ["csi.sock"]
 
 
-def test_a_folder_that_cannot_be_used_is_named(folder: Path) -> None:
-    (folder / "file").touch()
+def test_error_names_the_unusable_directory(directory: Path) -> None:
+    (directory / "file").touch()
     for path, reason in {
-        "no/s": f"cannot find the directory '{folder}/no'; create it first",
-        "file/s": f"'{folder}/file' is not a directory",
+        "no/s": f"cannot find the directory '{directory}/no'; create it first",
+        "file/s": f"'{directory}/file' is not a directory",
         "file/inner/s": "cannot be used: Not a directory",
     }.items():
         with pytest.raises(EndpointError, match=reason):
-            make_way(folder / path)
-    folder.chmod(0o555)
+            prepare_socket_path(directory / path)
+    directory.chmod(0o555)
 
     with (
         as_nobody(),
-        pytest.raises(EndpointError, match=f"this user cannot write to the directory '{folder}'"),
+        pytest.raises(
+            EndpointError, match=f"this user cannot write to the directory '{directory}'"
+        ),
     ):
-        make_way(folder / "csi.sock")
+        prepare_socket_path(directory / "csi.sock")
 
 
-def test_a_socket_that_another_process_put_there_stays_when_the_server_stops(serve: Serve) -> None:
+def test_shutdown_preserves_a_replacement_socket(serve: Serve) -> None:
     server = serve()
     server.path.unlink()
     with another_listener(server.path):
-        theirs = os.lstat(server.path).st_ino
+        other_inode = os.lstat(server.path).st_ino
 
         assert server.stop() == 0
 
-        assert os.lstat(server.path).st_ino == theirs
+        assert os.lstat(server.path).st_ino == other_inode
 
 
-def test_a_server_that_still_drains_makes_room_and_keeps_away(serve: Serve, folder: Path) -> None:
-    path = folder / "csi.sock"
+def test_new_server_can_take_the_path_of_a_draining_server(serve: Serve, directory: Path) -> None:
+    path = directory / "csi.sock"
     scenario = """
         scenario: held
         cloud: {instances: [{id: i-1}], disks: [{id: vol-1}], transitions: {attach: held}}
@@ -190,13 +192,13 @@ def test_a_server_that_still_drains_makes_room_and_keeps_away(serve: Serve, fold
     draining = serve("--grace-seconds", "3600", scenario=scenario, endpoint=path)
     with draining.connect() as client:
         held = begin_publish(client, "vol-1", "i-1")
-        wait_until(lambda: published_ids(client, "i-1"), "the publish has begun")
+        wait_until(lambda: published_ids(client, "i-1"), "the publish to start")
         draining.send(signal.SIGTERM)
-        wait_until(lambda: not path.exists(), "the socket is free")
+        wait_until(lambda: not path.exists(), "the socket to be removed")
 
         second = serve(endpoint=path)
 
         assert draining.signal_until_exit(signal.SIGTERM) == 128 + signal.SIGTERM
         assert held.code() is grpc.StatusCode.UNAVAILABLE
-        assert answers(path)
+        assert responds(path)
         assert second.stop() == 0
