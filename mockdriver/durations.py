@@ -31,7 +31,7 @@ def parse_duration(text: str) -> float | None:
 
 
 def format_duration(seconds: float) -> str:
-    """Return a number of seconds, rounded to nanoseconds, as `parse_duration` reads it."""
+    """Format seconds, rounded to nanoseconds, in the syntax that `parse_duration` accepts."""
     if 0 < seconds < 1:
         return f"{seconds * 1000:.6f}".rstrip("0").rstrip(".") + "ms"
     return f"{seconds:.9f}".rstrip("0").rstrip(".") + "s"

@@ -12,11 +12,11 @@ from urllib.parse import quote, urlsplit
 DEFAULT_ENDPOINT = "unix:///tmp/mockdriver.sock"
 
 MAX_PATH_BYTES = 107
-"""What fits into sockaddr_un on Linux, less the closing zero byte."""
+"""The size of sockaddr_un.sun_path on Linux, minus the terminating null byte."""
 
 
 class EndpointError(ValueError):
-    """An endpoint that cannot be, or cannot be listened on, with the reason and what to do."""
+    """An endpoint is invalid or cannot be bound. The message gives the reason and the fix."""
 
 
 class TcpAddress(NamedTuple):
@@ -79,9 +79,9 @@ def endpoint_url(address: Address) -> str:
 
 
 def parse_endpoint(endpoint: str | Path) -> Path:
-    """Return the absolute path of a Unix socket endpoint; raises EndpointError.
+    """Return the absolute path of a Unix socket endpoint. Raises EndpointError.
 
-    Takes `unix:///path`, `unix:/path` and a plain path.
+    Accepts `unix:///path`, `unix:/path` and a path without a scheme.
     """
     path = text = str(endpoint)
     scheme, colon, rest = text.partition(":")
@@ -106,7 +106,7 @@ def parse_endpoint(endpoint: str | Path) -> Path:
 
 
 def check_socket_path_length(path: Path) -> None:
-    """Raise EndpointError if a socket's path cannot be that long."""
+    """Raise EndpointError if the path is too long for a Unix socket."""
     size = len(os.fsencode(path))
     if size > MAX_PATH_BYTES:
         raise EndpointError(
@@ -122,12 +122,12 @@ def grpc_target(path: Address) -> str:
     return f"unix:{quote(os.fsencode(path))}"
 
 
-def socket_temp_root(most_bytes: int) -> str:
-    """Return where to make a temporary folder for sockets: the usual place, if its name is short.
+def socket_temp_root(max_bytes: int) -> str:
+    """Return the parent for a temporary socket directory.
 
-    Of the bytes that a socket's path has the place may take `most_bytes`; else it is /tmp.
+    This is the system's temporary directory if its path fits in `max_bytes`, and /tmp otherwise.
     """
-    usual = tempfile.gettempdir()
-    if len(os.fsencode(usual)) <= most_bytes:
-        return usual
-    return "/tmp"  # noqa: S108 - the folder in it has a name of its own
+    default = tempfile.gettempdir()
+    if len(os.fsencode(default)) <= max_bytes:
+        return default
+    return "/tmp"  # noqa: S108 - callers create a uniquely named subdirectory

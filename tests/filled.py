@@ -1,4 +1,4 @@
-"""Messages of any type with something in each of their fields, chosen by a seed."""
+"""Fills protobuf messages of any type with seeded random values."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 from google.protobuf.descriptor import FieldDescriptor
 from google.protobuf.message import Message
 
-TEXTS = (
+STRINGS = (
     "",
     "vol-1",
     'a "b" \\ c',
@@ -26,9 +26,10 @@ Field = FieldDescriptor
 
 
 def fill(message: Message, random: Random, depth: int = _DEPTH) -> Any:
-    """Put something into the fields of a message; return it.
+    """Fill a message with random values and return it.
 
-    Of each oneof one field is set. Some fields stay as they are, and deep down all do.
+    At most one field of each oneof is set. Some fields are left unset at random, as are all fields
+    below the depth limit.
     """
     oneofs = {oneof.name: random.choice(oneof.fields).name for oneof in _oneofs(message)}
     for field in message.DESCRIPTOR.fields:
@@ -47,7 +48,7 @@ def _fill_field(message: Any, field: Any, random: Random, depth: int) -> None:
     target = getattr(message, field.name)
     if field.message_type is not None and field.message_type.GetOptions().map_entry:
         for _ in range(random.randrange(4)):
-            target[random.choice(TEXTS)] = _scalar(
+            target[random.choice(STRINGS)] = _scalar(
                 field.message_type.fields_by_name["value"], random
             )
     elif field.message_type is not None and field.is_repeated:
@@ -64,11 +65,11 @@ def _fill_field(message: Any, field: Any, random: Random, depth: int) -> None:
 
 def _scalar(field: FieldDescriptor, random: Random) -> Any:
     if field.enum_type is not None:
-        # A number that has no name yet is allowed in proto3.
+        # proto3 allows enum numbers that have no name.
         return random.choice([*(value.number for value in field.enum_type.values), 9_999])
     match field.cpp_type:
         case Field.CPPTYPE_STRING:
-            return random.choice(TEXTS)
+            return random.choice(STRINGS)
         case Field.CPPTYPE_BOOL:
             return random.random() < 0.5
         case Field.CPPTYPE_INT32:

@@ -1,4 +1,4 @@
-"""Requests that tests of several rooms send, and what they ask of the answers."""
+"""CSI request builders and calls that tests of several packages share."""
 
 from __future__ import annotations
 
@@ -31,32 +31,32 @@ def create(name: str, **fields: Any) -> csi_pb2.CreateVolumeRequest:
 
 
 def call_ok(method: Callable[..., Any], request: Any, **options: Any) -> Any:
-    """Make a call that succeeds; fails when patience ends, rather than never."""
+    """Call an RPC with the standard test timeout. Raises grpc.RpcError if it fails."""
     return method(request, timeout=TIMEOUT_SECONDS, **options)
 
 
 def is_ready(client: CsiClient, **options: Any) -> bool:
-    """Ask a plugin whether it is ready."""
+    """Return the `ready` field of a Probe response."""
     return bool(call_ok(client.identity.Probe, csi_pb2.ProbeRequest(), **options).ready.value)
 
 
 def volumes(*ids: str) -> list[_PublishedVolume]:
-    """Return what ControllerGetNodeInfo lists for volumes with these ids."""
+    """Return the `published_volumes` entries for these volume IDs."""
     return [_PublishedVolume(volume_id=id) for id in ids]
 
 
 def ids_of(info: csi_pb2.ControllerGetNodeInfoResponse) -> list[str]:
-    """Return the ids of the volumes that an answer of ControllerGetNodeInfo lists."""
+    """Return the volume IDs in a ControllerGetNodeInfo response."""
     return [volume.volume_id for volume in info.published_volumes]
 
 
 def published_ids(client: CsiClient, node_id: str) -> list[str]:
-    """Ask the controller what is attached to a node."""
+    """Call ControllerGetNodeInfo and return the IDs of the node's published volumes."""
     request = csi_pb2.ControllerGetNodeInfoRequest(node_id=node_id)
     return ids_of(call_ok(client.controller.ControllerGetNodeInfo, request))
 
 
 def begin_publish(client: CsiClient, volume_id: str, node_id: str) -> Any:
-    """Begin to publish a volume on a node; return the call, whose end nobody has to wait for."""
+    """Start a ControllerPublishVolume call and return its future."""
     method: Any = client.controller.ControllerPublishVolume
     return method.future(publish(volume_id, node_id), timeout=TIMEOUT_SECONDS)

@@ -1,4 +1,4 @@
-"""mockdriver as a process of its own, with its socket, its output and its log."""
+"""Runs mockdriver in a separate process, and captures its output and log."""
 
 from __future__ import annotations
 
@@ -14,66 +14,66 @@ from typing import IO
 
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.testing.process import environment_without_settings
-from tests.forking import Forked
+from tests.forking import ForkedProcess
 from tests.waiting import TIMEOUT_SECONDS, wait_until
 
-Process = Forked | subprocess.Popen[bytes]
+Process = ForkedProcess | subprocess.Popen[bytes]
 
-TELLS_WHERE = ("--endpoint", "MOCKDRIVER_ENDPOINT", "CSI_ENDPOINT")
-"""The options and variables that say where to listen."""
+ENDPOINT_SETTINGS = ("--endpoint", "MOCKDRIVER_ENDPOINT", "CSI_ENDPOINT")
+"""The options and environment variables that set the endpoint."""
 
 RUNNING: list[Serving] = []
-"""The servers of the tests that run now; the log of each is shown when a test fails."""
+"""The running servers. Their logs are shown when a test fails."""
 
 
 @dataclass(frozen=True)
 class Serving:
-    """One process. `path` is where it was told to listen, `folder` is for the test's own files."""
+    """A server process, its socket path and its temporary working directory."""
 
     path: Path
     folder: Path
     process: Process
 
     def stdout(self) -> str:
-        """Return what is on its standard output so far."""
+        """Return the standard output so far."""
         return (self.folder / "stdout").read_text(encoding="utf-8", errors="surrogateescape")
 
     def log(self) -> str:
-        """Return what is on its standard error so far."""
+        """Return the standard error so far."""
         return (self.folder / "stderr").read_text(encoding="utf-8", errors="surrogateescape")
 
     def connect(self) -> CsiClient:
-        """Return a new connection to its socket, for a `with` block."""
+        """Return a new CSI client, to be used as a context manager."""
         return CsiClient(self.path)
 
     def send(self, number: signal.Signals) -> None:
-        """Send it a signal."""
+        """Send a signal to the process."""
         self.process.send_signal(number)
 
     def exit_code(self) -> int:
-        """Wait for its end and return its exit code."""
+        """Wait for the process to exit and return its exit code."""
         return self.process.wait(TIMEOUT_SECONDS)
 
     def signal_until_exit(self, number: signal.Signals) -> int:
-        """Send a signal again and again until it has ended; return its exit code.
+        """Send a signal repeatedly until the process exits, and return its exit code.
 
-        Those that come close after another count as one.
+        One signal may not be enough, because the server treats signals in quick succession as one.
         """
 
-        def has_ended() -> bool:
+        def has_exited() -> bool:
             self.send(number)
             return self.process.poll() is not None
 
-        wait_until(has_ended, "the end")
+        wait_until(has_exited, "the process to exit")
         return self.exit_code()
 
     def stop(self) -> int:
-        """Stop it by SIGTERM and return its exit code; then its log is complete."""
+        """Send SIGTERM and return the exit code. The log is complete afterwards."""
         self.send(signal.SIGTERM)
         return self.exit_code()
 
     def wait_until_ready(self) -> None:
-        """Return once it has printed that it is ready; fails if it ends before."""
+        """Wait for the ready line. Fails if the process exits first."""
         ready = wait_until(
             lambda: "\n" in self.stdout() or self.process.poll() is not None, "the ready line"
         )
@@ -88,31 +88,31 @@ def serving(
     scenario: str | None = None,
     variables: Mapping[str, str] | None = None,
     endpoint: str | Path | None = None,
-    printing_to: IO[bytes] | None = None,
+    stdout: IO[bytes] | None = None,
     ready: bool = True,
-    told_where: bool = True,
+    add_endpoint: bool = True,
 ) -> Iterator[Serving]:
-    """Run `mockdriver serve` while the block runs, in a folder of its own.
+    """Run `mockdriver serve` in a temporary directory for the duration of the block.
 
-    `scenario` is the text of a scenario file. `endpoint` is the path to listen on, in full or from
-    the folder; `csi.sock` if nothing else is said, by a flag or by `variables` of the environment.
-    `printing_to` gets what it prints, instead of a file in the folder. Without `ready` nothing is
-    waited for. Without `told_where` it is not told to listen at a path.
+    `scenario` is the contents of a scenario file, and `variables` are extra environment variables.
+    `endpoint` is the socket path, absolute or relative to the directory. It defaults to `csi.sock`,
+    unless a flag or variable sets the endpoint or `add_endpoint` is false. `stdout` redirects
+    standard output. If `ready` is false, the block starts without waiting for the ready line.
     """
-    # Not below pytest's folder, whose long names leave too few bytes for a socket's.
+    # pytest's tmp_path can be too long for a Unix socket path.
     with tempfile.TemporaryDirectory(prefix="mockdriver-test-") as name:
-        folder = Path(name)
+        directory = Path(name)
         arguments = [command, *map(str, flags)]
         if scenario is not None:
-            (folder / "scenario.yaml").write_text(scenario, encoding="utf-8")
-            arguments += ["--scenario", str(folder / "scenario.yaml")]
-        path = folder / "csi.sock" if endpoint is None else folder / endpoint
-        told = [*arguments, *(variables or {})]
-        told_already = any(word in TELLS_WHERE for word in told)
-        if endpoint is not None or (told_where and not told_already):
+            (directory / "scenario.yaml").write_text(scenario, encoding="utf-8")
+            arguments += ["--scenario", str(directory / "scenario.yaml")]
+        path = directory / "csi.sock" if endpoint is None else directory / endpoint
+        settings = [*arguments, *(variables or {})]
+        has_endpoint = any(setting in ENDPOINT_SETTINGS for setting in settings)
+        if endpoint is not None or (add_endpoint and not has_endpoint):
             arguments += ["--endpoint", str(path)]
-        with _process(arguments, folder, environment(variables), printing_to) as process:
-            server = Serving(path, folder, process)
+        with _process(arguments, directory, environment(variables), stdout) as process:
+            server = Serving(path, directory, process)
             RUNNING.append(server)
             try:
                 if ready:
@@ -124,20 +124,20 @@ def serving(
 
 @contextmanager
 def _process(
-    arguments: list[str], folder: Path, variables: Mapping[str, str], printing_to: IO[bytes] | None
+    arguments: list[str], directory: Path, variables: Mapping[str, str], stdout: IO[bytes] | None
 ) -> Iterator[Process]:
-    """Run `mockdriver serve`; kill it when the block ends, if it has not ended by itself."""
+    """Start `mockdriver`, and kill it at the end of the block if it is still running."""
     process: Process
-    with (folder / "stdout").open("wb") as out, (folder / "stderr").open("wb") as log:
-        if printing_to is None and "PYTHONIOENCODING" not in variables:
-            process = Forked(arguments, folder, variables)
-        else:  # what Python itself looks at when it starts
+    with (directory / "stdout").open("wb") as out, (directory / "stderr").open("wb") as log:
+        if stdout is None and "PYTHONIOENCODING" not in variables:
+            process = ForkedProcess(arguments, directory, variables)
+        else:  # Python configures its standard streams at startup, so start a new interpreter.
             process = subprocess.Popen(
                 [sys.executable, "-m", "mockdriver", *arguments],
-                cwd=folder,
+                cwd=directory,
                 env=variables,
                 stdin=subprocess.DEVNULL,
-                stdout=printing_to or out,
+                stdout=stdout or out,
                 stderr=log,
             )
     try:
@@ -148,5 +148,5 @@ def _process(
 
 
 def environment(variables: Mapping[str, str] | None = None) -> dict[str, str]:
-    """Return this process's environment without what steers mockdriver, and with `variables`."""
+    """Return the current environment without mockdriver's settings, plus `variables`."""
     return {**environment_without_settings(), **(variables or {})}

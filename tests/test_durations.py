@@ -20,7 +20,7 @@ from mockdriver.durations import MAX_HOURS, PATTERN, parse_duration
         (f"{MAX_HOURS}h", MAX_HOURS * 3600.0),
     ],
 )
-def test_a_duration_is_read_as_seconds(text: str, seconds: float) -> None:
+def test_duration_is_parsed_as_seconds(text: str, seconds: float) -> None:
     assert parse_duration(text) == pytest.approx(seconds)
     assert re.search(PATTERN, text)
 
@@ -29,10 +29,10 @@ def test_a_duration_is_read_as_seconds(text: str, seconds: float) -> None:
     "text",
     ["", "2", "s", "2 s", "-2s", "++2s", "2S", "2sec", "1e3s", ".s", "2s ", "٣s", "2d", "infs"],
 )
-def test_what_is_not_a_duration_is_not_read(text: str) -> None:
+def test_malformed_duration_is_rejected(text: str) -> None:
     assert parse_duration(text) is None
 
 
 @pytest.mark.parametrize("text", [f"{MAX_HOURS + 1}h", "9" * 400 + "s", "1h" * 10_000])
-def test_a_duration_without_sense_is_not_read(text: str) -> None:
+def test_excessive_duration_is_rejected(text: str) -> None:
     assert parse_duration(text) is None

@@ -1,4 +1,4 @@
-"""Waiting for what another process or thread will do, without sleeping blindly."""
+"""Polls for a condition that another process or thread will satisfy."""
 
 from __future__ import annotations
 
@@ -7,17 +7,17 @@ from collections.abc import Callable
 from typing import TypeVar
 
 TIMEOUT_SECONDS = 60.0
-"""Long enough for a busy machine. A test that passes never waits so long."""
+"""Long enough for a busy machine. Only a failing test waits this long."""
 
 _POLL_SECONDS = 0.01
 
-_Found = TypeVar("_Found")
+_Result = TypeVar("_Result")
 
 
-def wait_until(look: Callable[[], _Found], what: str) -> _Found:
-    """Return the first true thing that `look` finds; fails with `what` when patience ends."""
-    give_up_at = time.monotonic() + TIMEOUT_SECONDS
-    while not (found := look()):
-        assert time.monotonic() < give_up_at, f"not within {TIMEOUT_SECONDS:g} s: {what}"
+def wait_until(condition: Callable[[], _Result], description: str) -> _Result:
+    """Poll `condition` and return its first truthy result. Fails with `description` on timeout."""
+    deadline = time.monotonic() + TIMEOUT_SECONDS
+    while not (result := condition()):
+        assert time.monotonic() < deadline, f"timed out after {TIMEOUT_SECONDS:g} s: {description}"
         time.sleep(_POLL_SECONDS)
-    return found
+    return result
