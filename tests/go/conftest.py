@@ -1,4 +1,4 @@
-"""The programs written in Go that tests run against the server, installed when absent."""
+"""Fixtures for the Go programs, which are built on first use."""
 
 from pathlib import Path
 

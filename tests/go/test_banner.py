@@ -1,4 +1,4 @@
-"""The lines that `serve` prints work as they are, copied into a shell."""
+"""The commands in the startup banner of `serve` work when pasted into a shell."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ from tools.go_programs import program
 pytestmark = pytest.mark.go
 
 
-def copied(server: Serving, grpcurl: Path) -> list[dict[str, Any]]:
-    """Run each printed line in a shell that finds grpcurl on its PATH; return the answers."""
+def run_grpcurl_lines(server: Serving, grpcurl: Path) -> list[dict[str, Any]]:
+    """Run the banner's grpcurl commands in a shell, and return the responses."""
     lines = [line for line in server.stdout().splitlines() if line.startswith("  grpcurl ")]
     return [
         json.loads(shell(line, PATH=f"{grpcurl.parent}:{os.environ['PATH']}")) for line in lines
@@ -29,8 +29,8 @@ def copied(server: Serving, grpcurl: Path) -> list[dict[str, Any]]:
 
 
 def shell(line: str, **variables: str) -> str:
-    """Run a line in a shell; return what it prints."""
-    done = subprocess.run(
+    """Run a command in a shell and return its output."""
+    result = subprocess.run(
         ["sh", "-c", line],
         env={**os.environ, **variables},
         capture_output=True,
@@ -38,101 +38,99 @@ def shell(line: str, **variables: str) -> str:
         check=False,
         timeout=60,
     )
-    assert done.returncode == 0, f"{line}\n{done.stderr}"
-    return done.stdout
+    assert result.returncode == 0, f"{line}\n{result.stderr}"
+    return result.stdout
 
 
-def test_they_walk_through_the_keps_flow_and_a_publish(grpcurl: Path, serve: Serve) -> None:
-    flagged, info, made, published = copied(serve(), grpcurl)
+def test_grpcurl_commands_run_the_kep_flow_and_a_publish(grpcurl: Path, serve: Serve) -> None:
+    flagged, info, created, published = run_grpcurl_lines(serve(), grpcurl)
 
     assert flagged == {"nodeId": "i-worker-1"}
     assert info["maxVolumesPerNode"] == "23"
     assert len(info["publishedVolumes"]) == 10
-    assert made["volume"]["volumeId"].startswith("vol-")
+    assert created["volume"]["volumeId"].startswith("vol-")
     assert published == {}
 
 
 def ctl(server: Serving) -> list[str]:
-    """Return the lines that call mockdriver."""
+    """Return the banner's `ctl` commands."""
     return [line for line in server.stdout().splitlines() if " ctl " in line]
 
 
-def test_they_show_the_slots_let_a_publish_fail_and_follow_the_calls(
+def test_ctl_commands_show_slots_inject_a_fault_and_follow_calls(
     grpcurl: Path, serve: Serve
 ) -> None:
     server = serve()
-    see, fail, follow, _ = ctl(server)
+    show, fail, follow, _ = ctl(server)
 
-    assert "[BNNCCCCCCCCO" in shell(see)
+    assert "[BNNCCCCCCCCO" in shell(show)
     shell(fail)
     with pytest.raises(AssertionError, match="Unavailable"):
-        copied(server, grpcurl)
+        run_grpcurl_lines(server, grpcurl)
     with subprocess.Popen(["sh", "-c", f"exec {follow}"], stdout=subprocess.PIPE) as following:
         assert following.stdout is not None
         assert any(b" UNAVAILABLE " in line for line in following.stdout)
         following.terminate()
 
 
-def test_the_program_is_named_as_a_shell_finds_it(
+def test_banner_uses_the_shortest_working_program_path(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    folder = tmp_path / "my clone" / ".venv" / "bin"
-    folder.mkdir(parents=True)
-    (folder / "mockdriver").touch(mode=0o755)
-    monkeypatch.setattr(sys, "executable", str(folder / "python"))
+    directory = tmp_path / "my clone" / ".venv" / "bin"
+    directory.mkdir(parents=True)
+    (directory / "mockdriver").touch(mode=0o755)
+    monkeypatch.setattr(sys, "executable", str(directory / "python"))
 
-    def named() -> str:
+    def first_command() -> str:
         return ctl_lines(Path("/tmp/mockdriver.sock"), None)[1]
 
     monkeypatch.chdir(tmp_path)
-    assert named() == "  'my clone/.venv/bin/mockdriver' ctl instances"
+    assert first_command() == "  'my clone/.venv/bin/mockdriver' ctl instances"
     monkeypatch.chdir(tmp_path / "my clone")
-    assert named() == "  .venv/bin/mockdriver ctl instances"
-    monkeypatch.setenv("PATH", str(folder))
-    assert named() == "  mockdriver ctl instances"
+    assert first_command() == "  .venv/bin/mockdriver ctl instances"
+    monkeypatch.setenv("PATH", str(directory))
+    assert first_command() == "  mockdriver ctl instances"
 
 
-def test_they_work_for_a_node_in_any_zone(grpcurl: Path, serve: Serve) -> None:
+def test_commands_use_the_zone_of_the_node(grpcurl: Path, serve: Serve) -> None:
     server = serve("--scenario", "three-zones", "--node", "i-c")
 
-    _, _, made, published = copied(server, grpcurl)
+    _, _, created, published = run_grpcurl_lines(server, grpcurl)
 
-    zone = made["volume"]["accessibleTopology"][0]["segments"]["topology.mock.csi.example.com/zone"]
+    zone = created["volume"]["accessibleTopology"][0]["segments"][
+        "topology.mock.csi.example.com/zone"
+    ]
     assert zone == "eu-1c"
     assert published == {}
 
 
-def test_they_work_for_a_socket_with_an_odd_name_and_a_node_with_quotes(
-    grpcurl: Path, serve: Serve
-) -> None:
+def test_commands_quote_special_characters_in_socket_and_node(grpcurl: Path, serve: Serve) -> None:
     server = serve(
         endpoint='it\'s a "100%" $HOME #1?.sock',
         scenario="""{scenario: odd, cloud: {instances: [{id: "i-'1' \\"$HOME\\" \\\\ ü"}]}}""",
     )
 
-    flagged, _, _, published = copied(server, grpcurl)
+    flagged, _, _, published = run_grpcurl_lines(server, grpcurl)
 
     assert flagged == {"nodeId": "i-'1' \"$HOME\" \\ ü"}
     assert published == {}
     assert "i-'1'" in shell(ctl(server)[0])
 
 
-def test_there_is_a_line_for_a_cloud_without_instances_too(grpcurl: Path, serve: Serve) -> None:
+def test_banner_has_a_command_for_an_empty_cloud(grpcurl: Path, serve: Serve) -> None:
     server = serve("--driver-name", "empty.example.com", scenario="scenario: empty")
 
-    (info,) = copied(server, grpcurl)
+    (info,) = run_grpcurl_lines(server, grpcurl)
 
     assert info["name"] == "empty.example.com"
 
 
-def test_a_driver_without_the_controller_flow_shows_the_plain_one(
-    grpcurl: Path, serve: Serve
-) -> None:
-    plain, made, published = copied(serve("--scenario", "csi-sanity"), grpcurl)
+def test_banner_shows_the_traditional_flow_without_the_kep(grpcurl: Path, serve: Serve) -> None:
+    node_info, created, published = run_grpcurl_lines(serve("--scenario", "csi-sanity"), grpcurl)
 
-    assert plain["nodeId"] == "i-sanity"
-    assert plain["maxVolumesPerNode"] == "24"
-    assert made["volume"]["volumeId"].startswith("vol-")
+    assert node_info["nodeId"] == "i-sanity"
+    assert node_info["maxVolumesPerNode"] == "24"
+    assert created["volume"]["volumeId"].startswith("vol-")
     assert published == {}
 
 

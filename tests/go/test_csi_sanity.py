@@ -1,7 +1,6 @@
-"""csi-sanity, the ecosystem's own suite, finds nothing wrong with the driver.
+"""The driver passes csi-sanity.
 
-It refuses capabilities whose numbers it does not know, so the scenario csi-sanity has the two of
-KEP-6011 off.
+csi-sanity rejects unknown capabilities, so the csi-sanity scenario disables the two of KEP-6011.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ from tools.go_programs import program
 pytestmark = pytest.mark.go
 
 ALL_PASS = {"passed": 102, "pending": 1}
-"""How all specs end: the suite itself has put one aside."""
+"""The expected results. csi-sanity itself marks one spec as pending."""
 
 CALLS_WITH_SECRETS = [
     *("CreateVolume", "DeleteVolume", "ControllerPublishVolume", "ControllerUnpublishVolume"),
@@ -37,7 +36,7 @@ FILES = {
     "testsnapshotparameters": "{anything: else}",
     "secrets": "\n".join(f"{call}Secret: {{key: hunter2}}" for call in CALLS_WITH_SECRETS),
 }
-"""What a user may give to csi-sanity in files, by the flag that names the file."""
+"""The contents of csi-sanity's optional input files, by flag name."""
 
 
 @pytest.fixture(scope="session")
@@ -46,13 +45,13 @@ def csi_sanity() -> Path:
     return program("csi-sanity")
 
 
-def check(csi_sanity: Path, server: Serving, *flags: str, seed: int = 1) -> Counter[str]:
-    """Run csi-sanity in an order that `seed` chooses; return how many specs ended how."""
+def run_sanity(csi_sanity: Path, server: Serving, *flags: str, seed: int = 1) -> Counter[str]:
+    """Run csi-sanity's specs in an order chosen by `seed`, and count the results by state."""
     report = server.folder / "report.json"
-    # Where it makes its folders unless it is told.
+    # csi-sanity creates its default mount and staging directories here.
     temporary = server.folder / "temporary"
     temporary.mkdir(exist_ok=True)
-    done = subprocess.run(
+    result = subprocess.run(
         [
             csi_sanity,
             f"--csi.endpoint={server.path}",
@@ -70,7 +69,7 @@ def check(csi_sanity: Path, server: Serving, *flags: str, seed: int = 1) -> Coun
         check=False,
         timeout=300,
     )
-    assert done.returncode == 0, done.stdout
+    assert result.returncode == 0, result.stdout
     assert list(temporary.iterdir()) == []
     (suite,) = json.loads(report.read_text(encoding="utf-8"))
     return Counter(item["State"] for item in suite["SpecReports"] if item["LeafNodeType"] == "It")
@@ -78,7 +77,7 @@ def check(csi_sanity: Path, server: Serving, *flags: str, seed: int = 1) -> Coun
 
 @pytest.mark.parametrize("mounts", ["directory", pytest.param("bind", marks=pytest.mark.mounts)])
 @pytest.mark.parametrize("sockets", ["one socket", "two sockets"])
-def test_all_specs_pass_in_any_order_again_and_again(
+def test_all_specs_pass_repeatedly_in_random_order(
     csi_sanity: Path, mounts: str, sockets: str
 ) -> None:
     flags, endpoints = ["--scenario", "csi-sanity", "--node-mounts", mounts], []
@@ -87,12 +86,12 @@ def test_all_specs_pass_in_any_order_again_and_again(
         endpoints = ["--csi.endpoint=nodes/0.sock", "--csi.controllerendpoint=csi.sock"]
     with (
         own_mounts() if mounts == "bind" else nullcontext(),
-        # As a process that Python starts: the tests' others do not share this one's mounts.
+        # The variable bypasses the fork server, which is outside this mount namespace.
         serving(*flags, variables={"PYTHONIOENCODING": "utf-8"}) as server,
     ):
         for seed in range(1, 6):
             access = f"--csi.testvolumeaccesstype={['mount', 'block'][seed % 2]}"
-            assert check(csi_sanity, server, access, *endpoints, seed=seed) == ALL_PASS
+            assert run_sanity(csi_sanity, server, access, *endpoints, seed=seed) == ALL_PASS
         assert str(server.folder) not in Path("/proc/self/mountinfo").read_text()
         left = [path.name for path in server.folder.glob("*.volumes/*")]
         assert left == ([".mockdriver"] if mounts == "bind" else [])
@@ -106,10 +105,10 @@ def test_all_specs_pass_with_byte_sizes(csi_sanity: Path, mounts: str, size: int
         own_mounts() if mounts == "bind" else nullcontext(),
         serving(*flags, variables={"PYTHONIOENCODING": "utf-8"}) as server,
     ):
-        assert check(csi_sanity, server, f"--csi.testvolumesize={size}") == ALL_PASS
+        assert run_sanity(csi_sanity, server, f"--csi.testvolumesize={size}") == ALL_PASS
 
 
-def test_all_specs_pass_with_what_a_user_chooses_and_no_secret_is_told(csi_sanity: Path) -> None:
+def test_all_specs_pass_with_custom_options_and_secrets_stay_out_of_logs(csi_sanity: Path) -> None:
     with serving("--scenario", "csi-sanity") as server:
         flags = [
             f"--csi.mountdir={server.folder}/mount",
@@ -120,15 +119,15 @@ def test_all_specs_pass_with_what_a_user_chooses_and_no_secret_is_told(csi_sanit
         for name, text in FILES.items():
             (server.folder / name).write_text(text, encoding="utf-8")
             flags.append(f"--csi.{name}={name}")
-        assert check(csi_sanity, server, *flags) == ALL_PASS
+        assert run_sanity(csi_sanity, server, *flags) == ALL_PASS
         assert not {"mount", "staging"} & {path.name for path in server.folder.iterdir()}
         assert server.stop() == 0
         assert "***stripped***" in server.log()
         assert "hunter2" not in server.log() + server.stdout()
 
 
-# Not CREATE_DELETE_VOLUME: csi-sanity creates the volumes of its tests whatever is advertised; and
-# it makes snapshots wherever they can be listed or asked for.
+# CREATE_DELETE_VOLUME stays on, because csi-sanity creates volumes even without it. It also creates
+# snapshots whenever LIST_SNAPSHOTS or GET_SNAPSHOT is on.
 @pytest.mark.parametrize(
     "capabilities",
     [
@@ -137,14 +136,14 @@ def test_all_specs_pass_with_what_a_user_chooses_and_no_secret_is_told(csi_sanit
         "GET_VOLUME PUBLISH_READONLY STAGE_UNSTAGE_VOLUME controller.EXPAND_VOLUME",
         "GET_CAPACITY VOLUME_MOUNT_GROUP MODIFY_VOLUME node.EXPAND_VOLUME GET_STORAGE_HEALTH",
         "CREATE_DELETE_SNAPSHOT LIST_SNAPSHOTS GET_SNAPSHOT LIST_VOLUME_HEALTH",
-        # A driver has the modes on both sides or on neither.
+        # The controller and the node must agree on SINGLE_NODE_MULTI_WRITER.
         "controller.SINGLE_NODE_MULTI_WRITER node.SINGLE_NODE_MULTI_WRITER node.GET_VOLUME_HEALTH",
         "GROUP_CONTROLLER_SERVICE LIST_VOLUME_HEALTH controller.GET_VOLUME_HEALTH",
     ],
 )
-def test_nothing_fails_without_some_capabilities(csi_sanity: Path, capabilities: str) -> None:
+def test_no_spec_fails_when_capabilities_are_disabled(csi_sanity: Path, capabilities: str) -> None:
     switches = [f"--capability={name}=off" for name in capabilities.split()]
     with serving("--scenario", "csi-sanity", *switches) as server:
-        states = check(csi_sanity, server)
+        states = run_sanity(csi_sanity, server)
     assert states["skipped"] > 0
     assert states["failed"] == 0

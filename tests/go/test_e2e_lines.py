@@ -1,7 +1,7 @@
-"""`--log-format kubernetes-e2e`: programs written in Go read the lines as they were meant.
+"""Go programs can parse the log lines of `--log-format kubernetes-e2e`.
 
-The program tools/go/e2e-lines compares each line with what encoding/json makes of the same call,
-with what Kubernetes' suite reads, and with the CSI types that it reads back.
+tools/go/e2e-lines compares each line with encoding/json's output for the same call. It also parses
+the line as Kubernetes' e2e suite does, and decodes it into the CSI types.
 """
 
 from __future__ import annotations
@@ -50,8 +50,8 @@ def line_of(entry: Entry) -> str:
 
 
 @dataclass(frozen=True)
-class Sent:
-    """A call, as whoever made it knows it."""
+class SentCall:
+    """A call as the client saw it."""
 
     method: str
     request: bytes
@@ -60,7 +60,7 @@ class Sent:
     message: str = ""
 
     def input(self, line: str) -> str:
-        """Return what the program takes for this call and its line."""
+        """Return the checker's input for this call and its log line."""
         return json.dumps(
             {
                 "Line": line,
@@ -78,22 +78,22 @@ def checker() -> Path:
     return program("e2e-lines")
 
 
-def verdict(checker: Path, sent: Iterable[Sent], lines: Iterable[str]) -> str:
-    """Return what the program says of calls and their lines."""
+def run_checker(checker: Path, sent: Iterable[SentCall], lines: Iterable[str]) -> str:
+    """Return the checker's output for these calls and their log lines."""
     text = "\n".join(call.input(line) for call, line in zip(sent, lines, strict=True))
-    done = subprocess.run([checker], input=text, capture_output=True, text=True, check=False)
-    assert done.stderr == ""
-    return done.stdout
+    result = subprocess.run([checker], input=text, capture_output=True, text=True, check=False)
+    assert result.stderr == ""
+    return result.stdout
 
 
-# ----------------------------------------------------------------------------- lines of a server
+# ----------------------------------------------------------------------------- running server
 
 
 class Recorder:
-    """Makes calls over a socket, and remembers their bytes."""
+    """Makes calls over a socket and records the serialized messages."""
 
     def __init__(self, channel: grpc.Channel) -> None:
-        self.sent: list[Sent] = []
+        self.sent: list[SentCall] = []
         self._channel = channel
 
     def call(self, rpc: str, request: Message) -> Any:
@@ -105,14 +105,14 @@ class Recorder:
         )
         method, body = f"/csi.v1.{service}/{rpc}", request.SerializeToString()
         try:
-            over_the_wire: Any = self._channel.unary_unary(method)
-            response = over_the_wire(body, timeout=TIMEOUT_SECONDS)
+            stub: Any = self._channel.unary_unary(method)
+            response = stub(body, timeout=TIMEOUT_SECONDS)
         except grpc.RpcError as error:
-            failed: Any = error  # what is raised is a grpc.Call too
+            failed: Any = error  # the exception is also a grpc.Call
             number = failed.code().value[0]
-            self.sent.append(Sent(method, body, code=number, message=failed.details()))
+            self.sent.append(SentCall(method, body, code=number, message=failed.details()))
             return None
-        self.sent.append(Sent(method, body, response))
+        self.sent.append(SentCall(method, body, response))
         return getattr(csi_pb2, f"{rpc}Response").FromString(response)
 
 
@@ -127,8 +127,8 @@ NO_FIELDS = (
 )
 
 
-def make_calls(recorder: Recorder, folder: Path) -> None:
-    """Call each RPC that the driver answers, some of them so that they fail."""
+def make_calls(recorder: Recorder, directory: Path) -> None:
+    """Call every RPC at least once, including some calls that fail."""
     call = recorder.call
     for rpc in NO_FIELDS:
         call(rpc, getattr(csi_pb2, f"{rpc}Request")())
@@ -140,9 +140,9 @@ def make_calls(recorder: Recorder, folder: Path) -> None:
     call("ControllerPublishVolume", publish(volume, "i-none"))
     for node_id in ("i-1", "i-none"):
         call("ControllerGetNodeInfo", csi_pb2.ControllerGetNodeInfoRequest(node_id=node_id))
-    ask_about(volume, recorder)
+    query_and_modify(volume, recorder)
     take_snapshots(volume, recorder)
-    use_on_node(volume, recorder, folder)
+    use_on_node(volume, recorder, directory)
     call(
         "ControllerUnpublishVolume",
         csi_pb2.ControllerUnpublishVolumeRequest(volume_id=volume, node_id="i-1", secrets=SECRETS),
@@ -151,7 +151,7 @@ def make_calls(recorder: Recorder, folder: Path) -> None:
 
 
 def take_snapshots(volume: str, recorder: Recorder) -> None:
-    """Take snapshots, alone and in a group, look at them, and delete them."""
+    """Create, read and delete a snapshot and a group snapshot."""
     call, secrets = recorder.call, SECRETS
     taken = call(
         "CreateSnapshot",
@@ -175,8 +175,8 @@ def take_snapshots(volume: str, recorder: Recorder) -> None:
         call(rpc, request)
 
 
-def ask_about(volume: str, recorder: Recorder) -> None:
-    """Make the calls that tell of a volume."""
+def query_and_modify(volume: str, recorder: Recorder) -> None:
+    """Read, expand, modify and validate a volume."""
     recorder.call("ControllerGetVolume", csi_pb2.ControllerGetVolumeRequest(volume_id=volume))
     recorder.call("ListVolumes", csi_pb2.ListVolumesRequest(max_entries=1))
     health = csi_pb2.ControllerGetVolumeHealthRequest(volume_id=volume)
@@ -198,25 +198,25 @@ def ask_about(volume: str, recorder: Recorder) -> None:
         recorder.call("ValidateVolumeCapabilities", request)
 
 
-def use_on_node(volume: str, recorder: Recorder, folder: Path) -> None:
-    """Stage, publish, look, and undo it all."""
-    call, target = recorder.call, str(folder / "pod" / "target")
+def use_on_node(volume: str, recorder: Recorder, directory: Path) -> None:
+    """Stage, publish, inspect, unpublish and unstage a volume."""
+    call, target = recorder.call, str(directory / "pod" / "target")
     for name in ("staging", "pod"):
-        (folder / name).mkdir()
-    there: Any = {"volume_id": volume, "staging_target_path": str(folder / "staging")}
+        (directory / name).mkdir()
+    staged: Any = {"volume_id": volume, "staging_target_path": str(directory / "staging")}
     stage = csi_pb2.NodeStageVolumeRequest(
-        **there, volume_capability=CAPABILITY, volume_context=CONTEXT, secrets=SECRETS
+        **staged, volume_capability=CAPABILITY, volume_context=CONTEXT, secrets=SECRETS
     )
     call("NodeStageVolume", stage)
-    publish_there = csi_pb2.NodePublishVolumeRequest(
+    node_publish = csi_pb2.NodePublishVolumeRequest(
         volume_id=volume,
-        staging_target_path=there["staging_target_path"],
+        staging_target_path=staged["staging_target_path"],
         target_path=target,
         volume_capability=CAPABILITY,
         volume_context=CONTEXT,
         secrets=SECRETS,
     )
-    call("NodePublishVolume", publish_there)
+    call("NodePublishVolume", node_publish)
     stats = csi_pb2.NodeGetVolumeStatsRequest(volume_id=volume, volume_path=target)
     call("NodeGetVolumeStats", stats)
     expand = csi_pb2.NodeExpandVolumeRequest(volume_id=volume, volume_path=target, secrets=SECRETS)
@@ -224,35 +224,33 @@ def use_on_node(volume: str, recorder: Recorder, folder: Path) -> None:
     call("NodeGetVolumeHealth", csi_pb2.NodeGetVolumeHealthRequest(volume_id=volume))
     unpublish = csi_pb2.NodeUnpublishVolumeRequest(volume_id=volume, target_path=target)
     call("NodeUnpublishVolume", unpublish)
-    call("NodeUnstageVolume", csi_pb2.NodeUnstageVolumeRequest(**there))
+    call("NodeUnstageVolume", csi_pb2.NodeUnstageVolumeRequest(**staged))
 
 
-def lines_of(server: Serving) -> list[str]:
-    """Stop the server; return its lines about calls."""
+def call_lines(server: Serving) -> list[str]:
+    """Stop the server and return the log lines of its calls."""
     assert server.stop() == 0
     return [line for line in server.log().split("\n") if "gRPCCall:" in line]
 
 
-def test_go_reads_the_calls_of_every_rpc_that_the_driver_answers(
-    checker: Path, serve: Serve
-) -> None:
+def test_go_parses_the_log_line_of_every_rpc(checker: Path, serve: Serve) -> None:
     server = serve("--log-format", "kubernetes-e2e", scenario=SCENARIO)
     with grpc.insecure_channel(grpc_target(server.path)) as channel:
         recorder = Recorder(channel)
         make_calls(recorder, server.folder)
     sent = recorder.sent
 
-    answered = {call.method.rpartition("/")[2] for call in sent if call.code == 0}
-    assert answered == {rpc.name for rpc in RPCS}
+    succeeded = {call.method.rpartition("/")[2] for call in sent if call.code == 0}
+    assert succeeded == {rpc.name for rpc in RPCS}
     assert {call.code for call in sent} >= {0, 3, 5}
-    assert verdict(checker, sent, lines_of(server)) == f"{len(sent)} lines are right\n"
+    assert run_checker(checker, sent, call_lines(server)) == f"{len(sent)} lines are right\n"
 
 
-# -------------------------------------------------------------------------- messages of any kind
+# -------------------------------------------------------------------------- random messages
 
 
 def methods() -> list[tuple[str, str]]:
-    """Return service and name of every RPC of CSI that answers once and that releases have."""
+    """Return the service and name of every unary CSI RPC."""
     return [
         (service.name, method.name)
         for service in csi_pb2.DESCRIPTOR.services_by_name.values()
@@ -266,7 +264,7 @@ def recorded(service: str, rpc: str, request: Message, response: Message) -> Ent
     return small.end(small.begin(request, rpc, service=service), response=response)
 
 
-def test_go_reads_whatever_csi_messages_can_hold(checker: Path) -> None:
+def test_go_parses_randomly_filled_messages(checker: Path) -> None:
     sent, lines = [], []
     for service, rpc in methods():
         for seed in range(20):
@@ -275,33 +273,33 @@ def test_go_reads_whatever_csi_messages_can_hold(checker: Path) -> None:
             response = fill(getattr(csi_pb2, f"{rpc}Response")(), random)
             lines.append(line_of(recorded(service, rpc, request, response)))
             sent.append(
-                Sent(
+                SentCall(
                     f"/csi.v1.{service}/{rpc}",
                     request.SerializeToString(),
                     response.SerializeToString(),
                 )
             )
 
-    assert verdict(checker, sent, lines) == f"{len(sent)} lines are right\n"
+    assert run_checker(checker, sent, lines) == f"{len(sent)} lines are right\n"
     assert len({line.partition('"Request"')[0] for line in lines}) == len(methods())
 
 
 @pytest.mark.parametrize("code", [code for code in grpc.StatusCode if code.value[0] > 0])
 @pytest.mark.parametrize("message", ["", "no <such> disk: 'vol-1'\n"])
-def test_go_reads_the_codes_and_messages_of_failures(
+def test_go_parses_error_codes_and_messages(
     checker: Path, code: grpc.StatusCode, message: str
 ) -> None:
     small = SmallJournal()
     number = code.value[0]
     entry = small.end(small.begin(b""), code.name, number=number, message=message)
-    sent = Sent("/csi.v1.Controller/DeleteVolume", b"", code=number, message=message)
+    sent = SentCall("/csi.v1.Controller/DeleteVolume", b"", code=number, message=message)
 
-    assert verdict(checker, [sent], [line_of(entry)]) == "1 lines are right\n"
+    assert run_checker(checker, [sent], [line_of(entry)]) == "1 lines are right\n"
 
 
-# -------------------------------------------------------------------- the program can find faults
+# -------------------------------------------------------------------- the checker itself
 
-RIGHT = (
+VALID_LINE = (
     'gRPCCall: {"Method":"/csi.v1.Controller/ControllerPublishVolume","Request":{"volume_id":"v",'
     '"volume_capability":{"AccessType":{"Mount":{}},"access_mode":{"mode":1}}},'
     '"Response":{},"Error":"","FullError":null}'
@@ -326,12 +324,12 @@ RIGHT = (
         ("ControllerPublishVolume", "ControllerUnpublishVolume"),
     ],
 )
-def test_a_line_that_is_not_right_is_found(checker: Path, right: str, wrong: str) -> None:
-    assert right in RIGHT
+def test_checker_rejects_an_incorrect_line(checker: Path, right: str, wrong: str) -> None:
+    assert right in VALID_LINE
     request = publish("v", "")
-    sent = Sent("/csi.v1.Controller/ControllerPublishVolume", request.SerializeToString())
+    sent = SentCall("/csi.v1.Controller/ControllerPublishVolume", request.SerializeToString())
 
-    assert verdict(checker, [sent], [RIGHT]) == "1 lines are right\n"
-    said = verdict(checker, [sent], [RIGHT.replace(right, wrong)])
-    assert said.endswith("\n0 lines are right\n")
-    assert said.startswith(f"{sent.method}: as it would be written")
+    assert run_checker(checker, [sent], [VALID_LINE]) == "1 lines are right\n"
+    output = run_checker(checker, [sent], [VALID_LINE.replace(right, wrong)])
+    assert output.endswith("\n0 lines are right\n")
+    assert output.startswith(f"{sent.method}: as it would be written")

@@ -1,4 +1,4 @@
-"""Codes and messages as grpcurl shows them."""
+"""grpcurl receives the expected status codes and error messages."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from tests.go.asking import Asker, publish
+from tests.go.go_client import GoClient, publish
 from tests.serving import serving
 
 pytestmark = pytest.mark.go
@@ -28,11 +28,11 @@ cloud:
 
 
 @pytest.fixture(scope="module")
-def asker(grpcurl: Path) -> Iterator[Asker]:
+def client(grpcurl: Path) -> Iterator[GoClient]:
     with serving(scenario=SCENARIO) as server:
-        asker = Asker(grpcurl, server.path)
-        asker.ask("Controller/ControllerPublishVolume", publish("vol-there", "i-2"))
-        yield asker
+        client = GoClient(grpcurl, server.path)
+        client.call("Controller/ControllerPublishVolume", publish("vol-there", "i-2"))
+        yield client
 
 
 NO_ACCESS_TYPE = {"access_mode": {"mode": "SINGLE_NODE_WRITER"}}
@@ -53,9 +53,9 @@ PUBLISH_ERRORS: list[tuple[dict[str, Any], int, str]] = [
 @pytest.mark.parametrize(
     ("request_", "code", "message"), PUBLISH_ERRORS, ids=[item[2][:40] for item in PUBLISH_ERRORS]
 )
-def test_a_publish_is_refused_with_the_specs_code_and_a_reason(
-    request_: dict[str, Any], code: int, message: str, asker: Asker
+def test_publish_error_has_the_spec_code_and_a_message(
+    request_: dict[str, Any], code: int, message: str, client: GoClient
 ) -> None:
-    failure = asker.fail("Controller/ControllerPublishVolume", request_)
+    failure = client.fail("Controller/ControllerPublishVolume", request_)
 
     assert (failure.code, failure.message) == (code, message)

@@ -1,4 +1,4 @@
-"""The Go example of docs/fixtures.md is a module whose tests pass."""
+"""The Go example in docs/fixtures.md passes its tests."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ EXAMPLE = ROOT / "docs" / "fixtures" / "go"
 pytestmark = [pytest.mark.go, pytest.mark.slow]
 
 
-def test_its_tests_pass() -> None:
+def test_go_example_passes() -> None:
     program = go()
     mockdriver = Path(sys.executable).parent / "mockdriver"
 
-    done = subprocess.run(
-        # Anew each time: what it depends on besides its own files, Go does not know.
+    result = subprocess.run(
+        # -count=1 disables Go's test cache, which does not know that mockdriver has changed.
         [program, "test", COMPILED_QUICKLY, "-vet=off", "-count=1", "-v", "./..."],
         cwd=EXAMPLE,
         env={**environment(), **go_environment(), "MOCKDRIVER": str(mockdriver)},
@@ -31,5 +31,5 @@ def test_its_tests_pass() -> None:
         check=False,
     )
 
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert done.stdout.count("--- PASS: Test") == 2
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert result.stdout.count("--- PASS: Test") == 2

@@ -1,4 +1,4 @@
-"""grpcurl learns everything from the server itself."""
+"""grpcurl discovers the CSI services through server reflection."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 
 from csi_spec import csi_pb2
 from mockdriver.scenario.capability_names import NAMES
-from tests.go.asking import Asker
+from tests.go.go_client import GoClient
 from tests.serving import serving
 
 pytestmark = pytest.mark.go
@@ -21,21 +21,21 @@ NODE_TYPE = "csi.v1.NodeServiceCapability.RPC.Type"
 
 
 @pytest.fixture(scope="module")
-def asker(grpcurl: Path) -> Iterator[Asker]:
+def client(grpcurl: Path) -> Iterator[GoClient]:
     with serving() as server:
-        yield Asker(grpcurl, server.path)
+        yield GoClient(grpcurl, server.path)
 
 
-def test_the_services_are_listed(asker: Asker) -> None:
-    listed = asker.shown("list").split()
+def test_services_are_listed(client: GoClient) -> None:
+    listed = client.output("list").split()
 
-    # The control API has tests of its own.
+    # The control API is covered by test_control_api.py.
     others = ("grpc.reflection", "mockdriver.control")
     assert {name for name in listed if not name.startswith(others)} == SERVICES
 
 
-def test_the_rpcs_of_a_service_are_listed(asker: Asker) -> None:
-    assert asker.shown("list", "csi.v1.Node").split() == [
+def test_rpcs_of_a_service_are_listed(client: GoClient) -> None:
+    assert client.output("list", "csi.v1.Node").split() == [
         "csi.v1.Node.NodeExpandVolume",
         "csi.v1.Node.NodeGetCapabilities",
         "csi.v1.Node.NodeGetInfo",
@@ -49,8 +49,8 @@ def test_the_rpcs_of_a_service_are_listed(asker: Asker) -> None:
     ]
 
 
-def test_the_rpc_of_the_kep_is_described(asker: Asker) -> None:
-    described = asker.shown("describe", "csi.v1.Controller.ControllerGetNodeInfo")
+def test_controller_get_node_info_is_described(client: GoClient) -> None:
+    described = client.output("describe", "csi.v1.Controller.ControllerGetNodeInfo")
 
     assert "csi.v1.Controller.ControllerGetNodeInfo is a method:" in described
     assert (
@@ -60,27 +60,27 @@ def test_the_rpc_of_the_kep_is_described(asker: Asker) -> None:
     assert "alpha_method" in described
 
 
-def test_the_messages_of_the_kep_are_described(asker: Asker) -> None:
-    response = asker.shown("describe", "csi.v1.ControllerGetNodeInfoResponse")
+def test_kep_6011_messages_are_described(client: GoClient) -> None:
+    response = client.output("describe", "csi.v1.ControllerGetNodeInfoResponse")
     assert "int64 max_volumes_per_node = 1;" in response
     assert ".csi.v1.Topology accessible_topology = 2;" in response
     volume = ".csi.v1.ControllerGetNodeInfoResponse.PublishedVolume"
     assert f"repeated {volume} published_volumes = 3;" in response
     assert "option (.csi.v1.alpha_message) = true;" in response
 
-    request = asker.shown("describe", "csi.v1.NodeGetInfoRequest")
+    request = client.output("describe", "csi.v1.NodeGetInfoRequest")
     assert "bool controller_get_node_info = 1" in request
 
 
-def test_a_symbol_that_is_none_is_not_found(asker: Asker) -> None:
+def test_unknown_symbol_is_not_found(client: GoClient) -> None:
     for symbol in ("csi.v1.Controller.NoSuchMethod", "csi.v1.NoSuchService.Probe", "Probe", "x.y"):
-        done = asker.run("describe", symbol)
+        result = client.run("describe", symbol)
 
-        assert done.returncode != 0
-        assert "Symbol not found" in done.stderr
+        assert result.returncode != 0
+        assert "Symbol not found" in result.stderr
 
 
-def test_capabilities_have_their_names(asker: Asker) -> None:
-    answer = asker.ask("Controller/ControllerGetCapabilities", {})
+def test_capabilities_are_shown_by_name(client: GoClient) -> None:
+    response = client.call("Controller/ControllerGetCapabilities", {})
 
-    assert [item["rpc"]["type"] for item in answer["capabilities"]] == [*NAMES["controller"]]
+    assert [item["rpc"]["type"] for item in response["capabilities"]] == [*NAMES["controller"]]
