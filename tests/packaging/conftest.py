@@ -1,8 +1,7 @@
-"""The distributions, built once for all tests.
+"""Builds the distributions once for all packaging tests.
 
-Everything here starts from a copy of the files that a clone would have. Builds are isolated, as
-they are for a user; the versions of what pip downloads are held to the lock, so that a release of
-somebody else's does not change what is tested.
+Every build starts from a copy of the tracked files and is isolated, as it is for a user. pip is
+constrained to the lockfile, so that a new release of a dependency cannot change the results.
 """
 
 from __future__ import annotations
@@ -30,9 +29,9 @@ def environment(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
     constraints = tmp_path_factory.mktemp("constraints") / "constraints.txt"
     locked = read_lock("dev")
     constraints.write_text("".join(f"{name}=={lock.version}\n" for name, lock in locked.items()))
-    kept = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
     return {
-        **kept,
+        **inherited,
         "PIP_CONSTRAINT": str(constraints),
         "PIP_BUILD_CONSTRAINT": str(constraints),
         "PIP_DISABLE_PIP_VERSION_CHECK": "1",
@@ -48,18 +47,18 @@ def sdist(clean_tree: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="session")
 def wheel(sdist: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A wheel built from what the sdist holds, as a release is made."""
-    folder = tmp_path_factory.mktemp("wheel")
+    """A wheel built from the sdist, as for a release."""
+    directory = tmp_path_factory.mktemp("wheel")
     with tarfile.open(sdist) as archive:
-        archive.extractall(folder, filter="data")
-    source = only(folder.glob("mockdriver-*"))
-    run(sys.executable, "-m", "hatchling", "build", "-t", "wheel", "-d", folder, cwd=source)
-    return only(folder.glob("mockdriver-*.whl"))
+        archive.extractall(directory, filter="data")
+    source = only(directory.glob("mockdriver-*"))
+    run(sys.executable, "-m", "hatchling", "build", "-t", "wheel", "-d", directory, cwd=source)
+    return only(directory.glob("mockdriver-*.whl"))
 
 
 @pytest.fixture(scope="session")
 def image(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The environment that a container has: the wheel, what the lock of the core holds, no more."""
+    """The container's Python environment, with only the wheel and the packages of core.lock."""
     root = tmp_path_factory.mktemp("image")
     dockerfile.build(root)
     return root / "opt" / "mockdriver"

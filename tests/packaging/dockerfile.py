@@ -1,4 +1,4 @@
-"""The Dockerfile, and its steps run one by one in a folder: no container engine is needed."""
+"""Parses the Dockerfile and runs its build stage in a directory, without a container engine."""
 
 from __future__ import annotations
 
@@ -17,8 +17,6 @@ DOCKERFILE = ROOT / "Dockerfile"
 
 @dataclass(frozen=True)
 class Instruction:
-    """One instruction of a Dockerfile, on one line."""
-
     name: str
     text: str
 
@@ -29,7 +27,7 @@ def stages() -> list[list[Instruction]]:
     for line in DOCKERFILE.read_text(encoding="utf-8").splitlines():
         if not line.strip() or line.startswith("#"):
             continue
-        assert not line.endswith("\\"), "this reader knows one line an instruction"
+        assert not line.endswith("\\"), "continuation lines are not supported"
         name, _, text = line.partition(" ")
         if name == "FROM":
             found.append([])
@@ -38,19 +36,19 @@ def stages() -> list[list[Instruction]]:
     return found
 
 
-def texts(stage: list[Instruction], name: str) -> list[str]:
-    """Return what a stage says with one kind of instruction."""
+def arguments_of(stage: list[Instruction], name: str) -> list[str]:
+    """Return the arguments of each instruction with this name in a stage."""
     return [instruction.text for instruction in stage if instruction.name == name]
 
 
 def build(root: Path) -> None:
-    """Carry out the build stage in a folder that stands for the image's root."""
+    """Run the build stage, with `root` as the image's root directory."""
     context, source = copy_to(root / "context"), root / "src"
     (root / "opt").mkdir()
-    # The tools to build with are here already.
+    # The current environment already has the build tools.
     (root / "opt" / "build").symlink_to(sys.prefix)
-    # with nothing of this environment's Python
-    kept = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
+    # Do not pass on PYTHONPATH and similar variables.
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
     for instruction in stages()[0]:
         text = instruction.text.replace("/opt/", f"{root}/opt/")
         match instruction.name:
@@ -58,15 +56,15 @@ def build(root: Path) -> None:
                 assert text == "/src"
                 source.mkdir()
             case "COPY":
-                what, where = text.split()
-                shutil.copytree(context / what, source / where, dirs_exist_ok=True)
+                origin, destination = text.split()
+                shutil.copytree(context / origin, source / destination, dirs_exist_ok=True)
             case "RUN" if text.endswith(("/opt/build", "requirements/run.lock")):
                 pass
             case "RUN":
                 program, *arguments = shlex.split(text.replace(" --no-cache-dir ", " "))
                 program = sys.executable if program == "python" else program
-                run(program, *arguments, cwd=source, env=kept)
+                run(program, *arguments, cwd=source, env=inherited)
             case "FROM":
                 pass
             case other:
-                raise AssertionError(f"{other} is not carried out here")
+                raise AssertionError(f"{other} is not supported")

@@ -1,4 +1,4 @@
-"""Installing a distribution into an environment of its own, and running what is there."""
+"""Installs distributions into new virtual environments and runs programs in them."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from pathlib import Path
 from tests.packaging.tree import ROOT
 
 
-def install(source: str | Path, folder: Path, environment: dict[str, str], *others: str) -> Path:
-    """Install `source`, and others, into a new environment; return its Python."""
-    # Without a pip of its own: ours installs into it, and making it takes no time.
-    venv.create(folder / "venv", with_pip=False, symlinks=True)
-    python = folder / "venv" / "bin" / "python"
-    pip("--python", python, "install", "--quiet", source, *others, cwd=folder, env=environment)
+def install(source: str | Path, directory: Path, environment: dict[str, str], *others: str) -> Path:
+    """Install `source` and `others` into a new environment, and return its Python."""
+    # Creating it without pip is much faster. The current environment's pip installs into it.
+    venv.create(directory / "venv", with_pip=False, symlinks=True)
+    python = directory / "venv" / "bin" / "python"
+    pip("--python", python, "install", "--quiet", source, *others, cwd=directory, env=environment)
     return python
 
 
@@ -25,11 +25,11 @@ def pip(*arguments: str | Path, cwd: Path, env: dict[str, str]) -> str:
 
 
 def run(*command: str | Path, cwd: Path, env: dict[str, str] | None = None) -> str:
-    """Run a program and return what it printed; show that when it fails."""
-    assert cwd.resolve() != ROOT, "there, Python would import the source tree"
-    done = subprocess.run(command, cwd=cwd, env=env, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, f"{command}\n{done.stdout}\n{done.stderr}"
-    return done.stdout
+    """Run a program that must succeed, and return its output."""
+    assert cwd.resolve() != ROOT, "in the project root, Python would import the source tree"
+    result = subprocess.run(command, cwd=cwd, env=env, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, f"{command}\n{result.stdout}\n{result.stderr}"
+    return result.stdout
 
 
 def only(paths: Iterable[Path]) -> Path:

@@ -1,4 +1,4 @@
-"""Finding the browser of the page's tests, and what is said where there is none."""
+"""tools/chromium.py finds or installs the browser for the dashboard tests."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from tools import chromium
 
 
 @pytest.fixture
-def bare(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Make a PATH on which there is nothing; return its only folder."""
+def empty_path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Set PATH to one empty directory, and return that directory."""
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.delenv(chromium.VARIABLE, raising=False)
     monkeypatch.setattr(chromium, "OF_MACOS", ())
@@ -23,56 +23,60 @@ def bare(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def script(path: Path, text: str = "") -> Path:
-    """Write a program."""
+    """Write an executable shell script."""
     path.write_text(f"#!/bin/sh\n{text}\n", encoding="utf-8")
     path.chmod(0o755)
     return path
 
 
-def test_a_browser_on_the_path_is_taken_unless_a_variable_names_another(
-    bare: Path, monkeypatch: pytest.MonkeyPatch
+def test_variable_overrides_the_browser_on_the_path(
+    empty_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    there, mine = script(bare / chromium.NAMES[-1]), script(bare / "mine")
-    assert chromium.program() == there
-    monkeypatch.setenv(chromium.VARIABLE, str(mine))
-    assert chromium.program() == mine
+    on_path, custom = script(empty_path / chromium.NAMES[-1]), script(empty_path / "mine")
+    assert chromium.program() == on_path
+    monkeypatch.setenv(chromium.VARIABLE, str(custom))
+    assert chromium.program() == custom
 
 
-def test_a_variable_that_names_nothing_is_told(bare: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_variable_with_a_missing_program_is_an_error(
+    empty_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv(chromium.VARIABLE, "/no/such/program")
 
     with pytest.raises(SystemExit, match="MOCKDRIVER_CHROMIUM='/no/such/program' is not an exec"):
         chromium.program()
 
 
-def test_where_it_can_be_installed_it_is(bare: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_browser_is_installed_with_apt(
+    empty_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 0)
-    # The first try finds no lists of packages, as on a new machine.
+    # The first install fails because there are no package lists, as on a new machine.
     script(
-        bare / "apt-get",
-        f'case "$1" in\nupdate) : >"{bare}/lists" ;;\n'
-        f'install) [ -e "{bare}/lists" ] || exit 100; : >"{bare}/chromium"; '
-        f'/bin/chmod +x "{bare}/chromium" ;;\nesac',
+        empty_path / "apt-get",
+        f'case "$1" in\nupdate) : >"{empty_path}/lists" ;;\n'
+        f'install) [ -e "{empty_path}/lists" ] || exit 100; : >"{empty_path}/chromium"; '
+        f'/bin/chmod +x "{empty_path}/chromium" ;;\nesac',
     )
 
-    assert chromium.program() == bare / "chromium"
+    assert chromium.program() == empty_path / "chromium"
 
 
 @pytest.mark.parametrize("user", [0, 1000])
-def test_where_nothing_can_be_installed_it_is_told_what_to_do(
-    user: int, bare: Path, monkeypatch: pytest.MonkeyPatch
+def test_error_explains_how_to_install_the_browser(
+    user: int, empty_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: user)
     if user:
-        script(bare / "apt-get", "exit 1")
+        script(empty_path / "apt-get", "exit 1")
 
     with pytest.raises(SystemExit, match=r"not found; install one .*apt-get install chromium"):
         chromium.program()
 
 
 @pytest.mark.browser
-def test_the_command_prints_where_the_browser_is() -> None:
-    done = subprocess.run(
+def test_command_prints_the_browser_path() -> None:
+    result = subprocess.run(
         [sys.executable, "-m", "tools.chromium"],
         cwd=ROOT,
         capture_output=True,
@@ -80,4 +84,4 @@ def test_the_command_prints_where_the_browser_is() -> None:
         check=True,
     )
 
-    assert Path(done.stdout.strip()).is_file()
+    assert Path(result.stdout.strip()).is_file()

@@ -1,4 +1,4 @@
-"""The built distributions, installed where nothing but them can be imported, do run."""
+"""The wheel and the sdist have the right contents, and the wheel runs in a clean environment."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ pytestmark = pytest.mark.packaging
 PACKAGES = ("csi_spec", "kubelet_spec", "mockdriver")
 PROTOS = {"csi_spec/csi.proto", "kubelet_spec/pluginregistration.proto"}
 
-# Run in the installed environment: where the packages come from, and that they fit together.
-USE = """
+# Runs in the installed environment. It uses the generated modules and prints their locations.
+IMPORT_SCRIPT = """
 import pathlib
 import csi_spec, kubelet_spec, mockdriver
 from csi_spec import csi_pb2, csi_pb2_grpc
@@ -33,42 +33,40 @@ for module in (mockdriver, csi_spec, csi_pb2, kubelet_spec, pluginregistration_p
 
 
 @pytest.mark.parametrize("command", [["mockdriver"], ["python", "-m", "mockdriver"]])
-def test_an_installed_wheel_tells_its_version(
+def test_installed_wheel_prints_its_version(
     image: Path, command: list[str], tmp_path: Path
 ) -> None:
     program, *arguments = command
 
-    answer = run(image / "bin" / program, *arguments, "--version", cwd=tmp_path)
+    output = run(image / "bin" / program, *arguments, "--version", cwd=tmp_path)
 
-    assert __version__ in answer
-
-
-def test_an_installed_wheel_is_used_from_where_it_was_installed(
-    image: Path, tmp_path: Path
-) -> None:
-    answer = run(image / "bin" / "python", "-c", USE, cwd=tmp_path)
-
-    assert len(answer.split()) == 5
-    assert all(Path(line).is_relative_to(image.resolve()) for line in answer.split())
+    assert __version__ in output
 
 
-def test_an_installed_wheel_finds_the_scenarios_it_brought(image: Path, tmp_path: Path) -> None:
-    answer = run(image / "bin" / "mockdriver", "scenarios", cwd=tmp_path)
+def test_modules_are_imported_from_the_installed_wheel(image: Path, tmp_path: Path) -> None:
+    output = run(image / "bin" / "python", "-c", IMPORT_SCRIPT, cwd=tmp_path)
+
+    assert len(output.split()) == 5
+    assert all(Path(line).is_relative_to(image.resolve()) for line in output.split())
+
+
+def test_installed_wheel_lists_the_built_in_scenarios(image: Path, tmp_path: Path) -> None:
+    output = run(image / "bin" / "mockdriver", "scenarios", cwd=tmp_path)
 
     for path in scenario_files():
-        assert path.stem in answer
+        assert path.stem in output
 
 
-def test_an_installed_wheel_has_what_page_and_metrics_need(image: Path, tmp_path: Path) -> None:
+def test_installed_wheel_supports_the_dashboard_and_metrics(image: Path, tmp_path: Path) -> None:
     code = "import mockdriver.metrics.metrics, mockdriver.dashboard.app as app; print(app.STATIC)"
     static = Path(run(image / "bin" / "python", "-c", code, cwd=tmp_path).strip())
 
     assert static.is_relative_to(image.resolve())
-    there = {path.name for path in (ROOT / "mockdriver" / "dashboard" / "static").iterdir()}
-    assert {path.name for path in static.iterdir()} == there
+    expected = {path.name for path in (ROOT / "mockdriver" / "dashboard" / "static").iterdir()}
+    assert {path.name for path in static.iterdir()} == expected
 
 
-def test_pip_builds_the_same_wheel_from_a_clone_and_leaves_that_as_it_was(
+def test_pip_builds_the_same_wheel_without_changing_the_clone(
     wheel: Path, environment: dict[str, str], tmp_path: Path
 ) -> None:
     clone = copy_to(tmp_path / "clone")
@@ -77,11 +75,11 @@ def test_pip_builds_the_same_wheel_from_a_clone_and_leaves_that_as_it_was(
 
     built = only(tmp_path.glob("*.whl"))
     assert zipfile.ZipFile(built).namelist() == zipfile.ZipFile(wheel).namelist()
-    left = {path.relative_to(clone) for path in clone.rglob("*") if path.is_file()}
-    assert {path for path in left if "__pycache__" not in path.parts} == set(files())
+    remaining = {path.relative_to(clone) for path in clone.rglob("*") if path.is_file()}
+    assert {path for path in remaining if "__pycache__" not in path.parts} == set(files())
 
 
-def test_the_wheel_holds_the_packages_with_stubs_and_scenarios_and_nothing_else(
+def test_wheel_contains_only_packages_stubs_and_scenarios(
     wheel: Path,
 ) -> None:
     names = set(zipfile.ZipFile(wheel).namelist())
@@ -96,7 +94,7 @@ def test_the_wheel_holds_the_packages_with_stubs_and_scenarios_and_nothing_else(
     assert tops == {*PACKAGES, f"mockdriver-{__version__}.dist-info"}
 
 
-def test_the_sdist_holds_the_sources_and_nothing_generated(sdist: Path) -> None:
+def test_sdist_contains_sources_but_no_generated_files(sdist: Path) -> None:
     with tarfile.open(sdist) as archive:
         names = {str(Path(*Path(name).parts[1:])) for name in archive.getnames()}
 

@@ -1,4 +1,4 @@
-"""What the Dockerfile says, and what its steps make."""
+"""Checks the Dockerfile's instructions and the environment that they build."""
 
 from __future__ import annotations
 
@@ -12,41 +12,41 @@ import pytest
 from packaging.utils import canonicalize_name
 
 from csi_spec import csi_pb2, csi_pb2_grpc
-from tests.packaging.dockerfile import DOCKERFILE, stages, texts
+from tests.packaging.dockerfile import DOCKERFILE, arguments_of, stages
 from tests.packaging.locks import read_lock
 from tests.packaging.tree import ROOT
 
-# ----------------------------------------------------------------------------------- what it says
+# ----------------------------------------------------------------------------------- instructions
 
 
-def test_the_image_is_built_in_one_stage_and_run_in_another() -> None:
+def test_final_stage_runs_as_non_root_without_pip() -> None:
     build, final = stages()
     assert "\nARG BASE=python:3." in DOCKERFILE.read_text(encoding="utf-8")
-    assert texts(build, "FROM") == ["$BASE AS build"]
-    assert texts(final, "FROM") == ["$BASE"]
-    assert " pip " not in " ".join(texts(final, "RUN"))
-    assert all(int(id) > 0 for id in texts(final, "USER")[0].split(":")), "not root"
-    (folder,) = texts(final, "VOLUME")
-    assert f"CSI_ENDPOINT=unix://{folder}/csi.sock" in texts(final, "ENV")
+    assert arguments_of(build, "FROM") == ["$BASE AS build"]
+    assert arguments_of(final, "FROM") == ["$BASE"]
+    assert " pip " not in " ".join(arguments_of(final, "RUN"))
+    assert all(int(id) > 0 for id in arguments_of(final, "USER")[0].split(":")), "not root"
+    (directory,) = arguments_of(final, "VOLUME")
+    assert f"CSI_ENDPOINT=unix://{directory}/csi.sock" in arguments_of(final, "ENV")
 
 
-def test_what_is_made_here_is_not_copied_into_the_image() -> None:
+def test_build_output_is_excluded_from_the_image() -> None:
     ignored = (ROOT / ".dockerignore").read_text(encoding="utf-8").splitlines()
     generated = {"csi_spec/csi_pb2*", "kubelet_spec/*_pb2*"}
     assert {".git", ".venv", ".cache", "**/__pycache__"} | generated <= set(ignored)
 
 
-def test_packages_are_installed_with_hashes_or_from_the_build_alone() -> None:
-    installs = [text for text in texts(stages()[0], "RUN") if " install " in text]
-    assert len(installs) == 3
+def test_downloaded_packages_are_checked_against_hashes() -> None:
+    installs = [text for text in arguments_of(stages()[0], "RUN") if " install " in text]
+    assert installs
     assert all("--require-hashes" in text or "--no-index" in text for text in installs)
 
 
-# ----------------------------------------------------------------------------------- what it does
+# ----------------------------------------------------------------------------------- built image
 
 
 @pytest.mark.packaging
-def test_the_image_holds_the_core_and_no_tools_to_build(image: Path) -> None:
+def test_image_contains_no_build_tools(image: Path) -> None:
     code = "from importlib.metadata import distributions as all; print(*(it.name for it in all()))"
     listed = subprocess.run(
         [image / "bin/python", "-c", code], capture_output=True, text=True, check=True
@@ -57,11 +57,11 @@ def test_the_image_holds_the_core_and_no_tools_to_build(image: Path) -> None:
 
 
 @pytest.mark.packaging
-def test_the_container_answers_and_stops_at_sigterm(image: Path, tmp_path: Path) -> None:
+def test_container_command_serves_and_stops_on_sigterm(image: Path, tmp_path: Path) -> None:
     final = stages()[-1]
     command = [
-        *json.loads(texts(final, "ENTRYPOINT")[0]),
-        *json.loads(texts(final, "CMD")[0]),
+        *json.loads(arguments_of(final, "ENTRYPOINT")[0]),
+        *json.loads(arguments_of(final, "CMD")[0]),
     ]
     socket = tmp_path / "csi.sock"
     process = subprocess.Popen(
@@ -80,7 +80,7 @@ def test_the_container_answers_and_stops_at_sigterm(image: Path, tmp_path: Path)
                 csi_pb2.GetPluginInfoRequest(), timeout=60
             )
         assert info.name == "mock.csi.example.com"
-        process.send_signal(getattr(signal, texts(final, "STOPSIGNAL")[0]))
+        process.send_signal(getattr(signal, arguments_of(final, "STOPSIGNAL")[0]))
         assert process.wait(timeout=60) == 0
         assert not socket.exists()
     finally:

@@ -1,4 +1,4 @@
-"""What `make serve` and `make test` do first, on a machine where nothing is set up."""
+"""The make targets set up .venv in a fresh clone."""
 
 from __future__ import annotations
 
@@ -12,46 +12,46 @@ import pytest
 from mockdriver import __version__
 from tests.packaging.tree import ROOT, copy_to
 
-# Where the machine's network settings may lie; everything else of our environment is left out.
-KEPT = ("PATH", "PIP_", "SSL_", "HTTP", "http", "NO_PROXY", "no_proxy", "REQUESTS_CA")
+# Prefixes of the variables that the clone inherits: PATH and the machine's network settings.
+INHERITED = ("PATH", "PIP_", "SSL_", "HTTP", "http", "NO_PROXY", "no_proxy", "REQUESTS_CA")
 
 
 @dataclass(frozen=True)
 class Clone:
-    """A clone that has set itself up once."""
+    """A clone in which the setup has run once."""
 
-    folder: Path
+    directory: Path
     environment: dict[str, str]
     first_output: str
 
     def run(self, *command: str) -> str:
-        return run(*command, cwd=self.folder, env=self.environment)
+        return run(*command, cwd=self.directory, env=self.environment)
 
 
 @pytest.fixture(scope="module")
 def clone(tmp_path_factory: pytest.TempPathFactory) -> Clone:
-    kept = {name: value for name, value in os.environ.items() if name.startswith(KEPT)}
-    environment = {**kept, "HOME": str(tmp_path_factory.mktemp("empty-home"))}
-    folder = copy_to(tmp_path_factory.mktemp("clone"))
-    output = run("make", "environment-run", cwd=folder, env=environment)
-    return Clone(folder, environment, output)
+    inherited = {name: value for name, value in os.environ.items() if name.startswith(INHERITED)}
+    environment = {**inherited, "HOME": str(tmp_path_factory.mktemp("empty-home"))}
+    directory = copy_to(tmp_path_factory.mktemp("clone"))
+    output = run("make", "environment-run", cwd=directory, env=environment)
+    return Clone(directory, environment, output)
 
 
 @pytest.mark.packaging
-def test_a_clone_sets_itself_up_with_an_empty_home(clone: Clone) -> None:
+def test_setup_works_with_an_empty_home(clone: Clone) -> None:
     assert "installing requirements/run.lock" in clone.first_output
     assert "  downloading grpcio==" in clone.first_output
     assert __version__ in clone.run(".venv/bin/mockdriver", "--version")
 
 
 @pytest.mark.packaging
-def test_what_is_set_up_already_is_left_alone(clone: Clone) -> None:
+def test_second_setup_does_nothing(clone: Clone) -> None:
     assert clone.run("make", "environment-run") == ""
 
 
 @pytest.mark.packaging
-def test_a_changed_proto_is_compiled_again_without_a_new_environment(clone: Clone) -> None:
-    proto = clone.folder / "csi_spec" / "csi.proto"
+def test_changed_proto_is_recompiled_in_the_same_environment(clone: Clone) -> None:
+    proto = clone.directory / "csi_spec" / "csi.proto"
     proto.write_text(proto.read_text() + "\nmessage Invented {}\n")
 
     assert clone.run("make", "environment-run").splitlines() == [
@@ -60,12 +60,12 @@ def test_a_changed_proto_is_compiled_again_without_a_new_environment(clone: Clon
     clone.run(".venv/bin/python", "-c", "from csi_spec import csi_pb2; csi_pb2.Invented()")
 
 
-def test_an_old_python_is_refused_in_one_line(tmp_path: Path) -> None:
-    old = tmp_path / "python-of-old"
-    old.write_text("#!/bin/sh\nexit 1\n")  # how any Python answers the question for its version
+def test_old_python_is_rejected_with_a_one_line_error(tmp_path: Path) -> None:
+    old = tmp_path / "old-python"
+    old.write_text("#!/bin/sh\nexit 1\n")  # an old Python fails the version check
     old.chmod(0o755)
 
-    answer = subprocess.run(
+    result = subprocess.run(
         [ROOT / "tools" / "find-python"],
         env={**os.environ, "PYTHON": str(old)},
         capture_output=True,
@@ -73,14 +73,14 @@ def test_an_old_python_is_refused_in_one_line(tmp_path: Path) -> None:
         check=False,
     )
 
-    assert answer.returncode == 1
-    assert answer.stderr == (
+    assert result.returncode == 1
+    assert result.stderr == (
         f"mockdriver needs Python 3.11 or newer, and PYTHON={old} is not one\n"
     )
 
 
 def run(*command: str, cwd: Path, env: dict[str, str]) -> str:
-    """Run a program and return what it printed; show that when it fails."""
-    done = subprocess.run(command, cwd=cwd, env=env, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, f"{command}\n{done.stdout}\n{done.stderr}"
-    return done.stdout
+    """Run a program that must succeed, and return its output."""
+    result = subprocess.run(command, cwd=cwd, env=env, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, f"{command}\n{result.stdout}\n{result.stderr}"
+    return result.stdout

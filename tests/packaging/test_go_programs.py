@@ -1,4 +1,4 @@
-"""Go programs are pinned by go.mod and go.sum, and these say which version a program is."""
+"""go.mod and go.sum pin the version of each Go program."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ import pytest
 
 from tools.go_programs import SOURCES, GoProgram, names, program
 
-OURS = {"csi-client", "csi-load", "e2e-lines"}
+LOCAL_PROGRAMS = {"csi-client", "csi-load", "e2e-lines"}
 """Programs whose source is in this repository."""
 
 
-def test_a_program_of_our_own_is_told_by_its_source(tmp_path: Path) -> None:
+def test_version_of_a_local_program_follows_its_source(tmp_path: Path) -> None:
     folder = tmp_path / "one"
     folder.mkdir()
     (folder / "go.mod").write_text("module a.invalid/one\n\ngo 1.25\n\ntool a.invalid/one\n")
@@ -27,15 +27,15 @@ def test_a_program_of_our_own_is_told_by_its_source(tmp_path: Path) -> None:
     assert before.version not in versions
 
 
-@pytest.mark.parametrize("name", sorted({*names()} - OURS))
-def test_every_program_has_a_version_a_go_and_hashes(name: str) -> None:
-    one = GoProgram(SOURCES / name)
+@pytest.mark.parametrize("name", sorted({*names()} - LOCAL_PROGRAMS))
+def test_external_program_is_pinned_by_version_and_hash(name: str) -> None:
+    pinned = GoProgram(SOURCES / name)
 
-    assert one.version.startswith("v")
-    assert f"{one.version} h1:" in (one.folder / "go.sum").read_text(encoding="utf-8")
+    assert pinned.version.startswith("v")
+    assert f"{pinned.version} h1:" in (pinned.folder / "go.sum").read_text(encoding="utf-8")
 
 
-def test_an_unknown_program_is_refused_with_the_known_names() -> None:
+def test_unknown_program_error_lists_the_known_names() -> None:
     with pytest.raises(
         SystemExit,
         match="unknown program 'grpcurll'; available: csi-client, csi-load, csi-sanity",

@@ -1,4 +1,4 @@
-"""The locks hold all that is installed, with hashes, and agree with pyproject.toml."""
+"""The lockfiles pin every package by hash and agree with pyproject.toml."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def pyproject() -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("name", LOCKS)
-def test_a_lock_has_hashes_and_names_no_place_to_download_from(name: str) -> None:
+def test_lockfile_has_hashes_and_no_index_url(name: str) -> None:
     packages = read_lock(name)
     assert packages
     assert [package for package, locked in packages.items() if not locked.hashes] == []
@@ -35,11 +35,11 @@ def test_a_lock_has_hashes_and_names_no_place_to_download_from(name: str) -> Non
     assert "--find-links" not in text
 
 
-def test_each_lock_holds_all_of_the_smaller_one() -> None:
+def test_each_lockfile_includes_the_smaller_one() -> None:
     assert read_lock("core").items() <= read_lock("run").items() <= read_lock("dev").items()
 
 
-def test_the_locks_satisfy_what_is_asked_for(pyproject: dict[str, Any]) -> None:
+def test_lockfiles_satisfy_the_declared_requirements(pyproject: dict[str, Any]) -> None:
     project = pyproject["project"]
     core = list(project["dependencies"])
     for extra in EXTRAS_OF_THE_SERVER:
@@ -58,27 +58,27 @@ def test_lowest_lock_pins_the_minor_version_of_each_lower_bound(pyproject):
         assert version.split(".")[:2] == bound.split(".")[:2], text
 
 
-def test_the_core_lock_holds_nothing_that_only_builds(pyproject: dict[str, Any]) -> None:
+def test_core_lockfile_has_no_build_tools(pyproject: dict[str, Any]) -> None:
     builders = [Requirement(text).name for text in pyproject["build-system"]["requires"]]
 
     assert [name for name in builders if canonicalize_name(name) in read_lock("core")] == []
 
 
-def test_the_extras_of_the_server_bring_what_its_options_import(pyproject: dict[str, Any]) -> None:
+def test_server_extras_provide_the_packages_that_options_import(pyproject: dict[str, Any]) -> None:
     assert set(EXTRAS_OF_THE_SERVER) >= set(EXTRAS)
     for extra, imported in EXTRAS.items():
-        brought = pyproject["project"]["optional-dependencies"][extra]
-        assert {Requirement(text).name.replace("-", "_") for text in brought} == set(imported)
+        declared = pyproject["project"]["optional-dependencies"][extra]
+        assert {Requirement(text).name.replace("-", "_") for text in declared} == set(imported)
 
 
-def test_a_requirement_that_a_lock_lacks_is_noticed() -> None:
+def test_unsatisfied_requirement_is_detected() -> None:
     assert _not_satisfied(["click>=1000", "no-such-package"], "run") == [
         "click>=1000",
         "no-such-package",
     ]
 
 
-def test_what_the_build_needs_is_pinned_exactly(pyproject: dict[str, Any]) -> None:
+def test_build_requirements_are_pinned_exactly(pyproject: dict[str, Any]) -> None:
     for text in pyproject["build-system"]["requires"]:
         assert [specifier.operator for specifier in Requirement(text).specifier] == ["=="], text
 

@@ -1,7 +1,7 @@
 from tools import node_images
 
 
-def test_unchanged_images_are_imported_once_whatever_order_the_suite_lists(tmp_path, monkeypatch):
+def test_unchanged_images_are_imported_once_regardless_of_order(tmp_path, monkeypatch):
     listed = ["example.com/busybox:1", "example.com/agnhost:2"]
     imports = []
 

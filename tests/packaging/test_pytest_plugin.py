@@ -1,4 +1,4 @@
-"""The fixtures for pytest in a project of its own, which has nothing but the wheel."""
+"""The pytest fixtures work in a separate project that has only the wheel installed."""
 
 from __future__ import annotations
 
@@ -17,17 +17,17 @@ TESTS = """
 import pytest
 
 @pytest.mark.parametrize("nth", range(4))
-def test_each_finds_the_driver_as_new(mockdriver, nth):
+def test_driver_is_reset_between_tests(mockdriver, nth):
     mockdriver.cloud.attach("i-worker-1", f"vol-{nth}")
     info = mockdriver.csi.controller.ControllerGetNodeInfo(node_id="i-worker-1")
     assert len(info.published_volumes) == 11
     assert mockdriver.calls("ControllerGetNodeInfo").count == 1
 
 @pytest.mark.mockdriver(scenario="small.yaml")
-def test_a_scenario_beside_the_test(mockdriver):
+def test_scenario_path_is_relative_to_the_test(mockdriver):
     assert mockdriver.csi.node.NodeGetInfo().node_id == "i-small"
 
-def test_two_names(mockdriver_factory):
+def test_two_drivers_have_different_names(mockdriver_factory):
     names = ["a.example.com", "b.example.com"]
     drivers = [mockdriver_factory(driver_name=name) for name in names]
     assert [driver.csi.identity.GetPluginInfo().name for driver in drivers] == names
@@ -45,23 +45,23 @@ def python(
     image: Path, environment: dict[str, str], tmp_path_factory: pytest.TempPathFactory
 ) -> Path:
     """The Python of an environment with the wheel, pytest, and pytest-xdist."""
-    folder = tmp_path_factory.mktemp("with-pytest")
-    python = install("pytest", folder, environment, "pytest-xdist")
-    [packages] = folder.glob("venv/lib/*/site-packages")
+    directory = tmp_path_factory.mktemp("with-pytest")
+    python = install("pytest", directory, environment, "pytest-xdist")
+    [packages] = directory.glob("venv/lib/*/site-packages")
     [installed] = image.glob("lib/*/site-packages")
     (packages / "image.pth").write_text(str(installed))
     return python
 
 
 @pytest.mark.parametrize("options", [[], ["-n", "2"]], ids=["alone", "xdist"])
-def test_a_projects_tests_run(python: Path, options: list[str], tmp_path: Path) -> None:
+def test_fixtures_work_in_a_user_project(python: Path, options: list[str], tmp_path: Path) -> None:
     (tmp_path / "tests").mkdir()
     (tmp_path / "tests" / "test_orchestrator.py").write_text(TESTS)
     (tmp_path / "tests" / "small.yaml").write_text(
         "scenario: small\ncloud: {instances: [{id: i-small}]}\n"
     )
 
-    done = subprocess.run(
+    result = subprocess.run(
         [python, "-m", "pytest", "--strict-markers", "--strict-config", "-W", "error", *options],
         cwd=tmp_path,
         capture_output=True,
@@ -69,16 +69,16 @@ def test_a_projects_tests_run(python: Path, options: list[str], tmp_path: Path) 
         check=False,
     )
 
-    assert "1 failed, 6 passed" in done.stdout, done.stdout + done.stderr
-    assert "calls of <mockdriver kep-6011-example at unix:" in done.stdout
-    assert 'NodeGetInfo at node i-worker-1 {} -> OK {"accessible' in done.stdout
+    assert "1 failed, 6 passed" in result.stdout, result.stdout + result.stderr
+    assert "calls of <mockdriver kep-6011-example at unix:" in result.stdout
+    assert 'NodeGetInfo at node i-worker-1 {} -> OK {"accessible' in result.stdout
 
 
-def test_without_the_extra_pytest_is_not_asked_for(wheel: Path) -> None:
+def test_only_the_extra_requires_pytest(wheel: Path) -> None:
     archive = zipfile.ZipFile(wheel)
     [metadata] = [name for name in archive.namelist() if name.endswith(".dist-info/METADATA")]
-    needed = re.findall(r"^Requires-Dist: (.*)$", archive.read(metadata).decode(), re.MULTILINE)
+    required = re.findall(r"^Requires-Dist: (.*)$", archive.read(metadata).decode(), re.MULTILINE)
 
-    assert [line for line in needed if line.startswith("pytest")] == [
+    assert [line for line in required if line.startswith("pytest")] == [
         "pytest>=8.0; extra == 'pytest'"
     ]

@@ -1,4 +1,4 @@
-"""Finding out whether containers can run here, and what is said where they cannot."""
+"""tools/real_node.py checks whether containers can run, and reports what is missing."""
 
 from __future__ import annotations
 
@@ -12,21 +12,21 @@ from tools import real_node
 
 
 @pytest.fixture
-def bare(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Be root on a Linux whose PATH has nothing on it; return its only folder."""
+def empty_path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Simulate root on Linux with one empty directory on PATH, and return that directory."""
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     monkeypatch.setattr(sys, "platform", "linux")
     return tmp_path
 
 
-def test_who_is_not_root_has_no_real_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_real_nodes_require_root(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
 
     assert real_node.what_is_missing() == "it needs root on Linux"
 
 
-def test_programs_that_are_missing_are_named_with_their_packages(bare: Path) -> None:
+def test_error_names_missing_programs_and_their_packages(empty_path: Path) -> None:
     missing = real_node.what_is_missing()
 
     assert missing is not None
@@ -34,15 +34,15 @@ def test_programs_that_are_missing_are_named_with_their_packages(bare: Path) -> 
     assert " apt-get install buildah containerd " in missing
 
 
-def test_where_packages_can_be_installed_they_are(
-    bare: Path, capsys: pytest.CaptureFixture[str]
+def test_missing_packages_are_installed_with_apt(
+    empty_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    asked = bare / "asked"
-    apt_get = bare / "apt-get"
-    apt_get.write_text(f'#!/bin/sh\necho "$@" >>{asked}\n', encoding="utf-8")
+    arguments = empty_path / "arguments"
+    apt_get = empty_path / "apt-get"
+    apt_get.write_text(f'#!/bin/sh\necho "$@" >>{arguments}\n', encoding="utf-8")
     apt_get.chmod(0o755)
 
     assert real_node.main() == 1  # this apt-get installs nothing
 
-    assert "buildah containerd " in asked.read_text(encoding="utf-8")
+    assert "buildah containerd " in arguments.read_text(encoding="utf-8")
     assert "cannot run containers on this machine: missing buildah" in capsys.readouterr().err

@@ -1,4 +1,4 @@
-"""What the repository must not hold: generated code, and traces of one machine."""
+"""The repository contains no generated code, registry hosts or machine-specific paths."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import re
 from hatch_build import GENERATED
 from tests.packaging.tree import ROOT, files
 
-# In two parts each, so that this file does not hold what it forbids.
+# The strings are split so that this file passes its own check.
 REGISTRY_HOSTS = [
     "pypi." + "org",
     "pythonhosted." + "org",
@@ -19,20 +19,22 @@ REGISTRY_HOSTS = [
     "maven.apache." + "org",
     "deb.debian." + "org",
 ]
-MACHINE_FOLDERS = ["/" + "work", "/" + "root"]
-# A folder at the root of the file system, not one below another, nor the start of a longer name.
+MACHINE_DIRECTORIES = ["/" + "work", "/" + "root"]
+# A directory matches only at the root of the file system, and only as a whole name.
 FORBIDDEN = re.compile(
     "|".join(map(re.escape, REGISTRY_HOSTS))
     + "|"
-    + "|".join(rf"(?<![\w.\-}}*>]){re.escape(folder)}(?![\w\-])" for folder in MACHINE_FOLDERS)
+    + "|".join(
+        rf"(?<![\w.\-}}*>]){re.escape(directory)}(?![\w\-])" for directory in MACHINE_DIRECTORIES
+    )
 )
 
 
-def test_no_generated_module_is_part_of_the_tree() -> None:
+def test_no_generated_module_is_tracked() -> None:
     assert [path for path in files() if str(path) in GENERATED] == []
 
 
-def test_no_file_names_a_package_registry_or_a_folder_of_one_machine() -> None:
+def test_no_file_names_a_registry_host_or_machine_path() -> None:
     found = []
     for path in files():
         text = (ROOT / path).read_text(encoding="utf-8", errors="replace")
@@ -42,8 +44,8 @@ def test_no_file_names_a_package_registry_or_a_folder_of_one_machine() -> None:
     assert found == []
 
 
-def test_a_planted_trace_is_found_and_nothing_that_looks_alike() -> None:
-    planted = [f"see https://{REGISTRY_HOSTS[0]}/simple", f"--find={MACHINE_FOLDERS[0]}/wheels"]
+def test_pattern_matches_forbidden_strings_but_not_similar_ones() -> None:
+    planted = [f"see https://{REGISTRY_HOSTS[0]}/simple", f"--find={MACHINE_DIRECTORIES[0]}/wheels"]
     assert all(map(FORBIDDEN.search, planted))
-    alike = ["net/workers", "a/rootfs", "frame/root", "/rooted", "a /works b"]
-    assert not any(map(FORBIDDEN.search, alike))
+    similar = ["net/workers", "a/rootfs", "frame/root", "/rooted", "a /works b"]
+    assert not any(map(FORBIDDEN.search, similar))

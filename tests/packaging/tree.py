@@ -1,4 +1,4 @@
-"""The project's own files, as a clone would have them."""
+"""Lists and copies the files that a fresh clone would contain."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ ROOT = Path(__file__).resolve().parent.parent.parent
 
 
 def files() -> list[Path]:
-    """Return the paths, from the root, of all files that are committed or about to be."""
+    """Return the relative paths of all files that git tracks or does not ignore."""
     listed = subprocess.run(
         ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"],
         cwd=ROOT,
@@ -22,10 +22,10 @@ def files() -> list[Path]:
     return sorted(path for path in paths if (ROOT / path).is_file())
 
 
-def copy_to(folder: Path) -> Path:
-    """Copy these files, and nothing that building or testing has made, into `folder`."""
+def copy_to(directory: Path) -> Path:
+    """Copy the project's files, without build output, into `directory`."""
     for path in files():
-        target = folder / path
+        target = directory / path
         target.parent.mkdir(parents=True, exist_ok=True)
         shutil.copy2(ROOT / path, target)
-    return folder
+    return directory
