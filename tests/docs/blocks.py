@@ -1,4 +1,4 @@
-"""The documents, and the fenced blocks in them."""
+"""Finds the documentation pages and parses their fenced code blocks."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ _FENCE = re.compile(r"(?P<indent> *)(?P<ticks>`{3,}|~{3,}) *(?P<info>[^`]*)")
 
 @dataclass(frozen=True)
 class Block:
-    """A fenced block. `line` is that of its opening fence, counted from 1.
+    """A fenced code block. `line` is the one-based line number of its opening fence.
 
-    The first word after the fence is the language; what follows are attributes, each `name=value`
-    or a bare `name`. Readers of the rendered page see neither.
+    The first word after the fence is the language. The others are attributes, in the form
+    `name=value` or `name`. The rendered page shows neither.
     """
 
     document: str
@@ -32,38 +32,35 @@ class Block:
 
     @property
     def text(self) -> str:
-        """What is between the fences."""
+        """The content of the block."""
         return "".join(f"{line}\n" for line in self.lines)
 
 
 class UnclosedFence(ValueError):
-    """A block that has no end."""
+    """A code block has no closing fence."""
 
 
 def documents() -> list[str]:
-    """Return the paths of all documents, from the root of the project."""
+    """Return the paths of all Markdown pages, relative to the project root."""
     found = [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")]
     return sorted(str(path.relative_to(ROOT)) for path in found)
 
 
 @cache
 def text_of(document: str) -> str:
-    """Return the text of a document."""
     return (ROOT / document).read_text(encoding="utf-8")
 
 
 def blocks_of(document: str) -> list[Block]:
-    """Return the fenced blocks of a document."""
     return parse(text_of(document), document)
 
 
 def all_blocks() -> list[Block]:
-    """Return the fenced blocks of all documents."""
     return [block for document in documents() for block in blocks_of(document)]
 
 
 def prose_of(document: str) -> list[tuple[int, str]]:
-    """Return the lines of a document with their numbers; those of blocks are empty."""
+    """Return a page's numbered lines. Lines inside code blocks are replaced by empty strings."""
     inside = {
         number
         for block in blocks_of(document)
@@ -74,7 +71,7 @@ def prose_of(document: str) -> list[tuple[int, str]]:
 
 
 def parse(text: str, document: str) -> list[Block]:
-    """Return the fenced blocks of a text; raises UnclosedFence."""
+    """Return the code blocks in Markdown text. Raises UnclosedFence."""
     blocks = []
     lines = enumerate(text.splitlines(), start=1)
     for number, line in lines:

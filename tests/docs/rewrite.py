@@ -1,4 +1,4 @@
-"""`python -m tests.docs.rewrite docs/ctl.md` writes into a document what its commands print."""
+"""`python -m tests.docs.rewrite docs/ctl.md` updates the command output shown on a page."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from tests.docs.transcripts import run, session_of
 
 
 def main(document: str) -> None:
-    """Put what each command prints now in the place of what the document shows."""
+    """Run the page's commands, and replace the documented output with the actual output."""
     lines = (ROOT / document).read_text(encoding="utf-8").split("\n")
     commands = session_of(document)
     for command, (output, _) in reversed([*zip(commands, run(commands), strict=True)]):

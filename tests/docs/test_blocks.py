@@ -38,15 +38,15 @@ ATTRIBUTES = {
     "mermaid": set(),
     "text": set(),
 }
-"""The languages that blocks may have, with their attributes: see CONTRIBUTING.md."""
+"""The allowed languages and their attributes. See CONTRIBUTING.md."""
 
 SCENARIOS = [
     block
     for block in all_blocks()
     if block.language == "yaml" and "kubernetes" not in block.attributes
 ]
-RIGHT = [block for block in SCENARIOS if "invalid" not in block.attributes]
-WRONG = [block for block in SCENARIOS if "invalid" in block.attributes]
+VALID = [block for block in SCENARIOS if "invalid" not in block.attributes]
+INVALID = [block for block in SCENARIOS if "invalid" in block.attributes]
 SHELL_BLOCKS = [block for block in all_blocks() if block.language == "sh"]
 SESSIONS = [
     pytest.param(name, marks=[pytest.mark.go] if programs_needed(session_of(name)) else [])
@@ -59,12 +59,12 @@ def _marked(attribute):
     return [block for block in all_blocks() if attribute in block.attributes]
 
 
-def _in_place(block: Block) -> str:
-    """Return the block's text, with empty lines before it, so that line numbers are right."""
+def _padded_text(block: Block) -> str:
+    """Prepend empty lines, so that errors show the line numbers of the page."""
     return "\n" * block.line + block.text
 
 
-def test_every_block_has_a_language_and_attributes_that_the_tests_know() -> None:
+def test_every_block_has_a_known_language_and_attributes() -> None:
     unknown = [
         f"{block}: ```{block.language} {' '.join(block.attributes)}"
         for block in all_blocks()
@@ -75,32 +75,32 @@ def test_every_block_has_a_language_and_attributes_that_the_tests_know() -> None
     assert unknown == []
 
 
-@pytest.mark.parametrize("block", RIGHT, ids=str)
-def test_a_scenario_has_no_mistakes_and_its_story_goes_as_it_says(block: Block) -> None:
-    scenario = loads(_in_place(block), block.document)
+@pytest.mark.parametrize("block", VALID, ids=str)
+def test_scenario_example_is_valid_and_has_the_documented_result(block: Block) -> None:
+    scenario = loads(_padded_text(block), block.document)
 
-    wrong = [
+    failures = [
         f"{block.document}:{result.step.line}: {mismatch}"
         for result in play(scenario)
         for mismatch in result.mismatches
     ]
 
     if "mismatches" in block.attributes:
-        assert wrong, f"{block}: is shown for its mismatches"
+        assert failures, f"{block}: is marked `mismatches`, but its story passed"
     else:
-        assert not wrong, "\n".join(wrong)
+        assert not failures, "\n".join(failures)
 
 
-@pytest.mark.parametrize("block", WRONG, ids=str)
-def test_a_scenario_that_is_shown_for_its_mistakes_has_some(block: Block) -> None:
+@pytest.mark.parametrize("block", INVALID, ids=str)
+def test_scenario_example_marked_invalid_is_rejected(block: Block) -> None:
     with pytest.raises(ScenarioErrors):
-        loads(_in_place(block), block.document)
+        loads(_padded_text(block), block.document)
 
 
 @pytest.mark.parametrize(
     "block", [block for block in all_blocks() if block.language == "python"], ids=str
 )
-def test_python_is_run_by_a_command_of_its_document(block: Block) -> None:
+def test_python_example_is_run_by_a_command_on_its_page(block: Block) -> None:
     name = block.attributes["file"]
     session = " ".join(command.text for command in session_of(block.document))
     others = [other.text for other in blocks_of(block.document) if other.language == "python"]
@@ -111,7 +111,7 @@ def test_python_is_run_by_a_command_of_its_document(block: Block) -> None:
 @pytest.mark.parametrize(
     "block", [block for block in all_blocks() if block.language == "go"], ids=str
 )
-def test_go_is_a_file_of_the_example_that_is_run(block: Block) -> None:
+def test_go_example_matches_the_tested_file(block: Block) -> None:
     path = block.attributes["same"]
 
     assert path.startswith("docs/fixtures/go/")
@@ -119,10 +119,10 @@ def test_go_is_a_file_of_the_example_that_is_run(block: Block) -> None:
 
 
 @pytest.mark.parametrize("document", SESSIONS)
-def test_commands_print_what_the_document_shows(document: str) -> None:
-    wrong = mismatches(session_of(document))
+def test_commands_print_the_documented_output(document: str) -> None:
+    failures = mismatches(session_of(document))
 
-    assert not wrong, "\n\n".join(wrong)
+    assert not failures, "\n\n".join(failures)
 
 
 def test_kubernetes_examples_are_valid_yaml():
@@ -159,12 +159,12 @@ def test_shell_commands_are_make_targets_or_declare_their_test(block):
                 load(value)
 
 
-def test_a_block_that_is_not_closed_is_found() -> None:
+def test_unclosed_block_is_an_error() -> None:
     with pytest.raises(UnclosedFence, match=r"page\.md:2"):
         parse("text\n```yaml\nscenario: x\n", "page.md")
 
 
-def test_a_block_knows_its_line_its_attributes_and_its_indented_text() -> None:
+def test_indented_block_is_parsed_with_its_line_and_attributes() -> None:
     [block] = parse("- item\n\n  ```console server=x\n  $ a\n    b\n  ```\n", "page.md")
 
     assert str(block) == "page.md:3"
@@ -180,7 +180,7 @@ def test_commands_have_continuation_lines_and_output() -> None:
     ]
 
 
-def test_a_session_keeps_variables_files_and_the_exit_status() -> None:
+def test_commands_share_variables_files_and_the_exit_status() -> None:
     commands = [
         Command("CHANGELOG.md", 1, "name=x; echo hello >file", ""),
         Command("CHANGELOG.md", 2, "cat file; echo $name >&2; (exit 3)", "hello\nx"),
@@ -190,7 +190,7 @@ def test_a_session_keeps_variables_files_and_the_exit_status() -> None:
     assert mismatches(commands) == []
 
 
-def test_a_session_tells_the_line_of_a_command_that_prints_something_else() -> None:
+def test_output_mismatch_is_reported_with_its_line() -> None:
     commands = [Command("CHANGELOG.md", 7, "echo b", "a"), Command("CHANGELOG.md", 9, "false", "")]
 
     first, second = mismatches(commands)

@@ -1,4 +1,4 @@
-"""What the program has stands in the documents, and what stands there the program has."""
+"""The reference tables in the documentation match the code."""
 
 from __future__ import annotations
 
@@ -72,19 +72,19 @@ def rows(document: str, heading: str) -> list[Row]:
 
 
 def codes_in(text: str) -> list[str]:
-    """Return what stands in backquotes."""
+    """Return the inline code spans."""
     return re.findall(r"`([^`]+)`", text)
 
 
 def names_under(document: str, *headings: str) -> list[str]:
-    """Return what stands in backquotes in the first cells of the tables under some headings."""
+    """Return the inline code spans in the first column of the tables under these headings."""
     return [
         name for above in headings for cells in rows(document, above) for name in codes_in(cells[0])
     ]
 
 
 @pytest.mark.parametrize("document", documents())
-def test_tables_that_follow_from_the_program_are_fresh(document: str) -> None:
+def test_generated_tables_are_current(document: str) -> None:
     text = text_of(document)
 
     assert text == rewritten(text), "run python -m tools.document_tables"
@@ -129,13 +129,13 @@ LISTS: dict[str, tuple[Iterable[str], Iterable[str]]] = {
 
 
 @pytest.mark.parametrize("subject", LISTS)
-def test_a_list_is_whole_and_has_nothing_else(subject: str) -> None:
-    listed, there = LISTS[subject]
+def test_documented_list_matches_the_code(subject: str) -> None:
+    documented, actual = LISTS[subject]
 
-    assert sorted(listed) == sorted(there)
+    assert sorted(documented) == sorted(actual)
 
 
-def test_keys_of_faults_and_verbs_are_explained() -> None:
+def test_fault_keys_and_story_verbs_are_documented() -> None:
     prose = "\n".join(line for _, line in prose_of(FAULTS))
     keys = list(FaultModel.model_json_schema()["properties"])
     assert {*keys, *(kind.rpartition(".")[2] for kind in kinds())} <= {*codes_in(prose)}
@@ -143,27 +143,27 @@ def test_keys_of_faults_and_verbs_are_explained() -> None:
     assert {*CO_VERBS, *FORMS, *EXTRA_ARGUMENTS} <= {*verbs}
 
 
-def test_errors_stand_beside_the_codes_that_they_become() -> None:
+def test_errors_are_documented_with_their_status_codes() -> None:
     documented = {
         error: cells[1]
         for document, heading in ((SCENARIOS, "expect"), (CONTROL_API, "Errors"))
         for cells in rows(document, heading)
         for error in codes_in(cells[0])
     }
-    of_the_cloud = json_schema()["$defs"]["Expect"]["properties"]["error"]["anyOf"][0]["enum"]
+    cloud_errors = json_schema()["$defs"]["Expect"]["properties"]["error"]["anyOf"][0]["enum"]
     codes = {kind.__name__: code.name for kind, code in CODES.items()}
-    own = {
+    control = {
         kind.__name__: code.name
         for kind, code in control_status.CODES.items()
         if kind in (InvalidInput, *vars(control_errors).values())
     }
 
-    there = {error: codes[error] for error in of_the_cloud} | own
-    assert {error: documented[error] for error in there} == there
+    actual = {error: codes[error] for error in cloud_errors} | control
+    assert {error: documented[error] for error in actual} == actual
 
 
 @pytest.mark.parametrize("api", CLOUD_FIELDS)
-def test_fields_and_errors_of_a_cloud_api_are_those_of_the_program(api: str) -> None:
+def test_documented_cloud_api_fields_and_errors_match_the_code(api: str) -> None:
     [cells] = [cells for cells in rows(FAULTS, "Cloud API faults") if cells[0] == f"`{api}`"]
 
     assert codes_in(cells[1]) == list(CLOUD_FIELDS[api])
@@ -171,13 +171,13 @@ def test_fields_and_errors_of_a_cloud_api_are_those_of_the_program(api: str) -> 
 
 
 @pytest.mark.parametrize("line", re.findall(r"`call ([A-Z][^`]*)`", text_of(CTL)))
-def test_each_request_that_the_page_about_ctl_names_is_one(line: str) -> None:
+def test_documented_ctl_call_is_a_valid_request(line: str) -> None:
     name, *words = shlex.split(line)
 
     assert requests.read(Session("/nowhere.sock").rpc(name), words) is not None
 
 
-def test_options_that_the_page_about_serving_names_exist_and_have_their_variables() -> None:
+def test_documented_serve_options_exist_and_have_variables() -> None:
     options = {
         tuple(option.opts): option.envvar
         for name in ("serve", "wait")
@@ -190,7 +190,7 @@ def test_options_that_the_page_about_serving_names_exist_and_have_their_variable
         assert f"MOCKDRIVER_{option[2:].replace('-', '_').upper()}" in (variables or ())
 
 
-def test_a_driver_of_a_test_has_all_that_is_documented() -> None:
+def test_documented_driver_attributes_exist() -> None:
     named = {
         re.split(r"\W", code)[0]
         for cells in rows(FIXTURES, "Driver API")
@@ -202,7 +202,7 @@ def test_a_driver_of_a_test_has_all_that_is_documented() -> None:
 
 
 @pytest.mark.parametrize(("service", "rpc"), BY_NAME)
-def test_every_rpc_that_is_built_is_spoken_of(service: str, rpc: str) -> None:
+def test_every_rpc_is_documented(service: str, rpc: str) -> None:
     pages = {
         "Controller": CONTROLLER,
         "GroupController": GROUP_CONTROLLER,
@@ -214,7 +214,7 @@ def test_every_rpc_that_is_built_is_spoken_of(service: str, rpc: str) -> None:
 
 
 @pytest.mark.parametrize("page", [SERVICES, CONTROLLER, GROUP_CONTROLLER, SNAPSHOT_METADATA, NODE])
-def test_the_codes_that_a_page_names_are_codes_that_the_driver_answers(page: str) -> None:
+def test_documented_status_codes_are_ones_the_driver_returns(page: str) -> None:
     named = {*codes_in(text_of(page))} & {*STATUS_CODES}
 
     assert named <= {code.name for code in CODES.values()}
@@ -244,18 +244,18 @@ def test_numbers_and_names_in_the_text_are_those_of_the_program(document: str, t
 
 def test_architecture_lists_every_package_in_layer_order() -> None:
     packages = names_under(ARCHITECTURE, "Packages")
-    there = {f"mockdriver/{path.parent.name}" for path in ROOT.glob("mockdriver/*/__init__.py")}
-    assert {*packages} == {*there, "csi_spec", "kubelet_spec"}
+    actual = {f"mockdriver/{path.parent.name}" for path in ROOT.glob("mockdriver/*/__init__.py")}
+    assert {*packages} == {*actual, "csi_spec", "kubelet_spec"}
 
     project = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
     layers = re.search(r"^layers = \[(.*?)\]", project, re.MULTILINE | re.DOTALL)
     assert layers is not None
     order = [name for name in re.findall(r"\w+", layers[1]) if name != "__main__"]
-    own = [package.removeprefix("mockdriver/") for package in packages if "/" in package]
-    assert own == sorted(own, key=order.index)
+    control = [package.removeprefix("mockdriver/") for package in packages if "/" in package]
+    assert control == sorted(control, key=order.index)
 
 
-def test_the_documents_have_no_tabs_but_in_go_and_no_blanks_at_the_end_of_lines() -> None:
+def test_pages_have_no_stray_tabs_or_trailing_spaces() -> None:
     go = "".join(block.text for block in all_blocks() if block.language == "go").splitlines()
     found = [
         f"{document}:{number}"

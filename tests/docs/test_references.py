@@ -1,4 +1,4 @@
-"""What documents point to exists: files, headings, tests."""
+"""The files, headings and tests that the documentation refers to exist."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ NOT_IN_THE_TREE = (".venv", ".cache", "topology.")
 
 
 def _links(document: str) -> Iterator[tuple[str, str]]:
-    """Yield the relative links of a document, each with where it stands."""
+    """Yield the location and target of each relative link on a page."""
     prose = "\n".join(line for _, line in prose_of(document))
     for found in LINK.finditer(prose):
         target = found["target"] or found["definition"]
@@ -32,41 +32,41 @@ def _links(document: str) -> Iterator[tuple[str, str]]:
 
 
 def _anchors(document: str) -> set[str]:
-    """Return the anchors of a document's headings, as GitHub makes them."""
+    """Return the anchors of a document's headings, as GitHub generates them."""
     headings = [line.lstrip("#").strip() for _, line in prose_of(document) if line.startswith("#")]
     return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
 def _paths(document: str) -> Iterator[tuple[str, str]]:
-    """Yield what looks like a path in the inline code of a document, with where it stands."""
+    """Yield the location and text of each inline code span that looks like a path."""
     for number, line in prose_of(document):
         for code in CODE.findall(line):
             if PATH.fullmatch(code) and not code.startswith(NOT_IN_THE_TREE):
                 yield f"{document}:{number}", code
 
 
-THERE = {str(place) for path in files() for place in (path, *path.parents)}
-"""All files of the project and the folders that they are in: an empty folder is in no clone."""
+PROJECT_PATHS = {str(place) for path in files() for place in (path, *path.parents)}
+"""The project's files and their directories. Empty directories do not exist in a clone."""
 
 
 def _missing_link(document: str, target: str) -> bool:
     path, _, anchor = target.partition("#")
     linked = os.path.normpath(Path(document).parent / path) if path else document
-    return linked not in THERE or bool(anchor and anchor not in _anchors(linked))
+    return linked not in PROJECT_PATHS or bool(anchor and anchor not in _anchors(linked))
 
 
 def _missing_path(path: str) -> bool:
-    """Tell whether there is no such file; after `::` comes the name of a test in it.
+    """Return whether the file, or the test named after `::`, does not exist.
 
-    Paths begin at the project's root, or in the package mockdriver.
+    Paths are relative to the project root or to the mockdriver package.
     """
     file, _, test = path.partition("::")
-    found = [name for name in (file, f"mockdriver/{file}") if name in THERE]
+    found = [name for name in (file, f"mockdriver/{file}") if name in PROJECT_PATHS]
     return not found or bool(test and f"def {test}(" not in text_of(found[0]))
 
 
 @pytest.mark.parametrize("document", documents())
-def test_relative_links_lead_to_files_and_headings(document: str) -> None:
+def test_relative_links_point_to_existing_files_and_headings(document: str) -> None:
     missing = [
         f"{place}: {target}"
         for place, target in _links(document)
@@ -77,23 +77,23 @@ def test_relative_links_lead_to_files_and_headings(document: str) -> None:
 
 
 @pytest.mark.parametrize("document", documents())
-def test_files_and_tests_that_the_text_names_exist(document: str) -> None:
+def test_referenced_files_and_tests_exist(document: str) -> None:
     assert [f"{at}: {path}" for at, path in _paths(document) if _missing_path(path)] == []
 
 
 @pytest.mark.parametrize(
     "target", ["nowhere.md", "architecture.md#no-heading", "../LICENSE/x", "#no-heading"]
 )
-def test_a_link_that_leads_nowhere_is_found(target: str) -> None:
+def test_broken_link_is_detected(target: str) -> None:
     assert _missing_link("docs/scenarios.md", target)
 
 
 @pytest.mark.parametrize("path", ["driver/none.py", "tests/docs/blocks.py::test_none", "docs/none"])
-def test_a_path_that_leads_nowhere_is_found(path: str) -> None:
+def test_missing_path_is_detected(path: str) -> None:
     assert _missing_path(path)
 
 
-def test_links_and_paths_are_found_at_all() -> None:
+def test_links_and_paths_are_extracted() -> None:
     assert "LICENSE" in {target for _, target in _links("README.md")}
     assert "driver/rpcs.py" in {path for _, path in _paths("docs/architecture.md")}
 

@@ -1,9 +1,9 @@
-"""Console blocks: commands, what they print, and running the one to compare it with the other.
+"""Runs the commands in console blocks and compares their output with the documented output.
 
-The console blocks of one document are one session in one shell: variables, functions and files
-last from block to block. With `server=SCENARIO` they find a server of that scenario where
-`make serve` puts one. So that nobody's real server is in the way, it listens in a folder of its
-own; the default socket is replaced by that one in what is run, and back in what is printed.
+All console blocks of a page run in one shell, so variables, functions and files carry over. With
+`server=SCENARIO`, the commands find a server at the default socket. That server really listens in a
+temporary directory, to avoid a conflict with a running `make serve`. The socket path is substituted
+in the commands, and substituted back in their output.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from tools.go_programs import BINARIES, names, program
 
 DEFAULT_SOCKET = DEFAULT_ENDPOINT.removeprefix("unix://")
 PROMPT, CONTINUATION = "$ ", "> "
-SESSION_TIMEOUT_SECONDS = 300  # a guard against a command that never ends, not a measure
+SESSION_TIMEOUT_SECONDS = 300  # only stops a command that hangs
 _END_OF_COMMAND = "--- end of command, status"
 
 
@@ -44,13 +44,15 @@ class NotATranscript(ValueError):
 
 
 def commands_of(block: Block) -> list[Command]:
-    """Return the commands of a console block; raises NotATranscript."""
+    """Return the commands of a console block. Raises NotATranscript."""
     commands: list[tuple[int, list[str], list[str]]] = []
     for number, line in enumerate(block.lines, start=block.line + 1):
         if line.startswith(PROMPT):
             commands.append((number, [line.removeprefix(PROMPT)], []))
         elif not commands:
-            raise NotATranscript(f"{block.document}:{number}: want a line that begins with `$ `")
+            raise NotATranscript(
+                f"{block.document}:{number}: expected a line that begins with `$ `"
+            )
         elif line.startswith(CONTINUATION) and not commands[-1][2]:
             commands[-1][1].append(line.removeprefix(CONTINUATION))
         else:
@@ -67,9 +69,9 @@ def programs_needed(commands: Sequence[Command]) -> list[str]:
 
 
 def mismatches(commands: Sequence[Command], *, before: str = "") -> list[str]:
-    """Run a session; return in words each command that did not print what the document shows.
+    """Run the commands, and describe each one whose output differs from the page.
 
-    `before` are commands that the shell runs first.
+    The shell runs the `before` script first.
     """
     found = []
     for command, (output, status) in zip(commands, run(commands, before=before), strict=True):
@@ -77,7 +79,7 @@ def mismatches(commands: Sequence[Command], *, before: str = "") -> list[str]:
         if output != command.output:
             found.append(f"{where}\nthe document shows:\n{command.output}\nit prints:\n{output}")
         elif status != 0 and not output:
-            found.append(f"{where}\nfails without a word, with status {status}")
+            found.append(f"{where}\nfailed without output, with status {status}")
     return found
 
 
@@ -93,9 +95,9 @@ def session_of(document: str) -> list[Command]:
 
 
 def run(commands: Sequence[Command], *, before: str = "") -> list[tuple[str, int]]:
-    """Run commands of one document in one shell; return the output and exit status of each.
+    """Run a page's commands in one shell, and return the output and exit status of each.
 
-    They find the server and the files that the document's blocks ask for.
+    The server and files that the page's blocks declare are set up first.
     """
     for name in programs_needed(commands):
         program(name)
@@ -103,35 +105,34 @@ def run(commands: Sequence[Command], *, before: str = "") -> list[tuple[str, int
         block for name in {command.document for command in commands} for block in blocks_of(name)
     ]
     scenarios = {block.attributes["server"] for block in blocks if "server" in block.attributes}
-    assert len(scenarios) <= 1, f"one session, so one server: {scenarios}"
-    # Not pytest's tmp_path: sessions put sockets there, and a socket's path has to be short.
+    assert len(scenarios) <= 1, f"a page can have only one server: {scenarios}"
+    # pytest's tmp_path is too long for the sockets that the commands create.
     with (
         tempfile.TemporaryDirectory(prefix="mockdriver-docs-") as name,
         serving("--seed", "0", "--scenario", *scenarios) if scenarios else nullcontext() as server,
     ):
-        folder = Path(name)
+        directory = Path(name)
         for block in blocks:
             if "file" in block.attributes:
-                (folder / block.attributes["file"]).write_text(block.text, encoding="utf-8")
-        return _run(commands, folder, str(server.path) if server else DEFAULT_SOCKET, before)
+                (directory / block.attributes["file"]).write_text(block.text, encoding="utf-8")
+        return _run(commands, directory, str(server.path) if server else DEFAULT_SOCKET, before)
 
 
 def _run(
-    commands: Sequence[Command], folder: Path, socket: str, before: str
+    commands: Sequence[Command], directory: Path, socket: str, before: str
 ) -> list[tuple[str, int]]:
-    """Run the commands in one shell; return the output and exit status of each."""
     script = f"{before}\n" + "".join(
         f"{{\n{command.text.replace(DEFAULT_SOCKET, socket)}\n}} 2>&1\n"
-        # The next command sees $? as if nothing had come in between.
+        # Restore $? for the next command.
         f"__status=$?; printf '\\n%s %s\\n' '{_END_OF_COMMAND}' $__status; (exit $__status)\n"
         for command in commands
     )
-    transcript = folder / "transcript.log"
+    transcript = directory / "transcript.log"
     with transcript.open("wb") as output:
         shell = subprocess.Popen(
             ["bash", "--noprofile", "--norc", "-c", script],
-            cwd=folder,
-            env=_environment(folder, socket),
+            cwd=directory,
+            env=_environment(directory, socket),
             stdin=subprocess.DEVNULL,
             stdout=output,
             stderr=subprocess.STDOUT,
@@ -140,34 +141,34 @@ def _run(
         try:
             shell.wait(SESSION_TIMEOUT_SECONDS)
         finally:
-            _end_group(shell)
+            _kill_group(shell)
     printed = transcript.read_text(encoding="utf-8").replace(socket, DEFAULT_SOCKET)
-    return _ends(printed, len(commands))
+    return _split_transcript(printed, len(commands))
 
 
-def _ends(printed: str, count: int) -> list[tuple[str, int]]:
-    ends, rest = [], printed
+def _split_transcript(printed: str, count: int) -> list[tuple[str, int]]:
+    results, rest = [], printed
     for _ in range(count):
         output, mark, rest = rest.partition(f"\n{_END_OF_COMMAND} ")
-        assert mark, f"the shell ended early, its last words: {output}"
+        assert mark, f"the shell ended early, with this output: {output}"
         status, _, rest = rest.partition("\n")
-        ends.append((output.removesuffix("\n"), int(status)))
-    return ends
+        results.append((output.removesuffix("\n"), int(status)))
+    return results
 
 
-def _end_group(shell: subprocess.Popen[bytes]) -> None:
-    """End what the session has left in the background; the shell leads a group of its own."""
+def _kill_group(shell: subprocess.Popen[bytes]) -> None:
+    """Kill the shell's process group, which includes its background commands."""
     with suppress(ProcessLookupError):
         os.killpg(shell.pid, signal.SIGKILL)
     shell.wait()
 
 
-def _environment(folder: Path, socket: str) -> dict[str, str]:
+def _environment(directory: Path, socket: str) -> dict[str, str]:
     path = [str(Path(sys.executable).parent), str(BINARIES), os.environ.get("PATH", os.defpath)]
-    variables = {"HOME": str(folder), "LC_ALL": "C.UTF-8", "PATH": os.pathsep.join(path)}
-    variables["TMPDIR"] = str(folder)  # csi-sanity creates its default mount directories there
+    variables = {"HOME": str(directory), "LC_ALL": "C.UTF-8", "PATH": os.pathsep.join(path)}
+    variables["TMPDIR"] = str(directory)  # csi-sanity creates its default mount directories there
     variables["PYTEST_ADDOPTS"] = (
-        "-p no:hypothesispytest"  # whose start takes longer than the tests
+        "-p no:hypothesispytest"  # loading this plugin takes longer than the examples
     )
     if socket != DEFAULT_SOCKET:  # commands that name no endpoint find the server too
         variables["MOCKDRIVER_ENDPOINT"] = socket
