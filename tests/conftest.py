@@ -1,4 +1,4 @@
-"""What tests of several rooms share: mockdriver as a process, and its log when a test fails."""
+"""Shared test configuration: the `serve` fixture, and server logs in failure reports."""
 
 from __future__ import annotations
 
@@ -14,23 +14,23 @@ from hypothesis import HealthCheck, settings
 from tests.seeds import examples
 from tests.serving import RUNNING, Serving, serving
 
-_SHOWN_CHARACTERS = 10_000
+_LOG_TAIL_CHARACTERS = 10_000
 
-# A machine that stalls is no mistake of what is tested.
+# A slow or busy machine must not fail a property test.
 settings.register_profile(
-    "stalls",
+    "no-deadline",
     deadline=None,
     max_examples=examples(100),
     suppress_health_check=[HealthCheck.too_slow],
 )
-settings.load_profile("stalls")
+settings.load_profile("no-deadline")
 
 
 def pytest_configure() -> None:
-    """Let programs that tests start be interrupted and hung up.
+    """Make sure that child processes do not ignore SIGINT or SIGHUP.
 
-    A script that puts its commands into the background lets them ignore SIGINT, and `nohup` lets
-    them ignore SIGHUP; what they start inherits that, but not a handler.
+    A shell's background jobs ignore SIGINT, and `nohup` ignores SIGHUP. Children inherit an ignored
+    signal but not a handler, so installing a handler restores their default behavior.
     """
     signal.signal(signal.SIGINT, signal.default_int_handler)
     if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
@@ -38,12 +38,12 @@ def pytest_configure() -> None:
 
 
 def pytest_xdist_auto_num_workers() -> int:
-    """Let there be one worker more than cores: tests wait for programs much of their time."""
+    """Use one more worker than there are cores, because tests often wait for subprocesses."""
     return (os.cpu_count() or 1) + 1
 
 
 class Serve(Protocol):
-    """Starts a server; see `tests.serving.serving` for what it takes."""
+    """Starts a server. See `tests.serving.serving` for the arguments."""
 
     def __call__(self, *flags: Any, **settings: Any) -> Serving: ...
 
@@ -66,6 +66,6 @@ def pytest_runtest_makereport(
     report = yield
     if report.failed:
         for server in RUNNING:
-            log = server.log()[-_SHOWN_CHARACTERS:]
+            log = server.log()[-_LOG_TAIL_CHARACTERS:]
             report.sections.append((f"log of {server.process.args!r}", log))
     return report

@@ -108,8 +108,8 @@ def command_facts(command: click.Command, path: str) -> Facts:
 def parameter_facts(function: Any, path: str) -> Facts:
     """Yield its keywords, its parameter positions and how many arguments it requires."""
     parameters = [p for p in inspect.signature(function).parameters.values() if p.name != "self"]
-    needed = 0
-    for place, parameter in enumerate(parameters):
+    required = 0
+    for index, parameter in enumerate(parameters):
         if parameter.kind is parameter.VAR_POSITIONAL:
             yield "parameters", f"{path}(*)"
         elif parameter.kind is parameter.VAR_KEYWORD:
@@ -118,12 +118,12 @@ def parameter_facts(function: Any, path: str) -> Facts:
             for key in getattr(keys, "__annotations__", ()):
                 yield "parameters", f"{path}({key}=)"
         else:
-            needed += parameter.default is parameter.empty
+            required += parameter.default is parameter.empty
             if parameter.kind is not parameter.KEYWORD_ONLY:
-                yield "parameters", f"{path}({parameter.name} at {place})"
+                yield "parameters", f"{path}({parameter.name} at {index})"
             if parameter.kind is not parameter.POSITIONAL_ONLY:
                 yield "parameters", f"{path}({parameter.name}=)"
-    for count in range(needed, len(parameters) + 1):
+    for count in range(required, len(parameters) + 1):
         yield "parameters", f"{path} needs at most {count}"
 
 
@@ -184,8 +184,8 @@ def grpc_facts(server: Server) -> Facts:
     seen: set[str] = set()
     for service in server.reflection.get_services():
         for method in server.pool.FindServiceByName(service).methods:
-            answer = ("stream " if method.server_streaming else "") + method.output_type.name
-            yield "rpcs", f"{service}/{method.name}({method.input_type.name}) {answer}"
+            response = ("stream " if method.server_streaming else "") + method.output_type.name
+            yield "rpcs", f"{service}/{method.name}({method.input_type.name}) {response}"
             yield from field_facts(method.input_type, seen)
             yield from field_facts(method.output_type, seen)
 
@@ -237,19 +237,19 @@ def surface() -> dict[str, list[str]]:
     return sections
 
 
-def differences(was: Any, now: Any, path: str) -> Iterator[str]:
-    """Yield the values of `was` that are missing or different in `now`. New keys are allowed."""
-    if isinstance(was, dict) and isinstance(now, dict):
-        if "refused" in now and "refused" not in was:
-            yield f"{path}: refused, {now['refused']}"
+def differences(expected: Any, actual: Any, path: str) -> Iterator[str]:
+    """Yield the expected values that are missing or different. New keys are allowed."""
+    if isinstance(expected, dict) and isinstance(actual, dict):
+        if "refused" in actual and "refused" not in expected:
+            yield f"{path}: refused, {actual['refused']}"
             return
-        for key, value in was.items():
-            yield from differences(value, now.get(key), f"{path}.{key}")
-    elif isinstance(was, list) and isinstance(now, list) and len(was) == len(now):
-        for place, value in enumerate(was):
-            yield from differences(value, now[place], f"{path}[{place}]")
-    elif was != now:
-        yield f"{path}: was {was!r:.100}, is {now!r:.100}"
+        for key, value in expected.items():
+            yield from differences(value, actual.get(key), f"{path}.{key}")
+    elif isinstance(expected, list) and isinstance(actual, list) and len(expected) == len(actual):
+        for index, value in enumerate(expected):
+            yield from differences(value, actual[index], f"{path}[{index}]")
+    elif expected != actual:
+        yield f"{path}: expected {expected!r:.100}, got {actual!r:.100}"
 
 
 if __name__ == "__main__":

@@ -82,4 +82,4 @@ def test_scenarios_play_unchanged(release):
 def test_differences_reports_changes_but_not_additions():
     found = differences({"a": [1], "b": 2}, {"a": [3], "c": 4}, "x")
 
-    assert list(found) == ["x.a[0]: was 1, is 3", "x.b: was 2, is None"]
+    assert list(found) == ["x.a[0]: expected 1, got 3", "x.b: expected 2, got None"]

@@ -1,7 +1,7 @@
-"""Two views of CSI as flat facts: what is published about it, and what our csi.proto compiles to.
+"""Flattens the published definition of an API and our compiled proto into comparable facts.
 
-A flat fact is a path that says what it is about and a text that says what is true of it, so that
-two sets of facts can be compared in both directions by one rule.
+A fact maps an element, such as `message X field y`, to a string that describes it. One function can
+then compare the two sets in both directions.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from google.protobuf.descriptor import (
 from google.protobuf.descriptor_pb2 import DescriptorProto, EnumDescriptorProto, FileDescriptorProto
 from google.protobuf.message import Message
 
-FOLDER = Path(__file__).parent.parent / "facts"
+FACTS_DIRECTORY = Path(__file__).parent.parent / "facts"
 # As `FieldDescriptorProto.Type` names them, without the prefix: TYPE_INT64 is int64.
 TYPE_NAMES = {
     getattr(FieldDescriptor, name): name.removeprefix("TYPE_").lower()
@@ -33,12 +33,12 @@ Facts = dict[str, str]
 
 
 def differences(published: Facts, compiled: Facts) -> list[str]:
-    """Return a line for each fact that is missing, not asked for, or not the same."""
+    """Return a line for each fact that is missing, unexpected or different."""
     lines = []
     for path in sorted(published.keys() | compiled.keys()):
-        wanted, found = published.get(path, "nothing"), compiled.get(path, "nothing")
-        if wanted != found:
-            lines.append(f"{path}: published {wanted}, compiled {found}")
+        expected, actual = published.get(path, "nothing"), compiled.get(path, "nothing")
+        if expected != actual:
+            lines.append(f"{path}: published {expected}, compiled {actual}")
     return lines
 
 
@@ -46,8 +46,8 @@ def differences(published: Facts, compiled: Facts) -> list[str]:
 
 
 def load_document() -> dict[str, Any]:
-    """Return the fact file as it is."""
-    text = (FOLDER / "csi-v1.14.0.json").read_text(encoding="utf-8")
+    """Return the parsed fact file of CSI 1.14.0."""
+    text = (FACTS_DIRECTORY / "csi-v1.14.0.json").read_text(encoding="utf-8")
     return json.loads(text)  # type: ignore[no-any-return]
 
 
@@ -75,7 +75,7 @@ def _published(document: dict[str, Any]) -> Iterator[tuple[str, str]]:
 
 def _published_services(services: dict[str, Any]) -> Iterator[tuple[str, str]]:
     for service, facts in services.items():
-        yield f"service {service}", "there"
+        yield f"service {service}", "present"
         yield from _published_options(f"service {service}", facts)
         for method in facts["methods"]:
             path = f"service {service} method {method['name']}"
@@ -85,7 +85,7 @@ def _published_services(services: dict[str, Any]) -> Iterator[tuple[str, str]]:
 
 def _published_messages(messages: dict[str, Any]) -> Iterator[tuple[str, str]]:
     for message, facts in messages.items():
-        yield f"message {message}", "there"
+        yield f"message {message}", "present"
         yield from _published_options(f"message {message}", facts)
         for numbers in facts.get("reserved", ()):
             yield f"message {message} reserved {numbers}", "reserved"
@@ -97,7 +97,7 @@ def _published_messages(messages: dict[str, Any]) -> Iterator[tuple[str, str]]:
 
 def _published_enums(enums: dict[str, Any]) -> Iterator[tuple[str, str]]:
     for enum, values in enums.items():
-        yield f"enum {enum}", "there"
+        yield f"enum {enum}", "present"
         for value in values:
             path = f"enum {enum} value {value['name']}"
             yield path, str(value["number"])
@@ -140,7 +140,7 @@ def _compiled(file: FileDescriptor) -> Iterator[tuple[str, str]]:
 
 
 def _compiled_service(service: ServiceDescriptor) -> Iterator[tuple[str, str]]:
-    yield f"service {service.full_name}", "there"
+    yield f"service {service.full_name}", "present"
     yield from _compiled_options(f"service {service.full_name}", service.GetOptions())
     for method in service.methods:
         path = f"service {service.full_name} method {method.name}"
@@ -159,7 +159,7 @@ def _compiled_service(service: ServiceDescriptor) -> Iterator[tuple[str, str]]:
 def _compiled_enum(enum: EnumDescriptor) -> Iterator[tuple[str, str]]:
     proto = EnumDescriptorProto()
     enum.CopyToProto(proto)
-    yield f"enum {enum.full_name}", "there"
+    yield f"enum {enum.full_name}", "present"
     yield from _compiled_options(f"enum {enum.full_name}", enum.GetOptions())
     for numbers in proto.reserved_range:
         yield f"enum {enum.full_name} reserved {numbers.start}-{numbers.end}", "reserved"
@@ -174,10 +174,10 @@ def _compiled_enum(enum: EnumDescriptor) -> Iterator[tuple[str, str]]:
 def _compiled_message(message: Descriptor) -> Iterator[tuple[str, str]]:
     proto = DescriptorProto()
     message.CopyToProto(proto)
-    yield f"message {message.full_name}", "there"
+    yield f"message {message.full_name}", "present"
     yield from _compiled_options(f"message {message.full_name}", message.GetOptions())
     for numbers in proto.reserved_range:
-        # Its end is the first number that is not reserved, unlike an enum's.
+        # A message's reserved range excludes its end, whereas an enum's includes it.
         yield f"message {message.full_name} reserved {numbers.start}-{numbers.end - 1}", "reserved"
     for name in proto.reserved_name:
         yield f"message {message.full_name} reserved {name}", "reserved"
@@ -189,7 +189,7 @@ def _compiled_message(message: Descriptor) -> Iterator[tuple[str, str]]:
     for enum in message.enum_types:
         yield from _compiled_enum(enum)
     for nested in message.nested_types:
-        if not nested.GetOptions().map_entry:  # a map's hidden message; the field says it all
+        if not nested.GetOptions().map_entry:  # the map field already describes its entry type
             yield from _compiled_message(nested)
 
 
@@ -207,15 +207,15 @@ def _type_name(field: FieldDescriptor) -> str:
     return f"repeated {name}" if field.is_repeated else name
 
 
-# -------------------------------------------------------------------------------- one way of saying
+# -------------------------------------------------------------------------------- shared formatting
 
 METHOD_KEYS = ("input", "output", "client_streaming", "server_streaming")
 
 
 def _method_text(**facts: Any) -> str:
-    question = f"{'stream ' if facts['client_streaming'] else ''}{facts['input']}"
-    answer = f"{'stream ' if facts['server_streaming'] else ''}{facts['output']}"
-    return f"{question} -> {answer}"
+    request = f"{'stream ' if facts['client_streaming'] else ''}{facts['input']}"
+    response = f"{'stream ' if facts['server_streaming'] else ''}{facts['output']}"
+    return f"{request} -> {response}"
 
 
 def _field_text(number: int, type_name: str, oneof: str | None) -> str:

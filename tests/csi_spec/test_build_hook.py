@@ -1,4 +1,4 @@
-"""The build hook compiles csi.proto, or says loudly why it did not."""
+"""The build hook fails with a clear error if it cannot compile a proto."""
 
 from __future__ import annotations
 
@@ -11,15 +11,15 @@ import pytest
 import hatch_build
 
 
-def test_a_proto_that_protoc_refuses_fails_the_build(tmp_path: Path) -> None:
+def test_invalid_proto_fails_the_build(tmp_path: Path) -> None:
     (tmp_path / "broken.proto").write_text('syntax = "proto3"; message Broken {')
 
     with pytest.raises(RuntimeError, match="protoc could not compile"):
         hatch_build.Protos(".", ("broken",)).compile(tmp_path, tmp_path)
 
 
-def test_a_generated_import_that_is_not_found_fails_the_build(tmp_path: Path) -> None:
-    # Without a service nothing is imported.
+def test_missing_generated_import_fails_the_build(tmp_path: Path) -> None:
+    # The gRPC module of a proto without services does not import the messages.
     (tmp_path / "plain.proto").write_text('syntax = "proto3"; message M {}')
 
     with pytest.raises(RuntimeError, match="'import plain_pb2 as plain__pb2' once, found 0"):

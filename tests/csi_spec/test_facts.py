@@ -1,4 +1,4 @@
-"""csi.proto says what CSI 1.14.0 says: no more, no less, nothing else."""
+"""csi.proto matches the published definition of CSI 1.14.0 exactly."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def test_compiled_descriptors_equal_the_published_facts() -> None:
     assert differences(published_facts(load_document()), COMPILED) == []
 
 
-def test_every_line_of_the_fact_files_takes_part_in_the_comparison() -> None:
+def test_comparison_covers_every_entry_of_the_fact_file() -> None:
     text = json.dumps(load_document())
     facts = published_facts(load_document())
 
@@ -28,15 +28,15 @@ def test_every_line_of_the_fact_files_takes_part_in_the_comparison() -> None:
     assert len(numbered) == text.count('"number"') > 0
     methods = [path for path in facts if re.search(r" method \w+$", path)]
     assert len(methods) == text.count('"input"') > 0
-    # Every mention of an option's name is a use of it, but for the one that declares it.
+    # An option's name appears once in its declaration, and once for each use.
     uses = [path for path in facts if " option " in path]
     declarations = [path for path in facts if path.startswith("extension ")]
     assert len(uses) + len(declarations) == len(re.findall(r'"(?:alpha_\w+|csi_secret)"', text))
     assert len(declarations) == 7
 
 
-# What a wrong csi.proto could look like, told by facts that it would then not agree with. Each is
-# a path into the fact file of the release, what to put there, and what the report must name.
+# Changes to the fact file that the comparison must detect. Each row has a path into the file, the
+# new value, and the element that the report must name.
 DEVIATIONS: list[tuple[list[str | int], Any, str]] = [
     (["package"], "csi.v2", "package"),
     (["file"], "csi/csi.proto", "file"),
@@ -99,25 +99,25 @@ DEVIATIONS: list[tuple[list[str | int], Any, str]] = [
 ]
 
 
-@pytest.mark.parametrize(("place", "instead", "named"), DEVIATIONS)
-def test_a_planted_deviation_is_reported_by_name(
-    place: list[str | int], instead: object, named: str
+@pytest.mark.parametrize(("path", "value", "element"), DEVIATIONS)
+def test_changed_fact_is_reported_by_name(
+    path: list[str | int], value: object, element: str
 ) -> None:
     release = copy.deepcopy(load_document())
     parent: Any = release
-    for step in place[:-1]:
+    for step in path[:-1]:
         parent = parent[step]
-    assert parent.get(place[-1]) != instead
-    parent[place[-1]] = instead
+    assert parent.get(path[-1]) != value
+    parent[path[-1]] = value
 
     report = differences(published_facts(release), COMPILED)
 
     assert report
-    assert any(line.startswith(f"{named}: ") for line in report), report
+    assert any(line.startswith(f"{element}: ") for line in report), report
 
 
 @pytest.mark.parametrize("kind", ["services", "messages", "enums"])
-def test_an_element_that_is_only_in_one_of_the_two_is_reported(kind: str) -> None:
+def test_missing_and_extra_elements_are_reported(kind: str) -> None:
     release = copy.deepcopy(load_document())
     name, facts = release[kind].popitem()
     only_compiled = differences(published_facts(release), COMPILED)
@@ -130,7 +130,7 @@ def test_an_element_that_is_only_in_one_of_the_two_is_reported(kind: str) -> Non
     assert all("compiled nothing" in line for line in only_published)
 
 
-def test_each_service_has_a_stub_a_servicer_and_a_way_to_add_it() -> None:
+def test_each_service_has_its_generated_grpc_classes() -> None:
     for name in csi_pb2.DESCRIPTOR.services_by_name:
         for attribute in (f"{name}Stub", f"{name}Servicer", f"add_{name}Servicer_to_server"):
             assert hasattr(csi_pb2_grpc, attribute), attribute

@@ -1,4 +1,4 @@
-"""pluginregistration.proto says what v1 of the kubelet's API says: no more, no less."""
+"""pluginregistration.proto matches v1 of the kubelet's API exactly."""
 
 from __future__ import annotations
 
@@ -7,18 +7,18 @@ from pathlib import Path
 from typing import Any
 
 from kubelet_spec import pluginregistration_pb2, pluginregistration_pb2_grpc
-from tests.csi_spec.facts import FOLDER, compiled_facts, differences, published_facts
+from tests.csi_spec.facts import FACTS_DIRECTORY, compiled_facts, differences, published_facts
 
 
 def published() -> dict[str, Any]:
     """Return the facts of k8s.io/kubelet v0.37.2, pkg/apis/pluginregistration/v1."""
-    text = (FOLDER / "kubelet-registration-v1.json").read_text(encoding="utf-8")
+    text = (FACTS_DIRECTORY / "kubelet-registration-v1.json").read_text(encoding="utf-8")
     document: dict[str, Any] = json.loads(text)
     return document
 
 
 def compiled() -> dict[str, str]:
-    """Return what was compiled, but for the file's name, which no peer ever sees."""
+    """Return the compiled facts, except the file name, which is not part of the wire format."""
     facts = compiled_facts(pluginregistration_pb2.DESCRIPTOR)
     assert facts.pop("file") == "kubelet_spec/pluginregistration.proto"
     return facts
@@ -28,7 +28,7 @@ def test_compiled_descriptors_equal_the_published_facts() -> None:
     assert differences(published_facts(published()), compiled()) == []
 
 
-def test_a_field_with_another_number_is_found() -> None:
+def test_changed_field_number_is_reported() -> None:
     document = published()
     document["messages"]["pluginregistration.RegistrationStatus"]["fields"][1]["number"] = 3
 
@@ -36,9 +36,9 @@ def test_a_field_with_another_number_is_found() -> None:
     assert line.endswith("RegistrationStatus field error: published 3 string, compiled 2 string")
 
 
-def test_the_service_has_a_stub_and_a_servicer_with_types() -> None:
+def test_service_has_a_typed_stub_and_servicer() -> None:
     for name in ("RegistrationStub", "RegistrationServicer"):
         assert hasattr(pluginregistration_pb2_grpc, name)
-    folder = Path(pluginregistration_pb2.__file__).parent
-    assert (folder / "py.typed").is_file()
-    assert (folder / "pluginregistration_pb2.pyi").is_file()
+    directory = Path(pluginregistration_pb2.__file__).parent
+    assert (directory / "py.typed").is_file()
+    assert (directory / "pluginregistration_pb2.pyi").is_file()
