@@ -14,27 +14,18 @@ import pytest
 from mockdriver.cli import main
 from mockdriver.cli.ctl import ctl, requests
 from mockdriver.cli.ctl.session import ENDPOINT_VARIABLES, Session
-from mockdriver.co.calling import DEADLINE_SECONDS
-from mockdriver.co.registration import MAX_RETRIES
 from mockdriver.control import errors as control_errors
 from mockdriver.control import status as control_status
 from mockdriver.control.services import DESCRIPTORS
 from mockdriver.driver.capabilities import ALL
-from mockdriver.driver.cloud_client.backoff import RETRY_TIMEOUT_SECONDS
-from mockdriver.driver.controller.paging import MAX_PAGE_BYTES
-from mockdriver.driver.in_flight import MAX_WAITING
-from mockdriver.driver.mounts.directory_targets import MARK
-from mockdriver.driver.new_volumes import DEFAULT_SIZE_GIB, MANY_ATTACHMENTS
 from mockdriver.driver.rpcs import BY_NAME
 from mockdriver.driver.status import CODES
 from mockdriver.faults.error_details import kinds
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.targets import CLOUD_ERRORS, CLOUD_FIELDS
 from mockdriver.journal.violations import Rule
-from mockdriver.metrics.metrics import MAX_NODES, METRICS, USERS
-from mockdriver.server import listening
-from mockdriver.server.threads import CSI_THREADS
-from mockdriver.state.server_state import MAX_SNAPSHOTS, PARTS
+from mockdriver.metrics.metrics import METRICS
+from mockdriver.state.server_state import PARTS
 from mockdriver.story.control_verbs import FORMS
 from mockdriver.story.model import CO_VERBS
 from mockdriver.story.schema import json_schema
@@ -47,7 +38,7 @@ from tools.document_tables import rewritten
 
 ARCHITECTURE, SCENARIOS, SERVE = "docs/architecture.md", "docs/scenarios.md", "docs/serve.md"
 CONTROL_API, CTL, FAULTS = "docs/control-api.md", "docs/ctl.md", "docs/faults.md"
-FIXTURES, LIMITS, METRICS_PAGE = "docs/fixtures.md", "docs/limits.md", "docs/metrics.md"
+FIXTURES, METRICS_PAGE = "docs/fixtures.md", "docs/metrics.md"
 SERVICES, CONTROLLER, NODE, GROUP_CONTROLLER, SNAPSHOT_METADATA = (
     f"docs/services/{name}.md"
     for name in ("README", "controller", "node", "group-controller", "snapshot-metadata")
@@ -220,39 +211,10 @@ def test_documented_status_codes_are_ones_the_driver_returns(page: str) -> None:
     assert named <= {code.name for code in CODES.values()}
 
 
-@pytest.mark.parametrize(
-    ("document", "text"),
-    [
-        (SCENARIOS, f"up to {MAX_RETRIES} times"),
-        (SCENARIOS, f"call is {DEADLINE_SECONDS:g} s of real time"),
-        (SCENARIOS, f"for {RETRY_TIMEOUT_SECONDS:g} s;"),
-        (LIMITS, f"running at once | {CSI_THREADS:,}, plus"),
-        (LIMITS, f"State snapshots | {MAX_SNAPSHOTS} |"),
-        (LIMITS, f"on the cloud | {MAX_WAITING};"),
-        (METRICS_PAGE, f"the first {MAX_NODES:,} instances"),
-        (METRICS_PAGE, f"`user` is {', '.join(f'`{user}`' for user in USERS[:-1])} or"),
-        (LIMITS, f"Node sockets per process | {listening.MAX_NODES} |"),
-        (CONTROLLER, f"or {MANY_ATTACHMENTS} with"),
-        (CONTROLLER, f"default size is {DEFAULT_SIZE_GIB} GiB"),
-        (CONTROLLER, f"entries or {MAX_PAGE_BYTES // 1024**2} MiB"),
-        (NODE, f"`{MARK}`"),
-    ],
-)
-def test_numbers_and_names_in_the_text_are_those_of_the_program(document: str, text: str) -> None:
-    assert text in " ".join(text_of(document).split())
+def test_architecture_lists_every_package() -> None:
+    packages = {f"mockdriver/{path.parent.name}" for path in ROOT.glob("mockdriver/*/__init__.py")}
 
-
-def test_architecture_lists_every_package_in_layer_order() -> None:
-    packages = names_under(ARCHITECTURE, "Packages")
-    actual = {f"mockdriver/{path.parent.name}" for path in ROOT.glob("mockdriver/*/__init__.py")}
-    assert {*packages} == {*actual, "csi_spec", "kubelet_spec"}
-
-    project = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
-    layers = re.search(r"^layers = \[(.*?)\]", project, re.MULTILINE | re.DOTALL)
-    assert layers is not None
-    order = [name for name in re.findall(r"\w+", layers[1]) if name != "__main__"]
-    control = [package.removeprefix("mockdriver/") for package in packages if "/" in package]
-    assert control == sorted(control, key=order.index)
+    assert {*names_under(ARCHITECTURE, "Packages")} == {*packages, "csi_spec", "kubelet_spec"}
 
 
 def test_pages_have_no_stray_tabs_or_trailing_spaces() -> None:

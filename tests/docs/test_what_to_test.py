@@ -1,119 +1,182 @@
-"""Each command of docs/what-to-test.md does what its row says: a CO meets another driver."""
+"""Each command in docs/what-to-test.md has the effect that its row describes."""
 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator
-from typing import Any
 
 import pytest
-from click.testing import CliRunner, Result
+from click.testing import CliRunner
 
 from csi_spec import csi_pb2
 from mockdriver.cli import main
 from mockdriver.co.calling import call
-from mockdriver.co.csi_client import CsiClient
-from tests.conftest import Serve
 from tests.docs.test_completeness import codes_in, tables
-from tests.requests import publish
-from tests.serving import Serving
+from tests.requests import CAPABILITY, publish
 from tests.waiting import wait_until
 
 NODE = "i-worker-1"
 VOLUME = f"{NODE}-published-1"
 
-COMMANDS = [
-    shlex.split(code)
+COMMANDS = {
+    code
     for _, cells in tables("docs/what-to-test.md")
     for code in codes_in(cells[-1])
     if cells[-1] != "command"
-]
+}
+
+REQUESTS = {
+    "capabilities": ("Controller", "ControllerGetCapabilities", {}),
+    "flagged": ("Node", "NodeGetInfo", {"controller_get_node_info": True}),
+    "unflagged": ("Node", "NodeGetInfo", {}),
+    "lookup": ("Controller", "ControllerGetNodeInfo", {"node_id": NODE}),
+    "publish": (
+        "Controller",
+        "ControllerPublishVolume",
+        {"volume_id": VOLUME, "node_id": NODE, "volume_capability": CAPABILITY},
+    ),
+    "stage": (
+        "Node",
+        "NodeStageVolume",
+        {"volume_id": VOLUME, "staging_target_path": "/staging", "volume_capability": CAPABILITY},
+    ),
+    "unpublish": (
+        "Controller",
+        "ControllerUnpublishVolume",
+        {"volume_id": VOLUME, "node_id": NODE},
+    ),
+    "unpublish-foreign": ("Controller", "ControllerUnpublishVolume", {"volume_id": "vol-foreign"}),
+    "snapshot": ("Controller", "CreateSnapshot", {"source_volume_id": VOLUME, "name": "s"}),
+    "expand": (
+        "Controller",
+        "ControllerExpandVolume",
+        {"volume_id": VOLUME, "capacity_range": {"required_bytes": 2**40}},
+    ),
+    "modify": ("Controller", "ControllerModifyVolume", {"volume_id": VOLUME}),
+    "node-expand": ("Node", "NodeExpandVolume", {"volume_id": VOLUME, "volume_path": "/target"}),
+    "metadata": ("SnapshotMetadata", "GetMetadataAllocated", {"snapshot_id": "s"}),
+}
+
+# For each `ctl expect` command: calls that satisfy it, and calls that do not.
+FLAGGED = "NodeGetInfo request.controller_get_node_info=true"
+EXPECTATIONS = {
+    f"{FLAGGED} then ControllerGetNodeInfo": ("flagged lookup", "lookup flagged"),
+    f"{FLAGGED} never": ("unflagged", "flagged"),
+    f"{FLAGGED} then NodeGetInfo request.controller_get_node_info=false": (
+        "flagged unflagged",
+        "unflagged flagged",
+    ),
+    "NodeGetInfo exactly=1": ("flagged lookup lookup", "flagged flagged"),
+    "ControllerGetNodeInfo never": ("unflagged", "lookup"),
+    "ControllerGetNodeInfo at_least=2": ("lookup lookup", "lookup"),
+    "ControllerGetNodeInfo exactly=1": ("lookup", "lookup lookup"),
+    "ControllerUnpublishVolume request.volume_id=vol-foreign never": (
+        "unpublish",
+        "unpublish-foreign",
+    ),
+    "ControllerPublishVolume code=RESOURCE_EXHAUSTED then ControllerGetNodeInfo": (
+        "overfill lookup",
+        "publish lookup",
+    ),
+    "note=teardown-order never": ("unpublish", "stage unpublish"),
+}
 
 
-def _of(*beginning: str) -> list[Any]:
-    """Return the commands that begin so, each without its first word."""
-    chosen = {
-        shlex.join(words): words for words in COMMANDS if (*words,)[: len(beginning)] == beginning
-    }
-    return [pytest.param(words[1:], id=id) for id, words in chosen.items()]
+def commands(*prefixes):
+    return sorted(command for command in COMMANDS if command.startswith(prefixes))
 
 
-def _ctl(server: Serving, *words: str) -> Result:
-    return CliRunner().invoke(main, ["ctl", *words, "--endpoint", str(server.path)])
+def run(server, command):
+    return CliRunner().invoke(main, [*shlex.split(command), "--endpoint", str(server.path)])
 
 
-def _requests(client: CsiClient) -> Iterator[tuple[Any, Any]]:
-    node, controller = client.node, client.controller
-    yield controller.ControllerGetCapabilities, csi_pb2.ControllerGetCapabilitiesRequest()
-    yield node.NodeGetInfo, csi_pb2.NodeGetInfoRequest(controller_get_node_info=True)
-    yield controller.ControllerGetNodeInfo, csi_pb2.ControllerGetNodeInfoRequest(node_id=NODE)
-    unpublish = csi_pb2.ControllerUnpublishVolumeRequest(volume_id=VOLUME, node_id=NODE)
-    yield controller.ControllerPublishVolume, publish(VOLUME, NODE)
-    yield controller.ControllerUnpublishVolume, unpublish
-    capacity = csi_pb2.CapacityRange(required_bytes=2**40)
-    for service, rpc, fields in (
-        ("Identity", "GetPluginCapabilities", {}),
-        ("Controller", "CreateSnapshot", {"source_volume_id": VOLUME, "name": "s"}),
-        ("Controller", "ControllerExpandVolume", {"volume_id": VOLUME, "capacity_range": capacity}),
-        ("Controller", "ControllerModifyVolume", {"volume_id": VOLUME}),
-        ("Node", "NodeExpandVolume", {"volume_id": VOLUME, "volume_path": "/there"}),
-        ("SnapshotMetadata", "GetMetadataAllocated", {"snapshot_id": "s"}),
-    ):
-        yield client.rpc(service, rpc), getattr(csi_pb2, f"{rpc}Request")(**fields)
+def method_and_request(client, name):
+    service, rpc, fields = REQUESTS[name]
+    return client.rpc(service, rpc), getattr(csi_pb2, f"{rpc}Request")(**fields)
 
 
-def _answers(server: Serving) -> list[str]:
+def advertised_capabilities(server):
     with server.connect() as client:
-        return [str(call(method, request)) for method, request in _requests(client)]
+        responses = [
+            client.identity.GetPluginCapabilities(csi_pb2.GetPluginCapabilitiesRequest()),
+            client.controller.ControllerGetCapabilities(csi_pb2.ControllerGetCapabilitiesRequest()),
+            client.node.NodeGetCapabilities(csi_pb2.NodeGetCapabilitiesRequest()),
+        ]
+    return {word for response in responses for word in str(response).split()}
 
 
-def test_every_command_is_of_a_kind_that_is_tried_here() -> None:
-    kinds = {" ".join(words[: 2 if words[0] == "ctl" else 1]) for words in COMMANDS}
+def test_every_command_is_covered_by_a_test():
+    prefixes = ["serve --capability", "serve --node-info-reply misleading", "play"]
+    prefixes += [f"ctl {name}" for name in ("attach", "call", "expect", "fail", "hold")]
 
-    assert kinds == {"serve", "play"} | {
-        f"ctl {name}" for name in ("attach", "call", "expect", "fail", "hold")
-    }
-
-
-@pytest.mark.parametrize("options", _of("serve"))
-def test_a_server_with_these_options_answers_otherwise(serve: Serve, options: list[str]) -> None:
-    assert _answers(serve(*options)) != _answers(serve())
+    assert set(commands(*prefixes)) == COMMANDS
 
 
-@pytest.mark.parametrize("words", [*_of("ctl", "fail"), *_of("ctl", "hold")])
-def test_a_fault_acts_on_the_next_call(serve: Serve, words: list[str]) -> None:
+@pytest.mark.parametrize("command", commands("serve --capability"))
+def test_capability_option_changes_the_advertised_capabilities(serve, command):
+    options = shlex.split(command)[1:]
+    switches = dict(option.split("=") for option in options[1::2])
+
+    default, changed = advertised_capabilities(serve()), advertised_capabilities(serve(*options))
+
+    for name, state in switches.items():
+        assert (name in default, name in changed) == (state == "off", state == "on")
+
+
+def test_misleading_option_adds_a_wrong_limit_to_a_flagged_node_get_info(serve):
+    with serve("--node-info-reply", "misleading").connect() as client:
+        node = call(*method_and_request(client, "flagged")).response
+        controller = call(*method_and_request(client, "lookup")).response
+
+    assert node.max_volumes_per_node not in (0, controller.max_volumes_per_node)
+    assert node.accessible_topology.segments
+    assert node.accessible_topology != controller.accessible_topology
+
+
+@pytest.mark.parametrize("command", commands("ctl fail", "ctl hold"))
+def test_fault_triggers_on_the_next_call(serve, command):
     server = serve()
-    assert _ctl(server, *words).exit_code == 0
+    assert run(server, command).exit_code == 0
 
     with server.connect() as client:
-        calls = [method.future(request) for method, request in _requests(client)]
+        requests = [method_and_request(client, name) for name in REQUESTS]
+        calls = [method.future(request) for method, request in requests]
 
-        wait_until(
-            lambda: (
-                server.process.poll() is not None
-                or _ctl(server, "expect", "fault=*").exit_code == 0
-            ),
-            "the fault",
-        )
-        for made in calls:
-            made.cancel()
+        def triggered():
+            if "exit=137" in command:
+                return server.process.poll() == 137
+            return run(server, "ctl expect fault=*").exit_code == 0
+
+        wait_until(triggered, "the fault")
+        for pending in calls:
+            pending.cancel()
 
 
-@pytest.mark.parametrize("words", [*_of("ctl", "call"), *_of("ctl", "attach")])
-def test_a_change_of_the_cloud_is_made(serve: Serve, words: list[str]) -> None:
+@pytest.mark.parametrize("command", commands("ctl call", "ctl attach"))
+def test_cloud_command_changes_the_exported_state(serve, command):
     server = serve()
-    before = _ctl(server, "export").output
+    before = run(server, "ctl export").output
 
-    assert _ctl(server, *words).exit_code == 0
+    assert run(server, command).exit_code == 0
 
-    assert _ctl(server, "export").output != before
-
-
-@pytest.mark.parametrize("words", _of("ctl", "expect"))
-def test_what_a_co_asked_can_be_expected_so(serve: Serve, words: list[str]) -> None:
-    assert _ctl(serve(), *words).exit_code in (0, 1)
+    assert run(server, "ctl export").output != before
 
 
-@pytest.mark.parametrize("names", _of("play"))
-def test_a_race_ends_as_it_should(names: list[str]) -> None:
-    assert CliRunner().invoke(main, ["play", *names]).exit_code == 0
+@pytest.mark.parametrize("command", commands("ctl expect"))
+@pytest.mark.parametrize("exit_code", [0, 1], ids=["satisfied", "violated"])
+def test_expectation_distinguishes_correct_from_incorrect_calls(serve, command, exit_code):
+    server = serve("--node-mounts", "none")
+    with server.connect() as client:
+        for name in EXPECTATIONS[command.removeprefix("ctl expect ")][exit_code].split():
+            if name == "overfill":
+                run(server, "ctl call ChangeInstanceType shared-25 slots=3")
+                run(server, "ctl call AddDisk vol-new zone=region-1a")
+                call(client.controller.ControllerPublishVolume, publish("vol-new", NODE))
+            else:
+                call(*method_and_request(client, name))
+
+    assert run(server, command).exit_code == exit_code
+
+
+@pytest.mark.parametrize("command", commands("play"))
+def test_story_passes(command):
+    assert CliRunner().invoke(main, shlex.split(command)).exit_code == 0
