@@ -69,7 +69,7 @@ def _running(arguments: str, directory: Path) -> Iterator[int]:
 
 
 async def _join_seconds(address: TcpAddress, token: str) -> float:
-    """Join and relay NodeGetInfo on one connection per agent, all at once."""
+    """Join and relay NodeGetInfo on one connection per agent, concurrently."""
     options = [("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0)]
     message = relay_pb2.AgentMessage(call=relay_pb2.Call(rpc="NodeGetInfo"))
 

@@ -19,14 +19,14 @@ LARGE = {
         "instances": [{"count": 1000, "id": "i-{n}", "type": "t", "published": 3}],
     },
 }
-"""A scenario that is larger than most tests want: 1,000 nodes with 3 volumes each."""
+"""An unusually large scenario for a test: 1,000 nodes with 3 volumes each."""
 
 
 def main() -> None:
     """Start, reuse and reset the pytest fixture."""
     rows = {
         "start": [start_seconds() for _ in range(5)],
-        "reuse in the next test": lend_seconds(),
+        "reuse in the next test": reuse_seconds(),
         "reset": reset_seconds("kep-6011-example"),
         "reset 1,000 nodes with 3,000 volumes": reset_seconds(LARGE),
     }
@@ -35,39 +35,39 @@ def main() -> None:
 
 
 def start_seconds() -> float:
-    """Return how long it takes until a mock answers that `mockdriver.testing` starts."""
-    began_at = time.perf_counter()
+    """Return the time that `mockdriver.testing.start` takes to start a server."""
+    started = time.perf_counter()
     with start():
-        return time.perf_counter() - began_at
+        return time.perf_counter() - started
 
 
 def reset_seconds(scenario: str | dict[str, Any]) -> list[float]:
-    """Return how long each of some resets takes, after a test that changed what it could."""
-    found = []
+    """Return the duration of each reset, after a simulated test has changed the state."""
+    samples = []
     with start(scenario) as driver:
         for _ in range(TESTS):
-            _use(driver)
-            began_at = time.perf_counter()
+            _simulate_test(driver)
+            started = time.perf_counter()
             driver.reset()
-            found.append(time.perf_counter() - began_at)
-    return found
+            samples.append(time.perf_counter() - started)
+    return samples
 
 
-def lend_seconds() -> list[float]:
-    """Return how long each of some tests waits for its fixture, the first not counted."""
-    found = []
+def reuse_seconds() -> list[float]:
+    """Return the time that each test waits for a pooled server, excluding the first test."""
+    samples = []
     source, options = scenario_source("kep-6011-example"), ServeOptions()
     with closing(Pool()) as pool:
         for _ in range(TESTS):
-            began_at = time.perf_counter()
+            started = time.perf_counter()
             driver = pool.lend(source, options)
-            found.append(time.perf_counter() - began_at)
-            _use(driver)
+            samples.append(time.perf_counter() - started)
+            _simulate_test(driver)
             pool.give_back(driver)
-    return found[1:]
+    return samples[1:]
 
 
-def _use(driver: Driver) -> None:
+def _simulate_test(driver: Driver) -> None:
     node_id = driver.csi.node.NodeGetInfo().node_id
     driver.cloud.attach(node_id, "vol-by-hand")
     driver.fail("ControllerGetNodeInfo", code="UNAVAILABLE")

@@ -13,9 +13,9 @@ from concurrent.futures import ThreadPoolExecutor
 from benchmarks.processes import peak_mib
 from e2e.cluster.cluster import Cluster, running_cluster
 from e2e.cluster.driver_environment import DriverEnvironment
-from e2e.cluster.namespace import BENCH_LABEL
+from e2e.cluster.namespace import ENVIRONMENT_LABEL
 from e2e.cluster.programs import Programs
-from e2e.cluster.run_directory import run_folder
+from e2e.cluster.run_directory import run_directory
 from e2e.cluster.waiting import wait_until
 from e2e.objects.kinds import CSI_NODE, NODE, POD, Json
 from e2e.objects.volumes import csi_driver
@@ -29,20 +29,20 @@ _NO_PERIODIC_REFRESH = 10_000_000
 def measure_flow(cluster: Cluster, *, controller_side: bool) -> None:
     """Register a node, nearly fill it out of band, then create pods that each need a volume."""
     disks = [f"vol-{number}" for number in range(_PODS)]
-    with cluster.bench() as bench:
-        bench.gate = controller_side
-        _start_driver(bench, instances=1, disks=disks)
-        namespace, driver = bench.namespace, bench.driver
+    with cluster.driver_environment() as environment:
+        environment.gate = controller_side
+        _start_driver(environment, instances=1, disks=disks)
+        namespace, driver = environment.namespace, environment.driver
         period = {"nodeAllocatableUpdatePeriodSeconds": _NO_PERIODIC_REFRESH}
         namespace.create(csi_driver(driver.name, **period))
         if controller_side:
-            bench.start_node_info()
-        bench.start_sidecar("csi-attacher").process.wait_for_words("Starting CSI attacher")
+            environment.start_node_info()
+        environment.start_sidecar("csi-attacher").process.wait_for_log("Starting CSI attacher")
 
         started = time.monotonic()
-        (node,) = bench.start_nodes(["i-1"])
+        (node,) = environment.start_nodes(["i-1"])
         registration = time.monotonic() - started
-        registration_calls = _cloud_calls(bench)
+        registration_calls = _cloud_calls(environment)
 
         for disk in disks:
             namespace.claim_disk(disk)
@@ -60,7 +60,7 @@ def measure_flow(cluster: Cluster, *, controller_side: bool) -> None:
             started = time.monotonic()
             wait_until(lambda: node.allocatable_count(driver.name) == 1, "a corrected count", 300)
             correction = time.monotonic() - started
-            calls = _cloud_calls(bench) - registration_calls
+            calls = _cloud_calls(environment) - registration_calls
             workload.result()
         scheduled = sum("nodeName" in pod["spec"] for pod in cluster.api.all(POD, namespace.name))
 
@@ -73,13 +73,13 @@ def measure_flow(cluster: Cluster, *, controller_side: bool) -> None:
 
 def measure_scale(cluster: Cluster, nodes: int) -> None:
     """Create pending Node and CSINode objects, then start the sidecar."""
-    with cluster.bench() as bench:
-        _start_driver(bench, instances=nodes, disks=[])
+    with cluster.driver_environment() as environment:
+        _start_driver(environment, instances=nodes, disks=[])
         for number in range(1, nodes + 1):
-            name = bench.node_name(f"i-{number}")
-            metadata = {"name": name, "labels": {BENCH_LABEL: bench.name}}
+            name = environment.node_name(f"i-{number}")
+            metadata = {"name": name, "labels": {ENVIRONMENT_LABEL: environment.name}}
             cluster.api.create(NODE.manifest(name, metadata=metadata))
-            registration = {"name": bench.driver_name, "nodeID": f"i-{number}"}
+            registration = {"name": environment.driver_name, "nodeID": f"i-{number}"}
             cluster.api.create(
                 CSI_NODE.manifest(name, spec={"driverRegistrations": [registration]})
             )
@@ -95,7 +95,7 @@ def measure_scale(cluster: Cluster, nodes: int) -> None:
             return counts == [_SLOTS - 1] * nodes
 
         started = time.monotonic()
-        sidecar = bench.start_node_info()
+        sidecar = environment.start_node_info()
         wait_until(all_registered, "all nodes are registered", 600)
         seconds = time.monotonic() - started
         print(f"{nodes} pending nodes")
@@ -103,19 +103,19 @@ def measure_scale(cluster: Cluster, nodes: int) -> None:
         print(f"  peak sidecar memory: {peak_mib(sidecar.process.pid):.0f} MiB (target: 200 MiB)")
 
 
-def _start_driver(bench: DriverEnvironment, instances: int, disks: list[str]) -> None:
+def _start_driver(environment: DriverEnvironment, instances: int, disks: list[str]) -> None:
     cloud: Json = {
         "instance_types": {"t": {"slots": _SLOTS}},
         "instances": [{"id": "i-{n}", "count": instances, "type": "t", "boot_disk": "boot-{n}"}],
         "disks": [{"id": disk} for disk in disks],
     }
-    scenario = bench.folder / "scenario.yaml"
+    scenario = environment.directory / "scenario.yaml"
     scenario.write_text(json.dumps({"scenario": "benchmark", "cloud": cloud}), encoding="utf-8")
-    bench.start_driver(scenario, ["--nodes=i-1"], node_info=False)
+    environment.start_driver(scenario, ["--nodes=i-1"], node_info=False)
 
 
-def _cloud_calls(bench: DriverEnvironment) -> int:
-    return sum(api.calls for api in bench.driver.control.cloud.ListApis().apis)
+def _cloud_calls(environment: DriverEnvironment) -> int:
+    return sum(api.calls for api in environment.driver.control.cloud.ListApis().apis)
 
 
 def main() -> None:
@@ -123,7 +123,10 @@ def main() -> None:
     parser.add_argument("--only", choices=["flows", "scale"], help="run one of the two parts")
     parser.add_argument("--nodes", type=int, default=1000, help="node count for the scale part")
     options = parser.parse_args()
-    with run_folder() as folder, running_cluster(folder, Programs.from_environment()) as cluster:
+    with (
+        run_directory() as directory,
+        running_cluster(directory, Programs.from_environment()) as cluster,
+    ):
         if options.only != "scale":
             measure_flow(cluster, controller_side=True)
             measure_flow(cluster, controller_side=False)

@@ -70,8 +70,8 @@ def running(
 
 
 def _wait_until_connectable(path: Path, process: subprocess.Popen[bytes]) -> None:
-    give_up_at = time.perf_counter() + START_TIMEOUT_SECONDS
-    while time.perf_counter() < give_up_at:
+    deadline = time.perf_counter() + START_TIMEOUT_SECONDS
+    while time.perf_counter() < deadline:
         if process.poll() is not None:
             break
         with socket.socket(socket.AF_UNIX) as probe:

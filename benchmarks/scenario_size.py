@@ -1,6 +1,6 @@
 """Measure how loading and exporting scale: `python -m benchmarks.scenario_size [INSTANCES...]`.
 
-Every instance and its ten tagged disks are written out. Each size runs in a new process.
+The scenario lists every instance and its ten tagged disks. Each size runs in a new process.
 """
 
 from __future__ import annotations

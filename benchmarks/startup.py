@@ -22,8 +22,8 @@ def main() -> None:
 
 
 def _seconds(*, bare: bool) -> float:
-    began_at = time.perf_counter()
+    started = time.perf_counter()
     with running(bare=bare) as server, grpc.insecure_channel(f"unix:{server.socket}") as channel:
         request = csi_pb2.ControllerGetNodeInfoRequest(node_id="i-worker-1")
         csi_pb2_grpc.ControllerStub(channel).ControllerGetNodeInfo(request)
-        return time.perf_counter() - began_at
+        return time.perf_counter() - started

@@ -33,12 +33,12 @@ def _measure(channel: grpc.Channel) -> dict[str, list[float]]:
             cloud_pb2.ListInstancesRequest(id="*7*", page_size=100)
         ),
     }
-    found: dict[str, list[float]] = {call: [] for call in calls}
+    samples: dict[str, list[float]] = {call: [] for call in calls}
     for number in range(ROUNDS):
-        for what, call in calls.items():
-            disk = cloud_pb2.AttachRequest(instance=f"i-{number + 1}", disk=f"{what} {number}")
+        for label, call in calls.items():
+            disk = cloud_pb2.AttachRequest(instance=f"i-{number + 1}", disk=f"{label} {number}")
             cloud.Attach(disk)
-            began_at = time.perf_counter()
+            started = time.perf_counter()
             call()
-            found[what].append(time.perf_counter() - began_at)
-    return found
+            samples[label].append(time.perf_counter() - started)
+    return samples

@@ -1,45 +1,56 @@
-"""What all tests here share. Other folders may take the fixtures in the same way."""
+"""Fixtures and hooks for all e2e tests. Other test directories can import them the same way."""
 
 import signal
 
 import pytest
 
-from e2e.cluster.signals import interrupt_at_ending_signals
-from e2e.fixtures import attacher, bench, cluster, driver, namespace, node, nodes, provisioner, run
+from e2e.cluster.signals import handle_termination_signals
+from e2e.fixtures import (
+    attacher,
+    cluster,
+    driver,
+    environment,
+    namespace,
+    node,
+    nodes,
+    provisioner,
+    run,
+)
 from e2e.reporting import pytest_runtest_makereport, pytest_terminal_summary
-from e2e.running import place, start
+from e2e.running import start, work_directory
 
 __all__ = [
     "attacher",
-    "bench",
     "cluster",
     "driver",
+    "environment",
     "namespace",
     "node",
     "nodes",
-    "place",
     "provisioner",
     "pytest_runtest_makereport",
     "pytest_terminal_summary",
     "run",
     "start",
+    "work_directory",
 ]
 
 
 def pytest_configure() -> None:
-    """Let a run that is told to end stop what it started first."""
-    interrupt_at_ending_signals()
+    """Handle termination signals, so that an interrupted run stops its processes."""
+    handle_termination_signals()
     if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
-        # By nohup. What tests start would inherit that, but not a handler, and some are hung up.
+        # Under nohup, children would inherit the ignored SIGHUP, but some tests send it to them.
+        # A handler is not inherited.
         signal.signal(signal.SIGHUP, lambda *_: None)
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Put tests that begin a long wait first, and those that look at its end last."""
-    items.sort(key=_turn)
+    """Run tests that start a long wait first, and tests that check its result last."""
+    items.sort(key=_priority)
 
 
-def _turn(item: pytest.Item) -> int:
+def _priority(item: pytest.Item) -> int:
     if item.get_closest_marker("early"):
         return 0
     return 2 if item.get_closest_marker("slow") else 1

@@ -1,4 +1,4 @@
-"""Whole runs as processes of their own, for tests of how they begin and end."""
+"""Run `make cluster` or pytest as a subprocess, to test its startup and cleanup."""
 
 from __future__ import annotations
 
@@ -17,17 +17,17 @@ from typing import Protocol
 import pytest
 
 from e2e.cluster.machine import BRIDGE
-from e2e.cluster.programs import VARIABLE
+from e2e.cluster.programs import PROGRAMS_VARIABLE
 from e2e.cluster.waiting import TIMEOUT_SECONDS, wait_until
-from tools.bare_machine import CACHE, ROOT
+from tools.bootstrap import CACHE, ROOT
 from tools.kubernetes_programs import BINARIES
 from tools.real_node import what_is_missing
 
 ETCD, API_SERVER, SIDECAR, NODE = "etcd", "kube-apiserver", "csi-attacher", "hollownode"
-"""Programs in the order in which a run starts them."""
+"""Program names, in the order in which a run starts them."""
 
 CONTAINERD = "containerd"
-"""It is on real nodes only."""
+"""Runs only on real nodes."""
 
 TESTS = (sys.executable, "-m", "pytest", "-x", "e2e/test_attaching.py")
 
@@ -36,54 +36,58 @@ _missing = what_is_missing()
 needs_containers = pytest.mark.skipif(_missing is not None, reason=f"no real node: {_missing}")
 
 
-def by_hand(scenario: str, *options: str) -> tuple[str, ...]:
-    """Return the command that `make cluster` ends with."""
+def cluster_command(scenario: str, *options: str) -> tuple[str, ...]:
+    """Return the command that `make cluster` runs."""
     return (sys.executable, "-m", "e2e.local_cluster", scenario, *options)
 
 
 class Run:
-    """A run in a process of its own, with its folders in `place`.
+    """A local cluster or pytest session in a subprocess, with its files in `work_directory`.
 
-    The programs in `programs` win over the built ones. What it keeps goes to `cache`.
+    Binaries in `programs` take precedence over the pinned ones. Saved logs go to `cache`.
     """
 
-    def __init__(self, place: Path, command: tuple[str, ...], programs: Path, cache: Path) -> None:
-        self._temporary = place / "t"  # a longer name would leave too few bytes for sockets
+    def __init__(
+        self, work_directory: Path, command: tuple[str, ...], programs: Path, cache: Path
+    ) -> None:
+        self._temporary = (
+            work_directory / "t"
+        )  # a longer name would leave too few bytes for sockets
         self._temporary.mkdir(exist_ok=True)
         variables = {
             **os.environ,
-            VARIABLE: f"{programs}{os.pathsep}{BINARIES}",
+            PROGRAMS_VARIABLE: f"{programs}{os.pathsep}{BINARIES}",
             "MOCKDRIVER_CACHE": str(cache),
             "TMPDIR": str(self._temporary),
         }
-        self._output = place / "output"
-        self._folders: set[str] = set()
+        self._output_file = work_directory / "output"
+        self._directory_names: set[str] = set()
         self._loop_devices_before = _loop_devices()
-        with self._output.open("wb") as output:
-            self.process = subprocess.Popen(  # noqa: S603  (it is ours)
+        with self._output_file.open("wb") as output:
+            self.process = subprocess.Popen(  # noqa: S603  (the tests supply the command)
                 command, cwd=ROOT, env=variables, stdout=output, stderr=output
             )
 
-    def printed(self) -> str:
-        """Return what it has printed so far."""
-        return self._output.read_text(encoding="utf-8")
+    def output(self) -> str:
+        """Return the run's output so far."""
+        return self._output_file.read_text(encoding="utf-8")
 
     def wait_for(self, program: str) -> None:
-        """Return when a program of this run is there; fails if the run ends before."""
+        """Wait until the run has started a program. Fails if the run exits first."""
         self._wait(lambda: program in self.programs(), f"{program} runs")
 
-    def wait_for_words(self, words: str, seconds: float = TIMEOUT_SECONDS) -> None:
-        """Return when it has printed these words; fails if it ends before."""
-        self._wait(lambda: words in self.printed(), f"{words!r} is printed", seconds)
+    def wait_for_output(self, text: str, seconds: float = TIMEOUT_SECONDS) -> None:
+        """Wait until the output contains this string. Fails if the run exits first."""
+        self._wait(lambda: text in self.output(), f"{text!r} is printed", seconds)
 
     def programs(self) -> list[str]:
-        """Return the names of the programs of this run that are there, its own process excepted."""
-        return [Path(words[0]).name for words in self._processes().values()]
+        """Return the names of the run's live processes, excluding its main process."""
+        return [Path(arguments[0]).name for arguments in self._processes().values()]
 
-    def paste(self, script: str) -> subprocess.CompletedProcess[str]:
-        """Run a script in a shell where that which a cluster told to export is exported."""
-        exports = re.findall(r"^export .*", self.printed(), re.MULTILINE)
-        return subprocess.run(  # noqa: S603  (it is ours)
+    def run_script(self, script: str) -> subprocess.CompletedProcess[str]:
+        """Run a shell script after the `export` lines that the cluster printed."""
+        exports = re.findall(r"^export .*", self.output(), re.MULTILINE)
+        return subprocess.run(  # noqa: S603  (the tests supply the command)
             ["bash", "-c", "\n".join(["set -e", *exports, script])],  # noqa: S607
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -92,50 +96,54 @@ class Run:
         )
 
     def kill_driver(self) -> None:
-        """Kill mockdriver, be it a process or in a pod."""
-        (driver,) = (pid for pid, words in _descendants(self.process.pid) if "serve" in words)
+        """Kill mockdriver, whether it runs on the host or in a pod."""
+        (driver,) = (
+            pid for pid, arguments in _descendants(self.process.pid) if "serve" in arguments
+        )
         os.kill(driver, signal.SIGKILL)
 
     def _processes(self) -> dict[int, list[str]]:
-        """Return the command line of each process that names a folder of this run."""
-        self._folders |= {path.name for path in self._temporary.glob("mock-e2e-*")}
+        """Return the command lines, by pid, that mention the run's temporary directory."""
+        self._directory_names |= {path.name for path in self._temporary.glob("mock-e2e-*")}
         found = {}
         for line in Path("/proc").glob("[0-9]*/cmdline"):
             try:
-                words = line.read_bytes().decode("utf-8", "replace").split("\0")
+                arguments = line.read_bytes().decode("utf-8", "replace").split("\0")
             except OSError:
                 continue  # it has ended since
-            if any(str(self._temporary) in word for word in words[1:]):
-                found[int(line.parent.name)] = words
+            if any(str(self._temporary) in word for word in arguments[1:]):
+                found[int(line.parent.name)] = arguments
         return found
 
-    def end(self, number: signal.Signals) -> int:
+    def stop(self, number: signal.Signals) -> int:
         """Send a signal, and return the exit code."""
         self.process.send_signal(number)
         return self.process.wait(3 * TIMEOUT_SECONDS)
 
-    def left(self) -> list[Path]:
-        """Return the folders of runs that are there, and what the kernel has of any run."""
-        place = str(self._temporary)
+    def leftovers(self) -> list[Path]:
+        """Return the remaining run directories, cgroups, loop devices, mounts and bridges."""
+        prefix = str(self._temporary)
         mounts = Path("/proc/self/mounts")
         return [
             *self._temporary.glob("mock-e2e-*"),
             *(
                 group
-                for name in self._folders
+                for name in self._directory_names
                 for group in Path("/sys/fs/cgroup").glob(f"*/{name}")
             ),
             *(_loop_devices() - self._loop_devices_before),
-            *([mounts] if place in mounts.read_text(encoding="utf-8") else []),
+            *([mounts] if prefix in mounts.read_text(encoding="utf-8") else []),
             *Path("/sys/class/net").glob(BRIDGE),
         ]
 
-    def _wait(self, look: Callable[[], bool], what: str, seconds: float = TIMEOUT_SECONDS) -> None:
-        def look_while_running() -> bool:
-            assert self.process.poll() is None, self.printed()
-            return look()
+    def _wait(
+        self, condition: Callable[[], bool], description: str, seconds: float = TIMEOUT_SECONDS
+    ) -> None:
+        def poll() -> bool:
+            assert self.process.poll() is None, self.output()
+            return condition()
 
-        wait_until(look_while_running, what, seconds)
+        wait_until(poll, description, seconds)
 
 
 def _descendants(pid: int) -> Iterator[tuple[int, list[str]]]:
@@ -154,7 +162,7 @@ def _descendants(pid: int) -> Iterator[tuple[int, list[str]]]:
 
 
 def _loop_devices() -> set[Path]:
-    """Return those upon volumes of any run: what is left of one does not tell whose it was."""
+    """Return the loop devices backed by any run's volumes. They cannot be traced to one run."""
     files = Path("/sys/block").glob("loop*/loop/backing_file")
     ours = re.compile(r"/cloud\.db\.volumes/|\.csi\.example\.com/volumes/")
     found = set()
@@ -169,7 +177,7 @@ def _loop_devices() -> set[Path]:
 
 
 class Starter(Protocol):
-    """Starts a run; the programs in a folder win over the built ones."""
+    """Starts a run. Binaries in `programs` take precedence over the pinned ones."""
 
     def __call__(
         self, command: tuple[str, ...], *, programs: Path = ..., cache: Path = ...
@@ -177,22 +185,24 @@ class Starter(Protocol):
 
 
 @pytest.fixture
-def place() -> Iterator[Path]:
-    """A folder for everything that a run makes; its path is short."""
+def work_directory() -> Iterator[Path]:
+    """A directory for the files of the test's runs. Its path is short enough for Unix sockets."""
     with tempfile.TemporaryDirectory(prefix="e2e-") as name:
         yield Path(name)
 
 
 @pytest.fixture
-def start(place: Path) -> Iterator[Starter]:
-    """Runs that end with the test, if they have not before."""
+def start(work_directory: Path) -> Iterator[Starter]:
+    """A function that starts runs. Any that are still running are stopped after the test."""
     runs: list[Run] = []
 
-    def begin(command: tuple[str, ...], *, programs: Path = BINARIES, cache: Path = CACHE) -> Run:
-        runs.append(Run(place, command, programs, cache))
+    def start_run(
+        command: tuple[str, ...], *, programs: Path = BINARIES, cache: Path = CACHE
+    ) -> Run:
+        runs.append(Run(work_directory, command, programs, cache))
         return runs[-1]
 
-    yield begin
+    yield start_run
     for run in runs:
         if run.process.poll() is None:
-            run.end(signal.SIGTERM)  # killed, it would leave its control groups to a next run
+            run.stop(signal.SIGTERM)  # SIGKILL would leak its cgroups until the next run

@@ -18,11 +18,11 @@ from pathlib import Path
 
 from e2e.cluster.cluster import Cluster, running_cluster
 from e2e.cluster.installation import DRIVER_NAME, Installation
-from e2e.cluster.processes import EndedEarly
-from e2e.cluster.programs import NoSuchProgram, Programs
-from e2e.cluster.run_directory import run_folder
-from e2e.cluster.signals import interrupt_at_ending_signals
-from e2e.cluster.waiting import NotSeen
+from e2e.cluster.processes import UnexpectedExit
+from e2e.cluster.programs import ProgramNotFound, Programs
+from e2e.cluster.run_directory import run_directory
+from e2e.cluster.signals import handle_termination_signals
+from e2e.cluster.waiting import WaitTimeout
 from tools.real_node import what_is_missing
 
 TEST_DRIVER = Path(__file__).with_name("testdriver.yaml")
@@ -44,7 +44,7 @@ NODES = ("i-1", "i-2", "i-3")
 
 _API_RATE_LIMITS = ("--kube-api-qps=100", "--kube-api-burst=200")
 
-LEFT_OUT = (
+SKIPPED_TESTS = (
     r"\[Feature:(SELinux|snapshotmetadata|Windows)|\[Disruptive\]"
     "|any volume data source"
 )
@@ -53,7 +53,7 @@ LEFT_OUT = (
 
 @dataclass(frozen=True)
 class Result:
-    """What came of one test."""
+    """The outcome of one test."""
 
     name: str
     state: str
@@ -63,7 +63,7 @@ class Result:
 
 
 def main(arguments: list[str]) -> int:
-    """Run the suite; return the exit code of the program."""
+    """Run the suite and return the exit code."""
     parser = argparse.ArgumentParser(
         prog="python -m e2e.storage_suite", description=__doc__, allow_abbrev=False
     )
@@ -71,7 +71,7 @@ def main(arguments: list[str]) -> int:
         "--focus", default=".", metavar="REGEX", help="run only tests whose name matches"
     )
     parser.add_argument(
-        "--skip", default=LEFT_OUT, metavar="REGEX", help="skip tests whose name matches"
+        "--skip", default=SKIPPED_TESTS, metavar="REGEX", help="skip tests whose name matches"
     )
     parser.add_argument(
         "--testdriver",
@@ -79,31 +79,31 @@ def main(arguments: list[str]) -> int:
         metavar="FILE",
         help="replaces testdriver.yaml; keep the names of the driver and its classes",
     )
-    given, of_ginkgo = parser.parse_known_args(arguments)
-    interrupt_at_ending_signals()
+    options, ginkgo_flags = parser.parse_known_args(arguments)
+    handle_termination_signals()
     missing = what_is_missing()
     if missing is not None:
         print(f"storage_suite: cannot start real nodes: {missing}", file=sys.stderr)
         return 1
     try:
-        with run_folder() as folder:
-            folder.keep_logs()
+        with run_directory() as directory:
+            directory.keep_logs()
             try:
                 with (
-                    running_cluster(folder, Programs.from_environment()) as cluster,
-                    cluster.bench("suite", driver_name=DRIVER_NAME) as bench,
+                    running_cluster(directory, Programs.from_environment()) as cluster,
+                    cluster.driver_environment("suite", driver_name=DRIVER_NAME) as environment,
                 ):
                     cluster.start_snapshot_controller(_API_RATE_LIMITS)
-                    bench.start_standard_nodes(NODES)
-                    installation = Installation(cluster, bench, COMPONENTS, SCENARIO)
+                    environment.start_standard_nodes(NODES)
+                    installation = Installation(cluster, environment, COMPONENTS, SCENARIO)
                     installation.apply()
-                    results = _run(cluster, folder.logs, given, of_ginkgo)
+                    results = _run(cluster, directory.logs, options, ginkgo_flags)
                     rules = installation.ctl("verify")
                     print(f"mockdriver ctl verify:\n{rules.stdout}{rules.stderr}", flush=True)
             finally:
-                print(f"logs of all programs: {folder.move_logs()}", flush=True)
-    except (EndedEarly, NotSeen, NoSuchProgram) as problem:
-        print(f"storage_suite: {problem}", file=sys.stderr)
+                print(f"logs of all programs: {directory.move_logs()}", flush=True)
+    except (UnexpectedExit, WaitTimeout, ProgramNotFound) as error:
+        print(f"storage_suite: {error}", file=sys.stderr)
         return 1
     except KeyboardInterrupt:
         print("\nstopped", flush=True)
@@ -114,34 +114,34 @@ def main(arguments: list[str]) -> int:
 
 
 def _run(
-    cluster: Cluster, logs: Path, given: argparse.Namespace, of_ginkgo: Sequence[str]
+    cluster: Cluster, logs: Path, options: argparse.Namespace, ginkgo_flags: Sequence[str]
 ) -> list[Result]:
-    """Have ginkgo run the tests, and return what came of them."""
+    """Run the tests with ginkgo, and return their results."""
     command = cluster.programs.command(
         "ginkgo",
         *("--no-color", "--silence-skips", "--procs=6", "--timeout=1h", "--grace-period=20s"),
-        *of_ginkgo,
-        *(f"--focus=External.Storage.*{given.focus}", f"--skip={given.skip}"),
+        *ginkgo_flags,
+        *(f"--focus=External.Storage.*{options.focus}", f"--skip={options.skip}"),
         *(f"--output-dir={logs}", "--json-report=storage-suite.json"),
         *cluster.programs.command("storage.test"),
         "--",
         *(f"--kubeconfig={cluster.kubeconfig}", "--provider=local", f"--num-nodes={len(NODES)}"),
         f"--kubectl-path={cluster.programs.command('kubectl')[0]}",
-        f"--storage.testdriver={Path(given.testdriver).absolute()}",
+        f"--storage.testdriver={Path(options.testdriver).absolute()}",
     )
     subprocess.run(command, check=False)  # noqa: S603
     report = logs / "storage-suite.json"
-    return _results(report) if report.exists() else []  # ginkgo has told why
+    return _results(report) if report.exists() else []  # ginkgo has printed the error
 
 
 def _results(report: Path) -> list[Result]:
-    """Return what ginkgo's report says of the tests that were chosen."""
+    """Read the results of the selected tests from ginkgo's JSON report."""
     results = []
     for suite in json.loads(report.read_text(encoding="utf-8")):
         for spec in suite["SpecReports"] or []:
             reason = re.sub(r"\s+", " ", (spec.get("Failure") or {}).get("Message", ""))
             if spec["LeafNodeType"] != "It" or (spec["State"] == "skipped" and not reason):
-                continue  # a fixture, or a test that was not chosen
+                continue  # a fixture, or a test that was not selected
             name = " ".join([*(spec["ContainerHierarchyTexts"] or []), spec["LeafNodeText"]])
             results.append(
                 Result(name, spec["State"], spec["RunTime"] / 1e9, reason, spec["NumAttempts"])
@@ -150,7 +150,7 @@ def _results(report: Path) -> list[Result]:
 
 
 def _summary(results: Sequence[Result]) -> str:
-    """Return each test that did not pass, and how many were skipped for which reason."""
+    """List the failed and retried tests, and count the skipped tests by reason."""
     reasons = Counter(result.reason for result in results if result.state == "skipped")
     lines = [f"skipped {count}: {reason}" for reason, count in reasons.most_common()]
     lines += [

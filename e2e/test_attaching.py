@@ -1,4 +1,4 @@
-"""Pods and their volumes: attached, staged, published, and all of it back."""
+"""The lifecycle of a pod's volume: attach, stage and publish, then the reverse."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ cloud:
 pytestmark = pytest.mark.scenario(SCENARIO)
 
 
-def test_a_pod_gets_its_volume_and_gives_it_back_in_order(
+def test_volume_is_set_up_and_torn_down_in_order(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:
     node("i-1")

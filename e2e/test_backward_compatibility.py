@@ -1,7 +1,7 @@
-"""Kubelet, attacher and provisioner that do not know KEP-6011 work with a driver that has it.
+"""A driver with KEP-6011 works with a kubelet, attacher and provisioner that predate it.
 
-The KEP demands it ("Version Skew Strategy"): a driver may advertise GET_NODE_INFO and
-NODE_INFO_FROM_CONTROLLER before any CO knows them.
+The KEP's "Version Skew Strategy" requires this: a driver may advertise GET_NODE_INFO and
+NODE_INFO_FROM_CONTROLLER before any CO supports them.
 """
 
 from __future__ import annotations
@@ -27,18 +27,18 @@ cloud:
 
 pytestmark = pytest.mark.gate_off
 
-BEFORE_THE_KEP = ("--capability=GET_NODE_INFO=off", "--capability=NODE_INFO_FROM_CONTROLLER=off")
+WITHOUT_KEP = ("--capability=GET_NODE_INFO=off", "--capability=NODE_INFO_FROM_CONTROLLER=off")
 MISLEADING = ("--node-info-reply=misleading",)
 
 
 def advertised(driver: MockDriver, rpc: str) -> set[str]:
     """Return the names of the capabilities that a client got from this RPC."""
-    answer = driver.calls.of(rpc, code="OK")[0].response
-    return {item["rpc"]["type"] for item in answer["capabilities"]}
+    response = driver.calls.matching(rpc, code="OK")[0].response
+    return {item["rpc"]["type"] for item in response["capabilities"]}
 
 
-def live_and_die(driver: MockDriver, machine: Node, namespace: Namespace) -> list[str]:
-    """Let a pod with a new volume run and go; return the RPCs that were called for the volume."""
+def run_pod_lifecycle(driver: MockDriver, worker: Node, namespace: Namespace) -> list[str]:
+    """Create and delete a pod with a new volume, and return the RPCs called for that volume."""
     namespace.create(storage_class(namespace.name, driver=driver.name))
     namespace.create(claim_of_class("claim", namespace.name))
     namespace.start_pod("pod", claims=["claim"])
@@ -48,7 +48,7 @@ def live_and_die(driver: MockDriver, machine: Node, namespace: Namespace) -> lis
     namespace.delete_and_wait(POD, "pod")
     namespace.delete(CLAIM, "claim")
     wait_until(lambda: namespace.find(VOLUME, volume) is None, "the volume is gone")
-    assert machine.allocatable_count(driver.name) == 21  # 23 less vol-boot and one out of band
+    assert worker.allocatable_count(driver.name) == 21  # 23 - 2 non-CSI attachments
     return driver.calls.order(disk, until="DeleteVolume")
 
 
@@ -57,15 +57,15 @@ def live_and_die(driver: MockDriver, machine: Node, namespace: Namespace) -> lis
     [
         pytest.param((), marks=pytest.mark.scenario(SCENARIO), id="with-the-kep"),
         pytest.param(
-            BEFORE_THE_KEP, marks=pytest.mark.scenario(SCENARIO, *BEFORE_THE_KEP), id="before-it"
+            WITHOUT_KEP, marks=pytest.mark.scenario(SCENARIO, *WITHOUT_KEP), id="without-the-kep"
         ),
-        # An answer that only a flagged NodeGetInfo gets must not reach anybody here.
+        # The misleading response is only for requests that set controller_get_node_info.
         pytest.param(
             MISLEADING, marks=pytest.mark.scenario(SCENARIO, *MISLEADING), id="misleading"
         ),
     ],
 )
-def test_the_life_of_a_pod_is_the_same_with_and_without_the_kep_s_capabilities(
+def test_pod_lifecycle_is_the_same_with_and_without_kep_capabilities(
     driver: MockDriver,
     attacher: Sidecar,
     provisioner: Sidecar,
@@ -73,11 +73,11 @@ def test_the_life_of_a_pod_is_the_same_with_and_without_the_kep_s_capabilities(
     namespace: Namespace,
     options: tuple[str, ...],
 ) -> None:
-    machine = node("i-1")
+    worker = node("i-1")
 
-    called = live_and_die(driver, machine, namespace)
+    rpcs = run_pod_lifecycle(driver, worker, namespace)
 
-    assert called == [
+    assert rpcs == [
         "CreateVolume",
         "ControllerPublishVolume",
         "NodeStageVolume",
@@ -87,11 +87,11 @@ def test_the_life_of_a_pod_is_the_same_with_and_without_the_kep_s_capabilities(
         "ControllerUnpublishVolume",
         "DeleteVolume",
     ]
-    has_them = options is not BEFORE_THE_KEP
-    assert ("GET_NODE_INFO" in advertised(driver, "ControllerGetCapabilities")) is has_them
-    assert ("NODE_INFO_FROM_CONTROLLER" in advertised(driver, "NodeGetCapabilities")) is has_them
-    assert driver.calls.of("ControllerGetNodeInfo") == []
-    asked = driver.calls.of("NodeGetInfo")
-    assert asked
-    assert [call.request for call in asked] == [{}] * len(asked)
+    kep_enabled = options is not WITHOUT_KEP
+    assert ("GET_NODE_INFO" in advertised(driver, "ControllerGetCapabilities")) is kep_enabled
+    assert ("NODE_INFO_FROM_CONTROLLER" in advertised(driver, "NodeGetCapabilities")) is kep_enabled
+    assert driver.calls.matching("ControllerGetNodeInfo") == []
+    node_info_calls = driver.calls.matching("NodeGetInfo")
+    assert node_info_calls
+    assert [call.request for call in node_info_calls] == [{}] * len(node_info_calls)
     assert {entry.code for entry in driver.calls.all()} == {"OK"}

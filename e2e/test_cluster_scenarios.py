@@ -5,7 +5,7 @@ import signal
 import pytest
 
 from e2e.local_cluster import FIRST_POD, node_names
-from e2e.running import by_hand
+from e2e.running import cluster_command
 
 COUNTS = "kubectl get csinode -o jsonpath='{.items[*].spec.drivers[0].allocatable.count}'"
 
@@ -15,8 +15,8 @@ def start_cluster(start, tmp_path):
     def start_cluster(text):
         file = tmp_path / "scenario.yaml"
         file.write_text(f"scenario: test\n{text}")
-        run = start(by_hand(str(file), "--hollow"))
-        run.wait_for_words("Ctrl-C here", seconds=240)  # includes a minute for pending nodes
+        run = start(cluster_command(str(file), "--hollow"))
+        run.wait_for_output("Ctrl-C here", seconds=240)  # includes a minute for pending nodes
         return run
 
     return start_cluster
@@ -30,13 +30,13 @@ cloud:
   instances: [{type: t, attached: 1, published: 2}, {type: t, count: 300}]
 """)
 
-    assert run.paste(COUNTS).stdout == "6 7 7 7 7"
-    shell = run.paste(
+    assert run.run_script(COUNTS).stdout == "6 7 7 7 7"
+    shell = run.run_script(
         f"kubectl apply -f - <<'END'\n{FIRST_POD}END\n"
         "kubectl wait pod/first --timeout=4m --for=condition=Ready"
     )
     assert shell.returncode == 0, shell.stdout
-    assert run.end(signal.SIGINT) == 0
+    assert run.stop(signal.SIGINT) == 0
 
 
 def test_template_node_registers_after_a_blocking_fault_is_removed(start_cluster):
@@ -47,8 +47,8 @@ cloud:
 faults: [{rpc: ControllerGetNodeInfo, hold: lookup}, {rpc: NodeGetInfo, hold: lookup}]
 """)
 
-    assert "Not registered yet: node-1." in run.printed()
-    shell = run.paste(
+    assert "Not registered yet: node-1." in run.output()
+    shell = run.run_script(
         "mockdriver ctl call ClearFaults\n"
         "kubectl wait csinode/node-1 --timeout=3m "
         "--for='jsonpath={.spec.drivers[0].allocatable.count}=7'"
@@ -64,7 +64,7 @@ def test_scenario_without_nodes_is_rejected(start, tmp_path):
     file = tmp_path / "empty.yaml"
     file.write_text("scenario: empty")
 
-    run = start(by_hand(str(file)))
+    run = start(cluster_command(str(file)))
 
     assert run.process.wait(120) == 2
-    assert "add cloud.instances or cloud.instance_template" in run.printed()
+    assert "add cloud.instances or cloud.instance_template" in run.output()

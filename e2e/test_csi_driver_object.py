@@ -1,4 +1,4 @@
-"""What the CSIDriver object says changes what kubelet and controllers do."""
+"""How the fields of the CSIDriver object affect the kubelet and the controllers."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ NO_ATTACHING = "--capability=PUBLISH_UNPUBLISH_VOLUME=off"
 
 
 @pytest.mark.scenario(SCENARIO, NO_ATTACHING)
-def test_without_attach_required_a_pod_runs_and_nothing_is_attached(
+def test_attach_not_required_runs_pod_without_volume_attachment(
     driver: MockDriver, node: StartNode, namespace: Namespace
 ) -> None:
     namespace.create(csi_driver(driver.name, attachRequired=False))
@@ -46,7 +46,7 @@ def test_without_attach_required_a_pod_runs_and_nothing_is_attached(
 
 
 @pytest.mark.scenario(SCENARIO)
-def test_with_pod_info_on_mount_the_driver_is_told_which_pod_it_is_for(
+def test_pod_info_on_mount_adds_pod_to_volume_context(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:
     namespace.create(csi_driver(driver.name, podInfoOnMount=True))
@@ -66,15 +66,15 @@ def test_with_pod_info_on_mount_the_driver_is_told_which_pod_it_is_for(
 
 
 GROUP = 4711 if os.geteuid() == 0 else os.getgid()
-"""Who is not root can give files to its own groups only."""
+"""A non-root user can assign files only to its own groups."""
 
 
 @pytest.mark.scenario(SCENARIO)
-def test_with_volume_mount_group_the_driver_gets_the_pod_s_group(
+def test_driver_with_volume_mount_group_receives_fs_group(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:
     namespace.create(csi_driver(driver.name, fsGroupPolicy="File"))
-    machine = node("i-1")
+    worker = node("i-1")
     namespace.claim_disk("vol-1")
     namespace.start_pod("pod", claims=["vol-1"], securityContext={"fsGroup": GROUP})
     namespace.wait_until_ready("pod")
@@ -82,13 +82,13 @@ def test_with_volume_mount_group_the_driver_gets_the_pod_s_group(
     for rpc in ("NodeStageVolume", "NodePublishVolume"):
         (call, *_) = driver.calls.wait_for(rpc, volume_id="vol-1")
         assert call.request["volume_capability"]["mount"]["volume_mount_group"] == str(GROUP)
-    target = Path(driver.calls.of("NodePublishVolume")[0].request["target_path"])
-    assert target.is_relative_to(machine.folder)
+    target = Path(driver.calls.matching("NodePublishVolume")[0].request["target_path"])
+    assert target.is_relative_to(worker.directory)
     assert target.stat().st_gid == GROUP
 
 
 @pytest.mark.scenario(SCENARIO, "--capability=VOLUME_MOUNT_GROUP=off")
-def test_without_volume_mount_group_the_kubelet_itself_changes_the_group(
+def test_kubelet_applies_fs_group_without_volume_mount_group(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:
     namespace.create(csi_driver(driver.name, fsGroupPolicy="File"))
@@ -103,7 +103,7 @@ def test_without_volume_mount_group_the_kubelet_itself_changes_the_group(
 
 
 @pytest.mark.scenario(SCENARIO)
-def test_a_driver_with_volume_mount_group_gets_the_group_whatever_the_policy_says(
+def test_volume_mount_group_overrides_fs_group_policy_none(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:
     namespace.create(csi_driver(driver.name, fsGroupPolicy="None"))
@@ -119,7 +119,7 @@ def test_a_driver_with_volume_mount_group_gets_the_group_whatever_the_policy_say
 
 
 @pytest.mark.scenario(SCENARIO, "--capability=VOLUME_MOUNT_GROUP=off")
-def test_with_the_policy_none_nobody_changes_the_group(
+def test_fs_group_policy_none_leaves_the_group_unchanged(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:
     namespace.create(csi_driver(driver.name, fsGroupPolicy="None"))

@@ -6,7 +6,7 @@ needs an SELinux host, so tests/driver/mounts/test_publishing.py sends the kubel
 
 import pytest
 
-from e2e.cluster.namespace import BENCH_LABEL
+from e2e.cluster.namespace import ENVIRONMENT_LABEL
 from e2e.cluster.waiting import wait_until
 from e2e.objects.kinds import CSI_DRIVER, POD, Kind
 from e2e.objects.pods import pod
@@ -17,7 +17,7 @@ SCENARIO = """
 scenario: full-zone
 cloud:
   capacity_gib: 4
-  instance_types: {t: {slots: 8}}  # The scheduler retries a pod at once only if a limit increases.
+  instance_types: {t: {slots: 8}}  # The scheduler retries promptly only if a limit increases.
   instances: [{id: i-1, type: t}]
   disks:
     - {id: volume-context, size_gib: 1}
@@ -34,10 +34,10 @@ CAPACITY = Kind("CSIStorageCapacity", "storage.k8s.io/v1", "csistoragecapacities
 def shared(cluster):
     if missing := what_is_missing():
         pytest.skip(f"no real node: {missing}")
-    with cluster.bench() as bench:
-        bench.namespace.create(
+    with cluster.driver_environment() as environment:
+        environment.namespace.create(
             csi_driver(
-                bench.driver_name,
+                environment.driver_name,
                 volumeLifecycleModes=["Persistent", "Ephemeral"],
                 # Together, these tokens exceed CSI's limit of 4 KiB for a map.
                 tokenRequests=[{"audience": f"audience-{n}"} for n in range(6)],
@@ -47,16 +47,16 @@ def shared(cluster):
                 preventPodSchedulingIfMissing=True,
             )
         )
-        scenario = bench.folder / "scenario.yaml"
+        scenario = environment.directory / "scenario.yaml"
         scenario.write_text(SCENARIO, encoding="utf-8")
-        bench.start_real_nodes(["i-1"])
-        bench.start_driver(scenario)
-        bench.start_sidecar("csi-attacher")
-        yield bench
+        environment.start_real_nodes(["i-1"])
+        environment.start_driver(scenario)
+        environment.start_sidecar("csi-attacher")
+        yield environment
 
 
-def configure(bench, **spec):
-    bench.namespace.api.change(CSI_DRIVER, bench.driver_name, {"spec": spec})
+def configure(environment, **spec):
+    environment.namespace.api.patch(CSI_DRIVER, environment.driver_name, {"spec": spec})
 
 
 def wait_until_unschedulable(namespace, name, reason):
@@ -73,13 +73,13 @@ def test_inline_volume_lives_as_long_as_its_pod(shared, pod_info):
         pod(
             "inline",
             claims=["scratch"],
-            node_selector={BENCH_LABEL: shared.name},
+            node_selector={ENVIRONMENT_LABEL: shared.name},
             script="touch /volumes/scratch/hello && exec sleep infinity",
             volumes=[{"name": "scratch", "csi": {"driver": shared.driver_name}}],
         )
     )
     (file,) = wait_until(
-        lambda: list(shared.folder.glob("*.volumes/*.inline/files/hello")), "the pod has written"
+        lambda: list(shared.directory.glob("*.volumes/*.inline/files/hello")), "the pod has written"
     )
     data = file.parent.parent
 
@@ -104,7 +104,7 @@ def test_tokens_are_republished_and_never_logged(shared, field):
     published = calls.wait_for("NodePublishVolume", volume_id=name, more_than=1)
 
     assert all(TOKENS in call.request[field] for call in published)
-    assert {call.code for call in calls.of("NodePublishVolume", volume_id=name)} == {"OK"}
+    assert {call.code for call in calls.matching("NodePublishVolume", volume_id=name)} == {"OK"}
     for log in (calls.journal, shared.driver.process.log):
         assert JWT_PREFIX not in log.read_text(encoding="utf-8")
 
@@ -122,7 +122,7 @@ def test_storage_capacity_keeps_a_pod_out_of_a_full_zone(shared, monkeypatch):
     namespace.start_pod("new", claims=["new"])
 
     wait_until_unschedulable(namespace, "new", "did not have enough free storage")
-    assert shared.driver.calls.of("CreateVolume") == []
+    assert shared.driver.calls.matching("CreateVolume") == []
 
     shared.driver.control.cloud.RemoveDisk(id="filler")
     namespace.wait_until_ready("new")

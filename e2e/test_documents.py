@@ -1,4 +1,4 @@
-"""What documents show of a cluster for hand work is what it does."""
+"""Check the `make cluster` examples in the docs, and the instructions that it prints."""
 
 from __future__ import annotations
 
@@ -10,36 +10,36 @@ from pathlib import Path
 import pytest
 
 from e2e.local_cluster import FIRST_POD
-from e2e.running import Starter, by_hand, needs_containers
+from e2e.running import Starter, cluster_command, needs_containers
 from tests.docs.blocks import all_blocks
 from tests.docs.transcripts import commands_of, mismatches
 from tools.go_programs import program
 
-IN_CLUSTERS = [block for block in all_blocks() if "cluster" in block.attributes]
-DOCUMENTS = sorted({block.document for block in IN_CLUSTERS})
+CLUSTER_BLOCKS = [block for block in all_blocks() if "cluster" in block.attributes]
+DOCUMENTS = sorted({block.document for block in CLUSTER_BLOCKS})
 
 
 @pytest.mark.parametrize("document", DOCUMENTS)
 def test_commands_print_what_the_document_shows(start: Starter, document: str) -> None:
-    blocks = [block for block in IN_CLUSTERS if block.document == document]
+    blocks = [block for block in CLUSTER_BLOCKS if block.document == document]
     (scenario,) = {block.attributes["cluster"] for block in blocks}
-    run = start(by_hand(scenario))
-    run.wait_for_words("Ctrl-C here")
+    run = start(cluster_command(scenario))
+    run.wait_for_output("Ctrl-C here")
 
-    wrong = mismatches(
+    differences = mismatches(
         [command for block in blocks for command in commands_of(block)],
-        before="\n".join(re.findall(r"^export .*", run.printed(), re.MULTILINE)),
+        before="\n".join(re.findall(r"^export .*", run.output(), re.MULTILINE)),
     )
 
-    assert not wrong, "\n\n".join(wrong)
-    assert run.end(signal.SIGINT) == 0
+    assert not differences, "\n\n".join(differences)
+    assert run.stop(signal.SIGINT) == 0
 
 
-def test_what_is_printed_to_try_works_when_it_is_pasted(start: Starter, tmp_path: Path) -> None:
-    run = start(by_hand("three-zones"))
-    run.wait_for_words("Ctrl-C here")
+def test_printed_instructions_work_when_pasted(start: Starter, tmp_path: Path) -> None:
+    run = start(cluster_command("three-zones"))
+    run.wait_for_output("Ctrl-C here")
     program("grpcurl")
-    _, _, rest = run.printed().partition("Try in another terminal:\n")
+    _, _, rest = run.output().partition("Try in another terminal:\n")
     to_paste, _, _ = rest.partition("Ctrl-C here")
 
     shell = subprocess.run(
@@ -60,21 +60,21 @@ def test_what_is_printed_to_try_works_when_it_is_pasted(start: Starter, tmp_path
 
 
 @pytest.mark.parametrize("options", [("--hollow",), pytest.param((), marks=needs_containers)])
-def test_a_driver_that_is_killed_comes_back_by_itself_and_a_new_pod_gets_its_volume(
+def test_killed_driver_restarts_and_serves_a_new_pod(
     start: Starter, options: tuple[str, ...]
 ) -> None:
-    run = start(by_hand("three-zones", *options))
-    run.wait_for_words("Ctrl-C here")
+    run = start(cluster_command("three-zones", *options))
+    run.wait_for_output("Ctrl-C here")
 
     run.kill_driver()
-    shell = run.paste(
+    shell = run.run_script(
         f"kubectl apply -f - <<'END'\n{FIRST_POD}END\n"
         "kubectl wait pod/first --timeout=4m --for=condition=Ready"
     )
 
     assert shell.returncode == 0, shell.stdout
-    assert run.end(signal.SIGINT) == 0
+    assert run.stop(signal.SIGINT) == 0
 
 
-def test_there_are_documents_that_need_a_cluster() -> None:
+def test_expected_documents_have_cluster_examples() -> None:
     assert DOCUMENTS == ["docs/kep-6011-coverage.md", "docs/real-kubernetes.md"]

@@ -1,4 +1,4 @@
-"""However a run ends, its processes end with it, and its files go then or at the next run."""
+"""A run's processes always exit with it. Its files are removed on exit, or by the next run."""
 
 from __future__ import annotations
 
@@ -20,12 +20,12 @@ from e2e.running import (
     TESTS,
     Run,
     Starter,
-    by_hand,
+    cluster_command,
     needs_containers,
 )
 
-BY_HAND = by_hand("three-zones", "--hollow")
-WITH_CONTAINERS = by_hand("three-zones")
+HOLLOW_CLUSTER = cluster_command("three-zones", "--hollow")
+REAL_CLUSTER = cluster_command("three-zones")
 
 
 @pytest.mark.parametrize(
@@ -37,51 +37,51 @@ WITH_CONTAINERS = by_hand("three-zones")
         (NODE, signal.SIGINT),
     ],
 )
-def test_a_signal_at_any_moment_ends_a_cluster_and_nothing_is_left(
+def test_signal_during_startup_stops_cluster_and_cleans_up(
     start: Starter, program: str, number: signal.Signals
 ) -> None:
-    run = start(BY_HAND)
+    run = start(HOLLOW_CLUSTER)
     run.wait_for(program)
 
-    assert run.end(number) == 0
+    assert run.stop(number) == 0
 
-    assert run.printed().endswith("stopped\n")
+    assert run.output().endswith("stopped\n")
     assert run.programs() == []
-    assert run.left() == []
+    assert run.leftovers() == []
 
 
 @pytest.mark.parametrize(
     ("program", "number"), [(API_SERVER, signal.SIGTERM), (NODE, signal.SIGINT)]
 )
-def test_a_signal_at_any_moment_ends_a_session_of_tests_and_nothing_is_left(
+def test_signal_stops_pytest_session_and_cleans_up(
     start: Starter, program: str, number: signal.Signals
 ) -> None:
     run = start(TESTS)
     run.wait_for(program)
 
-    assert run.end(number) == pytest.ExitCode.INTERRUPTED
+    assert run.stop(number) == pytest.ExitCode.INTERRUPTED
 
     assert run.programs() == []
-    assert run.left() == []
+    assert run.leftovers() == []
 
 
 @needs_containers
 @pytest.mark.parametrize(
-    ("words", "number"), [(CONTAINERD, signal.SIGINT), ("Ctrl-C here", signal.SIGTERM)]
+    ("stage", "number"), [(CONTAINERD, signal.SIGINT), ("Ctrl-C here", signal.SIGTERM)]
 )
-def test_a_signal_ends_containers_too_and_nothing_is_left(
-    start: Starter, words: str, number: signal.Signals
+def test_signal_stops_containers_and_cleans_up(
+    start: Starter, stage: str, number: signal.Signals
 ) -> None:
-    run = start(WITH_CONTAINERS)
-    if words == CONTAINERD:
+    run = start(REAL_CLUSTER)
+    if stage == CONTAINERD:
         run.wait_for(CONTAINERD)
     else:
-        run.wait_for_words(words)
+        run.wait_for_output(stage)
 
-    assert run.end(number) == 0
+    assert run.stop(number) == 0
 
     assert run.programs() == []
-    assert run.left() == []
+    assert run.leftovers() == []
 
 
 BLOCK_POD = FIRST_POD.replace("accessModes:", "volumeMode: Block\n  accessModes:").replace(
@@ -92,9 +92,9 @@ BLOCK_POD = FIRST_POD.replace("accessModes:", "volumeMode: Block\n  accessModes:
 
 def start_with_block_volume(start: Starter) -> Run:
     """Start a cluster with a pod that has a block volume."""
-    run = start(WITH_CONTAINERS)
-    run.wait_for_words("Ctrl-C here")
-    shell = run.paste(
+    run = start(REAL_CLUSTER)
+    run.wait_for_output("Ctrl-C here")
+    shell = run.run_script(
         f"kubectl apply -f - <<'END'\n{BLOCK_POD}END\n"
         "kubectl wait pod/first --timeout=60s --for=condition=Ready"
     )
@@ -103,43 +103,43 @@ def start_with_block_volume(start: Starter) -> Run:
 
 
 @needs_containers
-def test_block_volumes_that_pods_use_go_with_a_run_that_is_interrupted(start: Starter) -> None:
+def test_interrupted_run_releases_block_volumes_in_use(start: Starter) -> None:
     run = start_with_block_volume(start)
 
-    assert run.end(signal.SIGINT) == 0
+    assert run.stop(signal.SIGINT) == 0
 
-    assert run.left() == []
+    assert run.leftovers() == []
 
 
 @needs_containers
-def test_containers_end_with_a_run_that_is_killed_and_the_next_one_removes_the_rest(
-    start: Starter, place: Path
+def test_next_run_cleans_up_after_killed_run_with_containers(
+    start: Starter, work_directory: Path
 ) -> None:
     killed = start_with_block_volume(start)
 
-    killed.end(signal.SIGKILL)
+    killed.stop(signal.SIGKILL)
 
-    wait_until(lambda: killed.programs() == [], "the programs have ended")
-    assert killed.left()
-    assert start_broken(start, place, ETCD).process.wait(3 * TIMEOUT_SECONDS) == 1
-    assert killed.left() == []
+    wait_until(lambda: killed.programs() == [], "the processes have exited")
+    assert killed.leftovers()
+    assert start_broken(start, work_directory, ETCD).process.wait(3 * TIMEOUT_SECONDS) == 1
+    assert killed.leftovers() == []
 
 
-def test_a_run_that_a_script_has_put_into_the_background_can_be_interrupted(
+def test_background_run_can_be_interrupted(
     start: Starter,
 ) -> None:
-    # A shell has such a program ignore SIGINT.
-    run = start(("sh", "-c", 'trap "" INT; exec "$@"', "sh", *BY_HAND))
+    # A shell script starts background jobs with SIGINT ignored.
+    run = start(("sh", "-c", 'trap "" INT; exec "$@"', "sh", *HOLLOW_CLUSTER))
     run.wait_for(ETCD)
 
-    assert run.end(signal.SIGINT) == 0
+    assert run.stop(signal.SIGINT) == 0
 
     assert run.programs() == []
-    assert run.left() == []
+    assert run.leftovers() == []
 
 
-@pytest.mark.parametrize("command", [BY_HAND, TESTS])
-def test_impatience_does_not_interrupt_the_clean_up(
+@pytest.mark.parametrize("command", [HOLLOW_CLUSTER, TESTS])
+def test_repeated_sigint_does_not_interrupt_cleanup(
     start: Starter, command: tuple[str, ...]
 ) -> None:
     run = start(command)
@@ -151,66 +151,66 @@ def test_impatience_does_not_interrupt_the_clean_up(
         time.sleep(0.02)
 
     assert run.programs() == []
-    assert run.left() == []
+    assert run.leftovers() == []
 
 
-@pytest.mark.parametrize("command", [BY_HAND, TESTS])
-def test_a_run_that_is_killed_takes_its_programs_along_and_the_next_one_removes_its_files(
-    start: Starter, place: Path, command: tuple[str, ...]
+@pytest.mark.parametrize("command", [HOLLOW_CLUSTER, TESTS])
+def test_killed_run_leaves_no_processes_and_next_run_removes_its_files(
+    start: Starter, work_directory: Path, command: tuple[str, ...]
 ) -> None:
     killed = start(command)
     killed.wait_for(NODE)
 
-    killed.end(signal.SIGKILL)
+    killed.stop(signal.SIGKILL)
 
-    wait_until(lambda: killed.programs() == [], "the programs have ended")
-    assert len(killed.left()) == 1
-    assert start_broken(start, place, ETCD).process.wait(3 * TIMEOUT_SECONDS) == 1
-    assert killed.left() == []
+    wait_until(lambda: killed.programs() == [], "the processes have exited")
+    assert len(killed.leftovers()) == 1
+    assert start_broken(start, work_directory, ETCD).process.wait(3 * TIMEOUT_SECONDS) == 1
+    assert killed.leftovers() == []
 
 
-def test_a_run_leaves_the_files_of_another_that_lives(start: Starter, place: Path) -> None:
-    living = start(BY_HAND)
-    living.wait_for(API_SERVER)
+def test_new_run_keeps_the_files_of_an_active_run(start: Starter, work_directory: Path) -> None:
+    active = start(HOLLOW_CLUSTER)
+    active.wait_for(API_SERVER)
 
-    assert start_broken(start, place, ETCD).process.wait(3 * TIMEOUT_SECONDS) == 1
+    assert start_broken(start, work_directory, ETCD).process.wait(3 * TIMEOUT_SECONDS) == 1
 
-    assert len(living.left()) == 1
-    assert API_SERVER in living.programs()
+    assert len(active.leftovers()) == 1
+    assert API_SERVER in active.programs()
 
 
 @pytest.mark.parametrize("program", [ETCD, API_SERVER, NODE])
-def test_a_program_that_does_not_start_is_named_with_its_last_words(
-    start: Starter, place: Path, program: str
+def test_startup_failure_is_reported_with_exit_code_and_log(
+    start: Starter, work_directory: Path, program: str
 ) -> None:
-    run = start_broken(start, place, program)
+    run = start_broken(start, work_directory, program)
 
     assert run.process.wait(3 * TIMEOUT_SECONDS) == 1
 
-    output = run.printed()
+    output = run.output()
     assert "exited with code 3" in output
     assert "no such flag" in output
-    (logs,) = (place / "cache" / "kubernetes" / "logs").iterdir()
+    (logs,) = (work_directory / "cache" / "kubernetes" / "logs").iterdir()
     assert f"logs of all programs: {logs}" in output
     assert [path for path in logs.rglob("*.log") if "no such flag" in path.read_text()]
     assert run.programs() == []
-    assert run.left() == []
+    assert run.leftovers() == []
 
 
-def test_a_program_that_ignores_sigterm_is_killed(place: Path) -> None:
-    processes = Processes(place / "logs")
+def test_process_that_ignores_sigterm_is_killed(work_directory: Path) -> None:
+    processes = Processes(work_directory / "logs")
     stubborn = processes.start(
         "stubborn", ["/bin/sh", "-c", "trap '' TERM; echo trapped; while :; do sleep 1; done"]
     )
-    stubborn.wait_for_words("trapped")
+    stubborn.wait_for_log("trapped")
 
-    assert stubborn.stop(patience_seconds=0.2) == -signal.SIGKILL
+    assert stubborn.stop(timeout_seconds=0.2) == -signal.SIGKILL
 
 
-def start_broken(start: Starter, place: Path, program: str) -> Run:
-    """Start a cluster with a program that does not start, and keeps its logs in `place`."""
-    folder = place / "programs"
-    folder.mkdir()
-    (folder / program).write_text("#!/bin/sh\necho no such flag\nexit 3\n")
-    (folder / program).chmod(0o755)
-    return start(BY_HAND, programs=folder, cache=place / "cache")
+def start_broken(start: Starter, work_directory: Path, program: str) -> Run:
+    """Start a cluster in which `program` fails at startup."""
+    directory = work_directory / "programs"
+    directory.mkdir()
+    (directory / program).write_text("#!/bin/sh\necho no such flag\nexit 3\n")
+    (directory / program).chmod(0o755)
+    return start(HOLLOW_CLUSTER, programs=directory, cache=work_directory / "cache")

@@ -1,4 +1,4 @@
-"""Volumes that csi-provisioner makes when a pod needs them."""
+"""Dynamic provisioning with csi-provisioner."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def volume_of(namespace: Namespace, claim: str) -> Json:
     return namespace.get(VOLUME, name)
 
 
-def test_a_claim_that_waits_is_provisioned_where_its_pod_runs(
+def test_wait_for_first_consumer_provisions_in_the_pod_zone(
     driver: MockDriver,
     attacher: Sidecar,
     provisioner: Sidecar,
@@ -59,7 +59,7 @@ def test_a_claim_that_waits_is_provisioned_where_its_pod_runs(
     assert topology[0]["segments"][zone_key] == "eu-1b"
 
 
-def test_a_claim_and_its_pod_that_go_take_the_volume_with_them(
+def test_deleting_pod_and_claim_deletes_the_volume(
     driver: MockDriver,
     attacher: Sidecar,
     provisioner: Sidecar,
@@ -93,7 +93,7 @@ def test_a_claim_and_its_pod_that_go_take_the_volume_with_them(
     assert namespace.attachments() == []
 
 
-def test_a_claim_that_does_not_wait_is_provisioned_at_once(
+def test_immediate_binding_provisions_without_a_pod(
     driver: MockDriver, provisioner: Sidecar, nodes: StartNodes, namespace: Namespace
 ) -> None:
     nodes("i-a", "i-b")
@@ -104,4 +104,4 @@ def test_a_claim_that_does_not_wait_is_provisioned_at_once(
         lambda: namespace.get(CLAIM, "claim")["status"].get("phase") == "Bound",
         "the claim is bound",
     )
-    assert driver.calls.of("ControllerPublishVolume") == []
+    assert driver.calls.matching("ControllerPublishVolume") == []

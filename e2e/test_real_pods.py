@@ -1,4 +1,4 @@
-"""Pods whose containers run, with files in their volumes, on real nodes."""
+"""Pods that run containers on real nodes and write files to their volumes."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from e2e.cluster.cluster import Cluster
 from e2e.cluster.driver_environment import DriverEnvironment
 from e2e.cluster.linux import network_of
 from e2e.cluster.mock_driver import MockDriver
-from e2e.cluster.namespace import BENCH_LABEL, Namespace
+from e2e.cluster.namespace import ENVIRONMENT_LABEL, Namespace
 from e2e.cluster.sidecars import Sidecar
 from e2e.cluster.waiting import wait_until
 from e2e.objects.kinds import POD, REPLICA_SET, Json
@@ -42,30 +42,30 @@ until [ "$(wc -l <numbers)" -gt "$((before + 50))" ]; do sleep 0.1; done
 
 FULL = """
 scenario: full-machine
-about: The first machine has a limit of 2, and is full by disks that Kubernetes does not know of.
+about: The first instance has two slots, and out-of-band disks use both.
 cloud:
   instance_types: {t: {slots: 2}}
   instances: [{id: i-full, type: t}, {id: i-free, type: t}]
   disks: [{id: vol-1}]
 """
-NOT_IN_THIS_TEST_SECONDS = 1_000_000
-KUBELET_GIVES_UP_SECONDS = 240.0
-"""Longer than a kubelet waits for a volume: 2 minutes and 3 seconds, a constant in its code."""
+LONG_PERIOD_SECONDS = 1_000_000
+POD_FAILURE_TIMEOUT_SECONDS = 240.0
+"""Exceeds the kubelet's hard-coded volume timeout of 2 minutes and 3 seconds."""
 
 
 def wait_until_succeeded(namespace: Namespace, name: str) -> None:
-    """Return when the script of a pod has ended well; fails if it has not."""
+    """Wait until a pod terminates, and assert that it succeeded."""
 
     def phase() -> str | None:
-        found: str = namespace.get(POD, name)["status"].get("phase", "")
-        return found if found in {"Succeeded", "Failed"} else None
+        current: str = namespace.get(POD, name)["status"].get("phase", "")
+        return current if current in {"Succeeded", "Failed"} else None
 
-    assert wait_until(phase, f"{name} has ended") == "Succeeded"
+    assert wait_until(phase, f"{name} has terminated") == "Succeeded"
 
 
 @pytest.mark.scenario(SCENARIO)
 @pytest.mark.real("i-1")
-def test_two_pods_of_one_node_see_the_same_file_and_a_third_finds_it_later(
+def test_pods_on_one_node_share_files_that_outlive_them(
     driver: MockDriver, attacher: Sidecar, namespace: Namespace
 ) -> None:
     namespace.claim_disk("vol-1")
@@ -87,12 +87,12 @@ def test_two_pods_of_one_node_see_the_same_file_and_a_third_finds_it_later(
 @pytest.mark.scenario(SCENARIO)
 @pytest.mark.real("i-1")
 @pytest.mark.usefixtures("driver")
-def test_the_network_of_a_nodes_pods_has_an_address_that_does_not_go_with_one_of_them(
-    bench: DriverEnvironment,
+def test_pod_bridge_does_not_borrow_a_pod_mac_address(
+    environment: DriverEnvironment,
 ) -> None:
-    bench.namespace.start_pod("pod", claims=[])
-    bench.namespace.wait_until_ready("pod")
-    with network_of(bench.nodes[0].process.pid):
+    environment.namespace.start_pod("pod", claims=[])
+    environment.namespace.wait_until_ready("pod")
+    with network_of(environment.nodes[0].process.pid):
         interfaces = json.loads(subprocess.check_output(["ip", "-json", "link"]))
 
     addresses = [interface["address"] for interface in interfaces]
@@ -102,8 +102,8 @@ def test_the_network_of_a_nodes_pods_has_an_address_that_does_not_go_with_one_of
 
 @pytest.mark.scenario(SCENARIO)
 @pytest.mark.real("i-1")
-def test_a_driver_that_is_killed_while_a_pod_writes_comes_back_and_nothing_is_lost(
-    bench: DriverEnvironment, driver: MockDriver, attacher: Sidecar, namespace: Namespace
+def test_killing_the_driver_during_writes_loses_no_data(
+    environment: DriverEnvironment, driver: MockDriver, attacher: Sidecar, namespace: Namespace
 ) -> None:
     namespace.claim_disk("vol-1")
     namespace.start_pod("writer", claims=["vol-1"], script=COUNT)
@@ -111,11 +111,11 @@ def test_a_driver_that_is_killed_while_a_pod_writes_comes_back_and_nothing_is_lo
 
     driver.kill()
     driver.start()
-    bench.start_sidecar("csi-attacher")
+    environment.start_sidecar("csi-attacher")
 
     attached = driver.control.cloud.ListAttachments().attachments
-    assert [(each.instance, each.disk) for each in attached] == [("i-1", "vol-1")]
-    # A pod that comes now gets the same volume, in which the other still writes.
+    assert [(item.instance, item.disk) for item in attached] == [("i-1", "vol-1")]
+    # A new pod gets the same volume, which the first pod is still writing to.
     namespace.start_pod("reader", claims=["vol-1"], script=KEEPS_COUNTING)
     wait_until_succeeded(namespace, "reader")
     for name in ("reader", "writer"):
@@ -125,15 +125,15 @@ def test_a_driver_that_is_killed_while_a_pod_writes_comes_back_and_nothing_is_lo
 
 @pytest.mark.scenario(SCENARIO)
 @pytest.mark.real("i-1")
-def test_containers_outlive_their_kubelet_and_containerd_and_both_come_back(
-    bench: DriverEnvironment, driver: MockDriver, attacher: Sidecar, namespace: Namespace
+def test_containers_survive_kubelet_and_containerd_restarts(
+    environment: DriverEnvironment, driver: MockDriver, attacher: Sidecar, namespace: Namespace
 ) -> None:
     namespace.claim_disk("vol-1")
     namespace.start_pod("writer", claims=["vol-1"], script=COUNT)
     namespace.wait_until_ready("writer")
 
     for program in ("kubelet", "containerd") * 3:  # no kubelet starts until containerd is ready
-        bench.real.kill_service(bench.nodes[0], program)
+        environment.real.kill_service(environment.nodes[0], program)
 
     namespace.start_pod("reader", claims=["vol-1"], script=KEEPS_COUNTING)
     wait_until_succeeded(namespace, "reader")
@@ -145,31 +145,31 @@ def full_node(cluster: Cluster) -> Iterator[DriverEnvironment]:
     missing = what_is_missing()
     if missing is not None:
         pytest.skip(f"no real node: {missing}")
-    with cluster.bench() as bench:
-        scenario = bench.folder / "scenario.yaml"
+    with cluster.driver_environment() as environment:
+        scenario = environment.directory / "scenario.yaml"
         scenario.write_text(FULL, encoding="utf-8")
-        full, _ = bench.start_real_nodes(["i-full", "i-free"])
-        driver = bench.start_driver(scenario)
-        bench.start_sidecar("csi-attacher")
+        full, _ = environment.start_real_nodes(["i-full", "i-free"])
+        driver = environment.start_driver(scenario)
+        environment.start_sidecar("csi-attacher")
         for disk in ("by-hand-1", "by-hand-2"):
             driver.control.cloud.attach("i-full", disk)
-        bench.namespace.create(
-            csi_driver(driver.name, nodeAllocatableUpdatePeriodSeconds=NOT_IN_THIS_TEST_SECONDS)
+        environment.namespace.create(
+            csi_driver(driver.name, nodeAllocatableUpdatePeriodSeconds=LONG_PERIOD_SECONDS)
         )
-        bench.namespace.claim_disk("vol-1")
-        bench.namespace.create(replica_set(bench, prefers=full.name))
-        yield bench
+        environment.namespace.claim_disk("vol-1")
+        environment.namespace.create(replica_set(environment, preferred_node=full.name))
+        yield environment
 
 
-def replica_set(bench: DriverEnvironment, prefers: str) -> Json:
-    """Return a ReplicaSet of one pod that writes into vol-1, on a certain node if possible."""
-    name = {"key": "metadata.name", "operator": "In", "values": [prefers]}
+def replica_set(environment: DriverEnvironment, preferred_node: str) -> Json:
+    """Return a ReplicaSet with one pod that writes to vol-1 and prefers the given node."""
+    name = {"key": "metadata.name", "operator": "In", "values": [preferred_node]}
     preference = {"weight": 100, "preference": {"matchFields": [name]}}
     affinity = {"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [preference]}}
     template = pod(
         "any",
         claims=["vol-1"],
-        node_selector={BENCH_LABEL: bench.name},
+        node_selector={ENVIRONMENT_LABEL: environment.name},
         script="date >/volumes/vol-1/began && exec sleep infinity",
         affinity=affinity,
         restartPolicy="Always",
@@ -181,15 +181,15 @@ def replica_set(bench: DriverEnvironment, prefers: str) -> Json:
     )
 
 
-def pods_on(bench: DriverEnvironment, instance: str) -> list[Json]:
+def pods_on(environment: DriverEnvironment, instance: str) -> list[Json]:
     """Return the status of each pod of the ReplicaSet on a node."""
-    (node,) = (node.name for node in bench.nodes if node.instance == instance)
-    pods = bench.namespace.api.all(POD, bench.namespace.name)
+    (node,) = (node.name for node in environment.nodes if node.instance == instance)
+    pods = environment.namespace.api.all(POD, environment.namespace.name)
     return [item["status"] for item in pods if item["spec"].get("nodeName") == node]
 
 
 @pytest.mark.early
-def test_a_pod_waits_on_a_node_that_is_full_although_csinode_has_room(
+def test_pod_is_scheduled_to_full_node_when_csinode_is_stale(
     full_node: DriverEnvironment,
 ) -> None:
     wait_until(lambda: pods_on(full_node, "i-full"), "the pod is on the full node")
@@ -198,7 +198,7 @@ def test_a_pod_waits_on_a_node_that_is_full_although_csinode_has_room(
 
 
 @pytest.mark.slow
-def test_a_pod_that_finds_no_slot_fails_and_its_successor_runs_on_another_node(
+def test_pod_fails_on_full_node_and_replacement_runs_elsewhere(
     full_node: DriverEnvironment,
 ) -> None:
     def has_failed() -> bool:
@@ -207,10 +207,10 @@ def test_a_pod_that_finds_no_slot_fails_and_its_successor_runs_on_another_node(
             for status in pods_on(full_node, "i-full")
         )
 
-    wait_until(has_failed, "the pod has failed", KUBELET_GIVES_UP_SECONDS)
+    wait_until(has_failed, "the pod has failed", POD_FAILURE_TIMEOUT_SECONDS)
     wait_until(
-        lambda: [each for each in pods_on(full_node, "i-free") if each["phase"] == "Running"],
-        "its successor runs",
+        lambda: [item for item in pods_on(full_node, "i-free") if item["phase"] == "Running"],
+        "the replacement pod is running",
     )
     attached = full_node.driver.control.cloud.ListAttachments(instance="i-free").attachments
-    assert [each.disk for each in attached] == ["vol-1"]
+    assert [item.disk for item in attached] == ["vol-1"]

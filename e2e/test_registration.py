@@ -1,4 +1,4 @@
-"""A kubelet finds the driver and writes down what its node says of itself."""
+"""The kubelet registers the driver, and records the NodeGetInfo response in the CSINode."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ cloud:
 pytestmark = [pytest.mark.scenario(SCENARIO), pytest.mark.gate_off]
 
 
-def test_csinode_has_id_topology_keys_and_limit_and_the_node_has_its_labels(
+def test_registration_fills_csinode_and_labels_the_node(
     driver: MockDriver, node: StartNode
 ) -> None:
     small = node("i-small")
@@ -36,7 +36,7 @@ def test_csinode_has_id_topology_keys_and_limit_and_the_node_has_its_labels(
         "name": driver.name,
         "nodeID": "i-small",
         "topologyKeys": [f"topology.{driver.name}/region", f"topology.{driver.name}/zone"],
-        # 5 slots less the disk out of band; the two that Kubernetes may have published stay in.
+        # 5 slots - 1 out-of-band disk. The two CSI-published volumes are not subtracted.
         "allocatable": {"count": 4},
     }
     labels = small.labels()
@@ -44,24 +44,24 @@ def test_csinode_has_id_topology_keys_and_limit_and_the_node_has_its_labels(
     assert labels[f"topology.{driver.name}/region"] == "eu-1"
 
 
-def test_each_node_has_an_instance_a_type_and_a_zone_of_its_own(
+def test_each_node_registers_its_own_id_limit_and_zone(
     driver: MockDriver, nodes: StartNodes
 ) -> None:
     untyped = "rack/No_Type"
-    machines = nodes("i-small", "i-large", untyped)
+    workers = nodes("i-small", "i-large", untyped)
 
-    entries = [machine.wait_until_registered(driver.name) for machine in machines]
+    entries = [worker.wait_until_registered(driver.name) for worker in workers]
     assert [entry["nodeID"] for entry in entries] == ["i-small", "i-large", untyped]
-    assert [machine.allocatable_count(driver.name) for machine in machines] == [
+    assert [worker.allocatable_count(driver.name) for worker in workers] == [
         4,
-        22,  # 25 slots less 2 interfaces and the boot disk
+        22,  # 25 slots - 2 network interfaces - 1 boot disk
         None,  # no type, no limit
     ]
-    zones = [machine.labels()[f"topology.{driver.name}/zone"] for machine in machines]
+    zones = [worker.labels()[f"topology.{driver.name}/zone"] for worker in workers]
     assert zones == ["eu-1a", "eu-1b", "eu-1c"]
 
 
-def test_a_driver_that_stops_leaves_csinode_and_comes_back_with_it(
+def test_stopped_driver_is_removed_from_csinode_until_restart(
     driver: MockDriver, node: StartNode
 ) -> None:
     small = node("i-small")
@@ -72,46 +72,42 @@ def test_a_driver_that_stops_leaves_csinode_and_comes_back_with_it(
     assert small.wait_until_registered(driver.name)["nodeID"] == "i-small"
 
 
-def test_a_driver_that_is_killed_is_registered_anew_when_it_is_back(
-    driver: MockDriver, node: StartNode
-) -> None:
+def test_killed_driver_registers_again_after_restart(driver: MockDriver, node: StartNode) -> None:
     small = node("i-small")
-    asked = len(driver.calls.wait_for("NodeGetInfo"))
+    calls_before = len(driver.calls.wait_for("NodeGetInfo"))
 
     driver.kill()
     driver.start()
 
-    driver.calls.wait_for("NodeGetInfo", more_than=asked)
+    driver.calls.wait_for("NodeGetInfo", more_than=calls_before)
     assert small.wait_until_registered(driver.name)["nodeID"] == "i-small"
 
 
-def test_a_kubelet_that_is_killed_finds_the_driver_again(
-    driver: MockDriver, node: StartNode
-) -> None:
+def test_restarted_kubelet_registers_the_driver_again(driver: MockDriver, node: StartNode) -> None:
     small = node("i-small")
-    asked = len(driver.calls.wait_for("NodeGetInfo"))
+    calls_before = len(driver.calls.wait_for("NodeGetInfo"))
 
     small.kill()
     small.start()
 
-    driver.calls.wait_for("NodeGetInfo", more_than=asked)
+    driver.calls.wait_for("NodeGetInfo", more_than=calls_before)
     assert small.wait_until_registered(driver.name)["nodeID"] == "i-small"
 
 
-def test_the_api_server_refuses_a_period_under_10_seconds(
+def test_api_server_rejects_update_period_under_10_seconds(
     driver: MockDriver, namespace: Namespace
 ) -> None:
-    with pytest.raises(ApiError, match="must be greater than or equal to 10") as refusal:
+    with pytest.raises(ApiError, match="must be greater than or equal to 10") as error:
         namespace.create(csi_driver(driver.name, nodeAllocatableUpdatePeriodSeconds=9))
 
-    assert refusal.value.code == 422
+    assert error.value.code == 422
 
 
-def test_the_kubelet_asks_again_in_the_period_that_csidriver_sets(
+def test_kubelet_repeats_node_get_info_at_the_update_period(
     driver: MockDriver, node: StartNode, namespace: Namespace
 ) -> None:
     namespace.create(csi_driver(driver.name, nodeAllocatableUpdatePeriodSeconds=10))
     node("i-small")
-    asked = len(driver.calls.wait_for("NodeGetInfo"))
+    calls_before = len(driver.calls.wait_for("NodeGetInfo"))
 
-    driver.calls.wait_for("NodeGetInfo", more_than=asked + 1)
+    driver.calls.wait_for("NodeGetInfo", more_than=calls_before + 1)

@@ -1,4 +1,4 @@
-"""The scheduler believes what CSINode and volumes say: limits and zones."""
+"""The scheduler respects the volume limits in CSINodes and the zones of volumes."""
 
 from __future__ import annotations
 
@@ -34,15 +34,15 @@ cloud:
 """
 
 
-def refusal(namespace: Namespace, pod: str) -> str | None:
-    """Return why the scheduler has no node for a pod, if it said so."""
+def scheduling_error(namespace: Namespace, pod: str) -> str | None:
+    """Return the scheduler's message if the pod is unschedulable."""
     scheduled = namespace.pod_conditions(pod).get("PodScheduled", {})
     message: str | None = scheduled.get("message") if scheduled.get("status") == "False" else None
     return message
 
 
 @pytest.mark.scenario(ONE_SLOT)
-def test_a_pod_past_the_limit_waits_and_runs_when_a_slot_is_free(
+def test_pod_over_the_volume_limit_waits_for_a_free_slot(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:
     assert node("i-1").allocatable_count(driver.name) == 1
@@ -52,17 +52,17 @@ def test_a_pod_past_the_limit_waits_and_runs_when_a_slot_is_free(
     namespace.wait_until_ready("first")
     namespace.start_pod("second", claims=["vol-2"])
 
-    message = wait_until(lambda: refusal(namespace, "second"), "the scheduler's refusal")
+    message = wait_until(lambda: scheduling_error(namespace, "second"), "the pod is unschedulable")
     assert "exceed max volume count" in message
-    assert driver.calls.of("ControllerPublishVolume", volume_id="vol-2") == []
+    assert driver.calls.matching("ControllerPublishVolume", volume_id="vol-2") == []
 
     namespace.delete(POD, "first")
     namespace.wait_until_ready("second")
-    assert driver.calls.of("ControllerPublishVolume", code="RESOURCE_EXHAUSTED") == []
+    assert driver.calls.matching("ControllerPublishVolume", code="RESOURCE_EXHAUSTED") == []
 
 
 @pytest.mark.scenario(TWO_ZONES)
-def test_a_pod_runs_in_the_zone_of_its_volume(
+def test_pod_runs_in_the_zone_of_its_volume(
     driver: MockDriver, attacher: Sidecar, nodes: StartNodes, namespace: Namespace
 ) -> None:
     in_a, in_b = nodes("i-a", "i-b")
@@ -81,15 +81,15 @@ def test_a_pod_runs_in_the_zone_of_its_volume(
 
 
 @pytest.mark.scenario(TWO_ZONES)
-def test_a_pod_with_volumes_of_two_zones_runs_nowhere(
+def test_pod_with_volumes_in_two_zones_is_unschedulable(
     driver: MockDriver, attacher: Sidecar, nodes: StartNodes, namespace: Namespace
 ) -> None:
     nodes("i-a", "i-b")
     zone_key = f"topology.{driver.name}/zone"
     for disk, zone in (("vol-a", "eu-1a"), ("vol-b", "eu-1b")):
         namespace.claim_disk(disk, nodeAffinity=node_affinity(zone_key, zone))
-    namespace.start_pod("torn", claims=["vol-a", "vol-b"])
+    namespace.start_pod("pod", claims=["vol-a", "vol-b"])
 
-    message = wait_until(lambda: refusal(namespace, "torn"), "the scheduler's refusal")
+    message = wait_until(lambda: scheduling_error(namespace, "pod"), "the pod is unschedulable")
 
     assert "didn't match PersistentVolume's node affinity" in message

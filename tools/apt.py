@@ -1,4 +1,4 @@
-"""Debian packages that tests need, installed where that is possible. Standard library only."""
+"""Install the Debian packages that tests need. Standard library only."""
 
 from __future__ import annotations
 
@@ -7,29 +7,29 @@ import shutil
 import subprocess
 from collections.abc import Sequence
 
-_NO_QUESTIONS = {"DEBIAN_FRONTEND": "noninteractive"}
+_NONINTERACTIVE = {"DEBIAN_FRONTEND": "noninteractive"}
 
 
 def can_install() -> bool:
-    """Tell whether we are root on a machine with apt-get."""
+    """Return whether this process is root and apt-get is available."""
     return shutil.which("apt-get") is not None and os.geteuid() == 0
 
 
 def install(packages: Sequence[str]) -> bool:
-    """Install packages, and tell whether that has worked."""
+    """Install packages, and return whether that succeeded."""
     command = ["install", "--yes", "--quiet", "--no-install-recommends"]
-    command += ["--option=DPkg::Lock::Timeout=600", *packages]  # another may be installing
+    command += ["--option=DPkg::Lock::Timeout=600", *packages]  # wait for a concurrent apt-get
     if _apt_get(command):
         return True
-    _apt_get(["update", "--quiet"])  # lists of packages are missing or old
+    _apt_get(["update", "--quiet"])  # the package lists may be missing or stale
     return _apt_get(command)
 
 
 def _apt_get(arguments: Sequence[str]) -> bool:
-    done = subprocess.run(
+    result = subprocess.run(
         ["apt-get", *arguments],
-        env={**os.environ, **_NO_QUESTIONS},
+        env={**os.environ, **_NONINTERACTIVE},
         stdout=subprocess.DEVNULL,
         check=False,
     )
-    return done.returncode == 0
+    return result.returncode == 0

@@ -1,7 +1,7 @@
-"""The browser of the page's tests: `python -m tools.chromium` finds one, or installs Debian's.
+"""Find or install Chromium for the dashboard tests: `python -m tools.chromium`.
 
-Playwright's own browsers are not taken: they come from a place that is no package registry, and
-Debian's security updates its chromium. Standard library only.
+This installs Debian's package, which gets security updates. Playwright's bundled browsers are not
+used, because they do not come from a package registry. Standard library only.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from tools import apt
 from tools.file_lock import file_lock
 
 VARIABLE = "MOCKDRIVER_CHROMIUM"
-"""Names the program, for a machine where it lies elsewhere."""
+"""Overrides the browser executable, for a machine that has it in a nonstandard location."""
 
 NAMES = ("chromium", "chromium-browser", "google-chrome", "google-chrome-stable")
 OF_MACOS = (
@@ -25,9 +25,9 @@ OF_MACOS = (
 
 
 def program() -> Path:
-    """Return the browser, installed first if there is none and that is possible.
+    """Return the browser's path, and install it first if necessary.
 
-    Ends the program with what to do where it is not.
+    Exits with instructions if it cannot be installed.
     """
     found = find()
     if found is not None:
@@ -37,12 +37,12 @@ def program() -> Path:
 
 
 def find() -> Path | None:
-    """Return a browser that is there, or None."""
-    named = os.environ.get(VARIABLE)
-    if named:
-        path = shutil.which(named)
+    """Return the path of an installed browser, or None."""
+    configured = os.environ.get(VARIABLE)
+    if configured:
+        path = shutil.which(configured)
         if path is None:
-            sys.exit(f"chromium: {VARIABLE}={named!r} is not an executable")
+            sys.exit(f"chromium: {VARIABLE}={configured!r} is not an executable")
         return Path(path)
     on_path = (shutil.which(name) for name in NAMES)
     return next((Path(path) for path in on_path if path), None) or next(
@@ -51,8 +51,8 @@ def find() -> Path | None:
 
 
 def flags() -> list[str]:
-    """Return the flags for tests: nothing that talks to the world, and what this machine needs."""
-    quiet = [
+    """Return the browser flags for tests. They disable the GPU and background network traffic."""
+    common = [
         "--disable-background-networking",
         "--disable-component-update",
         "--disable-gpu",
@@ -60,8 +60,8 @@ def flags() -> list[str]:
         "--disable-sync",
         "--no-first-run",
     ]
-    # Its sandbox refuses to run as root, which is what CI and containers are.
-    return [*quiet, "--no-sandbox"] if os.geteuid() == 0 else quiet
+    # Chromium's sandbox does not work for root, which is the usual user in CI and containers.
+    return [*common, "--no-sandbox"] if os.geteuid() == 0 else common
 
 
 def _install() -> Path:

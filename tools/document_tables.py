@@ -1,7 +1,8 @@
-"""Write the tables of the documents that follow from the program.
+"""Regenerate the tables in docs/ that are derived from the code.
 
-`python -m tools.document_tables` rewrites the table below each `<!-- keys of MODEL -->` (a model of
-scenario files) and each `<!-- RPCs of SERVICE -->`; all else is written by hand.
+`python -m tools.document_tables` rewrites the table below each `<!-- keys of MODEL -->` marker,
+where MODEL is a scenario model, and each `<!-- RPCs of SERVICE -->` marker. It changes nothing
+else.
 """
 
 from __future__ import annotations
@@ -23,9 +24,9 @@ DOCS = Path(__file__).resolve().parent.parent / "docs"
 SCHEMA = json_schema()
 
 _TABLE = re.compile(r"<!-- (keys|RPCs) of (\w+) -->\n\n(?:\|.*\n)*\n*")
-_LONG = 2**40
+_UNBOUNDED = 2**40
 _PATTERNS = {durations.PATTERN: "duration", QUANTITY_PATTERN: "quantity"}
-_KINDS = {
+_TYPE_NAMES = {
     "integer": "integer",
     "number": "number",
     "boolean": "boolean",
@@ -35,16 +36,16 @@ _KINDS = {
 
 
 def rewritten(text: str) -> str:
-    """Return a document's text with fresh tables in it."""
+    """Return a document with its generated tables updated."""
 
-    def fresh(found: re.Match[str]) -> str:
-        rows = (_keys if found[1] == "keys" else _rpcs)(found[2])
+    def render_table(match: re.Match[str]) -> str:
+        rows = (_keys if match[1] == "keys" else _rpcs)(match[2])
         lines = "".join(f"| {' | '.join(cells)} |\n" for cells in rows)
         head, rest = lines.split("\n", 1)
         rule = "|" + "---|" * (head.count(" | ") + 1)
-        return f"<!-- {found[1]} of {found[2]} -->\n\n{head}\n{rule}\n{rest}\n"
+        return f"<!-- {match[1]} of {match[2]} -->\n\n{head}\n{rule}\n{rest}\n"
 
-    return _TABLE.sub(fresh, text)
+    return _TABLE.sub(render_table, text)
 
 
 def _rpcs(service: str) -> Iterable[tuple[str, ...]]:
@@ -56,39 +57,41 @@ def _rpcs(service: str) -> Iterable[tuple[str, ...]]:
 
 
 def _keys(model: str) -> Iterable[tuple[str, ...]]:
-    """Yield the keys of a model, without those that the page explains beside the table."""
+    """Yield a header and a row per key, except for keys that the document explains separately."""
     definition = SCHEMA if model == "Scenario" else SCHEMA["$defs"][model]
     yield "Key", "Value", "Description"
-    for key, part in definition["properties"].items():
+    for key, schema in definition["properties"].items():
         if key in (*STATUS_CODES, "wait", "as"):
             continue
-        value = _value(part)
+        value = _describe_type(schema)
         if key in definition.get("required", ()):
             value += ", *required*"
-        elif isinstance(default := part.get("default", ""), bool | int | float) or default:
-            plain = default if isinstance(default, str) else json.dumps(default).removesuffix(".0")
-            value += f", default `{plain}`"
-        meaning = re.sub(
-            r"(`[^`]*`)|<", lambda found: found[1] or "&lt;", part.get("description", "")
+        elif isinstance(default := schema.get("default", ""), bool | int | float) or default:
+            formatted = (
+                default if isinstance(default, str) else json.dumps(default).removesuffix(".0")
+            )
+            value += f", default `{formatted}`"
+        description = re.sub(
+            r"(`[^`]*`)|<", lambda match: match[1] or "&lt;", schema.get("description", "")
         )
-        yield f"`{key}`", value, " ".join(meaning.split()).rstrip(".")
+        yield f"`{key}`", value, " ".join(description.split()).rstrip(".")
 
 
-def _value(part: dict[str, Any]) -> str:
-    """Return in a few words what a key can have."""
-    if name := _PATTERNS.get(part.get("pattern", "")):
+def _describe_type(schema: dict[str, Any]) -> str:
+    """Return a short description of the values that a JSON schema allows."""
+    if name := _PATTERNS.get(schema.get("pattern", "")):
         return name
-    if "$ref" in part:
-        return _value(SCHEMA["$defs"][part["$ref"].rpartition("/")[2]])
-    if union := part.get("anyOf", part.get("oneOf")):
+    if "$ref" in schema:
+        return _describe_type(SCHEMA["$defs"][schema["$ref"].rpartition("/")[2]])
+    if union := schema.get("anyOf", schema.get("oneOf")):
         choices = [choice for choice in union if choice != {"type": "null"}]
-        return " or ".join(dict.fromkeys(map(_value, choices)))
-    if "enum" in part or "const" in part:
-        names = part.get("enum", [part.get("const")])
+        return " or ".join(dict.fromkeys(map(_describe_type, choices)))
+    if "enum" in schema or "const" in schema:
+        names = schema.get("enum", [schema.get("const")])
         return ", ".join(f"`{name}`" for name in names) if len(names) < 5 else "a name"
-    if "minimum" in part and part.get("maximum", _LONG) < _LONG:
-        return f"{part['minimum']} to {part['maximum']}"
-    return _KINDS.get(part.get("type", ""), "mapping")
+    if "minimum" in schema and schema.get("maximum", _UNBOUNDED) < _UNBOUNDED:
+        return f"{schema['minimum']} to {schema['maximum']}"
+    return _TYPE_NAMES.get(schema.get("type", ""), "mapping")
 
 
 if __name__ == "__main__":

@@ -1,10 +1,10 @@
-"""Make or refresh the virtual environment in .venv: `python -m tools.environment run|dev`.
+"""Create or update the virtual environment in .venv: `python -m tools.environment run|dev`.
 
-`run` holds what the server needs, `dev` what the tests and linters need too. Every package comes
-from a lock with hashes; the project itself is installed editable, which compiles csi.proto. What
-is up to date already is left alone, so that calling this before every command costs nothing.
+`run` installs the server's dependencies, and `dev` adds the test tools and linters. Every package
+comes from a lockfile with hashes. The project is installed in editable mode, which compiles the
+protos. Steps that are up to date are skipped, so this is cheap to run before every command.
 
-Standard library only: this runs before anything is installed.
+Standard library only, because this runs before anything is installed.
 """
 
 from __future__ import annotations
@@ -17,22 +17,22 @@ import sys
 from collections.abc import Iterable
 from pathlib import Path
 
-from tools.bare_machine import ROOT, environment
+from tools.bootstrap import ROOT, environment
 from tools.file_lock import file_lock
 
 VENV = ROOT / ".venv"
 VENV_PYTHON = VENV / "bin" / "python"
 STAMP = VENV / "mockdriver-environment.json"
-LEVELS = ("run", "dev")  # each holds all of the one before
+LEVELS = ("run", "dev")  # each level includes the previous one
 PROTO_FILES = sorted(
     str(file.relative_to(ROOT))
     for pattern in ("*_spec/**/*.proto", "mockdriver/**/*.proto")
     for file in ROOT.glob(pattern)
 )
-# What the editable install is made from.
+# The inputs of the editable install.
 PROJECT_FILES = ("pyproject.toml", "hatch_build.py", *PROTO_FILES)
-# What the editable install makes: without these it has to be made again.
-PROJECT_RESULTS = (
+# The outputs of the editable install. It is repeated if any is missing.
+PROJECT_OUTPUTS = (
     *(
         file.replace(".proto", ending)
         for file in PROTO_FILES
@@ -46,27 +46,27 @@ PROJECT_RESULTS = (
 
 
 def main(level: str) -> None:
-    """Bring .venv to `level`; on a failing command its exit code becomes ours."""
+    """Update .venv to `level`. If pip fails, exit with its exit code."""
     with file_lock("environment"):
-        have = _read_stamp()
+        installed = _read_stamp()
         base = {"python": sys.version, "place": str(ROOT)}
-        if not _same(have, base) or not _same(have, _packages(have["level"])):
+        if not _matches(installed, base) or not _matches(installed, _packages(installed["level"])):
             _make_venv()
-            have = {}
-        if LEVELS.index(have.get("level", level)) < LEVELS.index(level) or not have:
+            installed = {}
+        if LEVELS.index(installed.get("level", level)) < LEVELS.index(level) or not installed:
             _install_packages(level)
-            have |= base | _packages(level)
+            installed |= base | _packages(level)
         project = {"project": _digest([ROOT / name for name in PROJECT_FILES])}
-        if not _same(have, project) or not _project_is_installed():
+        if not _matches(installed, project) or not _project_is_installed():
             _install_project()
-        STAMP.write_text(json.dumps(have | project, indent=1), encoding="utf-8")
+        STAMP.write_text(json.dumps(installed | project, indent=1), encoding="utf-8")
 
 
 def _packages(level: str) -> dict[str, str]:
-    return {"level": level, "lock": _digest([_lock(level)])}
+    return {"level": level, "lock": _digest([_lockfile(level)])}
 
 
-def _lock(level: str) -> Path:
+def _lockfile(level: str) -> Path:
     return ROOT / "requirements" / f"{level}.lock"
 
 
@@ -85,19 +85,19 @@ def _read_stamp() -> dict[str, str]:
     return stamp if VENV_PYTHON.exists() else {}
 
 
-def _same(have: dict[str, str], want: dict[str, str]) -> bool:
-    return want.items() <= have.items()
+def _matches(installed: dict[str, str], expected: dict[str, str]) -> bool:
+    return expected.items() <= installed.items()
 
 
 def _project_is_installed() -> bool:
-    return all((ROOT / name).exists() for name in PROJECT_RESULTS)
+    return all((ROOT / name).exists() for name in PROJECT_OUTPUTS)
 
 
 def _make_venv() -> None:
-    """Start from nothing: a package that left the lock must not linger and hide that it did."""
+    """Recreate .venv, so that a package removed from the lockfile is no longer importable."""
     print(f"environment: creating .venv with Python {sys.version.split()[0]}", flush=True)
     shutil.rmtree(VENV, ignore_errors=True)
-    # A pip of its own takes longer than all the rest. That of this Python will do, if it has one.
+    # Installing pip into the venv is the slowest step, so use this Python's pip if it has one.
     pip = [sys.executable, "-m", "pip", "--python", sys.executable, "--version"]
     has_pip = subprocess.run(pip, capture_output=True, check=False).returncode == 0
     options = ["--without-pip"] if has_pip else []
@@ -110,15 +110,15 @@ def _make_venv() -> None:
 
 def _install_packages(level: str) -> None:
     print(f"environment: installing requirements/{level}.lock", flush=True)
-    _pip("install", "--require-hashes", "--requirement", str(_lock(level)))
+    _pip("install", "--require-hashes", "--requirement", str(_lockfile(level)))
 
 
 def _install_project() -> None:
     print("environment: compiling the protos, installing mockdriver (editable)", flush=True)
-    # No isolation: the lock holds what the build needs, with hashes.
+    # Build isolation is off because the lockfile pins the build requirements, with hashes.
     _pip("install", "--quiet", "--no-deps", "--no-build-isolation", "--editable", str(ROOT))
-    # pip compiles what it copies, but an editable install stays where it is. Where Python may not
-    # write bytecode by itself, each start would compile all of it again.
+    # pip does not byte-compile an editable install. If Python cannot write bytecode at run time,
+    # every start would compile the sources again.
     subprocess.run(
         [VENV_PYTHON, "-m", "compileall", "-q", "mockdriver", "csi_spec", "kubelet_spec"],
         cwd=ROOT,
@@ -127,8 +127,10 @@ def _install_project() -> None:
 
 
 def _pip(*arguments: str) -> None:
-    own = subprocess.run([VENV_PYTHON, "-m", "pip", "--version"], capture_output=True, check=False)
-    if own.returncode == 0:
+    probe = subprocess.run(
+        [VENV_PYTHON, "-m", "pip", "--version"], capture_output=True, check=False
+    )
+    if probe.returncode == 0:
         pip = [str(VENV_PYTHON), "-m", "pip"]
     else:
         pip = [sys.executable, "-m", "pip", "--python", str(VENV_PYTHON)]

@@ -1,4 +1,4 @@
-"""A lock between processes: two terminals may ask for the same installation.
+"""A cross-process lock that serializes concurrent installations.
 
 Standard library only.
 """
@@ -10,17 +10,17 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from tools.bare_machine import CACHE
+from tools.bootstrap import CACHE
 
 
 @contextmanager
 def file_lock(subject: str) -> Iterator[None]:
-    """Wait until no other process is inside this block for `subject`, then keep others out."""
+    """Hold the exclusive lock named `subject` during the block, waiting for it if necessary."""
     CACHE.mkdir(parents=True, exist_ok=True)
     with (CACHE / f"{subject}.lock").open("w") as file:
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             print(f"{subject}: waiting for another process to finish", file=sys.stderr)
-            fcntl.flock(file, fcntl.LOCK_EX)  # released with the file, also when we crash
+            fcntl.flock(file, fcntl.LOCK_EX)  # released on close, even after a crash
         yield

@@ -1,4 +1,4 @@
-"""A Go module that pins programs: what its go.mod and go.sum say. Standard library only."""
+"""Read the go.mod and go.sum of a Go module that pins programs. Standard library only."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ from tools.go_toolchain import go, go_environment
 
 @dataclass(frozen=True)
 class GoModule:
-    """The module in `folder`. Its `tool` lines name packages of other modules that it pins."""
+    """The Go module in `directory`. The `tool` lines in its go.mod name the pinned programs."""
 
-    folder: Path
+    directory: Path
 
     @cached_property
     def text(self) -> str:
         """The text of go.mod."""
-        return (self.folder / "go.mod").read_text(encoding="utf-8")
+        return (self.directory / "go.mod").read_text(encoding="utf-8")
 
     @property
     def tools(self) -> list[str]:
@@ -31,7 +31,7 @@ class GoModule:
         found = [line.strip() for block in blocks for line in block.splitlines() if line.strip()]
         found += re.findall(r"^tool ([^\s(]+)$", self.text, re.MULTILINE)
         if not found:
-            raise SystemExit(f"go_module: {self.folder / 'go.mod'} has no `tool` line")
+            raise SystemExit(f"go_module: {self.directory / 'go.mod'} has no `tool` line")
         return found
 
     @property
@@ -40,7 +40,7 @@ class GoModule:
         return self._line(r"^module (\S+)$")
 
     def module_of(self, package: str) -> tuple[str, str]:
-        """Return the path and the version of the pinned module that `package` lies in."""
+        """Return the path and version of the pinned module that contains `package`."""
         pinned = re.findall(r"^\s*(?:require )?(\S+) (v\S+)", self.text, re.MULTILINE)
         path, version = max(
             (module, version)
@@ -50,30 +50,32 @@ class GoModule:
         return str(path), str(version)
 
     def source_of(self, module: str) -> Path:
-        """Return the folder with the source of a pinned module; raises SystemExit without it."""
-        answer = subprocess.run(
+        """Download a pinned module and return its directory. Raises SystemExit on failure."""
+        result = subprocess.run(
             [go(), "mod", "download", "-json", module],
-            cwd=self.folder,
+            cwd=self.directory,
             env=go_environment(),
             capture_output=True,
             text=True,
             check=False,
         )
-        if answer.returncode != 0:
+        if result.returncode != 0:
             raise SystemExit(
-                f"go_module: cannot download {module}: {answer.stderr or answer.stdout}"
+                f"go_module: cannot download {module}: {result.stderr or result.stdout}"
             )
-        return Path(json.loads(answer.stdout)["Dir"])
+        return Path(json.loads(result.stdout)["Dir"])
 
     @property
     def digest(self) -> str:
-        """What programs are built from, in one word: the pins, and Go files beside them."""
-        sources = sorted([*self.folder.glob("*.go"), self.folder / "go.sum"])
+        """A hash of the build inputs: go.mod, go.sum and the top-level Go files."""
+        sources = sorted([*self.directory.glob("*.go"), self.directory / "go.sum"])
         texts = [self.text, *(source.read_text(encoding="utf-8") for source in sources)]
         return hashlib.sha256("".join(texts).encode()).hexdigest()
 
     def _line(self, pattern: str) -> str:
         found = re.search(pattern, self.text, re.MULTILINE)
         if found is None:
-            raise SystemExit(f"go_module: {self.folder / 'go.mod'} has no line matching {pattern}")
+            raise SystemExit(
+                f"go_module: {self.directory / 'go.mod'} has no line matching {pattern}"
+            )
         return found.group(1)

@@ -1,15 +1,14 @@
 """Install the Go programs that the tests run against: `python -m tools.go_programs [NAME...]`.
 
-Each program is a folder tools/go/NAME. Its go.mod names the program's package (`tool`) and pins
-every module; its go.sum holds their hashes. One folder each, so that no program changes what
-another is built from. To add one:
+Each program has a directory tools/go/NAME. Its go.mod names the program's package in a `tool` line
+and pins every module, and its go.sum holds their hashes. Separate modules keep one program's
+dependencies from affecting another's. To add a program:
 
     mkdir tools/go/NAME && cd tools/go/NAME && go mod init mockdriver.invalid/NAME
     go get -tool PACKAGE@VERSION
 
-A program may be our own: then its source lies in the folder, and `tool` names the module itself.
-
-tools/go_toolchain.py selects the Go version. Standard library only.
+For a program written in this project, the directory holds the source and `tool` names the module
+itself. tools/go_toolchain.py selects the Go version. Standard library only.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
-from tools.bare_machine import CACHE, ROOT
+from tools.bootstrap import CACHE, ROOT
 from tools.file_lock import file_lock
 from tools.go_module import GoModule
 from tools.go_toolchain import COMPILED_QUICKLY, go, go_environment
@@ -32,23 +31,21 @@ BINARIES = CACHE / "go" / "bin"
 
 @dataclass(frozen=True)
 class GoProgram:
-    """One program: a folder with the go.mod and go.sum that pin it."""
+    """A program, defined by a directory with the go.mod and go.sum that pin it."""
 
     folder: Path
 
     @property
     def name(self) -> str:
-        """The folder's name, which is the program's."""
         return self.folder.name
 
     @property
     def path(self) -> Path:
-        """Where the built program lies, or will lie."""
+        """The path of the binary, which may not be built yet."""
         return BINARIES / self.name
 
     @cached_property
     def module(self) -> GoModule:
-        """What pins it."""
         return GoModule(self.folder)
 
     @property
@@ -59,58 +56,58 @@ class GoProgram:
 
     @property
     def version(self) -> str:
-        """The version of the module that `package` lies in; our own have none, so their digest."""
+        """The version of the module that contains `package`, or a digest for local source."""
         if self.package == self.module.path:
             return f"v0-{self.digest[:12]}"
         return self.module.module_of(self.package)[1]
 
     @property
     def digest(self) -> str:
-        """What the program is built from, in one word."""
+        """A hash of the build inputs."""
         return self.module.digest
 
 
 def program(name: str) -> Path:
-    """Return the path of the program called `name`, built from its pins, installing it if absent.
+    """Return the path of a program's binary, and build it first if it is missing or stale.
 
-    Raises SystemExit, with a line that says why, when there is no such program or no way to it.
+    Raises SystemExit if the name is unknown or the build fails.
     """
-    wanted = GoProgram(SOURCES / name)
-    if not wanted.folder.is_dir():
+    target = GoProgram(SOURCES / name)
+    if not target.folder.is_dir():
         raise SystemExit(f"go_programs: unknown program {name!r}; available: {', '.join(names())}")
     stamp = BINARIES / f"{name}.built-from"
     with file_lock("go-programs"):
         built_from = stamp.read_text(encoding="utf-8") if stamp.exists() else None
-        if built_from != wanted.digest or not os.access(wanted.path, os.X_OK):
-            _build(wanted)
-            stamp.write_text(wanted.digest, encoding="utf-8")
-    return wanted.path
+        if built_from != target.digest or not os.access(target.path, os.X_OK):
+            _build(target)
+            stamp.write_text(target.digest, encoding="utf-8")
+    return target.path
 
 
 def names() -> list[str]:
     """Return the names of all programs."""
-    return sorted(folder.parent.name for folder in SOURCES.glob("*/go.mod"))
+    return sorted(go_mod.parent.name for go_mod in SOURCES.glob("*/go.mod"))
 
 
-def _build(wanted: GoProgram) -> None:
-    print(f"go_programs: building {wanted.name} {wanted.version}", file=sys.stderr, flush=True)
+def _build(target: GoProgram) -> None:
+    print(f"go_programs: building {target.name} {target.version}", file=sys.stderr, flush=True)
     BINARIES.mkdir(parents=True, exist_ok=True)
-    unfinished = wanted.path.with_suffix(".unfinished")
+    partial = target.path.with_suffix(".unfinished")
     command = [
         *(str(go()), "build", COMPILED_QUICKLY),
-        # Programs print their own version from here, as their releases do.
-        *("-ldflags", f"-s -w -X main.version={wanted.version}"),
-        *("-o", str(unfinished), wanted.package),
+        # Set the version that the program reports, as its release build does.
+        *("-ldflags", f"-s -w -X main.version={target.version}"),
+        *("-o", str(partial), target.package),
     ]
-    done = subprocess.run(command, cwd=wanted.folder, env=go_environment(), check=False)
-    if done.returncode != 0:
-        raise SystemExit(f"go_programs: {wanted.name} {wanted.version} could not be built")
-    unfinished.replace(wanted.path)
+    result = subprocess.run(command, cwd=target.folder, env=go_environment(), check=False)
+    if result.returncode != 0:
+        raise SystemExit(f"go_programs: {target.name} {target.version} could not be built")
+    partial.replace(target.path)
 
 
-def main(wanted: list[str]) -> None:
-    """Install the programs called `wanted`, or all of them, and print a line for each."""
-    for name in wanted or names():
+def main(requested: list[str]) -> None:
+    """Install the requested programs, or all of them, and print each one's version and path."""
+    for name in requested or names():
         path = program(name)
         print(f"{name} {GoProgram(SOURCES / name).version} {path}")
 

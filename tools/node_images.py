@@ -1,7 +1,7 @@
-"""Build the images of real nodes: `python -m tools.node_images`.
+"""Build the container images for real nodes: `python -m tools.node_images`.
 
-No registry is needed: they come from Debian's packages, the project's Dockerfile, and the Go
-programs of the end-to-end suite. What has not changed is not built again. Standard library only.
+No registry is required. The images are built from Debian packages, the project's Dockerfile and the
+e2e suite's Go programs. Unchanged images are not rebuilt. Standard library only.
 """
 
 from __future__ import annotations
@@ -17,35 +17,35 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from tools.bare_machine import CACHE, ROOT
+from tools.bootstrap import CACHE, ROOT
 from tools.file_lock import file_lock
 from tools.kubernetes_programs import BINARIES, programs
 
 IMAGES = CACHE / "kubernetes" / "images"
 UNPACKED = IMAGES / "containerd"
-"""The root folder of a containerd that has all images, for nodes to copy."""
+"""A containerd root directory that contains all images. Each node copies it."""
 
 DEBIAN = "localhost/debian:e2e"
-"""Debian with Python. Sleeps if nothing else is asked for, so it serves pods' sandboxes too."""
+"""Debian with Python. Its default command sleeps, so it also serves as the pause image."""
 
 DRIVER = "docker.io/library/mockdriver:dev"
 """The full name of `mockdriver:dev`, which the manifests use."""
 
 _AGNHOST = "localhost/agnhost:e2e"
 _BASH = "localhost/bash:e2e"
-_IN_THE_SUITE = {
+_SUITE_SUBSTITUTES = {
     "agnhost": _AGNHOST,
     "busybox": _BASH,
     "glibc-dns-testing": _BASH,
     "nginx": _BASH,  # it is used for its shell
 }
-"""Images that Kubernetes' storage suite asks for, and what they are here."""
+"""Local substitutes for the images that Kubernetes' storage suite uses."""
 
-_PACKAGES = ("media-types", "python3-venv")  # without the first, perl comes along
-_LEFT_OUT = ("/usr/share/doc/*", "/usr/share/locale/*", "/usr/share/man/*")
+_PACKAGES = ("media-types", "python3-venv")  # without media-types, apt installs perl
+_EXCLUDED_PATHS = ("/usr/share/doc/*", "/usr/share/locale/*", "/usr/share/man/*")
 _CERTIFICATES = Path("/etc/ssl/certs/ca-certificates.crt")
-_OF_THE_NETWORK = {"extra-index-url", "index-url", "proxy", "trusted-host"}
-"""Settings of pip that hold in an image too."""
+_PIP_NETWORK_SETTINGS = {"extra-index-url", "index-url", "proxy", "trusted-host"}
+"""The host's pip settings that image builds also need."""
 
 _DEBIAN_FILE = """\
 FROM scratch
@@ -78,13 +78,13 @@ _BASH_FILE = f"""\
 FROM {DEBIAN}
 RUN ln -sf bash /bin/sh
 """
-"""The suite's scripts are for a shell that knows more than Debian's."""
+"""The suite's scripts use features that Debian's /bin/sh lacks."""
 
 
 def main(command_of: Callable[[str], list[str]] = lambda name: [str(BINARIES / name)]) -> None:
     """Build and unpack all images. `command_of` returns the binary and flags of a sidecar."""
     with file_lock("node-images"):
-        began = time.monotonic()
+        started = time.monotonic()
         IMAGES.mkdir(parents=True, exist_ok=True)
         _bootstrap_debian(IMAGES / "debian.tar")
         _copy_settings(IMAGES / "etc")
@@ -99,31 +99,31 @@ def main(command_of: Callable[[str], list[str]] = lambda name: [str(BINARIES / n
                 image = f"registry.k8s.io/sig-storage/{program.name}:{program.version}"
                 built[image] = _build_sidecar(image, *command_of(program.name))
         _unpack(built, _names_in_the_suite())
-        print(f"node_images: ready after {time.monotonic() - began:.0f} s", flush=True)
+        print(f"node_images: ready after {time.monotonic() - started:.0f} s", flush=True)
 
 
 def _bootstrap_debian(archive: Path) -> None:
-    """Write Debian's packages, unpacked and configured, into an archive."""
+    """Create a tar archive of a minimal Debian root file system, unless it is up to date."""
     release = platform.freedesktop_os_release().get("VERSION_CODENAME", "stable")
     options = [
         *("--variant=minbase", f"--include={','.join(_PACKAGES)}", "--dpkgopt=force-unsafe-io"),
-        *(f"--dpkgopt=path-exclude={pattern}" for pattern in _LEFT_OUT),
+        *(f"--dpkgopt=path-exclude={pattern}" for pattern in _EXCLUDED_PATHS),
         release,
     ]
-    if _made_from(archive) == str(options):
+    if _read_stamp(archive) == str(options):
         return
     print(f"node_images: Debian {release} …", flush=True)
-    unfinished = archive.with_suffix(".unfinished")
-    _run("mmdebstrap", "--format=tar", *options, str(unfinished))
-    unfinished.rename(archive)
-    _remember(archive, str(options))
+    partial = archive.with_suffix(".unfinished")
+    _run("mmdebstrap", "--format=tar", *options, str(partial))
+    partial.rename(archive)
+    _write_stamp(archive, str(options))
 
 
 def _copy_settings(etc: Path) -> None:
-    """Copy what this machine's pip needs for its network, into a folder that images get."""
+    """Copy the host's pip network settings and CA certificates into the images' /etc."""
     settings = _run(sys.executable, "-m", "pip", "config", "list")
     found = re.findall(r"^(?:global|install|:env:)\.([a-z-]+)='(.*)'$", settings, re.MULTILINE)
-    lines = [f"{name} = {value}" for name, value in found if name in _OF_THE_NETWORK]
+    lines = [f"{name} = {value}" for name, value in found if name in _PIP_NETWORK_SETTINGS]
     shutil.rmtree(etc, ignore_errors=True)
     etc.mkdir()
     if _CERTIFICATES.exists():
@@ -137,14 +137,14 @@ def _copy_settings(etc: Path) -> None:
 def _build(image: str, context: Path, file: str) -> str:
     """Build an image from the text of a Dockerfile, and return its id."""
     print(f"node_images: {image} …", flush=True)
-    with tempfile.NamedTemporaryFile("w", suffix=".Dockerfile") as written:
-        written.write(file)
-        written.flush()
-        printed = _buildah(
+    with tempfile.NamedTemporaryFile("w", suffix=".Dockerfile") as dockerfile:
+        dockerfile.write(file)
+        dockerfile.flush()
+        output = _buildah(
             *("build", "--quiet", "--layers", "--isolation=chroot", f"--build-arg=BASE={DEBIAN}"),
-            *(f"--tag={image}", f"--file={written.name}", str(context)),
+            *(f"--tag={image}", f"--file={dockerfile.name}", str(context)),
         )
-    return printed.split()[-1]
+    return output.split()[-1]
 
 
 def _build_sidecar(image: str, path: str, *flags: str) -> str:
@@ -154,19 +154,19 @@ def _build_sidecar(image: str, path: str, *flags: str) -> str:
 
 
 def _names_in_the_suite() -> dict[str, str]:
-    """Return what Kubernetes' storage suite calls its images, which has their versions."""
+    """Map the storage suite's full image names, including their tags, to local images."""
     listed = _run(str(BINARIES / "storage.test"), "--list-images").split()
     return {
-        name: _IN_THE_SUITE[short]
+        name: _SUITE_SUBSTITUTES[short]
         for name in sorted(listed)  # the order is random, and the result is part of a cache key
-        if (short := name.rpartition("/")[2].partition(":")[0]) in _IN_THE_SUITE
+        if (short := name.rpartition("/")[2].partition(":")[0]) in _SUITE_SUBSTITUTES
     }
 
 
-def _unpack(built: dict[str, str], other_names: dict[str, str]) -> None:
-    """Import new and changed images into containerd, and add their other names."""
-    made_from, previous = f"{built} {other_names}", _made_from(UNPACKED)
-    if previous == made_from:
+def _unpack(built: dict[str, str], aliases: dict[str, str]) -> None:
+    """Import new and changed images into containerd, and tag them with their aliases."""
+    inputs, previous = f"{built} {aliases}", _read_stamp(UNPACKED)
+    if previous == inputs:
         return
     print("node_images: unpacking …", flush=True)
     changed = [image for image, id in built.items() if id not in previous] or list(built)
@@ -174,26 +174,26 @@ def _unpack(built: dict[str, str], other_names: dict[str, str]) -> None:
         for number, image in enumerate(changed):
             # Unlike an OCI layout, this format does not compress the layers.
             _buildah("push", "--quiet", image, f"docker-archive:{archives}/{number}.tar:{image}")
-        _remember(UNPACKED, "")
+        _write_stamp(UNPACKED, "")
         if not previous:  # also after an interrupted import
             shutil.rmtree(UNPACKED, ignore_errors=True)
-        alone = ("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
-        names = [word for name, image in other_names.items() for word in (image, name)]
-        _run(*alone, "sh", "-c", _UNPACK, "sh", str(UNPACKED), archives, *names)
-    _remember(UNPACKED, made_from)
+        unshare = ("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
+        names = [argument for name, image in aliases.items() for argument in (image, name)]
+        _run(*unshare, "sh", "-c", _UNPACK, "sh", str(UNPACKED), archives, *names)
+    _write_stamp(UNPACKED, inputs)
 
 
-def _made_from(target: Path) -> str:
+def _read_stamp(target: Path) -> str:
     stamp = target.with_suffix(".built-from")
     return stamp.read_text(encoding="utf-8") if target.exists() and stamp.exists() else ""
 
 
-def _remember(target: Path, made_from: str) -> None:
-    target.with_suffix(".built-from").write_text(made_from, encoding="utf-8")
+def _write_stamp(target: Path, inputs: str) -> None:
+    target.with_suffix(".built-from").write_text(inputs, encoding="utf-8")
 
 
 def _buildah(*arguments: str) -> str:
-    """Run buildah, whose mounts are gone with it even if it is killed."""
+    """Run buildah in a new mount namespace, so that it leaks no mounts if it is killed."""
     storage = (f"--root={IMAGES / 'storage'}", f"--runroot={IMAGES / 'storage-run'}")
     return _run(
         *("unshare", "--mount", "buildah", *storage, "--storage-driver=overlay", *arguments)
@@ -201,12 +201,12 @@ def _buildah(*arguments: str) -> str:
 
 
 def _run(*command: str) -> str:
-    """Run a command and return what it prints; raises SystemExit with its last words."""
-    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
-    if done.returncode != 0:
-        print((done.stdout + done.stderr)[-4000:], file=sys.stderr)
+    """Run a command and return its output. On failure, print the end of the output and exit."""
+    result = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    if result.returncode != 0:
+        print((result.stdout + result.stderr)[-4000:], file=sys.stderr)
         raise SystemExit(f"node_images: {' '.join(command[:4])} … failed")
-    return done.stdout
+    return result.stdout
 
 
 if __name__ == "__main__":

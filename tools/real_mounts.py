@@ -1,7 +1,7 @@
-"""What tests with real mounts need of this machine: `python -m tools.real_mounts`.
+"""Prepare this machine for the tests that make real mounts: `python -m tools.real_mounts`.
 
-Installs the programs that make file systems where that is possible. Prints the options that make
-pytest leave these tests out where nobody can mount anything. Standard library only.
+Installs the mkfs programs. If the machine does not allow mounts, prints the pytest options that
+deselect those tests instead. Standard library only.
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ from tools import apt
 from tools.file_lock import file_lock
 
 PACKAGES = {"mkfs.ext4": "e2fsprogs", "mkfs.xfs": "xfsprogs"}
-"""The programs, and Debian's packages that have them."""
+"""The Debian package of each required program."""
 
 
 def can_mount() -> bool:
-    """Tell whether a process may have mounts of its own, and loop devices."""
+    """Return whether this process can create a mount namespace and loop devices."""
     if shutil.which("unshare") is None:
         return False
     command = ["unshare", "--mount", "test", "-w", "/dev/loop-control"]
@@ -26,7 +26,7 @@ def can_mount() -> bool:
 
 
 def main() -> None:
-    """Install what is missing, and print the options."""
+    """Install missing packages, or print the pytest options that deselect the mount tests."""
     if not can_mount():
         print("real_mounts: skipping the mount tests, which need Linux and root", file=sys.stderr)
         print("-m not(mounts)")

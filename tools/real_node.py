@@ -1,7 +1,7 @@
-"""What a node on which containers run needs of this machine: `python -m tools.real_node`.
+"""Prepare this machine for nodes that run containers: `python -m tools.real_node`.
 
-Installs Debian's packages where we are root and there is apt-get, and says what is missing
-elsewhere; the exit code tells. Standard library only.
+As root with apt-get, installs the required Debian packages. If a requirement is still not met,
+prints it and exits with code 1. Standard library only.
 """
 
 from __future__ import annotations
@@ -22,34 +22,34 @@ PACKAGES = {
     "runc": "runc",
     "/usr/lib/cni/bridge": "containernetworking-plugins",
 }
-"""The programs that must be there, and Debian's packages that have them."""
+"""The Debian package of each required program."""
 
 _NAMESPACES = ("--mount", "--net", "--pid", "--uts", "--ipc", "--fork")
 
 
 def what_is_missing() -> str | None:
-    """Return why there can be no real node here, or None if there can be."""
+    """Return the reason why this machine cannot run real nodes, or None if it can."""
     if not sys.platform.startswith("linux") or os.geteuid() != 0:
         return "it needs root on Linux"
     programs = [name for name in PACKAGES if shutil.which(name) is None]
     if programs:
         packages = " ".join(PACKAGES[name] for name in programs)
         return f"missing {', '.join(programs)}; on Debian: apt-get install {packages}"
-    tried = subprocess.run(
+    probe = subprocess.run(
         ["unshare", *_NAMESPACES, "mount", "-t", "proc", "proc", "/proc"],
         capture_output=True,
         text=True,
         check=False,
     )
-    if tried.returncode != 0:
-        return f"namespaces and mounts are not allowed: {tried.stderr.strip()}"
+    if probe.returncode != 0:
+        return f"namespaces and mounts are not allowed: {probe.stderr.strip()}"
     if not os.access("/sys/fs/cgroup", os.W_OK):
         return "/sys/fs/cgroup is not writable"
     return None
 
 
 def main() -> int:
-    """Install what can be installed; return the exit code of the program."""
+    """Install missing packages if possible, and return the exit code."""
     with file_lock("real-node"):
         packages = [PACKAGES[name] for name in PACKAGES if shutil.which(name) is None]
         if packages and apt.can_install():

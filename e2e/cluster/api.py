@@ -1,4 +1,4 @@
-"""A client of the API server, as small as the tests need it."""
+"""A minimal Kubernetes API client for the tests."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _TIMEOUT_SECONDS = 30
 
 
 class ApiError(Exception):
-    """The API server refused; `code` is the status code of HTTP."""
+    """An error response from the API server. `code` is the HTTP status code."""
 
     def __init__(self, code: int, text: str) -> None:
         super().__init__(text)
@@ -23,15 +23,15 @@ class ApiError(Exception):
 
 
 class Api:
-    """Requests of one user, for objects by kind and name."""
+    """A client that authenticates as one user and addresses objects by kind and name."""
 
-    def __init__(self, server: str, token: str, authority: Path) -> None:
+    def __init__(self, server: str, token: str, ca_file: Path) -> None:
         self._server = server
         self._token = token
-        self._tls = ssl.create_default_context(cafile=authority)
+        self._tls = ssl.create_default_context(cafile=ca_file)
 
     def find(self, kind: Kind, name: str, namespace: str | None = None) -> Json | None:
-        """Return the object, or nothing where there is none."""
+        """Return the object, or None if it does not exist."""
         try:
             return self._object("GET", f"{kind.path(namespace)}/{name}")
         except ApiError as error:
@@ -40,41 +40,41 @@ class Api:
             raise
 
     def get(self, kind: Kind, name: str, namespace: str | None = None) -> Json:
-        """Return the object; raises ApiError where there is none."""
+        """Return the object. Raises ApiError if it does not exist."""
         return self._object("GET", f"{kind.path(namespace)}/{name}")
 
     def all(self, kind: Kind, namespace: str | None = None) -> list[Json]:
-        """Return all objects of a kind: of a namespace, or of all of them."""
+        """List the objects of a kind, in one namespace or in all namespaces."""
         items: list[Json] = self._object("GET", kind.path(namespace))["items"]
         return items
 
     def create(self, manifest: Json, namespace: str | None = None) -> Json:
-        """Make an object; raises ApiError if it is refused."""
+        """Create an object. Raises ApiError if the API server rejects it."""
         kind = KINDS[manifest["kind"]]
         return self._object("POST", kind.path(namespace), manifest)
 
-    def change(self, kind: Kind, name: str, change: Json, namespace: str | None = None) -> Json:
-        """Merge `change` into an object: keys whose value is None are removed from it."""
-        return self._object("PATCH", f"{kind.path(namespace)}/{name}", change)
+    def patch(self, kind: Kind, name: str, patch: Json, namespace: str | None = None) -> Json:
+        """Apply a JSON merge patch. A key whose value is None is removed from the object."""
+        return self._object("PATCH", f"{kind.path(namespace)}/{name}", patch)
 
     def delete(
-        self, kind: Kind, name: str, namespace: str | None = None, *, at_once: bool = False
+        self, kind: Kind, name: str, namespace: str | None = None, *, force: bool = False
     ) -> None:
-        """Ask for an object to be deleted; nothing happens where there is none.
+        """Request the deletion of an object, if it exists.
 
-        `at_once` waits for nobody: no finalizer, no kubelet.
+        `force` removes the finalizers and does not wait for the kubelet.
         """
         path = f"{kind.path(namespace)}/{name}"
         try:
-            if at_once:
-                self.change(kind, name, {"metadata": {"finalizers": None}}, namespace)
-            self.request("DELETE", path, {"gracePeriodSeconds": 0} if at_once else None)
+            if force:
+                self.patch(kind, name, {"metadata": {"finalizers": None}}, namespace)
+            self.request("DELETE", path, {"gracePeriodSeconds": 0} if force else None)
         except ApiError as error:
             if error.code != 404:
                 raise
 
     def request(self, method: str, path: str, body: Json | None = None) -> str:
-        """Make a request and return the text of its answer; raises ApiError, or OSError."""
+        """Send a request and return the response body. Raises ApiError or OSError."""
         content = "application/merge-patch+json" if method == "PATCH" else "application/json"
         request = urllib.request.Request(  # noqa: S310  (the scheme is ours)
             self._server + path,
@@ -85,17 +85,17 @@ class Api:
         try:
             with urllib.request.urlopen(  # noqa: S310
                 request, context=self._tls, timeout=_TIMEOUT_SECONDS
-            ) as answer:
-                return str(answer.read(), "utf-8")
+            ) as response:
+                return str(response.read(), "utf-8")
         except urllib.error.HTTPError as error:
             with error:
                 raise ApiError(error.code, f"{method} {path}: {_reason(error)}") from None
 
     def _object(self, method: str, path: str, body: Json | None = None) -> Json:
-        answer: Any = json.loads(self.request(method, path, body))
-        if not isinstance(answer, dict):
-            raise TypeError(f"{method} {path}: no object: {answer!r}")
-        return answer
+        response: Any = json.loads(self.request(method, path, body))
+        if not isinstance(response, dict):
+            raise TypeError(f"{method} {path}: no object: {response!r}")
+        return response
 
 
 def _reason(error: urllib.error.HTTPError) -> str:

@@ -1,4 +1,4 @@
-"""What a driver was asked, and what it answered, as its journal tells it."""
+"""Read a driver's CSI calls from its journal file."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from e2e.objects.kinds import Json
 
 @dataclass(frozen=True)
 class Call:
-    """One call that has ended. `node_id` is set where it came to a node's socket, or names one."""
+    """A completed call. `node_id` comes from the request, or from the node socket it used."""
 
     rpc: str
     code: str
@@ -23,7 +23,7 @@ class Call:
 
     @property
     def volume_id(self) -> str | None:
-        """The volume that it is about."""
+        """The volume id in the request or the response."""
         volume: str | None = self.request.get("volume_id") or self.response.get("volume", {}).get(
             "volume_id"
         )
@@ -32,18 +32,17 @@ class Call:
 
 @dataclass(frozen=True)
 class Calls:
-    """All calls of a driver since it was first started, oldest first; read anew each time."""
+    """A driver's calls across restarts, oldest first. Each query rereads the journal."""
 
     journal: Path
 
     def all(self) -> list[Call]:
-        """Return them all."""
         return list(self._read())
 
-    def of(
+    def matching(
         self, rpc: str | None = None, *, volume_id: str | None = None, code: str | None = None
     ) -> list[Call]:
-        """Return those of an RPC, about a volume, answered with a code."""
+        """Return the calls that match all of the given filters."""
         return [
             call
             for call in self._read()
@@ -55,34 +54,34 @@ class Calls:
     def wait_for(
         self, rpc: str, *, volume_id: str | None = None, code: str = "OK", more_than: int = 0
     ) -> list[Call]:
-        """Return the calls as `of` does, as soon as there are more than `more_than`.
+        """Wait until more than `more_than` calls match, and return them.
 
-        The journal is written a moment after a call has ended, so what must have been called is
-        waited for.
+        The journal is written shortly after a call completes, so use this instead of `matching` to
+        assert that a call happened.
         """
 
-        def look() -> list[Call] | None:
-            calls = self.of(rpc, volume_id=volume_id, code=code)
+        def poll() -> list[Call] | None:
+            calls = self.matching(rpc, volume_id=volume_id, code=code)
             return calls if len(calls) > more_than else None
 
-        return wait_until(look, f"{rpc} with {code}, more than {more_than} times")
+        return wait_until(poll, f"{rpc} with {code}, more than {more_than} times")
 
     def order(self, volume_id: str, *, until: str) -> list[str]:
-        """Return the RPCs that were OK for a volume, each once, as soon as `until` is among them.
+        """Wait until the RPC `until` succeeds for a volume, and return its successful RPCs.
 
-        Sidecars and kubelet may repeat any of them; what counts is when each was OK first.
+        Sidecars and the kubelet may repeat any RPC, so only the first success of each is listed.
         """
 
-        def look() -> list[str] | None:
-            rpcs = [call.rpc for call in self.of(volume_id=volume_id, code="OK")]
+        def poll() -> list[str] | None:
+            rpcs = [call.rpc for call in self.matching(volume_id=volume_id, code="OK")]
             return list(dict.fromkeys(rpcs)) if until in rpcs else None
 
-        return wait_until(look, f"{until} of {volume_id} is OK")
+        return wait_until(poll, f"{until} of {volume_id} is OK")
 
     def _read(self) -> Iterator[Call]:
         with self.journal.open(encoding="utf-8") as lines:
             for line in lines:
-                if not line.endswith("\n"):  # half written
+                if not line.endswith("\n"):  # the driver is still writing this line
                     continue
                 entry = json.loads(line)
                 yield Call(

@@ -1,4 +1,4 @@
-"""A whole cluster of one run: the control plane, and benches for drivers and their nodes."""
+"""A test cluster: one control plane, shared by any number of driver environments."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from e2e.cluster.control_plane import ControlPlane, control_plane
 from e2e.cluster.driver_environment import DriverEnvironment
 from e2e.cluster.processes import Processes
 from e2e.cluster.programs import Programs
-from e2e.cluster.run_directory import RunFolder
+from e2e.cluster.run_directory import RunDirectory
 from e2e.cluster.sidecars import create_account
 from e2e.cluster.users import SIDECAR_RULES
 from e2e.objects.kinds import Json
@@ -22,14 +22,14 @@ from tools import real_node
 
 
 class Cluster:
-    """A control plane that runs."""
+    """A running control plane."""
 
     def __init__(
-        self, folder: RunFolder, programs: Programs, processes: Processes, plane: ControlPlane
+        self, directory: RunDirectory, programs: Programs, processes: Processes, plane: ControlPlane
     ) -> None:
         self.programs = programs
         self.processes = processes
-        self._folder = folder
+        self._directory = directory
         self._plane = plane
         self._numbers = itertools.count(1)
         plane.start_etcd()
@@ -59,7 +59,7 @@ class Cluster:
 
     def create_account(self, name: str, rules: list[Json]) -> Path:
         """Create a ServiceAccount with these RBAC rules, and return its kubeconfig."""
-        return create_account(self.api, self._plane.entrance, self._folder.path, name, rules)
+        return create_account(self.api, self._plane.api_access, self._directory.path, name, rules)
 
     def restart_api_server(self, *, gate: bool) -> None:
         """Kill the API server, and start it with the KEP-6011 feature gate on or off."""
@@ -67,47 +67,47 @@ class Cluster:
         self._plane.start_api_server(gate=gate)
 
     def start_snapshot_controller(self, flags: Sequence[str] = ()) -> None:
-        """Let the cluster have snapshots; to be done before a sidecar looks for them."""
-        snapshots.create_snapshot_kinds(self.api)
+        """Install the snapshot CRDs and controller. Call it before starting a snapshot sidecar."""
+        snapshots.create_snapshot_crds(self.api)
         name = snapshots.CONTROLLER
         kubeconfig = f"--kubeconfig={self._sidecars[name]}"
         self.processes.start(name, self.programs.command(name, kubeconfig, "--v=4", *flags))
 
     @contextmanager
-    def bench(
+    def driver_environment(
         self,
         name: str | None = None,
         *,
         driver_name: str | None = None,
         programs: Programs | None = None,
     ) -> Iterator[DriverEnvironment]:
-        """Make a bench while the block runs; its processes and objects go when it ends.
+        """Create a driver environment, and remove its processes and objects on exit.
 
-        `programs` are those of its nodes and sidecars, the cluster's if nothing is said.
+        `programs` selects the binaries for its nodes and sidecars. The default is the cluster's.
         """
         name = name or f"mock-{next(self._numbers)}"
-        bench = DriverEnvironment(
+        environment = DriverEnvironment(
             name,
-            run=self._folder,
+            run=self._directory,
             plane=self._plane,
             sidecar_kubeconfigs=self._sidecars,
             programs=programs or self.programs,
             driver_name=driver_name,
         )
         try:
-            yield bench
+            yield environment
         finally:
-            bench.stop()
-        bench.namespace.clean_up()
+            environment.stop()
+        environment.namespace.clean_up()
 
 
 @contextmanager
-def running_cluster(folder: RunFolder, programs: Programs) -> Iterator[Cluster]:
-    """Start a cluster, and stop it when the block ends; raises EndedEarly if it does not start."""
+def running_cluster(directory: RunDirectory, programs: Programs) -> Iterator[Cluster]:
+    """Run a cluster during the block. Raises UnexpectedExit if a component fails to start."""
     if real_node.what_is_missing() is None:
-        mounts.have_our_own()
-    processes = Processes(folder.logs)
+        mounts.enter_private_namespace()
+    processes = Processes(directory.logs)
     with ExitStack() as stack:
         stack.callback(processes.stop)
-        plane = stack.enter_context(control_plane(folder.path, programs, processes))
-        yield Cluster(folder, programs, processes, plane)
+        plane = stack.enter_context(control_plane(directory.path, programs, processes))
+        yield Cluster(directory, programs, processes, plane)

@@ -1,6 +1,6 @@
-"""A bench: one driver under test, with nodes, sidecars, objects and names of its own.
+"""One driver under test, with its nodes, sidecars and Kubernetes objects.
 
-Benches share the control plane and nothing else, so that tests cannot disturb each other.
+Environments share only the control plane, so tests cannot interfere with each other.
 """
 
 from __future__ import annotations
@@ -11,30 +11,30 @@ from pathlib import Path
 
 from e2e.cluster.control_plane import ControlPlane
 from e2e.cluster.mock_driver import MockDriver
-from e2e.cluster.namespace import BENCH_LABEL, Namespace
+from e2e.cluster.namespace import ENVIRONMENT_LABEL, Namespace
 from e2e.cluster.node import HollowNodes, Node, NodeKind
 from e2e.cluster.processes import Processes
 from e2e.cluster.programs import Programs
 from e2e.cluster.real_nodes import RealNodes
-from e2e.cluster.run_directory import RunFolder
+from e2e.cluster.run_directory import RunDirectory
 from e2e.cluster.sidecars import Sidecar
 from e2e.cluster.users import NODE_INFO_SIDECAR
 from mockdriver.server.kubelet_registration import INDEX, NODE, path_component
 
 DOMAIN = "csi.example.com"
 
-_RESTARTS = 100
-"""How often all programs together are started again before this is taken for a mistake."""
+_MAX_RESTARTS = 100
+"""The total number of automatic restarts, after which an exit is treated as a failure."""
 
 
 class DriverEnvironment:
-    """What has been started for one driver. `name` is also that of the namespace."""
+    """The processes and objects of one driver. `name` is also the name of its namespace."""
 
     def __init__(
         self,
         name: str,
         *,
-        run: RunFolder,
+        run: RunDirectory,
         plane: ControlPlane,
         sidecar_kubeconfigs: Mapping[str, Path],
         programs: Programs,
@@ -42,24 +42,24 @@ class DriverEnvironment:
     ) -> None:
         self.name = name
         self.driver_name = driver_name or f"{name}.{DOMAIN}"
-        self.folder = run.path / name
+        self.directory = run.path / name
         self.processes = Processes(run.logs / name)
         self.namespace = Namespace(plane.api, name, self.driver_name)
         self.nodes: list[Node] = []
         self.sidecars: list[Sidecar] = []
-        self._restarts_left = _RESTARTS
+        self._restarts_left = _MAX_RESTARTS
         self._api = plane.api
         self._programs = programs
         self._driver: MockDriver | None = None
-        self.kubelets = self.folder / "k"
+        self.kubelets = self.directory / "k"
         self.kubelets.mkdir(parents=True)
-        self._hollow = HollowNodes(plane.entrance, programs)
+        self._hollow = HollowNodes(plane.api_access, programs)
         self.real = RealNodes(
-            self.folder / "m", self.kubelets, run, plane, programs, self.processes
+            self.directory / "m", self.kubelets, run, plane, programs, self.processes
         )
         self._kubeconfigs = sidecar_kubeconfigs
         self._attacher_socket: Path | None = None
-        self.socket = self.folder / "csi.sock"
+        self.socket = self.directory / "csi.sock"
         """The controller socket that sidecars connect to."""
         self.node_names: dict[str, str] = {}
         """Node names by instance id, in scenario order. If set, the driver serves only these."""
@@ -73,7 +73,7 @@ class DriverEnvironment:
 
     @property
     def driver(self) -> MockDriver:
-        """The driver; it has been started."""
+        """The driver that `start_driver` started."""
         assert self._driver is not None, "no driver was started"
         return self._driver
 
@@ -94,7 +94,7 @@ class DriverEnvironment:
             name=self.driver_name,
             scenario=scenario,
             flags=["--node-mounts=bind", *flags] if self.real.started else flags,
-            folder=self.folder,
+            directory=self.directory,
             kubelet_directory=self.kubelets / (INDEX if self.node_names else NODE),
             processes=self.processes,
         )
@@ -110,7 +110,7 @@ class DriverEnvironment:
         if self._programs.attacher is not None:
             return self.start_sidecar("csi-attacher", flags)
         if proxy:
-            self._attacher_socket = self.folder / "attacher.sock"
+            self._attacher_socket = self.directory / "attacher.sock"
             flags = [f"--proxy-address={self._attacher_socket}", *flags]
         return self.start_sidecar(NODE_INFO_SIDECAR, flags)
 
@@ -150,21 +150,21 @@ class DriverEnvironment:
         letters = "".join(c if c.isalnum() and c.isascii() else "-" for c in instance.lower())
         return self.node_names.get(instance) or f"{self.name}-on-{letters[-40:]}".rstrip("-")
 
-    def go_on(self) -> None:
+    def restart_exited(self) -> None:
         """Restart the driver and the sidecars if they have exited, as a kubelet would.
 
-        Raises EndedEarly if another process has exited, or after too many restarts.
+        Raises UnexpectedExit if another process has exited, or after too many restarts.
         """
         restartable: list[MockDriver | Sidecar | None] = [self._driver, *self.sidecars]
         for started in restartable:
-            if started and started.process.ended_by_itself and self._restarts_left:
+            if started and started.process.exited_unexpectedly and self._restarts_left:
                 self._restarts_left -= 1
-                started.process.wait_for_its_end()
+                started.process.wait_for_exit()
                 started.start()
         self.processes.require_running()
 
     def stop(self) -> None:
-        """Stop its processes, newest first."""
+        """Stop the environment's processes, newest first."""
         if self._driver is not None:
             self._driver.close_control()
         self.processes.stop()
@@ -181,8 +181,8 @@ class DriverEnvironment:
                 name,
                 instance,
                 kind,
-                folder=self._kubelet_directory(instance),
-                labels={BENCH_LABEL: self.name},
+                directory=self._kubelet_directory(instance),
+                labels={ENVIRONMENT_LABEL: self.name},
                 api=self._api,
                 processes=self.processes,
                 gate=self.gate,

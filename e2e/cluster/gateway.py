@@ -1,7 +1,7 @@
-"""The way between the API server, on the loopback address, and nodes with networks of their own.
+"""Proxy connections between the API server, on loopback, and the nodes' network namespaces.
 
-No interface, route or firewall rule of this machine is needed: a socket stays in the network in
-which it was made, whoever uses it.
+The host needs no interface, route or firewall rule, because a socket stays in the network namespace
+where it was created, even after the thread has left that namespace.
 """
 
 from __future__ import annotations
@@ -15,48 +15,48 @@ from pathlib import Path
 from threading import Thread
 from typing import Self
 
-from e2e.cluster.held_port import LOOPBACK
 from e2e.cluster.linux import has_own_network, network_of
+from e2e.cluster.reserved_port import LOOPBACK
 from e2e.cluster.waiting import wait_until
 
 _API_PORT = 443
 _CHUNK_BYTES = 1 << 16
 
 _Connect = Callable[[socket.socket], socket.socket]
-"""Returns the other end of a connection that was made to us."""
+"""Takes an accepted connection and returns the upstream connection to proxy it to."""
 
 
 class Gateway:
-    """Carries connections to and from nodes in a block; `port` is the API server's."""
+    """A context manager that proxies traffic to and from nodes. `port` is the API server's."""
 
-    def __init__(self, folder: Path, port: int) -> None:
+    def __init__(self, directory: Path, port: int) -> None:
         self._port = port
         self._nodes: dict[str, int] = {}
         self._numbers = itertools.count(1)
-        self._listening: list[socket.socket] = []
-        self._socket = folder / "egress.sock"
-        self.egress_selector = folder / "egress-selector.json"
+        self._listeners: list[socket.socket] = []
+        self._socket = directory / "egress.sock"
+        self.egress_selector = directory / "egress-selector.json"
         self.egress_selector.write_text(json.dumps(_egress_selector(self._socket)))
 
     def __enter__(self) -> Self:
-        """Listen for the API server, which asks for nodes by HTTP CONNECT."""
-        listening = socket.socket(socket.AF_UNIX)
-        listening.bind(str(self._socket))
-        listening.listen()
-        self._serve(listening, self._connect_to_node)
+        """Listen for the HTTP CONNECT requests that the API server uses to reach nodes."""
+        listener = socket.socket(socket.AF_UNIX)
+        listener.bind(str(self._socket))
+        listener.listen()
+        self._serve(listener, self._connect_to_node)
         return self
 
     def new_address(self) -> str:
-        """Return an address for a node that no other node has; its pods have those after it."""
+        """Allocate a node address. The node's pods use the rest of its /24 subnet."""
         return f"10.244.{next(self._numbers)}.1"
 
     def add_node(self, address: str, process: int) -> None:
-        """Connect the node with this address, as soon as the process has a network of its own."""
-        wait_until(lambda: has_own_network(process), "the node's machine has a network")
+        """Wait until `process` has a network namespace, then proxy traffic for its node."""
+        wait_until(lambda: has_own_network(process), "the node has a network namespace")
         self._nodes[address] = process
         with network_of(process):
-            listening = socket.create_server(("", _API_PORT))
-        self._serve(listening, lambda _: socket.create_connection((LOOPBACK, self._port)))
+            listener = socket.create_server(("", _API_PORT))
+        self._serve(listener, lambda _: socket.create_connection((LOOPBACK, self._port)))
 
     def add_service(self, router: int, address: str, port: int, pod: Callable[[], str]) -> None:
         """Forward a Service address to `pod()`, in the network namespace of process `router`."""
@@ -67,29 +67,29 @@ class Gateway:
                 return socket.create_connection((target, port))
 
         with network_of(router):
-            listening = socket.create_server((address, port))
-        self._serve(listening, connect)
+            listener = socket.create_server((address, port))
+        self._serve(listener, connect)
 
     def __exit__(self, *_: object) -> None:
-        """Take no more connections; those that are there end with the programs that have them."""
-        for listening in self._listening:
-            listening.shutdown(socket.SHUT_RDWR)
-            listening.close()
+        """Stop accepting connections. Open ones close when their peers exit."""
+        for listener in self._listeners:
+            listener.shutdown(socket.SHUT_RDWR)
+            listener.close()
 
-    def _connect_to_node(self, asking: socket.socket) -> socket.socket:
-        with asking.makefile("rb") as request:
+    def _connect_to_node(self, client: socket.socket) -> socket.socket:
+        with client.makefile("rb") as request:
             _, target, _ = request.readline().decode("ascii").split()
             while request.readline().strip():
                 pass
         address, _, port = target.rpartition(":")
         with network_of(self._nodes[address]):
-            connected = socket.create_connection((address, int(port)))
-        asking.sendall(b"HTTP/1.1 200 OK\r\n\r\n")
-        return connected
+            upstream = socket.create_connection((address, int(port)))
+        client.sendall(b"HTTP/1.1 200 OK\r\n\r\n")
+        return upstream
 
-    def _serve(self, listening: socket.socket, connect: _Connect) -> None:
-        self._listening.append(listening)
-        _in_background(_accept, listening, connect)
+    def _serve(self, listener: socket.socket, connect: _Connect) -> None:
+        self._listeners.append(listener)
+        _in_background(_accept, listener, connect)
 
 
 def _egress_selector(path: Path) -> dict[str, object]:
@@ -101,17 +101,17 @@ def _egress_selector(path: Path) -> dict[str, object]:
     }
 
 
-def _accept(listening: socket.socket, connect: _Connect) -> None:
-    with suppress(OSError):  # it is closed
+def _accept(listener: socket.socket, connect: _Connect) -> None:
+    with suppress(OSError):  # the listener was closed
         while True:
-            _in_background(_carry, listening.accept()[0], connect)
+            _in_background(_proxy, listener.accept()[0], connect)
 
 
-def _carry(one: socket.socket, connect: _Connect) -> None:
-    with one, suppress(OSError, KeyError, ValueError), connect(one) as other:
-        back = _in_background(_pump, other, one)
-        _pump(one, other)
-        back.join()
+def _proxy(client: socket.socket, connect: _Connect) -> None:
+    with client, suppress(OSError, KeyError, ValueError), connect(client) as upstream:
+        responses = _in_background(_pump, upstream, client)
+        _pump(client, upstream)
+        responses.join()
 
 
 def _pump(source: socket.socket, target: socket.socket) -> None:
@@ -124,7 +124,7 @@ def _pump(source: socket.socket, target: socket.socket) -> None:
         target.shutdown(socket.SHUT_WR)
 
 
-def _in_background(work: Callable[..., None], *arguments: object) -> Thread:
-    thread = Thread(target=work, args=arguments, daemon=True)
+def _in_background(function: Callable[..., None], *arguments: object) -> Thread:
+    thread = Thread(target=function, args=arguments, daemon=True)
     thread.start()
     return thread

@@ -14,7 +14,7 @@ from e2e.cluster.cluster import Cluster
 from e2e.cluster.driver_environment import DriverEnvironment
 from e2e.cluster.waiting import wait_until
 from e2e.objects.kinds import ENDPOINT_SLICE, POD, SERVICE, Json
-from tools.bare_machine import ROOT
+from tools.bootstrap import ROOT
 
 DRIVER_NAME = "mock.csi.example.com"
 CONTROLLER, AGENT = "mockdriver-controller", "mockdriver-node"
@@ -29,7 +29,7 @@ class Installation:
     def __init__(
         self,
         cluster: Cluster,
-        bench: DriverEnvironment,
+        environment: DriverEnvironment,
         components: Sequence[str] = (),
         scenario: str | None = None,
         *,
@@ -41,20 +41,20 @@ class Installation:
         self.namespace = "mockdriver-2" if second else "mockdriver"
         self.driver_name = "mock-2.csi.example.com" if second else DRIVER_NAME
         self.address = "10.0.0.12" if second else "10.0.0.11"
-        self.directory = bench.folder / self.namespace
+        self.directory = environment.directory / self.namespace
         self.socket = self.directory / "csi.sock"
         """A symlink to the CSI socket in the controller's pod; see `link_socket`."""
         self._cluster = cluster
-        self._bench = bench
+        self._environment = environment
         self._write_kustomization(components, scenario)
-        bench.real.serve_service(self.address, AGENT_PORT, self._endpoint)
+        environment.real.serve_service(self.address, AGENT_PORT, self._endpoint)
 
     def apply(self, *, registered: bool = True) -> None:
         """Install the driver, and wait until it is Ready and `registered` on all nodes."""
         self.kubectl("apply", "--validate=strict", "-k", str(self.directory))
         wait_until(self._is_ready, f"the pods in {self.namespace} are Ready", _START_SECONDS)
         self.link_socket()
-        for node in self._bench.nodes if registered else ():
+        for node in self._environment.nodes if registered else ():
             node.wait_until_registered(self.driver_name)
 
     def kubectl(self, *arguments: str) -> str:
@@ -80,17 +80,17 @@ class Installation:
         """Point `socket` at the current controller pod. The real path is too long for a socket."""
         for pod in self.pods(CONTROLLER):
             relative = f"pods/{pod['metadata']['uid']}/volumes/kubernetes.io~empty-dir/sockets"
-            for node in self._bench.nodes:
-                if (node.folder / relative).exists():
+            for node in self._environment.nodes:
+                if (node.directory / relative).exists():
                     link = self.socket.with_suffix(".new")
-                    link.symlink_to(node.folder / relative / "csi.sock")
+                    link.symlink_to(node.directory / relative / "csi.sock")
                     link.replace(self.socket)
 
     def _is_ready(self) -> bool:
         pods = [*self.pods(CONTROLLER), *self.pods(AGENT)]
         conditions = [item for pod in pods for item in pod["status"].get("conditions", [])]
         ready = [item for item in conditions if (item["type"], item["status"]) == ("Ready", "True")]
-        return len(ready) == 1 + len(self._bench.nodes)
+        return len(ready) == 1 + len(self._environment.nodes)
 
     def _endpoint(self) -> str:
         """Return the pod address behind the controller's Service, as kube-proxy would."""

@@ -1,4 +1,4 @@
-"""System calls that Python 3.11 has no functions for."""
+"""Linux system calls that the Python 3.11 standard library does not wrap."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 def unshare(flags: int) -> None:
-    """Give this thread, and what it starts, new namespaces; raises PermissionError."""
+    """Move this thread and its future children to new namespaces. Raises PermissionError."""
     _check(_libc.unshare(flags))
 
 
 @contextmanager
 def network_of(process: int) -> Iterator[None]:
-    """Let this thread make sockets in the network of another process while the block runs."""
+    """Switch this thread to the network namespace of another process during the block."""
     with (
         Path("/proc/thread-self/ns/net").open("rb") as own,
         Path(f"/proc/{process}/ns/net").open("rb") as other,
@@ -40,12 +40,12 @@ def network_of(process: int) -> Iterator[None]:
 
 
 def has_own_network(process: int) -> bool:
-    """Tell whether a process is in another network than we."""
+    """Return whether a process is in a different network namespace than this process."""
     return Path(f"/proc/{process}/ns/net").readlink() != Path("/proc/self/ns/net").readlink()
 
 
-def end_with_parent() -> None:
-    """Have the kernel kill this process when the thread that started it ends."""
+def exit_with_parent() -> None:
+    """Make the kernel kill this process when the thread that started it exits."""
     _check(_libc.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL))
 
 

@@ -1,6 +1,7 @@
-"""Loop devices of kubelets: each puts one upon the driver's for every block volume of a pod.
+"""Clean up the loop devices that kubelets create.
 
-It takes it away with the pod. If kubelet and pod are killed, both devices would stay for ever.
+For each block volume, a kubelet stacks a loop device on the driver's device, and detaches it when
+the pod is deleted. If the kubelet and the pod are killed, both devices leak.
 """
 
 from __future__ import annotations
@@ -10,14 +11,14 @@ from itertools import chain
 from pathlib import Path
 
 
-def detach(folder: Path) -> None:
-    """Detach those upon volumes of drivers of a run whose programs have ended."""
-    patterns = ("*/*.volumes/*/*", "*/m/*/data/*/volumes/*/*")  # on the host, and installed
-    for file in chain(*map(folder.glob, patterns)):  # images, and nodes of the driver's devices
+def detach(directory: Path) -> None:
+    """Detach the loop devices that are backed by the volumes of a finished run."""
+    patterns = ("*/*.volumes/*/*", "*/m/*/data/*/volumes/*/*")  # drivers on the host, and in pods
+    for file in chain(*map(directory.glob, patterns)):  # image files and device nodes
         for device in _losetup("--noheadings", "--output=NAME", f"--associated={file}").split():
             _losetup("--detach", device)
 
 
 def _losetup(*arguments: str) -> str:
-    done = subprocess.run(["losetup", *arguments], stdout=subprocess.PIPE, text=True, check=False)  # noqa: S603, S607
-    return done.stdout
+    result = subprocess.run(["losetup", *arguments], stdout=subprocess.PIPE, text=True, check=False)  # noqa: S603, S607
+    return result.stdout

@@ -1,8 +1,8 @@
-"""A machine for a real node: `python -m e2e.cluster.machine FILE`.
+"""Run the sandbox that serves as a real node's machine: `python -m e2e.cluster.machine FILE`.
 
-Its process 1 has namespaces of its own for processes, mounts, network, name and IPC. So all that
-runs on it ends with that one process, containers too, and takes mounts and addresses along. It sees
-the files of this machine, and writes into a copy that is gone with it.
+The sandbox has separate PID, mount, network, UTS and IPC namespaces. When its PID 1 exits, the
+kernel removes all of its processes, including containers, and its mounts and addresses. Its root is
+an overlay of the host's root, and writes to it are discarded on exit.
 """
 
 from __future__ import annotations
@@ -22,39 +22,39 @@ from pathlib import Path
 from e2e.cluster import cgroups, linux
 
 API_ADDRESS = "10.0.0.1"
-"""The first address of services, which is the API server's; no kube-proxy is needed for it."""
+"""The first Service address, which belongs to the API server. It works without kube-proxy."""
 
 
 BRIDGE = "pods"
 """The interface that pods are connected to. Its address is the node's."""
 
-_TRIES = 10
-"""After so many ends in a row, a few seconds, a service is given up."""
+_MAX_EXITS = 10
+"""A service is not restarted after this many consecutive exits, which take a few seconds."""
 
 
 @dataclass(frozen=True)
 class Machine:
-    """What a machine is made of.
+    """The configuration of a sandbox.
 
-    `folders` are shared with this machine, at the same paths; what is mounted in `shared` is seen
-    too. `places` are folders of this machine that are elsewhere on the new one. `services` are its
-    programs by name.
+    `directories` are host directories that are bind-mounted at the same paths. So are those in
+    `shared`, which also receive the mounts that are made below them. `bind_mounts` maps paths in
+    the sandbox to host directories. `services` maps names to the commands to keep running.
     """
 
     name: str
     scratch: str
-    folders: Sequence[str]
+    directories: Sequence[str]
     shared: Sequence[str]
-    places: Mapping[str, str]
+    bind_mounts: Mapping[str, str]
     address: str
     cgroup: str
     services: Mapping[str, list[str]]
 
 
 def main(file: str) -> int:
-    """Be a machine until SIGTERM."""
+    """Run the sandbox that `file` describes until SIGTERM."""
     machine = Machine(**json.loads(Path(file).read_text(encoding="utf-8")))
-    cgroups.make(machine.cgroup)
+    cgroups.create(machine.cgroup)
     linux.unshare(
         linux.CLONE_NEWNS
         | linux.CLONE_NEWNET
@@ -62,32 +62,32 @@ def main(file: str) -> int:
         | linux.CLONE_NEWUTS
         | linux.CLONE_NEWIPC
     )
-    lives, held = os.pipe()
-    first = os.fork()
-    if first == 0:
-        os.close(held)
-        linux.end_with_parent()
-        os.set_blocking(lives, False)
+    read_end, write_end = os.pipe()
+    init_pid = os.fork()
+    if init_pid == 0:
+        os.close(write_end)
+        linux.exit_with_parent()
+        os.set_blocking(read_end, False)
         try:
-            os.read(lives, 1)
+            os.read(read_end, 1)
         except BlockingIOError:
-            _be_process_one(machine)  # else our parent ended before we asked the kernel
+            _run_init(machine)  # the pipe is open, so the parent is still running
         os._exit(1)
-    signal.signal(signal.SIGTERM, lambda *_: os.kill(first, signal.SIGKILL))
-    _, status = os.waitpid(first, 0)  # which returns when all others have ended too
+    signal.signal(signal.SIGTERM, lambda *_: os.kill(init_pid, signal.SIGKILL))
+    _, status = os.waitpid(init_pid, 0)  # returns after every process in the sandbox has exited
     cgroups.remove(machine.cgroup)
     return 0 if os.WIFSIGNALED(status) else 1
 
 
-def _be_process_one(machine: Machine) -> None:
+def _run_init(machine: Machine) -> None:
     _change_root(machine)
-    _make_network(machine.address)
+    _set_up_network(machine.address)
     socket.sethostname(machine.name)
     _keep_running(machine.services)
 
 
 def _change_root(machine: Machine) -> None:
-    """Change to a copy of this machine's files that is written to memory."""
+    """Pivot to an overlay of the host's root whose writable layer is a tmpfs."""
     scratch = machine.scratch
     root = f"{scratch}/root"
     _run("mount", "-t", "tmpfs", "tmpfs", scratch)
@@ -100,27 +100,27 @@ def _change_root(machine: Machine) -> None:
     _run("mount", "-t", "proc", "proc", f"{root}/proc")
     _run("mount", "-t", "sysfs", "sysfs", f"{root}/sys")
     _run("mount", "-t", "tmpfs", "tmpfs", f"{root}/run")
-    binds = [("--bind", folder, folder) for folder in machine.folders]
+    binds = [("--bind", directory, directory) for directory in machine.directories]
     binds += [("--rbind", path, path) for path in ("/dev", "/sys/fs/cgroup", *machine.shared)]
-    binds += [("--rbind", source, target) for target, source in machine.places.items()]
-    for how, source, target in binds:
+    binds += [("--rbind", source, target) for target, source in machine.bind_mounts.items()]
+    for option, source, target in binds:
         Path(root + target).mkdir(parents=True, exist_ok=True)
-        _run("mount", how, source, root + target)
+        _run("mount", option, source, root + target)
     Path(root, "old").mkdir()
     os.chdir(root)
     _run("pivot_root", ".", "old")
     os.chdir("/")
     _run("umount", "--lazy", "/old")
     Path("/old").rmdir()
-    # What a driver mounts in its pod is to come out of it.
+    # Mounts that a driver makes in its pod must propagate to the node.
     _run("mount", "--make-rshared", "/")
 
 
-def _make_network(address: str) -> None:
+def _set_up_network(address: str) -> None:
     _run("ip", "link", "set", "lo", "up")
     _run("ip", "address", "add", f"{API_ADDRESS}/32", "dev", "lo")
-    # Without an address of its own it has one of its pods', another when that ends; all others
-    # would send to the old one for up to a minute.
+    # Without a fixed MAC address, the bridge borrows one from a pod and changes it when that pod
+    # exits. The other pods would then use the stale address for up to a minute.
     _run("ip", "link", "add", BRIDGE, "address", "02:00:00:00:00:01", "type", "bridge")
     _run("ip", "address", "add", address, "dev", BRIDGE)
     _run("ip", "link", "set", BRIDGE, "up")
@@ -129,19 +129,19 @@ def _make_network(address: str) -> None:
 
 
 def _keep_running(services: Mapping[str, list[str]]) -> None:
-    """Start a service again when it has ended; return when one ends by itself again and again.
+    """Restart services when they exit. Return if one keeps exiting without being killed.
 
-    A kubelet does so as long as a containerd that was killed is not ready again.
+    A few exits are expected: the kubelet fails to start until a restarted containerd is ready.
     """
     running = {_start(command): name for name, command in services.items()}
-    ends = Counter[str]()
+    exits = Counter[str]()
     while True:
-        process, status = os.wait()  # all orphans of this machine are ours
+        process, status = os.wait()  # PID 1 also reaps orphans
         name = running.pop(process, None)
         if name is None:
             continue
-        ends[name] = 0 if os.WIFSIGNALED(status) else ends[name] + 1
-        if ends[name] == _TRIES:
+        exits[name] = 0 if os.WIFSIGNALED(status) else exits[name] + 1
+        if exits[name] == _MAX_EXITS:
             print(f"{name} ended with {os.WEXITSTATUS(status)}", flush=True)
             return
         time.sleep(0.5)
@@ -149,7 +149,7 @@ def _keep_running(services: Mapping[str, list[str]]) -> None:
 
 
 def _start(command: list[str]) -> int:
-    # Not by subprocess, which would wait for some of them itself.
+    # The subprocess module would reap some children before os.wait() sees them.
     return os.posix_spawnp(command[0], command, os.environ, setsid=True)
 
 

@@ -1,4 +1,4 @@
-"""mockdriver: a controller, and a node plugin for each node."""
+"""Run mockdriver as a host process that serves the controller and every node plugin."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from mockdriver.testing.process import environment_without_settings
 
 
 class MockDriver:
-    """One driver with a name of its own. It can be stopped, killed and started again."""
+    """A driver process that tests can stop, kill and start again."""
 
     def __init__(
         self,
@@ -22,52 +22,51 @@ class MockDriver:
         name: str,
         scenario: Path | str,
         flags: Sequence[str],
-        folder: Path,
+        directory: Path,
         kubelet_directory: Path,
         processes: Processes,
     ) -> None:
         self.name = name
-        self.socket = folder / "csi.sock"
-        self._folder = folder
+        self.socket = directory / "csi.sock"
+        self._directory = directory
         self._flags = ["--scenario", str(scenario), *flags]
         self._kubelet_directory = kubelet_directory
         self._processes = processes
         self._process: Process | None = None
-        self._ready = folder / "ready.json"
+        self._ready = directory / "ready.json"
         self.calls = Calls(processes.logs / "calls")
         self._control: ControlClient | None = None
 
     @property
     def process(self) -> Process:
-        """The program that runs, or ran last."""
+        """The current or most recent process."""
         assert self._process is not None, "not started yet"
         return self._process
 
     @property
     def control(self) -> ControlClient:
-        """A client of the process that runs: it changes the cloud and adds faults.
+        """A control API client for the current process.
 
-        Its record of calls begins with that process; `calls` has those of all.
+        Its journal covers only that process. `calls` also covers earlier ones.
         """
         if self._control is None:
             self._control = ControlClient(self.socket)
         return self._control
 
     def close_control(self) -> None:
-        """Close the client if there is one; whoever wants one later gets a new one."""
+        """Close the control client, if any. The next use of `control` creates a new one."""
         if self._control is not None:
             self._control.close()
             self._control = None
 
     def start(self) -> None:
-        """Start it and wait until it is ready; raises EndedEarly if it ends instead."""
-        self._ready.unlink(missing_ok=True)  # of one that was killed
+        """Start the driver and wait until it is ready. Raises UnexpectedExit if it exits."""
+        self._ready.unlink(missing_ok=True)  # left by a killed process
         command = [sys.executable, "-m", "mockdriver", *self._arguments()]
         self._process = self._processes.start("mockdriver", command, environment_without_settings())
         self.wait_until_ready()
 
     def wait_until_ready(self) -> None:
-        """Return when it answers."""
 
         def is_ready() -> bool:
             self.process.require_running()
@@ -76,25 +75,25 @@ class MockDriver:
         wait_until(is_ready, "mockdriver is ready")
 
     def stop(self) -> int:
-        """Stop it by SIGTERM, and return its exit code."""
+        """Send SIGTERM and return the exit code."""
         self.close_control()
         return self.process.stop()
 
     def kill(self) -> None:
-        """Kill it: calls in flight end nowhere, sockets stay."""
+        """Send SIGKILL. Calls in flight are not journaled, and the socket files remain."""
         self.close_control()
         self.process.kill()
-        self._ready.unlink(missing_ok=True)  # or it would seem to be back
+        self._ready.unlink(missing_ok=True)  # otherwise, the driver would appear to be ready
 
     def _arguments(self) -> list[str]:
         return [
             "serve",
             *("--driver-name", self.name),
             *("--endpoint", str(self.socket), "--role", "controller"),
-            *("--node-socket-dir", str(self._folder / "nodes")),
+            *("--node-socket-dir", str(self._directory / "nodes")),
             "--kubelet-registration-dir",
             str(self._kubelet_directory / "plugins_registry"),
-            *("--state", str(self._folder / "cloud.db")),
+            *("--state", str(self._directory / "cloud.db")),
             *("--ready-file", str(self._ready)),
             *("--journal", str(self.calls.journal)),
             *("--grace-seconds", "1"),  # calls that a test holds would not finish anyway

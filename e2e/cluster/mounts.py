@@ -1,4 +1,4 @@
-"""Mounts that only this run's programs see, and that end with them, however that happens."""
+"""Keep a run's mounts in a private mount namespace, which disappears with its processes."""
 
 from __future__ import annotations
 
@@ -10,21 +10,21 @@ from e2e.cluster import linux
 
 
 @cache  # a second cluster in this process uses the same namespace
-def have_our_own() -> None:
-    """Let no mount that we make be seen elsewhere on this machine; raises PermissionError."""
+def enter_private_namespace() -> None:
+    """Enter a mount namespace that does not propagate to the host. Raises PermissionError."""
     linux.unshare(linux.CLONE_NEWNS)
     _mount("--make-rprivate", "/")
 
 
-def share(folder: Path) -> None:
-    """Let what one of our programs mounts in `folder` be seen by all of them."""
-    _mount("--bind", str(folder), str(folder))
-    _mount("--make-shared", str(folder))
+def share(directory: Path) -> None:
+    """Propagate mounts below `directory` to all processes of this run."""
+    _mount("--bind", str(directory), str(directory))
+    _mount("--make-shared", str(directory))
 
 
-def drop(folder: Path) -> None:
-    """Take everything away that is mounted in a folder that was shared."""
-    subprocess.run(["umount", "--lazy", str(folder)], check=True)  # noqa: S603, S607
+def unmount(directory: Path) -> None:
+    """Unmount a directory that was passed to `share`, and everything below it."""
+    subprocess.run(["umount", "--lazy", str(directory)], check=True)  # noqa: S603, S607
 
 
 def _mount(*arguments: str) -> None:

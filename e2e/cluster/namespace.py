@@ -1,4 +1,4 @@
-"""The objects of one test: a namespace, and what belongs to a driver of its own."""
+"""The Kubernetes objects of one test: a namespace, and its driver's cluster-scoped objects."""
 
 from __future__ import annotations
 
@@ -26,50 +26,50 @@ from e2e.objects.kinds import (
 from e2e.objects.pods import pod
 from e2e.objects.volumes import claim_of_volume, persistent_volume, volume_attachment
 
-BENCH_LABEL = "e2e.mockdriver.example.com/bench"
-"""The label of nodes that tells whose they are: pods of a test run on its own nodes only."""
+ENVIRONMENT_LABEL = "e2e.mockdriver.example.com/environment"
+"""The node label that names the node's environment. A test's pods select nodes by it."""
 
 
 class Namespace:
-    """A namespace called `name`. What lives in none is found by the driver's name, or `name`."""
+    """A test's namespace. Its cluster-scoped objects are identified by `driver` or `name`."""
 
     def __init__(self, api: Api, name: str, driver: str) -> None:
         self.api = api
         self.name = name
         self.driver = driver
         api.create(NAMESPACE.manifest(name))
-        # Pods are refused before.
-        wait_until(lambda: self.find(SERVICE_ACCOUNT, "default"), f"{name} has an account for pods")
+        # The API server rejects pods until the default ServiceAccount exists.
+        wait_until(lambda: self.find(SERVICE_ACCOUNT, "default"), f"{name} has a ServiceAccount")
 
     def create(self, manifest: Json) -> Json:
-        """Make an object here; raises ApiError if it is refused."""
-        return self.api.create(manifest, self._place(KINDS[manifest["kind"]]))
+        """Create an object. Raises ApiError if the API server rejects it."""
+        return self.api.create(manifest, self._namespace_for(KINDS[manifest["kind"]]))
 
     def find(self, kind: Kind, name: str) -> Json | None:
-        """Return an object, or nothing where there is none."""
-        return self.api.find(kind, name, self._place(kind))
+        """Return an object, or None if it does not exist."""
+        return self.api.find(kind, name, self._namespace_for(kind))
 
     def get(self, kind: Kind, name: str) -> Json:
-        """Return an object; raises ApiError where there is none."""
-        return self.api.get(kind, name, self._place(kind))
+        """Return an object. Raises ApiError if it does not exist."""
+        return self.api.get(kind, name, self._namespace_for(kind))
 
     def delete(self, kind: Kind, name: str) -> None:
-        """Delete an object; nothing is waited for."""
-        self.api.delete(kind, name, self._place(kind))
+        """Request the deletion of an object, without waiting."""
+        self.api.delete(kind, name, self._namespace_for(kind))
 
     def delete_and_wait(self, kind: Kind, name: str) -> None:
-        """Delete an object, and return when it is gone."""
+        """Delete an object, and wait until it no longer exists."""
         self.delete(kind, name)
         wait_until(lambda: self.find(kind, name) is None, f"{kind.name} {name} is gone")
 
     def volume_name(self, disk: str) -> str:
-        """Return the name of the volume for a disk: volumes live in no namespace."""
+        """Return the PersistentVolume name for a disk. It is unique across namespaces."""
         return f"{self.name}-{disk}"
 
     def claim_disk(self, disk: str, **spec: Any) -> None:
-        """Make a volume for a disk that exists, and a bound claim with the disk's id for name.
+        """Create a PersistentVolume for an existing disk, and a bound claim named after the disk.
 
-        `spec` are further fields of the volume.
+        `spec` holds additional fields of the PersistentVolume.
         """
         volume = self.volume_name(disk)
         claim = (self.name, disk)
@@ -89,15 +89,15 @@ class Namespace:
     def wait_for_attachment(self, disk: str, field: str = "attached") -> Json:
         """Return the disk's VolumeAttachment as soon as this field of its status is set."""
 
-        def look() -> Json | None:
+        def poll() -> Json | None:
             attachment = self.attachment_of(disk)
             return attachment if attachment and attachment["status"].get(field) else None
 
-        return wait_until(look, f"the VolumeAttachment of {disk} has status.{field}")
+        return wait_until(poll, f"the VolumeAttachment of {disk} has status.{field}")
 
     def start_pod(self, name: str, *, claims: Sequence[str], **spec: Any) -> None:
-        """Make a pod that runs on a node of this test, with these claims; nothing is waited for."""
-        selector = {BENCH_LABEL: self.name, **spec.pop("nodeSelector", {})}
+        """Create a pod that uses these claims and runs on this test's nodes, without waiting."""
+        selector = {ENVIRONMENT_LABEL: self.name, **spec.pop("nodeSelector", {})}
         self.create(pod(name, claims=claims, node_selector=selector, **spec))
 
     def pod_conditions(self, name: str) -> dict[str, Json]:
@@ -106,18 +106,18 @@ class Namespace:
         return {condition["type"]: condition for condition in status.get("conditions", [])}
 
     def is_ready(self, name: str) -> bool:
-        """Tell whether a pod is Ready: it has its volumes, and its container would run."""
+        """Return whether a pod is Ready, which implies that its volumes are published."""
         return self.pod_conditions(name).get("Ready", {}).get("status") == "True"
 
     def wait_until_ready(self, *names: str) -> None:
-        """Return when these pods are Ready."""
+        """Wait until these pods are Ready."""
         wait_until(
             lambda: all(self.is_ready(name) for name in names),
             f"Ready: {', '.join(names)}",
         )
 
     def node_of(self, name: str) -> str | None:
-        """Return the node that a pod was given."""
+        """Return the node that a pod is scheduled on, if any."""
         node: str | None = self.get(POD, name)["spec"].get("nodeName")
         return node
 
@@ -128,7 +128,7 @@ class Namespace:
         ]
 
     def attachment_of(self, disk: str) -> Json | None:
-        """Return the attachment of the volume for a disk, or nothing."""
+        """Return a disk's VolumeAttachment, or None."""
         volume = self.volume_name(disk)
         return next(
             (
@@ -140,40 +140,40 @@ class Namespace:
         )
 
     def wait_until_nothing_is_attached(self) -> None:
-        """Return when no VolumeAttachment of this test is left."""
+        """Wait until this test's driver has no VolumeAttachments."""
         wait_until(lambda: not self.attachments(), "no VolumeAttachment is left")
 
     def events(self) -> list[str]:
-        """Return a line for each event here, oldest first: for people who look for a cause."""
-        found = sorted(
+        """Return one line per Event in the namespace, oldest first, for failure reports."""
+        events = sorted(
             self.api.all(EVENT, self.name),
             key=lambda event: str(event.get("lastTimestamp") or event.get("eventTime")),
         )
         return [
             f"{event['involvedObject']['kind']} {event['involvedObject'].get('name')}: "
             f"{event.get('reason')}: {event.get('message')}"
-            for event in found
+            for event in events
         ]
 
     def clean_up(self) -> None:
-        """Delete all of it at once; kubelets, sidecars and driver have been stopped before."""
+        """Force-delete the test's objects. Stop the kubelets, sidecars and driver first."""
         for kind in (POD, CLAIM):
             for item in self.api.all(kind, self.name):
-                self.api.delete(kind, item["metadata"]["name"], self.name, at_once=True)
+                self.api.delete(kind, item["metadata"]["name"], self.name, force=True)
         for item in self.attachments():
-            self.api.delete(ATTACHMENT, item["metadata"]["name"], at_once=True)
+            self.api.delete(ATTACHMENT, item["metadata"]["name"], force=True)
         for item in self.api.all(VOLUME):
             if item["spec"].get("csi", {}).get("driver") == self.driver:
-                self.api.delete(VOLUME, item["metadata"]["name"], at_once=True)
+                self.api.delete(VOLUME, item["metadata"]["name"], force=True)
         for item in self.api.all(STORAGE_CLASS):
             if item["provisioner"] == self.driver:
                 self.api.delete(STORAGE_CLASS, item["metadata"]["name"])
         for item in self.api.all(NODE):
-            if item["metadata"].get("labels", {}).get(BENCH_LABEL) == self.name:
+            if item["metadata"].get("labels", {}).get(ENVIRONMENT_LABEL) == self.name:
                 self.api.delete(CSI_NODE, item["metadata"]["name"])
-                self.api.delete(NODE, item["metadata"]["name"], at_once=True)
+                self.api.delete(NODE, item["metadata"]["name"], force=True)
         self.api.delete(CSI_DRIVER, self.driver)
         self.api.delete(NAMESPACE, self.name)
 
-    def _place(self, kind: Kind) -> str | None:
+    def _namespace_for(self, kind: Kind) -> str | None:
         return self.name if kind.namespaced else None

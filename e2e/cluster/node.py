@@ -1,4 +1,4 @@
-"""Nodes of two kinds. All of a kubelet is real on both, but only on a real node containers run."""
+"""Hollow and real nodes. Both run the kubelet's code, but only real nodes run containers."""
 
 from __future__ import annotations
 
@@ -15,19 +15,19 @@ from e2e.objects.kinds import CSI_NODE, NODE, Json
 
 
 class NodeKind(Protocol):
-    """How nodes of one kind are started."""
+    """Starts nodes of one kind: hollow or real."""
 
     def command(self, node: Node) -> list[str]:
-        """Return what is to be started, having made what it needs."""
+        """Prepare the node's files, and return the command that runs it."""
 
     def connect(self, node: Node) -> None:
-        """Connect a node that has just been started with the API server."""
+        """Connect a newly started node to the API server."""
 
 
 class Node:
-    """A node called `name` in Kubernetes, and `instance` in the cloud.
+    """A node called `name` in Kubernetes and `instance` in the cloud.
 
-    `folder` is its kubelet's, at the same path for all programs.
+    `directory` is the kubelet's root directory. All processes see it at the same path.
     """
 
     def __init__(
@@ -36,7 +36,7 @@ class Node:
         instance: str,
         kind: NodeKind,
         *,
-        folder: Path,
+        directory: Path,
         labels: Mapping[str, str],
         api: Api,
         processes: Processes,
@@ -44,23 +44,23 @@ class Node:
     ) -> None:
         self.name = name
         self.instance = instance
-        self.folder = folder
+        self.directory = directory
         self.gate = gate
         """Whether the kubelet starts with the CSIControllerGetNodeInfo feature gate."""
-        self.first_labels = ",".join(f"{key}={value}" for key, value in labels.items())
+        self.initial_labels = ",".join(f"{key}={value}" for key, value in labels.items())
         self._kind = kind
         self._api = api
         self._processes = processes
         self._process: Process | None = None
-        folder.mkdir(parents=True, exist_ok=True)
+        directory.mkdir(parents=True, exist_ok=True)
 
     def start(self) -> None:
-        """Start it; nothing is waited for."""
+        """Start the node without waiting for it."""
         self._process = self._processes.start(self.name, self._kind.command(self))
         self._kind.connect(self)
 
     def kill(self) -> None:
-        """Kill it; it can be started again, and then knows of no mount."""
+        """Send SIGKILL. The node can be started again, but does not remember its mounts."""
         self.process.kill()
 
     def restart(self, *, gate: bool) -> None:
@@ -70,12 +70,12 @@ class Node:
 
     @property
     def process(self) -> Process:
-        """The process that runs, or ran last."""
+        """The current or most recent process."""
         assert self._process is not None, "not started yet"
         return self._process
 
     def wait_until_ready(self) -> None:
-        """Return when the node is Ready; raises EndedEarly if its process ends instead."""
+        """Wait until the node is Ready. Raises UnexpectedExit if its process exits."""
 
         def is_ready() -> bool:
             self.process.require_running()
@@ -84,11 +84,11 @@ class Node:
         wait_until(is_ready, f"node {self.name} is Ready")
 
     def wait_until_registered(self, driver: str) -> Json:
-        """Return what CSINode says of a driver, as soon as it does."""
+        """Wait for the driver's entry in the CSINode's `spec.drivers`, and return it."""
         return wait_until(lambda: self.registered(driver), f"{driver} in CSINode {self.name}")
 
     def registered(self, driver: str) -> Json | None:
-        """Return what CSINode says of a driver now, if anything."""
+        """Return the driver's entry in the CSINode's `spec.drivers`, or None."""
         return self._entry("drivers", driver)
 
     def registration(self, driver: str) -> Json | None:
@@ -102,45 +102,44 @@ class Node:
         )
 
     def _entry(self, field: str, driver: str) -> Json | None:
-        found = self._api.find(CSI_NODE, self.name)
-        entries = (found or {}).get("spec", {}).get(field) or []
+        csinode = self._api.find(CSI_NODE, self.name)
+        entries = (csinode or {}).get("spec", {}).get(field) or []
         return next((entry for entry in entries if entry["name"] == driver), None)
 
     def allocatable_count(self, driver: str) -> int | None:
-        """Return the limit in CSINode; nothing where there is none."""
+        """Return the driver's volume limit from the CSINode, or None if it has no limit."""
         entry = self.registered(driver) or {}
         count: int | None = entry.get("allocatable", {}).get("count")
         return count
 
     def labels(self) -> dict[str, str]:
-        """Return the node's labels."""
         labels: dict[str, str] = self._api.get(NODE, self.name)["metadata"]["labels"]
         return labels
 
 
 class HollowNodes:
-    """Kubelets with a container runtime that lives in memory: no container ever starts."""
+    """Kubelets with a fake, in-memory container runtime that starts no containers."""
 
-    def __init__(self, entrance: users.Entrance, programs: Programs) -> None:
-        self._entrance = entrance
+    def __init__(self, api_access: users.ApiAccess, programs: Programs) -> None:
+        self._api_access = api_access
         self._programs = programs
 
     def command(self, node: Node) -> list[str]:
         """Return the kubelet's command."""
-        kubeconfig = node.folder / "kubeconfig"
-        self._entrance.write_kubeconfig(kubeconfig, users.kubelet(node.name))
+        kubeconfig = node.directory / "kubeconfig"
+        self._api_access.write_kubeconfig(kubeconfig, users.kubelet(node.name))
         return self._programs.command(
             "hollownode",
             f"-name={node.name}",
             f"-kubeconfig={kubeconfig}",
-            f"-root-dir={node.folder}",
-            f"-labels={node.first_labels}",
+            f"-root-dir={node.directory}",
+            f"-labels={node.initial_labels}",
             "-v=3",
             *gate_flags(node.gate),
         )
 
     def connect(self, node: Node) -> None:
-        """Do nothing: it has the API server's network."""
+        """Do nothing, because hollow nodes share the API server's network namespace."""
 
 
 def _is_ready(node: Json | None) -> bool:

@@ -1,4 +1,4 @@
-"""Programs that are started here, and that do not outlive us, whatever happens to us."""
+"""Child processes that never outlive this process, even if it is killed."""
 
 from __future__ import annotations
 
@@ -9,21 +9,21 @@ import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from e2e.cluster.signals import held_back
+from e2e.cluster.signals import signals_blocked
 from e2e.cluster.waiting import wait_until
 
 STOP_SECONDS = 10.0
-"""How long a program may take to end after SIGTERM before it is killed."""
+"""The grace period between SIGTERM and SIGKILL."""
 
-_ENDING_WITH_PARENT = Path(__file__).with_name("ending_with_parent.py")
+_EXIT_WITH_PARENT = Path(__file__).with_name("exit_with_parent.py")
 
 
-class EndedEarly(AssertionError):
-    """A program has ended that should be running."""
+class UnexpectedExit(AssertionError):
+    """A process exited although it should be running."""
 
 
 class Process:
-    """One program that runs. It has a session of its own: Ctrl-C in a terminal passes it by."""
+    """A child process. It runs in a new session, so it does not receive Ctrl-C from a terminal."""
 
     def __init__(
         self, name: str, command: Sequence[str], log: Path, variables: Mapping[str, str] | None
@@ -31,9 +31,9 @@ class Process:
         self.name = name
         self.log = log
         with log.open("ab") as output:
-            self._popen = subprocess.Popen(  # noqa: S603  (running programs is our purpose)
+            self._popen = subprocess.Popen(  # noqa: S603  (the commands come from the tests)
                 [
-                    *(sys.executable, "-I", "-S", str(_ENDING_WITH_PARENT), str(os.getpid())),
+                    *(sys.executable, "-I", "-S", str(_EXIT_WITH_PARENT), str(os.getpid())),
                     *command,
                 ],
                 stdin=subprocess.DEVNULL,
@@ -42,60 +42,58 @@ class Process:
                 start_new_session=True,
                 env=None if variables is None else dict(variables),
             )
-        self._told_to_end = False
+        self._exit_expected = False
 
     @property
     def pid(self) -> int:
-        """Its process id."""
         return self._popen.pid
 
     @property
-    def ended_by_itself(self) -> bool:
-        """Whether it is gone although nobody here stopped it."""
-        return not self._told_to_end and self._popen.poll() is not None
+    def exited_unexpectedly(self) -> bool:
+        """Whether the process exited without being stopped, killed or waited for."""
+        return not self._exit_expected and self._popen.poll() is not None
 
     def require_running(self) -> None:
-        """Raise EndedEarly, with its last words, if it ended by itself."""
-        if self.ended_by_itself:
-            raise EndedEarly(
+        """Raise UnexpectedExit, with the end of the log, if the process exited unexpectedly."""
+        if self.exited_unexpectedly:
+            raise UnexpectedExit(
                 f"{self.name} exited with code {self._popen.returncode}; "
                 f"the end of {self.log}:\n{self.log_tail()}"
             )
 
-    def wait_for_words(self, words: str) -> None:
-        """Return when it has logged these words."""
-        wait_until(lambda: words in self.log_tail(1_000_000), f"{self.name} says {words!r}")
+    def wait_for_log(self, text: str) -> None:
+        """Wait until the log contains this string."""
+        wait_until(lambda: text in self.log_tail(1_000_000), f"{self.name} logs {text!r}")
 
-    def wait_for_its_end(self) -> None:
-        """Return when it has ended by itself, and do not mind."""
-        wait_until(lambda: self._popen.poll() is not None, f"{self.name} ends")
-        self._told_to_end = True
+    def wait_for_exit(self) -> None:
+        """Wait until the process exits, and treat the exit as expected."""
+        wait_until(lambda: self._popen.poll() is not None, f"{self.name} exits")
+        self._exit_expected = True
 
     def log_tail(self, characters: int = 3000) -> str:
-        """Return the end of its log."""
         text = self.log.read_text(encoding="utf-8", errors="replace")
         return text[-characters:]
 
-    def stop(self, patience_seconds: float = STOP_SECONDS) -> int:
-        """Stop it by SIGTERM, or SIGKILL where that does not help; return its exit code."""
-        self._told_to_end = True
+    def stop(self, timeout_seconds: float = STOP_SECONDS) -> int:
+        """Send SIGTERM, then SIGKILL after the timeout. Return the exit code."""
+        self._exit_expected = True
         if self._popen.poll() is None:
             self._popen.send_signal(signal.SIGTERM)
             try:
-                self._popen.wait(patience_seconds)
+                self._popen.wait(timeout_seconds)
             except subprocess.TimeoutExpired:
                 self._popen.kill()
         return self._popen.wait()
 
     def kill(self) -> None:
-        """End it by SIGKILL: it cannot clean up."""
-        self._told_to_end = True
+        """Send SIGKILL, which gives the process no chance to clean up."""
+        self._exit_expected = True
         self._popen.kill()
         self._popen.wait()
 
 
 class Processes:
-    """The programs of one owner, with their logs in one folder."""
+    """A group of processes that share a log directory and are stopped together."""
 
     def __init__(self, logs: Path) -> None:
         self.logs = logs
@@ -104,9 +102,9 @@ class Processes:
     def start(
         self, name: str, command: Sequence[str], variables: Mapping[str, str] | None = None
     ) -> Process:
-        """Start `command`; its output is appended to `name`.log.
+        """Start `command`, and append its output to `name`.log.
 
-        Call it from the main thread: the kernel ends a program with the thread that started it.
+        Call this from the main thread: the kernel kills the child when the starting thread exits.
         """
         self.logs.mkdir(parents=True, exist_ok=True)
         process = Process(name, command, self.logs / f"{name}.log", variables)
@@ -114,16 +112,16 @@ class Processes:
         return process
 
     def require_running(self) -> None:
-        """Raise EndedEarly if one of them ended by itself."""
+        """Raise UnexpectedExit if any process exited unexpectedly."""
         for process in self._all:
             process.require_running()
 
-    def ended_by_themselves(self) -> list[Process]:
-        """Return those that are gone although nobody here stopped them."""
-        return [process for process in self._all if process.ended_by_itself]
+    def unexpected_exits(self) -> list[Process]:
+        """Return the processes that exited unexpectedly."""
+        return [process for process in self._all if process.exited_unexpectedly]
 
     def stop(self) -> None:
-        """Stop all, newest first: each loses only programs that need it."""
-        with held_back():
+        """Stop the processes newest first, so that each stops before its dependencies."""
+        with signals_blocked():
             while self._all:
                 self._all.pop().stop()

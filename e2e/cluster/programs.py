@@ -1,4 +1,4 @@
-"""Where the programs are: built from our pins, unless a folder of one's own has them too."""
+"""Locate the Kubernetes binaries. The user's own builds take precedence over the pinned ones."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from pathlib import Path
 
 from tools.kubernetes_programs import BINARIES
 
-VARIABLE = "MOCKDRIVER_E2E_PROGRAMS"
-"""Names folders, separated by `:`, the programs in which win over the pinned ones."""
+PROGRAMS_VARIABLE = "MOCKDRIVER_E2E_PROGRAMS"
+"""Lists directories, separated by `:`, that are searched before the pinned binaries."""
 
 ATTACHER_VARIABLE = "MOCKDRIVER_E2E_ATTACHER"
 GATE_VARIABLE = "MOCKDRIVER_E2E_GATE"
@@ -20,19 +20,19 @@ def gate_flags(enabled: bool) -> list[str]:
     return ["--feature-gates=CSIControllerGetNodeInfo=true"] if enabled else []
 
 
-class NoSuchProgram(FileNotFoundError):
-    """A program that was never built."""
+class ProgramNotFound(FileNotFoundError):
+    """A binary was not found in any of the directories."""
 
 
 @dataclass(frozen=True)
 class Programs:
-    """Folders to look for programs in, the first one wins.
+    """The directories to search for binaries, in order.
 
-    A file NAME.flags beside a program, or alone, holds flags for it, one a line: feature gates of
-    a fork, a log level.
+    A file NAME.flags in any of them holds additional flags for the binary NAME, one per line, such
+    as a fork's feature gates or a log level.
     """
 
-    folders: tuple[Path, ...]
+    directories: tuple[Path, ...]
     gate: bool = True
     """Whether the CSIControllerGetNodeInfo feature gate is enabled."""
     attacher: Path | None = None
@@ -40,8 +40,8 @@ class Programs:
 
     @classmethod
     def from_environment(cls) -> Programs:
-        """Return the folders that the environment names, and that of the pinned programs."""
-        named = os.environ.get(VARIABLE, "").split(os.pathsep)
+        """Read the settings from environment variables. The pinned binaries are searched last."""
+        paths = os.environ.get(PROGRAMS_VARIABLE, "").split(os.pathsep)
         gate = os.environ.get(GATE_VARIABLE) or "on"
         if gate not in ("on", "off"):
             raise SystemExit(f"GATE is {gate!r}; it must be on or off")
@@ -49,7 +49,7 @@ class Programs:
         if attacher and not (Path(attacher).is_file() and os.access(attacher, os.X_OK)):
             raise SystemExit(f"ATTACHER is {attacher!r}; it must be the path of an executable")
         return cls(
-            (*(Path(name).resolve() for name in named if name), BINARIES),
+            (*(Path(name).resolve() for name in paths if name), BINARIES),
             gate=gate == "on",
             attacher=Path(attacher).resolve() if attacher else None,
         )
@@ -57,19 +57,19 @@ class Programs:
     def command(self, name: str, *flags: str) -> list[str]:
         """Return the command line of a program; raises NoSuchProgram."""
         if name == "csi-attacher" and self.attacher is not None:
-            return [str(self.attacher), *gate_flags(self.gate), *flags, *self._own_flags(name)]
-        return [str(self._find(name)), *flags, *self._own_flags(name)]
+            return [str(self.attacher), *gate_flags(self.gate), *flags, *self._extra_flags(name)]
+        return [str(self._find(name)), *flags, *self._extra_flags(name)]
 
     def _find(self, name: str) -> Path:
-        for folder in self.folders:
-            if os.access(folder / name, os.X_OK):
-                return folder / name
-        raise NoSuchProgram(
-            f"no program {name} in {', '.join(map(str, self.folders))}; "
+        for directory in self.directories:
+            if os.access(directory / name, os.X_OK):
+                return directory / name
+        raise ProgramNotFound(
+            f"no program {name} in {', '.join(map(str, self.directories))}; "
             "`python -m tools.kubernetes_programs` builds all"
         )
 
-    def _own_flags(self, name: str) -> list[str]:
-        files = [folder / f"{name}.flags" for folder in self.folders]
+    def _extra_flags(self, name: str) -> list[str]:
+        files = [directory / f"{name}.flags" for directory in self.directories]
         texts = [file.read_text(encoding="utf-8") for file in files if file.is_file()]
         return [line.strip() for text in texts for line in text.splitlines() if line.strip()]

@@ -33,7 +33,7 @@ def create_published_volumes(
                 "annotations": {"csi.alpha.kubernetes.io/node-id": instance},
             }
             name = api.create(manifest)["metadata"]["name"]
-            api.change(ATTACHMENT, f"{name}/status", {"status": {"attached": True}})
+            api.patch(ATTACHMENT, f"{name}/status", {"status": {"attached": True}})
 
 
 def is_dns_label(text: str) -> bool:

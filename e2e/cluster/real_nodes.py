@@ -1,4 +1,4 @@
-"""Nodes on which containers run: containerd and a kubelet, on a machine of their own."""
+"""Nodes that run containers. Each is a sandbox with containerd and a kubelet."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from e2e.cluster.node import Node
 from e2e.cluster.processes import Processes
 from e2e.cluster.programs import Programs, gate_flags
 from e2e.cluster.router import Router
-from e2e.cluster.run_directory import RunFolder
+from e2e.cluster.run_directory import RunDirectory
 from e2e.cluster.waiting import wait_until
 from e2e.objects.kinds import Json
 from tools.node_images import DEBIAN, UNPACKED
@@ -32,7 +32,7 @@ _KUBELET_DIRECTORY = "/var/lib/kubelet"
 
 _CONTAINERD = """\
 version = 2
-root = "{folder}/containerd"
+root = "{directory}/containerd"
 state = "/run/containerd"
 disabled_plugins = [
   "io.containerd.snapshotter.v1.btrfs",
@@ -40,33 +40,33 @@ disabled_plugins = [
   "io.containerd.snapshotter.v1.zfs",
 ]
 [grpc]
-  address = "{folder}/containerd.sock"
+  address = "{directory}/containerd.sock"
 [plugins."io.containerd.grpc.v1.cri"]
   sandbox_image = "{pause}"
   disable_apparmor = true
-  restrict_oom_score_adj = true  # without CAP_SYS_RESOURCE none may go below our own
+  restrict_oom_score_adj = true  # lowering the score needs CAP_SYS_RESOURCE
   [plugins."io.containerd.grpc.v1.cri".cni]
     bin_dir = "/usr/lib/cni"
-    conf_dir = "{folder}/networks"
+    conf_dir = "{directory}/networks"
 """
 
-# It ends if there is no container runtime yet.
+# Waits for containerd's socket, because the kubelet exits if there is no container runtime.
 _START_KUBELET = 'until test -S "$0"; do sleep 0.1; done; exec "$@"'
 
 
 class RealNodes:
-    """Real nodes of one bench. What a driver mounts for any of them is seen on all."""
+    """The real nodes of one environment. The driver's mounts are visible on all of them."""
 
     def __init__(
         self,
-        folder: Path,
+        directory: Path,
         kubelets: Path,
-        run: RunFolder,
+        run: RunDirectory,
         plane: ControlPlane,
         programs: Programs,
         processes: Processes,
     ) -> None:
-        self._folder = folder
+        self._directory = directory
         self._kubelets = kubelets
         self._run = run
         self._plane = plane
@@ -98,14 +98,14 @@ class RealNodes:
             self.router.connect(self._addresses[node.name])
 
     def kill_container(self, node: Node, container_id: str) -> None:
-        socket = self._machine_folder(node) / "containerd.sock"
+        socket = self._machine_directory(node) / "containerd.sock"
         ctr = ["ctr", f"--address={socket}", "--namespace=k8s.io"]
         task = container_id.removeprefix("containerd://")
         subprocess.run([*ctr, "task", "kill", "--signal=SIGKILL", task], check=True)  # noqa: S603
 
     def kill_service(self, node: Node, program: str) -> None:
         """Kill a node's kubelet or containerd as soon as it runs. The node restarts it."""
-        config = f"--config={self._machine_folder(node)}/"
+        config = f"--config={self._machine_directory(node)}/"
 
         def killed() -> bool:
             for line in Path("/proc").glob("[0-9]*/cmdline"):
@@ -120,69 +120,73 @@ class RealNodes:
 
     def data_directory(self, node: Node) -> Path:
         """Return the host directory that a node sees as /var/lib/mockdriver."""
-        return self._machine_folder(node) / "data"
+        return self._machine_directory(node) / "data"
 
     def clean_up(self) -> None:
         """Remove the mounts of nodes that have stopped."""
         if self._addresses:
-            mounts.drop(self._kubelets)
+            mounts.unmount(self._kubelets)
 
     def command(self, node: Node) -> list[str]:
-        """Return the command of a machine with containerd and a kubelet."""
+        """Prepare the node's files, and return the command that runs its sandbox."""
         if not self._addresses:
             mounts.share(self._kubelets)
-        folder = self._machine_folder(node)
+        directory = self._machine_directory(node)
         address = self._addresses[node.name] = self._plane.gateway.new_address()
         for name in ("scratch", "networks"):
-            (folder / name).mkdir(parents=True, exist_ok=True)
-        places = {
-            _KUBELET_DIRECTORY: node.folder,
+            (directory / name).mkdir(parents=True, exist_ok=True)
+        bind_mounts = {
+            _KUBELET_DIRECTORY: node.directory,
             "/var/log": self._processes.logs / node.name,
             "/var/lib/mockdriver": self.data_directory(node),
-            "/var/lib/mockdriver-shared": self._folder / "shared" / "data",
+            "/var/lib/mockdriver-shared": self._directory / "shared" / "data",
         }
-        for directory in places.values():
-            directory.mkdir(parents=True, exist_ok=True)
-        _copy_images(folder / "containerd")
-        (folder / "containerd.toml").write_text(_CONTAINERD.format(folder=folder, pause=DEBIAN))
-        _write(folder / "networks" / "pods.conflist", _pod_network(address))
-        kubeconfig = folder / "kubeconfig"
-        entrance = replace(self._plane.entrance, server=f"https://{API_ADDRESS}")
-        entrance.write_kubeconfig(kubeconfig, users.kubelet(node.name))
+        for source in bind_mounts.values():
+            source.mkdir(parents=True, exist_ok=True)
+        _copy_images(directory / "containerd")
+        (directory / "containerd.toml").write_text(
+            _CONTAINERD.format(directory=directory, pause=DEBIAN)
+        )
+        _write(directory / "networks" / "pods.conflist", _pod_network(address))
+        kubeconfig = directory / "kubeconfig"
+        api_access = replace(self._plane.api_access, server=f"https://{API_ADDRESS}")
+        api_access.write_kubeconfig(kubeconfig, users.kubelet(node.name))
         cgroup = f"{self._run.path.name}/{node.name}"
-        _write(folder / "kubelet.json", _kubelet(folder, cgroup))
+        _write(directory / "kubelet.json", _kubelet(directory, cgroup))
         kubelet = self._programs.command(
             "kubelet",
-            f"--config={folder}/kubelet.json",
+            f"--config={directory}/kubelet.json",
             f"--kubeconfig={kubeconfig}",
-            f"--root-dir={_KUBELET_DIRECTORY if self.standard_paths else node.folder}",
+            f"--root-dir={_KUBELET_DIRECTORY if self.standard_paths else node.directory}",
             f"--hostname-override={node.name}",
             f"--node-ip={address}",
-            f"--node-labels={node.first_labels}",
+            f"--node-labels={node.initial_labels}",
             "--v=3",
             *gate_flags(node.gate),
         )
         machine = Machine(
             name=node.name,
-            scratch=str(folder / "scratch"),
-            folders=[str(path) for path in (self._run.path, *self._programs.folders, UNPACKED)],
+            scratch=str(directory / "scratch"),
+            directories=[
+                str(path) for path in (self._run.path, *self._programs.directories, UNPACKED)
+            ],
             shared=[] if self.standard_paths else [str(self._kubelets)],
-            places={target: str(source) for target, source in places.items()},
+            bind_mounts={target: str(source) for target, source in bind_mounts.items()},
             address=f"{address}/{_SUBNET_BITS}",
             cgroup=cgroup,
             services={
-                "containerd": ["containerd", f"--config={folder}/containerd.toml"],
-                "kubelet": ["sh", "-c", _START_KUBELET, f"{folder}/containerd.sock", *kubelet],
+                "containerd": ["containerd", f"--config={directory}/containerd.toml"],
+                "kubelet": ["sh", "-c", _START_KUBELET, f"{directory}/containerd.sock", *kubelet],
             },
         )
-        _write(folder / "machine.json", asdict(machine))
-        return [sys.executable, "-m", "e2e.cluster.machine", str(folder / "machine.json")]
+        _write(directory / "machine.json", asdict(machine))
+        return [sys.executable, "-m", "e2e.cluster.machine", str(directory / "machine.json")]
 
-    def _machine_folder(self, node: Node) -> Path:
-        return self._folder / node.folder.name
+    def _machine_directory(self, node: Node) -> Path:
+        return self._directory / node.directory.name
 
     def connect(self, node: Node) -> None:
-        """Connect the network of its machine, as soon as that has one."""
+        """Wait for the node's network namespace, then connect it to the gateway and router."""
         self._plane.gateway.add_node(self._addresses[node.name], node.process.pid)
         self.router.add_node(self._addresses[node.name], node.process.pid)
 
@@ -192,19 +196,19 @@ def _write(file: Path, content: Json) -> None:
 
 
 def _copy_images(root: Path) -> None:
-    """Give a new containerd all images. Their files are shared: it writes to its databases only."""
+    """Give a new containerd all images. Only its databases change, so the rest is hard-linked."""
     if root.exists():
         return
     copy = ["cp", "--archive", str(UNPACKED), str(root)]
     if subprocess.run([*copy, "--link"], capture_output=True, check=False).returncode != 0:  # noqa: S603
-        subprocess.run(copy, check=True)  # noqa: S603  (it is another file system)
+        subprocess.run(copy, check=True)  # noqa: S603  (hard links cannot cross file systems)
     for database in root.glob("*/*.db"):
-        own = shutil.copy(database, database.with_suffix(".own"))
-        Path(own).replace(database)
+        private_copy = shutil.copy(database, database.with_suffix(".own"))
+        Path(private_copy).replace(database)
 
 
 def _pod_network(address: str) -> Json:
-    """Return the network of a node's pods, whose gateway is the node."""
+    """Return the CNI configuration for a node's pods. The node is their gateway."""
     subnet = ip_interface(f"{address}/{_SUBNET_BITS}").network
     return {
         "cniVersion": "1.0.0",
@@ -225,8 +229,8 @@ def _pod_network(address: str) -> Json:
     }
 
 
-def _kubelet(folder: Path, cgroup: str) -> Json:
-    nothing_is_evicted = dict.fromkeys(
+def _kubelet(directory: Path, cgroup: str) -> Json:
+    no_eviction = dict.fromkeys(
         (
             *("memory.available", "nodefs.available", "nodefs.inodesFree"),
             *("imagefs.available", "imagefs.inodesFree", "pid.available"),
@@ -236,8 +240,8 @@ def _kubelet(folder: Path, cgroup: str) -> Json:
     return {
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "kind": "KubeletConfiguration",
-        "containerRuntimeEndpoint": f"unix://{folder}/containerd.sock",
-        # Only pods, and the API server through our gateway, can reach it.
+        "containerRuntimeEndpoint": f"unix://{directory}/containerd.sock",
+        # Only pods, and the API server through our gateway, can reach the kubelet.
         "authentication": {"anonymous": {"enabled": True}, "webhook": {"enabled": False}},
         "authorization": {"mode": "AlwaysAllow"},
         "cgroupRoot": f"/{cgroup}",
@@ -246,11 +250,11 @@ def _kubelet(folder: Path, cgroup: str) -> Json:
         "enforceNodeAllocatable": [],
         "failSwapOn": False,
         "oomScoreAdj": 0,
-        "evictionHard": nothing_is_evicted,
-        "imageGCHighThresholdPercent": 100,  # none could be pulled again
+        "evictionHard": no_eviction,
+        "imageGCHighThresholdPercent": 100,  # a removed image could not be pulled again
         "resolvConf": "",
         "clusterDomain": "cluster.local",
-        "clusterDNS": ["10.0.0.10"],  # nobody is there
+        "clusterDNS": ["10.0.0.10"],  # no DNS server runs at this address
         "nodeStatusUpdateFrequency": "1s",  # attaching and detaching wait for it
         "volumeStatsAggPeriod": "10s",
         "serializeImagePulls": False,

@@ -1,7 +1,7 @@
-"""The folder of one run: short enough for Unix sockets, and removed whatever happens.
+"""The temporary directory of one run. Its path is short enough for Unix sockets.
 
-A run that is killed cannot remove its folder; the next one does. A lock tells whether a run still
-lives: the kernel releases it when the process ends.
+A killed run cannot remove its directory, so the next run does. Each run holds a file lock, which
+the kernel releases on exit, so a free lock identifies an abandoned directory.
 """
 
 from __future__ import annotations
@@ -16,22 +16,22 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from e2e.cluster import cgroups, loop_devices
-from e2e.cluster.signals import held_back
+from e2e.cluster.signals import signals_blocked
 from mockdriver.endpoint import socket_temp_root
-from tools.bare_machine import CACHE
+from tools.bootstrap import CACHE
 
-KEPT_LOGS = CACHE / "kubernetes" / "logs"
-"""Where logs of runs that failed are."""
+SAVED_LOGS = CACHE / "kubernetes" / "logs"
+"""The directory that keeps the logs of failed runs."""
 
 _PREFIX = "mock-e2e-"
 _LOCK = "lock"
-_RUNS_KEPT = 5
-_LONGEST_PARENT_BYTES = 20
-"""A socket's path has at most 107 bytes, and most of them are needed below this folder."""
+_MAX_SAVED_RUNS = 5
+_MAX_PARENT_BYTES = 20
+"""A socket path is limited to 107 bytes, and the paths inside a run directory need most of them."""
 
 
-class RunFolder:
-    """A folder with a subfolder for logs."""
+class RunDirectory:
+    """A run's directory, with a subdirectory for logs."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -40,54 +40,54 @@ class RunFolder:
         self._keep_logs = False
 
     def keep_logs(self) -> None:
-        """Let the logs survive: something went wrong."""
+        """Mark the logs to be saved by `move_logs`, usually after a failure."""
         self._keep_logs = True
 
     def move_logs(self) -> Path | None:
-        """Move the logs to where they are kept, if they are to be; return where they are now."""
+        """If `keep_logs` was called, move the logs to SAVED_LOGS and return their new path."""
         if not self._keep_logs:
             return None
-        KEPT_LOGS.mkdir(parents=True, exist_ok=True)
-        for old in sorted(KEPT_LOGS.iterdir())[: 1 - _RUNS_KEPT]:
+        SAVED_LOGS.mkdir(parents=True, exist_ok=True)
+        for old in sorted(SAVED_LOGS.iterdir())[: 1 - _MAX_SAVED_RUNS]:
             shutil.rmtree(old, ignore_errors=True)
-        target = KEPT_LOGS / f"{time.strftime('%Y%m%d-%H%M%S')}-{os.getpid()}"
+        target = SAVED_LOGS / f"{time.strftime('%Y%m%d-%H%M%S')}-{os.getpid()}"
         shutil.move(self.logs, target)
         return target
 
 
 @contextmanager
-def run_folder() -> Iterator[RunFolder]:
-    """Make a folder that is there while the block runs; remove those of runs that were killed."""
+def run_directory() -> Iterator[RunDirectory]:
+    """Create a run directory for the duration of the block, and remove those of killed runs."""
     parent = _parent()
-    _sweep(parent)
+    _remove_abandoned(parent)
     path = Path(tempfile.mkdtemp(prefix=_PREFIX, dir=parent))
     try:
-        # Renamed when it is held: a lock that another process finds is never a free one of ours.
+        # Lock the file before giving it its final name, so that no other run sees it unlocked.
         with (path / "new-lock").open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             (path / "new-lock").rename(path / _LOCK)
-            yield RunFolder(path)
+            yield RunDirectory(path)
     finally:
-        with held_back():
+        with signals_blocked():
             _remove(path)
 
 
 def _parent() -> Path:
-    return Path(socket_temp_root(_LONGEST_PARENT_BYTES))
+    return Path(socket_temp_root(_MAX_PARENT_BYTES))
 
 
-def _sweep(parent: Path) -> None:
+def _remove_abandoned(parent: Path) -> None:
     for path in parent.glob(f"{_PREFIX}*"):
         try:
             with (path / _LOCK).open("r+") as lock:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 _remove(path)
         except OSError:
-            continue  # it lives, is just being made, or belongs to somebody else
+            continue  # the run is active, is just starting, or belongs to another user
 
 
 def _remove(path: Path) -> None:
-    """Remove a run's folder, and what real nodes leave in the kernel when it is killed."""
+    """Remove a run's directory, and the cgroups and loop devices that its real nodes leaked."""
     cgroups.remove(path.name)
     loop_devices.detach(path)
     shutil.rmtree(path, ignore_errors=True)

@@ -28,9 +28,9 @@ class Sidecar:
         """Start the process without waiting for it."""
         self.process: Process = self._processes.start(self.name, self._command)
 
-    def start_again_after_its_end(self) -> None:
+    def restart_after_exit(self) -> None:
         """Wait for the sidecar to exit after it has lost its driver, then restart it."""
-        self.process.wait_for_its_end()
+        self.process.wait_for_exit()
         self.start()
 
     def stop(self) -> int:
@@ -42,7 +42,7 @@ class Sidecar:
 
 
 def create_account(
-    api: Api, entrance: users.Entrance, directory: Path, name: str, rules: list[Json]
+    api: Api, api_access: users.ApiAccess, directory: Path, name: str, rules: list[Json]
 ) -> Path:
     """Create a ServiceAccount with these RBAC rules, and return a kubeconfig with its token."""
     for manifest in users.sidecar_role(name, rules):
@@ -50,4 +50,4 @@ def create_account(
     path = f"{SERVICE_ACCOUNT.path(users.SIDECAR_NAMESPACE)}/{name}/token"
     response = api.request("POST", path, {"spec": {"expirationSeconds": _TOKEN_SECONDS}})
     token = json.loads(response)["status"]["token"]
-    return replace(entrance, token=token).write_kubeconfig(directory / f"{name}.kubeconfig")
+    return replace(api_access, token=token).write_kubeconfig(directory / f"{name}.kubeconfig")

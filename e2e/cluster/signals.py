@@ -1,4 +1,4 @@
-"""Signals that end a run: in a session of pytest they unwind it, and never half of the clean-up."""
+"""Turn termination signals into KeyboardInterrupt, without letting them interrupt cleanup."""
 
 from __future__ import annotations
 
@@ -7,33 +7,33 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from types import FrameType
 
-ENDING = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-"""Ctrl-C, `kill`, and the end of a terminal."""
+TERMINATION_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+"""Sent by Ctrl-C, by `kill`, and when the terminal closes."""
 
 
-def interrupt_at_ending_signals() -> None:
-    """Let the first of them do what Ctrl-C does: raise KeyboardInterrupt where we are.
+def handle_termination_signals() -> None:
+    """Raise KeyboardInterrupt on the first termination signal, and ignore later ones.
 
-    Those after it are ignored, or impatience would interrupt the clean-up, which takes seconds. An
-    ignored SIGHUP stays so: `nohup` means it. An ignored SIGINT does not: a script that starts us
-    in the background has us ignore it without meaning it.
+    Cleanup takes several seconds, and a second signal must not interrupt it. If SIGHUP is already
+    ignored, it stays ignored, to respect `nohup`. SIGINT is always handled, because a shell script
+    ignores it in every background job.
     """
-    for number in ENDING:
+    for number in TERMINATION_SIGNALS:
         if number is not signal.SIGHUP or signal.getsignal(number) is not signal.SIG_IGN:
             signal.signal(number, _interrupt)
 
 
 @contextmanager
-def held_back() -> Iterator[None]:
-    """Hold them back while the block runs; they come when it has ended."""
-    before = signal.pthread_sigmask(signal.SIG_BLOCK, ENDING)
+def signals_blocked() -> Iterator[None]:
+    """Block termination signals during the block. Pending signals are delivered afterwards."""
+    previous_mask = signal.pthread_sigmask(signal.SIG_BLOCK, TERMINATION_SIGNALS)
     try:
         yield
     finally:
-        signal.pthread_sigmask(signal.SIG_SETMASK, before)
+        signal.pthread_sigmask(signal.SIG_SETMASK, previous_mask)
 
 
 def _interrupt(number: int, frame: FrameType | None) -> None:
-    for ending in ENDING:
-        signal.signal(ending, signal.SIG_IGN)
+    for other in TERMINATION_SIGNALS:
+        signal.signal(other, signal.SIG_IGN)
     raise KeyboardInterrupt(signal.Signals(number).name)

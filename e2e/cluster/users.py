@@ -1,4 +1,4 @@
-"""Who a program is to the API server, and what sidecars may do there.
+"""API server identities, kubeconfigs, and the RBAC rules of the sidecars.
 
 Sidecars use ServiceAccount tokens. Kubelets and the control plane use the administrator's token
 with impersonation, which limits their permissions and needs no API server restart for a new node.
@@ -13,7 +13,7 @@ from pathlib import Path
 import yaml
 
 from e2e.objects.kinds import CLUSTER_ROLE, CLUSTER_ROLE_BINDING, SERVICE_ACCOUNT, Json
-from tools.bare_machine import ROOT
+from tools.bootstrap import ROOT
 
 SIDECAR_NAMESPACE = "kube-system"
 NODE_INFO_SIDECAR = "node-info-sidecar"
@@ -23,7 +23,7 @@ _NODE_INFO_ROLE = ROOT / "deploy" / "components" / "kep-6011" / "node-info-rbac.
 
 @dataclass(frozen=True)
 class User:
-    """A user by name, and the groups that give it rights beside those of its name."""
+    """A Kubernetes user and its groups."""
 
     name: str
     groups: tuple[str, ...] = ()
@@ -35,26 +35,26 @@ SCHEDULER = User("system:kube-scheduler")
 
 
 def kubelet(node: str) -> User:
-    """Return the kubelet of a node: the node authorizer knows it by this name and group."""
+    """Return a kubelet's identity, with the name and group that the Node authorizer expects."""
     return User(f"system:node:{node}", ("system:nodes",))
 
 
 def service_account(namespace: str, name: str) -> User:
-    """Return a service account, as a pod of a sidecar would have it."""
+    """Return the identity that a pod with this ServiceAccount has."""
     groups = ("system:serviceaccounts", f"system:serviceaccounts:{namespace}")
     return User(f"system:serviceaccount:{namespace}:{name}", groups)
 
 
 @dataclass(frozen=True)
-class Entrance:
-    """How the API server is reached: its address, its certificate, the administrator's token."""
+class ApiAccess:
+    """The API server's URL, its CA certificate, and a bearer token."""
 
     server: str
-    authority: Path
+    ca_file: Path
     token: str
 
     def write_kubeconfig(self, path: Path, user: User | None = None) -> Path:
-        """Write a kubeconfig for a program that is to be `user`, or the administrator."""
+        """Write a kubeconfig with this token. If `user` is given, it impersonates that user."""
         login: Json = {"token": self.token}
         if user is not None:
             login |= {"as": user.name, "as-groups": list(user.groups)}
@@ -67,7 +67,7 @@ class Entrance:
                     "name": "e2e",
                     "cluster": {
                         "server": self.server,
-                        "certificate-authority": str(self.authority),
+                        "certificate-authority": str(self.ca_file),
                     },
                 }
             ],
@@ -94,7 +94,7 @@ SIDECAR_RULES: dict[str, list[Json]] = {
         _rule("storage.k8s.io", "csinodes", "get list watch patch"),
         _rule("storage.k8s.io", "volumeattachments", "get list watch patch"),
         _rule("storage.k8s.io", "volumeattachments/status", "patch"),
-        # For one that knows KEP-6011, as is the patching of CSINodes.
+        # An attacher that implements KEP-6011 needs these rules, and `patch` on CSINodes.
         _rule("", "nodes", "get list watch patch"),
         _rule("", "events", "create patch"),
         _rule("storage.k8s.io", "csidrivers", "list watch"),
@@ -118,7 +118,7 @@ SIDECAR_RULES: dict[str, list[Json]] = {
         _rule("", "events", "list watch create update patch"),
         _rule("storage.k8s.io", "volumeattributesclasses"),
     ],
-    # One for all drivers.
+    # One instance serves all drivers.
     "snapshot-controller": [
         _rule("", "persistentvolumes"),
         _rule("", "persistentvolumeclaims", "get list watch update"),
@@ -135,11 +135,11 @@ SIDECAR_RULES: dict[str, list[Json]] = {
         ),
     ],
 }
-"""What each sidecar may do: what it needs where it is alone and elects no leader, and no more."""
+"""The minimal RBAC rules of each sidecar, for a single replica without leader election."""
 
 
 def sidecar_role(name: str, rules: list[Json]) -> list[Json]:
-    """Return the objects that give the rules of a sidecar to its service account."""
+    """Return a sidecar's ServiceAccount, ClusterRole and ClusterRoleBinding."""
     account = {"kind": "ServiceAccount", "name": name, "namespace": SIDECAR_NAMESPACE}
     role = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": name}
     return [

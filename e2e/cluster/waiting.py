@@ -1,4 +1,4 @@
-"""Waiting for what real programs will do, without sleeping blindly."""
+"""Poll for a condition, with backoff and a timeout."""
 
 from __future__ import annotations
 
@@ -7,27 +7,27 @@ from collections.abc import Callable
 from typing import TypeVar
 
 TIMEOUT_SECONDS = 120.0
-"""Long enough for a busy machine and a few retries of a sidecar. Most waits end within two."""
+"""Allows for a busy machine and a few sidecar retries. Most waits take under two seconds."""
 
 _FIRST_POLL_SECONDS = 0.05
 _MAX_POLL_SECONDS = 0.5
 
-_Found = TypeVar("_Found")
+_Result = TypeVar("_Result")
 
 
-class NotSeen(AssertionError):
-    """What was waited for did not happen."""
+class WaitTimeout(AssertionError):
+    """A condition did not become true in time."""
 
 
 def wait_until(
-    look: Callable[[], _Found | None], what: str, seconds: float = TIMEOUT_SECONDS
-) -> _Found:
-    """Return the first true thing that `look` finds; raises NotSeen with `what` after `seconds`."""
-    give_up_at = time.monotonic() + seconds
+    condition: Callable[[], _Result | None], description: str, seconds: float = TIMEOUT_SECONDS
+) -> _Result:
+    """Return the first truthy result of `condition`. Raises WaitTimeout after `seconds`."""
+    deadline = time.monotonic() + seconds
     interval = _FIRST_POLL_SECONDS
-    while not (found := look()):
-        if time.monotonic() > give_up_at:
-            raise NotSeen(f"timed out after {seconds:g} s waiting for: {what}")
+    while not (result := condition()):
+        if time.monotonic() > deadline:
+            raise WaitTimeout(f"timed out after {seconds:g} s waiting for: {description}")
         time.sleep(interval)
         interval = min(1.1 * interval, _MAX_POLL_SECONDS)
-    return found
+    return result

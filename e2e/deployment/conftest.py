@@ -7,7 +7,7 @@ import pytest
 from e2e.cluster.cluster import running_cluster
 from e2e.cluster.installation import DRIVER_NAME
 from e2e.cluster.programs import Programs
-from e2e.cluster.run_directory import run_folder
+from e2e.cluster.run_directory import run_directory
 from tools.real_node import what_is_missing
 
 
@@ -18,15 +18,15 @@ def cluster(request, run):
     programs = Programs.from_environment()
     if request.node.get_closest_marker("gate_off"):
         programs = replace(programs, gate=False)
-    with run_folder() as folder:
-        folder.logs = run.logs / request.path.stem  # Kept with the session's logs on failure.
-        folder.logs.mkdir()
-        with running_cluster(folder, programs) as cluster:
+    with run_directory() as directory:
+        directory.logs = run.logs / request.path.stem  # Kept with the session's logs on failure.
+        directory.logs.mkdir()
+        with running_cluster(directory, programs) as cluster:
             yield cluster
 
 
 @pytest.fixture(scope="module")
-def bench(cluster):
-    with cluster.bench("test", driver_name=DRIVER_NAME) as bench:
-        bench.start_standard_nodes(["node-a", "node-b"])
-        yield bench
+def environment(cluster):
+    with cluster.driver_environment("test", driver_name=DRIVER_NAME) as environment:
+        environment.start_standard_nodes(["node-a", "node-b"])
+        yield environment

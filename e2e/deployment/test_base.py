@@ -9,7 +9,7 @@ import grpc
 import pytest
 
 from e2e.cluster.installation import AGENT, AGENT_PORT, CONTROLLER, DRIVER_NAME, Installation
-from e2e.cluster.snapshots import create_snapshot_kinds
+from e2e.cluster.snapshots import create_snapshot_crds
 from e2e.cluster.waiting import wait_until
 from e2e.objects.kinds import CLAIM, POD, VOLUME
 from e2e.objects.pods import pod
@@ -18,7 +18,7 @@ from mockdriver.agent.controller_client import ControllerClient
 from mockdriver.client import ControlClient
 from mockdriver.endpoint import TcpAddress
 from mockdriver.relay import relay_pb2
-from tools.bare_machine import ROOT
+from tools.bootstrap import ROOT
 
 CONTROL_PORT, DASHBOARD_PORT, METRICS_PORT = 9000, 8080, 9808
 
@@ -56,29 +56,29 @@ class Workloads:
 
 
 @pytest.fixture(scope="module")
-def base(cluster, bench):
-    installation = Installation(cluster, bench)
+def base(cluster, environment):
+    installation = Installation(cluster, environment)
     installation.apply()
     return installation
 
 
 @pytest.fixture(scope="module")
-def near(base, bench):
+def controller_node(base, environment):
     """The node that runs the controller."""
     (controller,) = base.pods(CONTROLLER)
-    return next(node for node in bench.nodes if node.name == controller["spec"]["nodeName"])
+    return next(node for node in environment.nodes if node.name == controller["spec"]["nodeName"])
 
 
 @pytest.fixture(scope="module")
-def far(bench, near):
-    return next(node for node in bench.nodes if node is not near)
+def other_node(environment, controller_node):
+    return next(node for node in environment.nodes if node is not controller_node)
 
 
 @pytest.fixture(scope="module")
-def workloads(cluster, bench, far):
+def workloads(cluster, environment, other_node):
     """Starts with the pod `bystander`, which must keep its volume through every failure."""
-    workloads = Workloads(cluster, bench.namespace)
-    workloads.create("bystander", far)
+    workloads = Workloads(cluster, environment.namespace)
+    workloads.create("bystander", other_node)
     workloads.assert_writable("bystander")
     return workloads
 
@@ -116,7 +116,7 @@ def pod_on(installation, app, node):
 
 def container_id(pod, name):
     return next(
-        it["containerID"] for it in pod["status"]["containerStatuses"] if it["name"] == name
+        item["containerID"] for item in pod["status"]["containerStatuses"] if item["name"] == name
     )
 
 
@@ -127,8 +127,8 @@ def hold_publish(control, workloads, name, node):
     held.wait_for(timeout_seconds=120)
 
 
-def test_nodes_register_without_the_controller_side_flow(base, bench):
-    for node in bench.nodes:
+def test_nodes_register_without_the_controller_side_flow(base, environment):
+    for node in environment.nodes:
         assert node.allocatable_count(DRIVER_NAME) == 23
 
 
@@ -143,12 +143,12 @@ def test_dashboard_and_metrics_are_reachable(cluster, base):
 
 
 def test_agent_port_accepts_only_node_calls_with_that_nodes_token(
-    cluster, base, near, far, tmp_path
+    cluster, base, controller_node, other_node, tmp_path
 ):
     def token(account, *flags):
         return base.kubectl("create", "token", account, *flags)
 
-    def code(token, node=far, rpc="NodeGetInfo"):
+    def code(token, node=other_node, rpc="NodeGetInfo"):
         (tmp_path / "token").write_text(token)
         file = tmp_path / "token" if token else None
         with closing(ControllerClient(address, node.name, file)) as client:
@@ -157,37 +157,39 @@ def test_agent_port_accepts_only_node_calls_with_that_nodes_token(
                 list(call)
             return call.code().name
 
-    agent = pod_on(base, AGENT, far)["metadata"]["name"]
-    own = token(
+    agent = pod_on(base, AGENT, other_node)["metadata"]["name"]
+    agent_token = token(
         AGENT, "--audience=mockdriver", "--bound-object-kind=Pod", f"--bound-object-name={agent}"
     )
     with port_forward(cluster, AGENT_PORT) as address:
-        assert code(own) == "OK"
-        assert code(own, rpc="ListVolumes") == "PERMISSION_DENIED"
-        assert code(own, node=near) == "PERMISSION_DENIED"
+        assert code(agent_token) == "OK"
+        assert code(agent_token, rpc="ListVolumes") == "PERMISSION_DENIED"
+        assert code(agent_token, node=controller_node) == "PERMISSION_DENIED"
         assert code(token("default", "--audience=mockdriver")) == "PERMISSION_DENIED"
         assert code(token(AGENT)) == "UNAUTHENTICATED"
         assert code("") == "UNAUTHENTICATED"
 
 
-def test_data_stays_on_its_node_until_the_volume_is_deleted(bench, workloads, control, near, far):
-    namespace, paths = bench.namespace, {"files": "/volumes/files/file", "block": "/device"}
+def test_data_stays_on_its_node_until_the_volume_is_deleted(
+    environment, workloads, control, controller_node, other_node
+):
+    namespace, paths = environment.namespace, {"files": "/volumes/files/file", "block": "/device"}
     for script in ("printf hello | tee {0}; sync {0}", "head -c5 {0}"):
         for name in paths:
-            workloads.create(name, far, block=name == "block")
+            workloads.create(name, other_node, block=name == "block")
         for name, path in paths.items():
             assert workloads.shell(name, script.format(path)) == "hello"
             namespace.delete_and_wait(POD, name)
         wait_until(lambda: len(namespace.attachments()) == 1, "only the bystander is attached")
 
-    workloads.create("files", near)
+    workloads.create("files", controller_node)
     assert workloads.shell("files", "ls /volumes/files") == ""
     (warning,) = (text for call in control.journal.ListCalls().calls for text in call.warnings)
-    assert f"last used on node {far.name!r}" in warning
+    assert f"last used on node {other_node.name!r}" in warning
 
     directories = [
-        bench.real.data_directory(node) / DRIVER_NAME / "volumes" / workloads.volume_id(name)
-        for node, name in ((far, "block"), (far, "files"), (near, "files"))
+        environment.real.data_directory(node) / DRIVER_NAME / "volumes" / workloads.volume_id(name)
+        for node, name in ((other_node, "block"), (other_node, "files"), (controller_node, "files"))
     ]
     assert all(directory.exists() for directory in directories)
     namespace.delete(POD, "files")
@@ -196,15 +198,19 @@ def test_data_stays_on_its_node_until_the_volume_is_deleted(bench, workloads, co
     wait_until(lambda: not any(item.exists() for item in directories), "the space is reclaimed")
 
 
-def test_partitioned_node_delays_no_other_and_recovers(bench, workloads, control, near, far):
-    hold_publish(control, workloads, "cut-off", far)
+def test_partitioned_node_delays_no_other_and_recovers(
+    environment, workloads, control, controller_node, other_node
+):
+    hold_publish(control, workloads, "cut-off", other_node)
 
-    with bench.real.partitioned(far):
-        workloads.create("unaffected", near)
+    with environment.real.partitioned(other_node):
+        workloads.create("unaffected", controller_node)
         workloads.assert_writable("unaffected")
         workloads.assert_writable("bystander")
         wait_until(
-            lambda: re.search("Pod cut-off: .*Unavailable", "\n".join(bench.namespace.events())),
+            lambda: re.search(
+                "Pod cut-off: .*Unavailable", "\n".join(environment.namespace.events())
+            ),
             "the kubelet reports UNAVAILABLE",
         )
 
@@ -212,44 +218,50 @@ def test_partitioned_node_delays_no_other_and_recovers(bench, workloads, control
 
 
 @pytest.mark.parametrize("victim", ["agent", "kubelet", "controller"])
-def test_publish_completes_after_a_kill(bench, base, workloads, control, near, far, victim):
-    hold_publish(control, workloads, victim, far)
+def test_publish_completes_after_a_kill(
+    environment, base, workloads, control, controller_node, other_node, victim
+):
+    hold_publish(control, workloads, victim, other_node)
 
     if victim == "agent":
-        bench.real.kill_container(far, container_id(pod_on(base, AGENT, far), "agent"))
+        environment.real.kill_container(
+            other_node, container_id(pod_on(base, AGENT, other_node), "agent")
+        )
     elif victim == "kubelet":
-        bench.real.kill_service(far, "kubelet")
+        environment.real.kill_service(other_node, "kubelet")
     else:
-        bench.real.kill_container(near, container_id(pod_on(base, CONTROLLER, near), "mockdriver"))
+        environment.real.kill_container(
+            controller_node, container_id(pod_on(base, CONTROLLER, controller_node), "mockdriver")
+        )
 
     workloads.assert_writable(victim)
     workloads.assert_writable("bystander")
 
 
-def test_new_controller_pod_returns_to_its_state(bench, base, workloads, near):
-    affinity = bench.namespace.get(VOLUME, "mockdriver-state")["spec"]["nodeAffinity"]
+def test_new_controller_pod_returns_to_its_state(environment, base, workloads, controller_node):
+    affinity = environment.namespace.get(VOLUME, "mockdriver-state")["spec"]["nodeAffinity"]
     (term,) = affinity["required"]["nodeSelectorTerms"]
-    assert term["matchExpressions"][0]["values"] == [near.name]
+    assert term["matchExpressions"][0]["values"] == [controller_node.name]
 
-    base.kubectl("delete", "pod", pod_on(base, CONTROLLER, near)["metadata"]["name"])
+    base.kubectl("delete", "pod", pod_on(base, CONTROLLER, controller_node)["metadata"]["name"])
     base.apply()
 
     assert workloads.volume_id("bystander") in base.ctl("volumes").stdout
 
 
-def test_second_driver_has_its_own_cloud(cluster, bench, base, workloads, far):
-    second = Installation(cluster, bench, ["second-driver"])
+def test_second_driver_has_its_own_cloud(cluster, environment, base, workloads, other_node):
+    second = Installation(cluster, environment, ["second-driver"])
     second.apply()
 
-    workloads.create("second", far, storage_class="mock-2")
+    workloads.create("second", other_node, storage_class="mock-2")
 
     workloads.assert_writable("second")
     volume = workloads.volume_id("second")
-    assert [volume in it.ctl("volumes").stdout for it in (base, second)] == [False, True]
+    assert [volume in item.ctl("volumes").stdout for item in (base, second)] == [False, True]
 
 
 def test_overlays_pass_strict_server_side_validation(cluster, base):
-    create_snapshot_kinds(cluster.api)
+    create_snapshot_crds(cluster.api)
     for overlay in sorted((ROOT / "deploy/overlays").iterdir()):
         if overlay.name != "second-driver":  # Its own test applies it with strict validation.
             flags = ("--server-side", "--force-conflicts", "--dry-run=server", "--validate=strict")

@@ -13,30 +13,34 @@ from tests.docs.blocks import ROOT, blocks_of
 pytestmark = pytest.mark.gate_off
 
 
-def test_guide_from_install_to_uninstall(cluster, bench):
+def test_guide_from_install_to_uninstall(cluster, environment):
     install, exhaust, recover, *uninstall, reapply = (
         block.text for block in blocks_of("docs/deploy.md") if "tested-by" in block.attributes
     )
     define_ctl = next(line for line in install.splitlines() if line.startswith("ctl()"))
     scenario = (ROOT / "deploy/base/scenario.yaml").read_text()
-    overlay = Installation(cluster, bench, scenario=scenario).directory
+    overlay = Installation(cluster, environment, scenario=scenario).directory
     path = f"{Path(cluster.kubectl_command()[0]).parent}:{os.environ['PATH']}"
 
     def run(commands):
         script = f"{define_ctl}\n{commands.replace('deploy/base', str(overlay))}"
-        variables = {"PATH": path, "KUBECONFIG": str(cluster.kubeconfig), "HOME": str(bench.folder)}
+        variables = {
+            "PATH": path,
+            "KUBECONFIG": str(cluster.kubeconfig),
+            "HOME": str(environment.directory),
+        }
         return subprocess.check_output(
             ["bash", "-exc", script], cwd=ROOT, env=variables, text=True, timeout=400
         )
 
     output = run(install)
-    for node in bench.nodes:
+    for node in environment.nodes:
         assert node.name in output
         node.wait_for_count(DRIVER_NAME, 23)
 
     (overlay / "scenario.yaml").write_text(scenario.replace("slots: 25", "slots: 12"))
     run(reapply)
-    for node in bench.nodes:
+    for node in environment.nodes:
         node.wait_for_count(DRIVER_NAME, 10)
 
     assert "RESOURCE_EXHAUSTED" in run(exhaust)
@@ -46,7 +50,7 @@ def test_guide_from_install_to_uninstall(cluster, bench):
     run("".join(uninstall))
     kinds = "namespaces,pv,storageclasses,csidrivers,clusterroles,clusterrolebindings"
     assert "mock" not in cluster.kubectl("get", kinds)
-    for node in bench.nodes:
+    for node in environment.nodes:
         assert node.registered(DRIVER_NAME) is None
         assert not [label for label in node.labels() if DRIVER_NAME in label]
-        assert not list(bench.real.data_directory(node).iterdir())
+        assert not list(environment.real.data_directory(node).iterdir())

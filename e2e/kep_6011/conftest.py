@@ -19,11 +19,11 @@ cloud:
 class Setup:
     """A running driver without sidecars or nodes. Each test starts what it needs."""
 
-    def __init__(self, bench, *flags, scenario=SCENARIO):
-        file = bench.folder / "scenario.yaml"
+    def __init__(self, environment, *flags, scenario=SCENARIO):
+        file = environment.directory / "scenario.yaml"
         file.write_text(scenario)
-        self.bench = bench
-        self.driver = bench.start_driver(file, flags, node_info=False)
+        self.environment = environment
+        self.driver = environment.start_driver(file, flags, node_info=False)
         self.name = self.driver.name
         self.zone_key = f"topology.{self.name}/zone"
 
@@ -41,19 +41,19 @@ class Setup:
     def enable_refresh(self, seconds=10_000_000):
         """By default, the period is so long that only RESOURCE_EXHAUSTED causes a refresh."""
         spec = {"nodeAllocatableUpdatePeriodSeconds": seconds}
-        self.bench.namespace.create(csi_driver(self.name, **spec))
+        self.environment.namespace.create(csi_driver(self.name, **spec))
 
     def start_sidecars(self, *attacher_flags):
         """Start both halves of the attacher, and return the one that does the lookups."""
-        self.bench.start_node_info()
-        self.bench.start_sidecar("csi-attacher", attacher_flags)
-        return self.bench.sidecars[0]
+        self.environment.start_node_info()
+        self.environment.start_sidecar("csi-attacher", attacher_flags)
+        return self.environment.sidecars[0]
 
     def node(self, instance="i-1"):
-        return self.bench.start_nodes([instance])[0]
+        return self.environment.start_nodes([instance])[0]
 
     def pending_node(self, instance="i-1"):
-        (node,) = self.bench.start_nodes([instance], registered=False)
+        (node,) = self.environment.start_nodes([instance], registered=False)
         self.wait_for_flow(node, controller_side=True)
         return node
 
@@ -72,7 +72,7 @@ class Setup:
         def matching():
             return [
                 event
-                for event in self.bench.namespace.api.all(EVENT, "default")
+                for event in self.environment.namespace.api.all(EVENT, "default")
                 if event["involvedObject"]["kind"] == "CSINode"
                 and event["involvedObject"]["name"] == node.name
                 and event["reason"] in reasons
@@ -94,5 +94,5 @@ def set_up(cluster):
 
 
 @pytest.fixture
-def kep(set_up, bench):
-    return set_up(bench)
+def kep(set_up, environment):
+    return set_up(environment)

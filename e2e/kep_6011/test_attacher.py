@@ -28,9 +28,9 @@ def test_periodic_refresh_subtracts_only_non_csi_volumes(kep, namespace):
     assert kep.driver.control.calls("NodeGetInfo").count == 1
 
 
-def test_volume_attached_and_detached_during_a_lookup_is_csi_managed(kep, bench, namespace):
-    bench.start_node_info(["--timeout=2m"])
-    bench.start_sidecar("csi-attacher", ["--timeout=2m"])
+def test_volume_attached_and_detached_during_a_lookup_is_csi_managed(kep, environment, namespace):
+    environment.start_node_info(["--timeout=2m"])
+    environment.start_sidecar("csi-attacher", ["--timeout=2m"])
     node = kep.node()
     listed = [{"volume_id": id} for id in ("boot-1", "manual", "vol-1")]
     lookup = kep.faults.hold(LOOKUP, reply={"published_volumes": listed})
@@ -43,7 +43,7 @@ def test_volume_attached_and_detached_during_a_lookup_is_csi_managed(kep, bench,
     namespace.delete_and_wait(VOLUME, namespace.volume_name("vol-1"))
     lookup.release()
 
-    node.wait_for_count(kep.name, 2)  # 1 if vol-1 were taken for a non-CSI volume
+    node.wait_for_count(kep.name, 2)  # 1 if vol-1 were counted as a non-CSI volume
 
 
 def test_resource_exhausted_causes_no_refresh_without_a_period(kep, namespace):
@@ -73,9 +73,9 @@ def test_failed_or_slow_refresh_does_not_hide_resource_exhausted(kep, namespace,
     assert node.allocatable_count(kep.name) == 3
 
 
-def test_failed_registration_is_reported_and_retried(kep, bench):
+def test_failed_registration_is_reported_and_retried(kep, environment):
     kep.faults.add(LOOKUP, code="UNAVAILABLE", message="cloud is down", times=2)
-    bench.start_node_info()
+    environment.start_node_info()
 
     node = kep.node()
 
@@ -84,10 +84,10 @@ def test_failed_registration_is_reported_and_retried(kep, bench):
 
 
 @pytest.mark.parametrize("capability", ["GET_NODE_INFO", "PUBLISH_UNPUBLISH_VOLUME"])
-def test_missing_controller_capability_is_reported(kep, bench, capability):
+def test_missing_controller_capability_is_reported(kep, environment, capability):
     (other,) = {"GET_NODE_INFO", "PUBLISH_UNPUBLISH_VOLUME"} - {capability}
     kep.faults.add("ControllerGetCapabilities", reply={"capabilities": [{"rpc": {"type": other}}]})
-    bench.start_node_info()
+    environment.start_node_info()
 
     node = kep.pending_node()
 
@@ -103,20 +103,20 @@ def test_missing_controller_capability_is_reported(kep, bench, capability):
         ({"max_volumes_per_node": 2**32 + 5}, 2**31 - 1),
     ],
 )
-def test_unusual_response_gives_the_right_count(kep, bench, reply, count):
+def test_unusual_response_gives_the_right_count(kep, environment, reply, count):
     kep.faults.add(LOOKUP, reply=reply)
-    bench.start_node_info()
+    environment.start_node_info()
 
     assert kep.node().allocatable_count(kep.name) == count
 
 
 @pytest.mark.parametrize("victim", ["node-info", "attacher", "kubelet", "driver"])
-def test_registration_survives_a_kill_during_the_lookup(kep, bench, namespace, victim):
+def test_registration_survives_a_kill_during_the_lookup(kep, environment, namespace, victim):
     sidecar = kep.start_sidecars()
     lookup = kep.faults.hold(LOOKUP, times=1)
     node = kep.pending_node()
     lookup.wait_for(timeout_seconds=120)
-    components = {"node-info": sidecar, "attacher": bench.sidecars[-1], "kubelet": node}
+    components = {"node-info": sidecar, "attacher": environment.sidecars[-1], "kubelet": node}
 
     component = components.get(victim, kep.driver)
     component.kill()
@@ -124,19 +124,21 @@ def test_registration_survives_a_kill_during_the_lookup(kep, bench, namespace, v
     if victim != "driver":
         lookup.remove()
     elif sidecar.name == "csi-attacher":
-        sidecar.start_again_after_its_end()
+        sidecar.restart_after_exit()
 
     node.wait_for_count(kep.name, 3)
     namespace.attach("vol-1", node.name)
-    wait_until(  # go_on() restarts csi-attacher, which exits when it loses its connection
-        lambda: bench.go_on() or namespace.attachment_of("vol-1")["status"]["attached"],
+    wait_until(  # restart_exited() restarts csi-attacher, which exits when it loses its connection
+        lambda: (
+            environment.restart_exited() or namespace.attachment_of("vol-1")["status"]["attached"]
+        ),
         "the volume is attached",
     )
 
 
 def test_new_kubelet_stays_pending_until_the_attacher_is_upgraded(set_up, cluster):
     released = replace(cluster.programs, attacher=None)
-    with cluster.bench(programs=released) as old, cluster.bench() as new:
+    with cluster.driver_environment(programs=released) as old, cluster.driver_environment() as new:
         kep = set_up(old)
         old_attacher = old.start_sidecar("csi-attacher")
         node = kep.pending_node()
@@ -154,22 +156,22 @@ def test_new_kubelet_stays_pending_until_the_attacher_is_upgraded(set_up, cluste
         assert node.allocatable_count(kep.name) == 3
 
 
-def test_works_with_the_mock_driver_from_kubernetes(set_up, bench, cluster, namespace):
-    name = bench.driver_name
+def test_works_with_the_mock_driver_from_kubernetes(set_up, environment, cluster, namespace):
+    name = environment.driver_name
     namespace.create(csi_driver(name, nodeAllocatableUpdatePeriodSeconds=10_000_000))
-    (node,) = bench.start_nodes(["i-1"], registered=False)
-    bench.socket = node.folder / "plugins_registry" / "mock.sock"
-    flags = (f"-name={name}", f"-socket={bench.socket}", "-attach-limit=2")
-    bench.processes.start("upstreammock", cluster.programs.command("upstreammock", *flags))
-    bench.start_node_info()
-    bench.start_sidecar("csi-attacher")
+    (node,) = environment.start_nodes(["i-1"], registered=False)
+    environment.socket = node.directory / "plugins_registry" / "mock.sock"
+    flags = (f"-name={name}", f"-socket={environment.socket}", "-attach-limit=2")
+    environment.processes.start("upstreammock", cluster.programs.command("upstreammock", *flags))
+    environment.start_node_info()
+    environment.start_sidecar("csi-attacher")
     node.wait_for_count(name, 2)
     assert node.labels()["io.kubernetes.storage.mock/node"] == "some-mock-node"
 
     # That driver starts with the volumes 1, 2 and 3.
     namespace.attach("1", node.name)
     namespace.wait_for_attachment("1")
-    with grpc.insecure_channel(f"unix://{bench.socket}") as channel:
+    with grpc.insecure_channel(f"unix://{environment.socket}") as channel:
         request = {"volume_id": "2", "node_id": name, "volume_capability": {"block": {}}}
         out_of_band = csi_pb2.ControllerPublishVolumeRequest(**request)
         csi_pb2_grpc.ControllerStub(channel).ControllerPublishVolume(out_of_band, timeout=60)

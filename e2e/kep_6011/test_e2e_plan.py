@@ -18,37 +18,39 @@ cloud:
 """
 
 
-def run_pod_with_new_volume(bench, **spec):
-    bench.start_sidecar("csi-provisioner")
-    bench.namespace.create(storage_class(bench.name, driver=bench.driver_name))
-    bench.namespace.create(claim_of_class("data", bench.name))
-    bench.namespace.start_pod("pod", claims=["data"], **spec)
-    bench.namespace.wait_until_ready("pod")
-    return bench.driver.calls.wait_for("CreateVolume")[0].volume_id
+def run_pod_with_new_volume(environment, **spec):
+    environment.start_sidecar("csi-provisioner")
+    environment.namespace.create(storage_class(environment.name, driver=environment.driver_name))
+    environment.namespace.create(claim_of_class("data", environment.name))
+    environment.namespace.start_pod("pod", claims=["data"], **spec)
+    environment.namespace.wait_until_ready("pod")
+    return environment.driver.calls.wait_for("CreateVolume")[0].volume_id
 
 
 @needs_containers
 @pytest.mark.real("i-1")
 @pytest.mark.scenario(ONE_NODE)
-def test_volume_lifecycle_with_the_controller_side_flow(set_up, bench, driver, attacher, namespace):
-    disk = run_pod_with_new_volume(bench)
+def test_volume_lifecycle_with_the_controller_side_flow(
+    set_up, environment, driver, attacher, namespace
+):
+    disk = run_pod_with_new_volume(environment)
     namespace.delete(POD, "pod")
     namespace.delete(CLAIM, "data")
 
-    assert bench.nodes[0].registration(driver.name)
-    assert bench.nodes[0].allocatable_count(driver.name) == 2
+    assert environment.nodes[0].registration(driver.name)
+    assert environment.nodes[0].allocatable_count(driver.name) == 2
     assert driver.calls.order(disk, until="DeleteVolume") == [
         *("CreateVolume", "ControllerPublishVolume", "NodeStageVolume", "NodePublishVolume"),
         *("NodeUnpublishVolume", "NodeUnstageVolume", "ControllerUnpublishVolume", "DeleteVolume"),
     ]
 
 
-def test_driver_without_the_capabilities_keeps_the_traditional_flow(set_up, bench):
-    kep = set_up(bench, *TRADITIONAL)
+def test_driver_without_the_capabilities_keeps_the_traditional_flow(set_up, environment):
+    kep = set_up(environment, *TRADITIONAL)
     kep.start_sidecars()
     node = kep.node()
 
-    run_pod_with_new_volume(bench)
+    run_pod_with_new_volume(environment)
 
     assert node.registration(kep.name) is None
     assert node.allocatable_count(kep.name) == 3
@@ -65,11 +67,11 @@ def test_attach_not_required_keeps_the_traditional_flow(kep, namespace):
     assert kep.driver.calls.wait_for("NodeGetInfo")[0].request == {}
 
 
-def test_scheduling_uses_controller_side_topology(kep, bench, namespace):
+def test_scheduling_uses_controller_side_topology(kep, environment, namespace):
     kep.start_sidecars()
-    _, in_zone_b = bench.start_nodes(["i-1", "i-2"])
+    _, in_zone_b = environment.start_nodes(["i-1", "i-2"])
 
-    disk = run_pod_with_new_volume(bench, nodeSelector={kep.zone_key: "b"})
+    disk = run_pod_with_new_volume(environment, nodeSelector={kep.zone_key: "b"})
 
     assert namespace.node_of("pod") == in_zone_b.name
     assert kep.cloud.GetDisk(id=disk).zone == "b"
@@ -94,16 +96,16 @@ def test_scheduler_stops_after_the_volume_limit_is_reached(kep, namespace):
     assert namespace.node_of("second") is None
 
 
-def test_two_drivers_on_one_node_use_different_flows(kep, set_up, bench, cluster):
+def test_two_drivers_on_one_node_use_different_flows(kep, set_up, environment, cluster):
     node = kep.pending_node()
-    with cluster.bench() as other_bench:
-        other_bench.kubelets = bench.kubelets
-        other = set_up(other_bench, *TRADITIONAL)
-        other_bench.start_node_info()
+    with cluster.driver_environment() as other_environment:
+        other_environment.kubelets = environment.kubelets
+        other = set_up(other_environment, *TRADITIONAL)
+        other_environment.start_node_info()
         traditional_entry = node.wait_until_registered(other.name)
         kep.cloud.attach("i-1", "manual")
 
-        bench.start_node_info()
+        environment.start_node_info()
 
         node.wait_for_count(kep.name, 2)
         assert node.registered(other.name) == traditional_entry
@@ -111,9 +113,9 @@ def test_two_drivers_on_one_node_use_different_flows(kep, set_up, bench, cluster
         assert other.lookups().count == 0
 
 
-def test_node_without_credentials_overcommits_in_the_traditional_flow(set_up, bench):
-    kep = set_up(bench, scenario=ONE_NODE)
-    bench.gate = False
+def test_node_without_credentials_overcommits_in_the_traditional_flow(set_up, environment):
+    kep = set_up(environment, scenario=ONE_NODE)
+    environment.gate = False
 
     assert kep.node().allocatable_count(kep.name) == 4  # only 2 slots are free
     assert sum(api.calls for api in kep.cloud.ListApis().apis) == 0

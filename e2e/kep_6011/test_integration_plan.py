@@ -8,9 +8,9 @@ from e2e.objects.kinds import CSI_NODE, NODE
 LOOKUP = "ControllerGetNodeInfo"
 
 
-def test_node_registers_through_the_controller(set_up, bench):
-    kep = set_up(bench, "--node-info-reply=misleading")
-    bench.start_node_info()
+def test_node_registers_through_the_controller(set_up, environment):
+    kep = set_up(environment, "--node-info-reply=misleading")
+    environment.start_node_info()
 
     node = kep.node()
 
@@ -26,9 +26,9 @@ def test_node_registers_through_the_controller(set_up, bench):
     assert kep.wait_for_event(node, "CSINodeInfoUpdated", "CSINodeRegistered")["type"] == "Normal"
 
 
-def test_flow_transitions_preserve_the_entry_without_a_lookup(kep, bench):
-    bench.start_node_info()
-    bench.gate = False
+def test_flow_transitions_preserve_the_entry_without_a_lookup(kep, environment):
+    environment.start_node_info()
+    environment.gate = False
     node = kep.node()
     entry = node.registered(kep.name)
 
@@ -38,15 +38,15 @@ def test_flow_transitions_preserve_the_entry_without_a_lookup(kep, bench):
         kep.wait_for_flow(node, controller_side=gate)
         assert node.registered(kep.name) == entry
 
-    bench.gate = True
+    environment.gate = True
     kep.node("i-2")  # proves that the attacher has seen the earlier changes
     assert kep.lookups(node_id="i-1").count == 0
 
 
 @pytest.mark.parametrize("gate", [True, False])
-def test_changed_node_id_is_rejected_and_succeeds_on_retry(kep, bench, gate):
-    bench.start_node_info()
-    bench.gate = gate
+def test_changed_node_id_is_rejected_and_succeeds_on_retry(kep, environment, gate):
+    environment.start_node_info()
+    environment.gate = gate
     node = kep.node()
     kep.cloud.AddInstance(id="i-new", type="t", zone="a")
     kep.faults.add("NodeGetInfo", calls="1", reply={"node_id": "i-new"})
@@ -54,14 +54,14 @@ def test_changed_node_id_is_rejected_and_succeeds_on_retry(kep, bench, gate):
     with kep.faults.hold("NodeGetInfo", reply={"node_id": "i-new"}) as retry:
         node.restart(gate=gate)
         retry.wait_for(timeout_seconds=120)
-        node.process.wait_for_words("Invalid value")
+        node.process.wait_for_log("Invalid value")
         assert (node.registration(kep.name), node.registered(kep.name)) == (None, None)
         retry.release()
         assert node.wait_until_registered(kep.name)["nodeID"] == "i-new"
 
 
-def test_startup_processes_pending_registrations_only(kep, bench):
-    sidecar = bench.start_node_info()
+def test_startup_processes_pending_registrations_only(kep, environment):
+    sidecar = environment.start_node_info()
     completed = kep.node()
     sidecar.kill()
     kep.fill()
@@ -75,8 +75,8 @@ def test_startup_processes_pending_registrations_only(kep, bench):
     assert kep.lookups(node_id="i-1").count == lookups
 
 
-def test_unregistration_during_a_lookup_discards_the_result(kep, bench):
-    bench.start_node_info(["--timeout=2m"])
+def test_unregistration_during_a_lookup_discards_the_result(kep, environment):
+    environment.start_node_info(["--timeout=2m"])
     with kep.faults.hold(LOOKUP, when="after") as lookup:
         node = kep.pending_node()
         lookup.wait_for(timeout_seconds=120)
@@ -89,8 +89,8 @@ def test_unregistration_during_a_lookup_discards_the_result(kep, bench):
     assert node.registered(kep.name) is None
 
 
-def test_rollback_during_a_lookup_discards_the_result(kep, bench):
-    bench.start_node_info(["--timeout=2m"])
+def test_rollback_during_a_lookup_discards_the_result(kep, environment):
+    environment.start_node_info(["--timeout=2m"])
     with kep.faults.hold(LOOKUP, when="after") as lookup:
         node = kep.pending_node()
         lookup.wait_for(timeout_seconds=120)
@@ -103,8 +103,8 @@ def test_rollback_during_a_lookup_discards_the_result(kep, bench):
     assert node.allocatable_count(kep.name) == 2
 
 
-def test_failed_node_patch_prevents_publication(kep, bench):
-    bench.start_node_info()
+def test_failed_node_patch_prevents_publication(kep, environment):
+    environment.start_node_info()
     topology = {"segments": {kep.zone_key: "not a label value"}}
     with kep.faults.add(LOOKUP, reply={"accessible_topology": topology}):
         node = kep.pending_node()
@@ -114,24 +114,24 @@ def test_failed_node_patch_prevents_publication(kep, bench):
     node.wait_for_count(kep.name, 3)
 
 
-def test_label_collision_prevents_publication(kep, bench, cluster):
+def test_label_collision_prevents_publication(kep, environment, cluster):
     node = kep.pending_node()
-    cluster.api.change(NODE, node.name, {"metadata": {"labels": {kep.zone_key: "elsewhere"}}})
+    cluster.api.patch(NODE, node.name, {"metadata": {"labels": {kep.zone_key: "elsewhere"}}})
 
-    bench.start_node_info()
+    environment.start_node_info()
 
     kep.wait_for_warning(node, "collision")
     assert node.registered(kep.name) is None
     assert node.labels()[kep.zone_key] == "elsewhere"
-    cluster.api.change(NODE, node.name, {"metadata": {"labels": {kep.zone_key: None}}})
+    cluster.api.patch(NODE, node.name, {"metadata": {"labels": {kep.zone_key: None}}})
     node.wait_for_count(kep.name, 3)
 
 
 @pytest.mark.parametrize("fault", [{"code": "UNAVAILABLE"}, {"reply": {"node_id": ""}}])
-def test_node_get_info_failure_blocks_registration(kep, bench, fault):
-    bench.start_node_info()
+def test_node_get_info_failure_blocks_registration(kep, environment, fault):
+    environment.start_node_info()
     with kep.faults.add("NodeGetInfo", **fault) as failing:
-        (node,) = bench.start_nodes(["i-1"], registered=False)
+        (node,) = environment.start_nodes(["i-1"], registered=False)
         wait_until(lambda: failing.acted >= 2, "the kubelet retries")
         assert (node.registration(kep.name), node.registered(kep.name)) == (None, None)
         assert kep.lookups().count == 0
@@ -158,8 +158,8 @@ def test_count_is_updated_before_resource_exhausted_is_reported(kep, namespace):
     )
 
 
-def test_omitted_published_volumes_preserve_the_reported_limit(kep, bench):
+def test_omitted_published_volumes_preserve_the_reported_limit(kep, environment):
     kep.faults.add(LOOKUP, reply={"published_volumes": []})
-    bench.start_node_info()
+    environment.start_node_info()
 
     assert kep.node().allocatable_count(kep.name) == 4

@@ -17,48 +17,54 @@ RULES = SIDECAR_RULES[NODE_INFO_SIDECAR]
 
 
 @pytest.fixture
-def bench(cluster):
-    with cluster.bench(programs=replace(cluster.programs, attacher=None)) as bench:
-        yield bench
+def environment(cluster):
+    with cluster.driver_environment(
+        programs=replace(cluster.programs, attacher=None)
+    ) as environment:
+        yield environment
 
 
 @pytest.mark.parametrize(
     ("resource", "verb"),
     [("volumeattachments", "watch"), ("persistentvolumes", "list"), ("nodes", "patch")],
 )
-def test_missing_permission_is_reported_and_publishes_no_count(kep, bench, cluster, resource, verb):
+def test_missing_permission_is_reported_and_publishes_no_count(
+    kep, environment, cluster, resource, verb
+):
     rules = [
         rule
         | {"verbs": [v for v in rule["verbs"] if v != verb or resource not in rule["resources"]]}
         for rule in RULES
     ]
-    kubeconfig = cluster.create_account(bench.name, rules)
-    bench.start_node_info([f"--kubeconfig={kubeconfig}", "--timeout=1s", "--retry-interval-max=1s"])
+    kubeconfig = cluster.create_account(environment.name, rules)
+    environment.start_node_info(
+        [f"--kubeconfig={kubeconfig}", "--timeout=1s", "--retry-interval-max=1s"]
+    )
 
     node = kep.pending_node()
 
     kep.wait_for_warning(node, f'cannot {verb} resource "{resource}"')
     assert node.registered(kep.name) is None
-    cluster.api.change(CLUSTER_ROLE, bench.name, {"rules": RULES})
+    cluster.api.patch(CLUSTER_ROLE, environment.name, {"rules": RULES})
     node.wait_for_count(kep.name, 3)
 
 
-def test_rotated_token_is_reloaded(kep, bench, cluster):
-    kubeconfig = cluster.create_account(bench.name, RULES)
-    sidecar = bench.start_node_info([f"--kubeconfig={kubeconfig}", "--retry-interval-max=1s"])
+def test_rotated_token_is_reloaded(kep, environment, cluster):
+    kubeconfig = cluster.create_account(environment.name, RULES)
+    sidecar = environment.start_node_info([f"--kubeconfig={kubeconfig}", "--retry-interval-max=1s"])
     with kep.faults.add("ControllerGetNodeInfo", code="UNAVAILABLE"):
         node = kep.pending_node()
         kep.wait_for_warning(node)
-        cluster.kubectl("--namespace=kube-system", "delete", "serviceaccount", bench.name)
-        sidecar.process.wait_for_words("Unauthorized")
+        cluster.kubectl("--namespace=kube-system", "delete", "serviceaccount", environment.name)
+        sidecar.process.wait_for_log("Unauthorized")
 
-    cluster.create_account(f"{bench.name}-new", RULES).replace(kubeconfig)
+    cluster.create_account(f"{environment.name}-new", RULES).replace(kubeconfig)
 
     node.wait_for_count(kep.name, 3)
 
 
-def test_expired_watch_is_recovered_with_the_changes_that_it_missed(bench, cluster):
-    bench.namespace.create(csi_driver(bench.driver_name))
+def test_expired_watch_is_recovered_with_the_changes_that_it_missed(environment, cluster):
+    environment.namespace.create(csi_driver(environment.driver_name))
     deletions = asyncio.Queue()
 
     class ExpiredInformer(Informer):
@@ -72,7 +78,7 @@ def test_expired_watch_is_recovered_with_the_changes_that_it_missed(bench, clust
             version = await super().relist()
             if self.interruptions:
                 return version
-            cluster.api.delete(CSI_DRIVER, bench.driver_name)
+            cluster.api.delete(CSI_DRIVER, environment.driver_name)
             cluster.restart_api_server(gate=cluster.programs.gate)  # discards the watch history
             cluster.kubectl("get", "csidrivers", "--chunk-size=0")  # waits for the watch cache
             return version
@@ -81,7 +87,7 @@ def test_expired_watch_is_recovered_with_the_changes_that_it_missed(bench, clust
         informer = ExpiredInformer(await connect(str(cluster.kubeconfig)), CSI_DRIVERS)
         async with asyncio.timeout(240), asyncio.TaskGroup() as tasks:
             task = tasks.create_task(informer.run())
-            assert await deletions.get() == bench.driver_name
+            assert await deletions.get() == environment.driver_name
             await informer.synced.wait()
             task.cancel()
         return informer.last_error
@@ -89,23 +95,23 @@ def test_expired_watch_is_recovered_with_the_changes_that_it_missed(bench, clust
     assert "too old resource version" in asyncio.run(watch())
 
 
-def test_invalid_response_is_reported_and_publishes_no_count(kep, bench):
+def test_invalid_response_is_reported_and_publishes_no_count(kep, environment):
     node = kep.pending_node()
     for reply, message in (
         ({"max_volumes_per_node": -1}, "max_volumes_per_node -1"),
         ({"published_volumes": [{}]}, "empty volume_id"),
     ):
         with kep.faults.add("ControllerGetNodeInfo", reply=reply):
-            sidecar = bench.start_node_info()
+            sidecar = environment.start_node_info()
             kep.wait_for_warning(node, message)
             assert sidecar.stop() == 0
         assert node.registered(kep.name) is None
 
 
-def test_without_the_proxy_the_attach_error_triggers_the_refresh(kep, bench, namespace):
+def test_without_the_proxy_the_attach_error_triggers_the_refresh(kep, environment, namespace):
     kep.enable_refresh()
-    bench.start_node_info(proxy=False)
-    bench.start_sidecar("csi-attacher")
+    environment.start_node_info(proxy=False)
+    environment.start_sidecar("csi-attacher")
     node = kep.node()
     kep.fill()
 
@@ -114,9 +120,9 @@ def test_without_the_proxy_the_attach_error_triggers_the_refresh(kep, bench, nam
     node.wait_for_count(kep.name, 0)
 
 
-def test_metrics_count_lookups_by_status_code(kep, bench):
+def test_metrics_count_lookups_by_status_code(kep, environment):
     kep.faults.add("ControllerGetNodeInfo", code="NOT_FOUND", times=1)
-    sidecar = bench.start_node_info(["--http-endpoint=127.0.0.1:0"])
+    sidecar = environment.start_node_info(["--http-endpoint=127.0.0.1:0"])
     kep.node()
     (port,) = re.findall(r"metrics on port (\d+)", sidecar.process.log.read_text())
 

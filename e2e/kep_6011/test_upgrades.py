@@ -4,20 +4,23 @@ import pytest
 
 from e2e.cluster.cluster import running_cluster
 from e2e.cluster.programs import Programs
-from e2e.cluster.run_directory import run_folder
+from e2e.cluster.run_directory import run_directory
 from e2e.cluster.users import NODE_INFO_SIDECAR
 
 
 @pytest.fixture(scope="module")
 def cluster():
-    with run_folder() as folder, running_cluster(folder, Programs.from_environment()) as cluster:
+    with (
+        run_directory() as directory,
+        running_cluster(directory, Programs.from_environment()) as cluster,
+    ):
         yield cluster
 
 
-def test_upgrade_rollback_and_upgrade_again(kep, bench, cluster, namespace):
+def test_upgrade_rollback_and_upgrade_again(kep, environment, cluster, namespace):
     kep.enable_refresh(10)
     cluster.restart_api_server(gate=False)
-    bench.gate = False
+    environment.gate = False
     kep.start_sidecars()
     node = kep.node()
     namespace.attach("vol-1", node.name)
@@ -43,13 +46,13 @@ def test_upgrade_rollback_and_upgrade_again(kep, bench, cluster, namespace):
     assert namespace.attachment_of("vol-1")["status"]["attached"]
 
 
-def test_dropped_registration_input_blocks_registration(kep, bench, cluster):
+def test_dropped_registration_input_blocks_registration(kep, environment, cluster):
     cluster.restart_api_server(gate=False)
-    sidecar = bench.start_node_info()
+    sidecar = environment.start_node_info()
 
-    (node,) = bench.start_nodes(["i-1"], registered=False)
+    (node,) = environment.start_nodes(["i-1"], registered=False)
 
     kep.driver.calls.wait_for("NodeGetInfo", more_than=1)
     assert (node.registration(kep.name), node.registered(kep.name)) == (None, None)
     if sidecar.name == NODE_INFO_SIDECAR:
-        sidecar.process.wait_for_words("Enable the feature gate CSIControllerGetNodeInfo")
+        sidecar.process.wait_for_log("Enable the feature gate CSIControllerGetNodeInfo")

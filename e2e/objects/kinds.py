@@ -1,4 +1,4 @@
-"""Objects of Kubernetes as plain data, and where the API server has each kind of them."""
+"""The Kubernetes kinds that the tests use, and their API paths. Objects are dictionaries."""
 
 from __future__ import annotations
 
@@ -6,12 +6,12 @@ from dataclasses import dataclass
 from typing import Any
 
 Json = dict[str, Any]
-"""A JSON object: a manifest, an answer, a part of one."""
+"""A JSON object, such as a manifest, a response or a part of either."""
 
 
 @dataclass(frozen=True)
 class Kind:
-    """A kind of object, and its place in the API."""
+    """A Kubernetes kind. `version` is its apiVersion."""
 
     name: str
     version: str
@@ -19,19 +19,19 @@ class Kind:
     namespaced: bool = False
 
     def path(self, namespace: str | None) -> str:
-        """Return the path of all objects of this kind; `namespace` if they live in one."""
+        """Return the collection's URL path. `namespace` is ignored for cluster-scoped kinds."""
         root = "/api/v1" if self.version == "v1" else f"/apis/{self.version}"
         if self.namespaced and namespace is not None:
             return f"{root}/namespaces/{namespace}/{self.plural}"
         return f"{root}/{self.plural}"
 
-    def manifest(self, name: str, **parts: Any) -> Json:
-        """Return an object of this kind; `parts` are what it has beside its name."""
+    def manifest(self, name: str, **fields: Any) -> Json:
+        """Return a manifest of this kind. `fields` are additional top-level fields."""
         return {
             "apiVersion": self.version,
             "kind": self.name,
             "metadata": {"name": name},
-            **parts,
+            **fields,
         }
 
 
@@ -53,9 +53,7 @@ ATTRIBUTES_CLASS = Kind("VolumeAttributesClass", _STORAGE, "volumeattributesclas
 CSI_DRIVER = Kind("CSIDriver", _STORAGE, "csidrivers")
 CSI_NODE = Kind("CSINode", _STORAGE, "csinodes")
 ATTACHMENT = Kind("VolumeAttachment", _STORAGE, "volumeattachments")
-CUSTOM_KIND = Kind(
-    "CustomResourceDefinition", "apiextensions.k8s.io/v1", "customresourcedefinitions"
-)
+CRD = Kind("CustomResourceDefinition", "apiextensions.k8s.io/v1", "customresourcedefinitions")
 CLUSTER_ROLE = Kind("ClusterRole", _RBAC, "clusterroles")
 CLUSTER_ROLE_BINDING = Kind("ClusterRoleBinding", _RBAC, "clusterrolebindings")
 
@@ -64,6 +62,6 @@ KINDS = {
     for kind in (
         *(NAMESPACE, NODE, POD, EVENT, VOLUME, CLAIM),
         *(STORAGE_CLASS, ATTRIBUTES_CLASS, CSI_DRIVER, CSI_NODE, ATTACHMENT),
-        *(SERVICE_ACCOUNT, REPLICA_SET, CUSTOM_KIND, CLUSTER_ROLE, CLUSTER_ROLE_BINDING),
+        *(SERVICE_ACCOUNT, REPLICA_SET, CRD, CLUSTER_ROLE, CLUSTER_ROLE_BINDING),
     )
 }

@@ -1,4 +1,4 @@
-"""Pods as manifests."""
+"""Build Pod manifests."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def pod(
     script: str = "exec sleep infinity",
     **spec: Any,
 ) -> Json:
-    """Return a pod with a container that mounts these claims; `spec` are further fields.
+    """Return a pod with a container that mounts these claims; `spec` holds additional fields.
 
     On a hollow node the script does not run.
     """

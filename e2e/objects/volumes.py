@@ -1,4 +1,4 @@
-"""Volumes, claims, classes and attachments as manifests."""
+"""Build manifests for volumes, claims, StorageClasses, VolumeAttachments and CSIDrivers."""
 
 from __future__ import annotations
 
@@ -15,21 +15,21 @@ from e2e.objects.kinds import (
 )
 
 SIZE = "1Gi"
-NO_CLASS = "by-hand"
-"""The class of volumes that no provisioner makes; there is no object for it."""
+STATIC_CLASS = "by-hand"
+"""The class name of statically provisioned volumes. No such StorageClass object exists."""
 
 
 def persistent_volume(
     name: str, *, driver: str, disk: str, claim: tuple[str, str] | None = None, **spec: Any
 ) -> Json:
-    """Return a volume for a disk that exists; `claim` is the namespace and name it waits for."""
+    """Return a PersistentVolume for an existing disk, reserved for `claim` (namespace, name)."""
     reference = {} if claim is None else {"claimRef": {"namespace": claim[0], "name": claim[1]}}
     return VOLUME.manifest(
         name,
         spec={
             "capacity": {"storage": SIZE},
             "accessModes": ["ReadWriteOnce"],
-            "storageClassName": NO_CLASS,
+            "storageClassName": STATIC_CLASS,
             "persistentVolumeReclaimPolicy": "Retain",
             "csi": {"driver": driver, "volumeHandle": disk},
             **reference,
@@ -46,17 +46,17 @@ def volume_attachment(volume: str, *, driver: str, disk: str, node: str) -> Json
 
 
 def claim_of_volume(name: str, volume: str) -> Json:
-    """Return a claim of one volume."""
-    return _claim(name, storageClassName=NO_CLASS, volumeName=volume)
+    """Return a claim that binds to a specific PersistentVolume."""
+    return _claim(name, storageClassName=STATIC_CLASS, volumeName=volume)
 
 
 def claim_of_class(name: str, storage_class: str) -> Json:
-    """Return a claim that a provisioner makes a volume for."""
+    """Return a claim for dynamic provisioning."""
     return _claim(name, storageClassName=storage_class)
 
 
 def storage_class(name: str, *, driver: str, wait: bool = True) -> Json:
-    """Return a class; its volumes `wait` for the scheduler to choose a node, or do not."""
+    """Return a StorageClass. Its binding mode is WaitForFirstConsumer if `wait`, else Immediate."""
     mode = "WaitForFirstConsumer" if wait else "Immediate"
     return STORAGE_CLASS.manifest(
         name, provisioner=driver, volumeBindingMode=mode, allowVolumeExpansion=True
@@ -64,7 +64,7 @@ def storage_class(name: str, *, driver: str, wait: bool = True) -> Json:
 
 
 def csi_driver(name: str, **spec: Any) -> Json:
-    """Return what the cluster is told of a driver; `spec` are the fields that differ."""
+    """Return a CSIDriver. `spec` holds the fields that differ from the defaults."""
     return CSI_DRIVER.manifest(name, spec={"attachRequired": True, **spec})
 
 
@@ -76,6 +76,6 @@ def _claim(name: str, **spec: Any) -> Json:
 
 
 def node_affinity(key: str, value: str) -> Json:
-    """Return what binds a volume to the nodes that have this label."""
+    """Return a node affinity that restricts a volume to nodes with this label."""
     expression = {"key": key, "operator": "In", "values": [value]}
     return {"required": {"nodeSelectorTerms": [{"matchExpressions": [expression]}]}}

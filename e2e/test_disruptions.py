@@ -1,4 +1,4 @@
-"""Drivers, kubelets and nodes that go away while volumes are on their way."""
+"""Volume operations when the driver, the kubelet or the node is killed or removed."""
 
 from __future__ import annotations
 
@@ -27,21 +27,21 @@ OUT_OF_SERVICE = {"key": "node.kubernetes.io/out-of-service", "effect": "NoExecu
 
 
 @pytest.mark.scenario(SCENARIO)
-def test_a_volume_is_detached_although_its_node_object_is_gone(
+def test_volume_is_detached_after_its_node_is_deleted(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:
-    machine = node("i-1")
+    worker = node("i-1")
     namespace.claim_disk("vol-1")
     namespace.start_pod("pod", claims=["vol-1"])
     namespace.wait_until_ready("pod")
     attacher.stop()
     namespace.delete(POD, "pod")
-    wait_until(lambda: _is_being_deleted(namespace, "vol-1"), "the controller wants it detached")
+    wait_until(lambda: _is_being_deleted(namespace, "vol-1"), "the detach is requested")
 
-    machine.kill()
-    namespace.delete(NODE, machine.name)
-    wait_until(lambda: machine.registered(driver.name) is None, "CSINode has gone with the node")
-    assert driver.calls.of("ControllerUnpublishVolume") == []
+    worker.kill()
+    namespace.delete(NODE, worker.name)
+    wait_until(lambda: worker.registered(driver.name) is None, "the CSINode is deleted")
+    assert driver.calls.matching("ControllerUnpublishVolume") == []
     attacher.start()
 
     namespace.wait_until_nothing_is_attached()
@@ -50,35 +50,35 @@ def test_a_volume_is_detached_although_its_node_object_is_gone(
 
 
 @pytest.mark.scenario(SCENARIO)
-def test_a_node_that_is_out_of_service_is_not_waited_for(
+def test_out_of_service_taint_detaches_without_unstaging(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:
-    machine = node("i-1")
+    worker = node("i-1")
     namespace.claim_disk("vol-1")
     namespace.start_pod("pod", claims=["vol-1"])
     namespace.wait_until_ready("pod")
 
-    machine.kill()
-    namespace.api.change(NODE, machine.name, {"spec": {"taints": [OUT_OF_SERVICE]}})
-    namespace.api.delete(POD, "pod", namespace.name, at_once=True)
+    worker.kill()
+    namespace.api.patch(NODE, worker.name, {"spec": {"taints": [OUT_OF_SERVICE]}})
+    namespace.api.delete(POD, "pod", namespace.name, force=True)
 
     namespace.wait_until_nothing_is_attached()
-    assert driver.calls.of("NodeUnstageVolume") == []
+    assert driver.calls.matching("NodeUnstageVolume") == []
     assert driver.calls.wait_for("ControllerUnpublishVolume", volume_id="vol-1")
 
 
 @pytest.mark.scenario(SCENARIO)
-def test_a_kubelet_that_is_killed_takes_down_what_it_published_before(
+def test_restarted_kubelet_tears_down_previously_published_volume(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:
-    machine = node("i-1")
+    worker = node("i-1")
     namespace.claim_disk("vol-1")
     namespace.start_pod("pod", claims=["vol-1"])
     namespace.wait_until_ready("pod")
 
-    machine.kill()
-    machine.start()
-    machine.wait_until_registered(driver.name)
+    worker.kill()
+    worker.start()
+    worker.wait_until_registered(driver.name)
     namespace.delete(POD, "pod")
 
     namespace.wait_until_nothing_is_attached()
@@ -88,29 +88,29 @@ def test_a_kubelet_that_is_killed_takes_down_what_it_published_before(
 
 @pytest.mark.scenario(SLOW_ATTACH)
 @pytest.mark.gate_off  # without the proxy, csi-attacher exits when it loses the driver
-def test_a_driver_that_is_killed_in_the_middle_of_an_attach_attaches_when_it_is_back(
+def test_attach_completes_after_driver_is_killed_and_restarted(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:
     node("i-1")
     namespace.claim_disk("vol-1")
     namespace.start_pod("pod", claims=["vol-1"])
-    attacher.process.wait_for_words("Starting attach operation")
+    attacher.process.wait_for_log("Starting attach operation")
 
     driver.kill()
-    attacher.start_again_after_its_end()
-    assert driver.calls.of("ControllerPublishVolume") == []
+    attacher.restart_after_exit()
+    assert driver.calls.matching("ControllerPublishVolume") == []
     driver.start()
 
     namespace.wait_until_ready("pod")
     namespace.delete(POD, "pod")
     namespace.wait_until_nothing_is_attached()
     assert driver.calls.wait_for("ControllerUnpublishVolume")
-    assert {call.code for call in driver.calls.of("ControllerPublishVolume")} == {"OK"}
+    assert {call.code for call in driver.calls.matching("ControllerPublishVolume")} == {"OK"}
 
 
 @pytest.mark.scenario(SCENARIO)
 @pytest.mark.gate_off  # without the proxy, csi-attacher exits when it loses the driver
-def test_a_driver_that_is_killed_while_a_volume_is_in_use_takes_it_down_when_it_is_back(
+def test_volume_in_use_is_torn_down_after_driver_restart(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:
     node("i-1")
@@ -122,7 +122,7 @@ def test_a_driver_that_is_killed_while_a_volume_is_in_use_takes_it_down_when_it_
     driver.kill()
     driver.start()
     namespace.delete(POD, "pod")
-    attacher.start_again_after_its_end()  # with its next call, the one to unpublish
+    attacher.restart_after_exit()  # it exits on its next call, which is the unpublish
 
     namespace.wait_until_nothing_is_attached()
     for rpc in ("NodeUnpublishVolume", "NodeUnstageVolume", "ControllerUnpublishVolume"):

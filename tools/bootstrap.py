@@ -1,4 +1,4 @@
-"""What the tools need to know to work on a machine where nothing is set up.
+"""Paths and environment variables that let the tools run on a machine with nothing set up.
 
 Standard library only.
 """
@@ -14,16 +14,16 @@ CACHE = Path(os.environ.get("MOCKDRIVER_CACHE") or ROOT / ".cache").resolve()
 
 
 def environment() -> dict[str, str]:
-    """Return our environment with a home folder for the caches of pip and Go, and a quiet pip.
+    """Return the environment for pip and Go, with a writable HOME and pip's prompts disabled.
 
-    HOME may be unset, empty, or a folder that does not exist or cannot be written to.
+    Both keep caches in HOME, which may be unset, empty, missing or read-only.
     """
     variables = dict(os.environ)
     home = variables.get("HOME")
     if not home or not os.access(home, os.W_OK | os.X_OK):
-        own = CACHE / "home"
-        own.mkdir(parents=True, exist_ok=True)
-        variables["HOME"] = str(own)
+        fallback = CACHE / "home"
+        fallback.mkdir(parents=True, exist_ok=True)
+        variables["HOME"] = str(fallback)
     variables["PIP_DISABLE_PIP_VERSION_CHECK"] = "1"
     variables["PIP_NO_INPUT"] = "1"
     variables["PIP_ROOT_USER_ACTION"] = "ignore"

@@ -1,6 +1,6 @@
-"""Calls of the driver that fail, lose their answer or hang: nothing is done twice or left behind.
+"""CSI calls that fail, lose their response or hang cause no duplicate or leaked resources.
 
-The driver has the capabilities of KEP-6011, as it has by default; the first test is also without.
+The driver has its default KEP-6011 capabilities. The first test also runs without them.
 """
 
 from __future__ import annotations
@@ -23,26 +23,26 @@ cloud:
   disks: [{id: vol-1}]
 """
 
-BEFORE_THE_KEP = ("--capability=GET_NODE_INFO=off", "--capability=NODE_INFO_FROM_CONTROLLER=off")
+WITHOUT_KEP = ("--capability=GET_NODE_INFO=off", "--capability=NODE_INFO_FROM_CONTROLLER=off")
 
 pytestmark = pytest.mark.scenario(SCENARIO)
 
 
 def attached_disks(driver: MockDriver) -> list[str]:
-    """Return what is attached in the cloud."""
+    """Return the ids of the disks that are attached in the cloud."""
     return [attachment.disk for attachment in driver.control.cloud.ListAttachments().attachments]
 
 
 def disks(driver: MockDriver) -> list[str]:
-    """Return the disks that the cloud has beside the one of the scenario."""
+    """Return the ids of the cloud's disks, except the one that the scenario defines."""
     return [disk.id for disk in driver.control.cloud.ListDisks().disks if disk.id != "vol-1"]
 
 
-def attachments_made(driver: MockDriver) -> int:
-    """Return how many attachments there have ever been in the cloud, by making one more.
+def total_attachments(driver: MockDriver) -> int:
+    """Return how many attachments the cloud has ever created. This creates one more.
 
-    The cloud gives each the next number. Calls of its API to attach count for nothing: the driver
-    may repeat them, and the cloud takes the second for the first.
+    The cloud numbers attachments sequentially. Counting attach API calls would not work, because
+    the driver may repeat them and they are idempotent.
     """
     return driver.control.cloud.attach("i-1", "vol-to-count").number - 1
 
@@ -52,11 +52,11 @@ def attachments_made(driver: MockDriver) -> int:
     [
         pytest.param(True, marks=pytest.mark.scenario(SCENARIO), id="with-the-kep"),
         pytest.param(
-            False, marks=pytest.mark.scenario(SCENARIO, *BEFORE_THE_KEP), id="before-the-kep"
+            False, marks=pytest.mark.scenario(SCENARIO, *WITHOUT_KEP), id="without-the-kep"
         ),
     ],
 )
-def test_an_attach_that_fails_twice_works_at_the_third_time(
+def test_attach_succeeds_after_two_failures(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace, kep: bool
 ) -> None:
     driver.control.faults.add(
@@ -75,12 +75,12 @@ def test_an_attach_that_fails_twice_works_at_the_third_time(
     namespace.delete(POD, "pod")
     namespace.wait_until_nothing_is_attached()
     assert attached_disks(driver) == []
-    assert attachments_made(driver) == 1
+    assert total_attachments(driver) == 1
     assert has_get_node_info(driver) is kep
     assert bool(driver.control.calls("ControllerGetNodeInfo").count) == (kep and gate)
 
 
-def test_an_attach_whose_answer_is_lost_is_not_made_twice(
+def test_lost_attach_response_creates_only_one_attachment(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:
     driver.control.faults.add(
@@ -102,10 +102,10 @@ def test_an_attach_whose_answer_is_lost_is_not_made_twice(
     namespace.delete(POD, "pod")
     namespace.wait_until_nothing_is_attached()
     assert attached_disks(driver) == []
-    assert attachments_made(driver) == 1
+    assert total_attachments(driver) == 1
 
 
-def test_a_volume_whose_answer_is_lost_is_made_once(
+def test_lost_create_volume_response_creates_only_one_disk(
     driver: MockDriver,
     attacher: Sidecar,
     provisioner: Sidecar,
@@ -131,7 +131,7 @@ def test_a_volume_whose_answer_is_lost_is_made_once(
     assert disks(driver) == []
 
 
-def test_a_claim_that_goes_before_its_volume_is_known_leaves_no_disk(
+def test_claim_deleted_after_create_volume_timeout_leaks_no_disk(
     driver: MockDriver, provisioner: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:
     driver.control.faults.add(
@@ -149,7 +149,7 @@ def test_a_claim_that_goes_before_its_volume_is_known_leaves_no_disk(
     driver.control.calls().expect(in_this_order=["CreateVolume", "CreateVolume", "DeleteVolume"])
 
 
-def test_an_attach_that_hangs_while_pod_and_claim_go_is_undone(
+def test_hung_attach_is_undone_after_pod_and_claim_deletion(
     driver: MockDriver,
     attacher: Sidecar,
     provisioner: Sidecar,
@@ -172,7 +172,7 @@ def test_an_attach_that_hangs_while_pod_and_claim_go_is_undone(
     wait_until(lambda: namespace.find(VOLUME, volume) is None, "the volume is gone")
     assert attached_disks(driver) == []
     assert disks(driver) == []
-    assert attachments_made(driver) == 1
+    assert total_attachments(driver) == 1
     driver.control.calls().expect(
         in_this_order=[
             "ControllerPublishVolume",
@@ -183,7 +183,7 @@ def test_an_attach_that_hangs_while_pod_and_claim_go_is_undone(
     driver.control.calls("NodeStageVolume").expect(never=True)
 
 
-def test_a_driver_that_starts_again_in_the_middle_of_an_attach_goes_on_with_it(
+def test_attach_resumes_after_driver_restart(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:
     driver.control.cloud.SetTransitions(attach="held")
@@ -207,17 +207,17 @@ def test_a_driver_that_starts_again_in_the_middle_of_an_attach_goes_on_with_it(
     namespace.wait_until_nothing_is_attached()
     assert attached_disks(driver) == []
     driver.control.cloud.SetTransitions(attach="immediately")
-    assert attachments_made(driver) == 1
+    assert total_attachments(driver) == 1
 
 
 def attach_error(namespace: Namespace, disk: str) -> str | None:
-    """Return the message of a VolumeAttachment's error, if it has one now."""
+    """Return the message of the VolumeAttachment's current error, if any."""
     attachment = namespace.attachment_of(disk) or {}
     message: str | None = attachment.get("status", {}).get("attachError", {}).get("message")
     return message
 
 
 def has_get_node_info(driver: MockDriver) -> bool:
-    """Tell whether the driver has told its sidecars that it has GET_NODE_INFO."""
-    (answer, *_) = driver.control.calls("ControllerGetCapabilities", code="OK").list()
-    return "GET_NODE_INFO" in {item["rpc"]["type"] for item in answer.response["capabilities"]}
+    """Return whether the driver advertised GET_NODE_INFO to its sidecars."""
+    (call, *_) = driver.control.calls("ControllerGetCapabilities", code="OK").list()
+    return "GET_NODE_INFO" in {item["rpc"]["type"] for item in call.response["capabilities"]}

@@ -1,4 +1,4 @@
-"""The limit of a node changes while it runs: CSINode follows, and pods that it breaks fail."""
+"""When a node's volume limit changes, the CSINode is updated and pods over the limit fail."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from e2e.fixtures import StartNodes
 from e2e.objects.kinds import POD, Json
 from e2e.objects.volumes import csi_driver
 
-THREE_MACHINES = """
+THREE_NODES = """
 scenario: three-machines
 cloud:
   instance_types: {t: {slots: 5, network_interfaces_share_slots: true}}
@@ -33,52 +33,54 @@ cloud:
   disks: [{id: vol-held}, {id: vol-late}]
 """
 
-OFTEN_SECONDS = 10
-"""The least that the API server allows."""
+SHORT_PERIOD_SECONDS = 10
+"""The shortest period that the API server allows."""
 
-NOT_IN_THIS_TEST_SECONDS = 600
+LONG_PERIOD_SECONDS = 600
 
-KUBELET_GIVES_UP_SECONDS = 200.0
-"""Longer than a kubelet waits for a volume: 2 minutes and 3 seconds, a constant in its code."""
+POD_FAILURE_TIMEOUT_SECONDS = 200.0
+"""Exceeds the kubelet's hard-coded volume timeout of 2 minutes and 3 seconds."""
 
 
 @pytest.mark.gate_off
-@pytest.mark.scenario(THREE_MACHINES)
-def test_csinode_follows_interfaces_and_disks_that_come_and_go_out_of_band(
+@pytest.mark.scenario(THREE_NODES)
+def test_csinode_count_tracks_out_of_band_interfaces_and_disks(
     driver: MockDriver, nodes: StartNodes, namespace: Namespace
 ) -> None:
-    namespace.create(csi_driver(driver.name, nodeAllocatableUpdatePeriodSeconds=OFTEN_SECONDS))
-    machines = nodes("i-net", "i-disk", "i-less")
-    assert [machine.allocatable_count(driver.name) for machine in machines] == [4, 4, 3]
+    namespace.create(
+        csi_driver(driver.name, nodeAllocatableUpdatePeriodSeconds=SHORT_PERIOD_SECONDS)
+    )
+    workers = nodes("i-net", "i-disk", "i-less")
+    assert [worker.allocatable_count(driver.name) for worker in workers] == [4, 4, 3]
 
     driver.control.cloud.AddNetworkInterface(instance="i-net")
     driver.control.cloud.attach("i-disk", "vol-surprise")
     driver.control.cloud.detach("i-less", "vol-by-hand")
     newest = driver.control.calls().last().sequence
 
-    for machine, count in zip(machines, [3, 3, 4], strict=True):
-        machine.wait_for_count(driver.name, count)
-        # It took one period: the first question after the change had the answer.
-        asked = driver.control.calls("NodeGetInfo", node_id=machine.instance, after=newest).list()
-        assert asked[0].response["max_volumes_per_node"] == count
+    for worker, count in zip(workers, [3, 3, 4], strict=True):
+        worker.wait_for_count(driver.name, count)
+        # The first refresh after the change already returned the new count.
+        refreshes = driver.control.calls(
+            "NodeGetInfo", node_id=worker.instance, after=newest
+        ).list()
+        assert refreshes[0].response["max_volumes_per_node"] == count
 
 
 class FullNode:
-    """A node that is full, which its CSINode does not say, with a pod that wants one more disk.
+    """A full node with a stale CSINode count, and a pod that needs one more disk on it.
 
-    The kubelet needs two minutes to find out; meanwhile other tests run.
+    The kubelet takes two minutes to time out, so other tests run in the meantime.
     """
 
-    def __init__(self, bench: DriverEnvironment) -> None:
-        self.driver = bench.driver
-        self.namespace = bench.namespace
+    def __init__(self, environment: DriverEnvironment) -> None:
+        self.driver = environment.driver
+        self.namespace = environment.namespace
         self.namespace.create(
-            csi_driver(
-                self.driver.name, nodeAllocatableUpdatePeriodSeconds=NOT_IN_THIS_TEST_SECONDS
-            )
+            csi_driver(self.driver.name, nodeAllocatableUpdatePeriodSeconds=LONG_PERIOD_SECONDS)
         )
-        bench.start_sidecar("csi-attacher")
-        (self.machine,) = bench.start_nodes(["i-1"])
+        environment.start_sidecar("csi-attacher")
+        (self.worker,) = environment.start_nodes(["i-1"])
         for disk in ("vol-held", "vol-late"):
             self.namespace.claim_disk(disk)
         self.namespace.start_pod("held", claims=["vol-held"])
@@ -87,55 +89,55 @@ class FullNode:
         self.namespace.start_pod("late", claims=["vol-late"])
 
     def attach_error(self) -> Json | None:
-        """Return why the disk of the late pod could not be attached, once that is known."""
+        """Return the attach error of the late pod's disk, if it has one yet."""
         attachment = self.namespace.attachment_of("vol-late") or {}
         error: Json | None = attachment.get("status", {}).get("attachError")
         return error
 
 
 @pytest.fixture(scope="session")
-def full_node_bench(cluster: Cluster) -> Iterator[DriverEnvironment]:
-    """A bench of the session, whose driver has two slots."""
-    with cluster.bench() as bench:
-        bench.gate = False
-        file = bench.folder / "scenario.yaml"
+def full_node_environment(cluster: Cluster) -> Iterator[DriverEnvironment]:
+    """A session-scoped environment whose instance has two slots."""
+    with cluster.driver_environment() as environment:
+        environment.gate = False
+        file = environment.directory / "scenario.yaml"
         file.write_text(TWO_SLOTS, encoding="utf-8")
-        bench.start_driver(file)
-        yield bench
+        environment.start_driver(file)
+        yield environment
 
 
 @pytest.fixture(scope="session")
-def full_node(full_node_bench: DriverEnvironment) -> FullNode:
-    """A node that is full, for both tests of what follows; only looked at."""
-    return FullNode(full_node_bench)
+def full_node(full_node_environment: DriverEnvironment) -> FullNode:
+    """The full node that the next two tests share. They do not modify it."""
+    return FullNode(full_node_environment)
 
 
 @pytest.mark.early
-def test_an_attach_that_finds_no_slot_has_the_error_code_8(full_node: FullNode) -> None:
+def test_attach_to_full_node_reports_resource_exhausted(full_node: FullNode) -> None:
     error = wait_until(full_node.attach_error, "the VolumeAttachment has an error")
 
     assert error["errorCode"] == 8, error  # RESOURCE_EXHAUSTED
-    refused = full_node.driver.control.calls(
+    rejected = full_node.driver.control.calls(
         "ControllerPublishVolume", code="RESOURCE_EXHAUSTED"
     ).list()
-    assert refused[0].request["volume_id"] == "vol-late"
-    assert refused[0].message in error["message"]
+    assert rejected[0].request["volume_id"] == "vol-late"
+    assert rejected[0].message in error["message"]
     assert not full_node.namespace.is_ready("late")
 
 
 @pytest.mark.slow
-def test_a_kubelet_that_gives_up_asks_for_the_limit_again_and_fails_the_pod(
+def test_kubelet_refreshes_limit_and_fails_pod_after_attach_timeout(
     full_node: FullNode,
 ) -> None:
     driver, namespace = full_node.driver, full_node.namespace
     wait_until(full_node.attach_error, "the VolumeAttachment has an error")
 
     pod = wait_until(
-        lambda: failed(namespace, "late"), "pod late has failed", KUBELET_GIVES_UP_SECONDS
+        lambda: failed_status(namespace, "late"), "pod late has failed", POD_FAILURE_TIMEOUT_SECONDS
     )
 
     assert pod["reason"] == "VolumeAttachmentLimitExceeded"
-    assert full_node.machine.allocatable_count(driver.name) == 1
+    assert full_node.worker.allocatable_count(driver.name) == 1
     driver.control.calls().expect(
         in_this_order=[
             {"rpc": "NodeGetInfo", "response": {"max_volumes_per_node": 2}},
@@ -150,7 +152,7 @@ def test_a_kubelet_that_gives_up_asks_for_the_limit_again_and_fails_the_pod(
     ]
 
 
-def failed(namespace: Namespace, pod: str) -> Json | None:
+def failed_status(namespace: Namespace, pod: str) -> Json | None:
     """Return the status of a pod once it has failed."""
     status: Json = namespace.get(POD, pod)["status"]
     return status if status.get("phase") == "Failed" else None
