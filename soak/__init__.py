@@ -1,1 +1,1 @@
-"""A long run of mixed traffic and attacks against real servers; `make soak` runs it."""
+"""The soak test, `make soak`: mixed CSI traffic and disruptions against real servers."""

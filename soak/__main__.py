@@ -14,55 +14,57 @@ from statistics import median_low
 
 from mockdriver.client import CallFailed
 from mockdriver.control.v1.cloud_pb2 import Api
-from soak.attacks import ATTACKS, ENDS, Attack
+from soak.attacks import ATTACKS, STOPPING_ATTACKS, Attack
 from soak.model import Facts, settle
-from soak.process import Level, Server, Violation
+from soak.process import ResourceUsage, Server, Violation
 from soak.traffic import traffic
 
-BOUNDS = Level(memory_mib=80, threads=50, descriptors=20)
+MAX_GROWTH = ResourceUsage(memory_mib=80, threads=50, descriptors=20)
 """The allowed growth after the warm-up, for heap fragmentation and idle pool threads."""
 
 
 class Run:
-    """Rounds, all choices of which come from the seed; `size` is the strength of the attacks.
+    """A soak run. `seed` determines its random choices, and `size` scales the attacks.
 
-    One server lives through all rounds; an attack that ends a server gets another one. In a series
-    each attack comes once.
+    A series is a set of rounds that uses each attack once. One long-lived server handles all
+    rounds, except that an attack that stops its server gets a temporary one.
     """
 
     def __init__(self, seed: int, size: float = 1.0) -> None:
         self.seed, self.size, self.peak_mib = seed, size, 0
         self.outcomes, self.attacks = Counter[str](), Counter[str]()
-        self.stops: dict[str, float] = {}
-        self.levels: list[Level] = []
-        """Typical ones of each whole series, of the server that lives."""
+        self.shutdown_seconds: dict[str, float] = {}
+        self.usages: list[ResourceUsage] = []
+        """The long-lived server's median resource usage in each complete series."""
 
     def go(self, seconds: float, attacks: Sequence[Attack] = ATTACKS) -> None:
-        """Run for so long, and to the end of the round; raise the first Violation."""
+        """Run rounds for `seconds`, and finish the last one. Raises the first Violation."""
         random = Random(self.seed)
-        new_folder = tempfile.TemporaryDirectory(prefix="soak-")
-        with new_folder as folder, Server(Path(folder, "long")) as server:
+        temporary = tempfile.TemporaryDirectory(prefix="soak-")
+        with temporary as directory, Server(Path(directory, "long")) as server:
             facts, apis = Facts(), server.control.cloud.ListApis().apis
-            end_at = time.monotonic() + seconds
-            while time.monotonic() < end_at:
-                levels = []
+            deadline = time.monotonic() + seconds
+            while time.monotonic() < deadline:
+                usages = []
                 for attack in random.sample(attacks, len(attacks)):
-                    if time.monotonic() < end_at:
+                    if time.monotonic() < deadline:
                         self._round(attack, server, facts, apis)
-                        levels.append(server.level())
+                        usages.append(server.usage())
                         self.peak_mib = server.peak_mib
-                        self._print_progress(attack, levels[-1], end_at - time.monotonic())
-                if len(levels) == len(attacks):
-                    self.levels.append(Level(*map(median_low, zip(*levels, strict=True))))
+                        self._print_progress(attack, usages[-1], deadline - time.monotonic())
+                if len(usages) == len(attacks):
+                    self.usages.append(ResourceUsage(*map(median_low, zip(*usages, strict=True))))
         # The first series is the warm-up.
-        for name, bound, *values in zip(Level._fields, BOUNDS, *self.levels[1:], strict=True):
+        for name, bound, *values in zip(
+            ResourceUsage._fields, MAX_GROWTH, *self.usages[1:], strict=True
+        ):
             if values and values[-1] > values[0] + bound:
                 raise Violation(f"{name} keeps growing; the median per series was {values}")
 
-    def _print_progress(self, attack: Attack, level: Level, seconds_left: float) -> None:
+    def _print_progress(self, attack: Attack, usage: ResourceUsage, seconds_left: float) -> None:
         print(
             f"round {self.attacks.total()} ({attack.__name__}) passed: "
-            f"{self.outcomes.total():,} calls, {level}, {max(0, seconds_left) / 60:.1f} min left",
+            f"{self.outcomes.total():,} calls, {usage}, {max(0, seconds_left) / 60:.1f} min left",
             flush=True,
         )
 
@@ -71,50 +73,52 @@ class Run:
         self.attacks[name] += 1
         seed = f"{self.seed}:{self.attacks.total()}"
         try:
-            if attack in ENDS:
+            if attack in STOPPING_ATTACKS:
                 facts = Facts()
                 with (
-                    tempfile.TemporaryDirectory(prefix="soak-") as folder,
-                    Server(Path(folder)) as other,
+                    tempfile.TemporaryDirectory(prefix="soak-") as directory,
+                    Server(Path(directory)) as temporary_server,
                 ):
-                    with traffic(other, facts, seed, self.outcomes):
-                        seconds = attack(other, Random(seed), self.size)
-                    if other.process.poll() is None:
-                        settle(other, facts, apis)
-                self.stops[name] = max(seconds, self.stops.get(name, 0.0))
+                    with traffic(temporary_server, facts, seed, self.outcomes):
+                        seconds = attack(temporary_server, Random(seed), self.size)
+                    if temporary_server.process.poll() is None:
+                        settle(temporary_server, facts, apis)
+                self.shutdown_seconds[name] = max(seconds, self.shutdown_seconds.get(name, 0.0))
             else:
                 with traffic(server, facts, seed, self.outcomes):
                     attack(server, Random(seed), self.size)
-                    server.pages_must_answer()
+                    server.require_http_responsive()
                 settle(server, facts, apis)
         except (Violation, CallFailed) as violation:
             raise Violation(f"round {self.attacks.total()} ({name}): {violation}") from None
 
     def __str__(self) -> str:
-        stops = ", ".join(f"{name} {seconds:.1f} s" for name, seconds in self.stops.items())
+        shutdowns = ", ".join(
+            f"{name} {seconds:.1f} s" for name, seconds in self.shutdown_seconds.items()
+        )
         return (
-            f"calls: {_listed(self.outcomes)}\nattacks: {_listed(self.attacks)}\n"
-            f"slowest shutdowns: {stops}\n"
+            f"calls: {_format_counts(self.outcomes)}\nattacks: {_format_counts(self.attacks)}\n"
+            f"slowest shutdowns: {shutdowns}\n"
             f"peak memory: {self.peak_mib} MiB\n"
-            f"median {', '.join(Level._fields)} per series: {list(map(tuple, self.levels))}"
+            f"median {', '.join(ResourceUsage._fields)} per series: {list(map(tuple, self.usages))}"
         )
 
 
-def _listed(counts: Counter[str]) -> str:
+def _format_counts(counts: Counter[str]) -> str:
     return ", ".join(f"{name} {count:,}" for name, count in counts.most_common())
 
 
 def main() -> None:
     known = {attack.__name__: attack for attack in ATTACKS}
-    options = argparse.ArgumentParser(prog="soak", description=__doc__)
-    options.add_argument("--minutes", type=float, default=10.0)
-    options.add_argument("--seed", type=int, default=randrange(1_000_000))
-    options.add_argument("--only", nargs="+", choices=known, default=list(known))
-    given = options.parse_args()
-    print(f"seed {given.seed}, {given.minutes:g} minutes", flush=True)
-    run = Run(given.seed)
+    parser = argparse.ArgumentParser(prog="soak", description=__doc__)
+    parser.add_argument("--minutes", type=float, default=10.0)
+    parser.add_argument("--seed", type=int, default=randrange(1_000_000))
+    parser.add_argument("--only", nargs="+", choices=known, default=list(known))
+    options = parser.parse_args()
+    print(f"seed {options.seed}, {options.minutes:g} minutes", flush=True)
+    run = Run(options.seed)
     try:
-        run.go(given.minutes * 60, [known[name] for name in given.only])
+        run.go(options.minutes * 60, [known[name] for name in options.only])
     except Violation as violation:
         sys.exit(f"{run}\nFAILED with seed {run.seed}: {violation}")
     print(f"{run}\nPASSED with seed {run.seed}")

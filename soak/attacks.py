@@ -1,4 +1,4 @@
-"""What is done to a server while clients use it: overload, hostile peers, want, and its end."""
+"""Disruptions of a busy server: overload, misbehaving peers, resource exhaustion and shutdown."""
 
 from __future__ import annotations
 
@@ -20,20 +20,22 @@ from csi_spec import csi_pb2
 from mockdriver.client import CallFailed, Calls
 from mockdriver.control.v1 import cloud_pb2, journal_pb2, journal_pb2_grpc
 from soak.process import LIMIT_SECONDS, NODES, Server, Violation
-from soak.traffic import BROKEN, CAPABILITY
+from soak.traffic import BUG_CODES, CAPABILITY
 
 MIB = 1024 * 1024
 
 Attack = Callable[[Server, Random, float], Any]
-"""Gets the part of its full strength that it is to have. One that ends the server returns how long
-that took."""
+"""Disrupts a server. The float scales the load, and 1 is full strength.
+
+An attack that stops the server returns the shutdown time in seconds.
+"""
 
 
 def many_lookups(server: Server, random: Random, size: float) -> None:
-    """Ask thousands of times at once; each is answered."""
-    look = server.csi.controller.ControllerGetNodeInfo.within(3 * LIMIT_SECONDS)
-    lookups = [look.begin(node_id=random.choice(NODES)) for _ in range(int(5_000 * size))]
-    server.must_answer()
+    """Send thousands of concurrent lookups. All of them must succeed."""
+    get_node_info = server.csi.controller.ControllerGetNodeInfo.within(3 * LIMIT_SECONDS)
+    lookups = [get_node_info.begin(node_id=random.choice(NODES)) for _ in range(int(5_000 * size))]
+    server.require_responsive()
     try:
         for lookup in lookups:
             lookup.result()
@@ -42,23 +44,23 @@ def many_lookups(server: Server, random: Random, size: float) -> None:
 
 
 def many_publishes_that_wait(server: Server, random: Random, size: float) -> None:
-    """Let more publishes wait for the cloud than there are threads; all else goes on."""
-    with _publishes_that_wait(server, int(1_200 * size)) as arrived:
+    """Block more publishes on the cloud than there are threads. Other RPCs must still work."""
+    with _blocked_publishes(server, int(1_200 * size)) as arrived:
         arrived.wait(int(900 * size), timeout_seconds=LIMIT_SECONDS, arrived=True)
-        server.must_answer()
+        server.require_responsive()
 
 
 def many_watchers(server: Server, random: Random, size: float) -> None:
-    """Watch the calls more often than the control API has threads."""
+    """Open more WatchCalls streams than the control API has threads."""
     watch = journal_pb2_grpc.JournalStub(server.control.channel).WatchCalls
-    watching = [
+    streams = [
         watch(journal_pb2.WatchCallsRequest(), timeout=3 * LIMIT_SECONDS)
         for _ in range(int(250 * size))
     ]
-    for call in watching[: int(200 * size)]:
+    for call in streams[: int(200 * size)]:
         call.initial_metadata()
-    server.must_answer()
-    for call in watching:
+    server.require_responsive()
+    for call in streams:
         call.cancel()
 
 
@@ -71,7 +73,7 @@ def malformed_messages(server: Server, random: Random, size: float) -> None:
     paths += [f"/mockdriver.control.v1.{rpc}" for rpc in ("Cloud/Attach", "State/LoadScenario")]
     for path in random.choices(paths, k=int(300 * size)):
         code = _send(server, path, random.randbytes(random.randrange(1, 100)))
-        if code in (*BROKEN, "DEADLINE_EXCEEDED", "UNAVAILABLE"):
+        if code in (*BUG_CODES, "DEADLINE_EXCEEDED", "UNAVAILABLE"):
             raise Violation(f"{path} returned {code} for a malformed request")
     with _connections(server, 5) as peers:
         for peer in peers:
@@ -79,102 +81,102 @@ def malformed_messages(server: Server, random: Random, size: float) -> None:
 
 
 def large_requests(server: Server, random: Random, size: float) -> None:
-    """Send requests that are refused for their size; nobody may keep them."""
-    before, count = server.level().memory_mib, int(60 * size)
+    """Send oversized requests. The server must not retain them in memory."""
+    before, count = server.usage().memory_mib, int(60 * size)
     body = csi_pb2.ControllerGetVolumeRequest(volume_id="x" * 10 * MIB).SerializeToString()
     for _ in range(count):
         _send(server, "/csi.v1.Controller/ControllerGetVolume", body)
-    more = server.level().memory_mib - before
-    if more > 150:
-        raise Violation(f"{count} rejected requests of 10 MiB retained {more} MiB")
+    growth_mib = server.usage().memory_mib - before
+    if growth_mib > 150:
+        raise Violation(f"{count} rejected requests of 10 MiB retained {growth_mib} MiB")
 
 
 def idle_connections(server: Server, random: Random, size: float) -> None:
-    """Connect to each address and say nothing."""
+    """Open connections to each address, and send nothing."""
     with _connections(server, int(100 * size)):
-        server.must_answer()
+        server.require_responsive()
 
 
 def out_of_descriptors(server: Server, random: Random, size: float) -> None:
-    """Take all descriptors that it may have; who is connected is served, and later all others."""
-    pid, kind = server.process.pid, resource.RLIMIT_NOFILE
-    before = resource.prlimit(pid, kind)
-    resource.prlimit(pid, kind, (server.level().descriptors + 5, before[1]))
+    """Exhaust the file descriptors. Open connections must keep working."""
+    pid, resource_id = server.process.pid, resource.RLIMIT_NOFILE
+    before = resource.prlimit(pid, resource_id)
+    resource.prlimit(pid, resource_id, (server.usage().descriptors + 5, before[1]))
     try:
         with _connections(server, 10):
-            server.must_answer()
+            server.require_responsive()
     finally:
-        resource.prlimit(pid, kind, before)
-    _must_take_connections(server)
+        resource.prlimit(pid, resource_id, before)
+    _require_new_connection(server)
 
 
 def nobody_reads_the_log(server: Server, random: Random, size: float) -> None:
-    """Leave its standard error alone for a while."""
-    server.somebody_reads.clear()
+    """Stop reading the server's stderr during a burst of lookups."""
+    server.reading_log.clear()
     many_lookups(server, random, size)
-    server.somebody_reads.set()
+    server.reading_log.set()
 
 
 def the_driver_restarts(server: Server, random: Random, size: float) -> None:
-    """Restart the driver over the same cloud."""
+    """Restart the driver, keeping the cloud's state."""
     for _ in range(3):
         server.control.state.RestartDriver()
         time.sleep(random.random())
 
 
 def sigterm(server: Server, random: Random, size: float) -> float:
-    """Stop it while it is busy, and others watch it or are connected and say nothing."""
-    page = urlopen(
+    """Stop a busy server that has open watch streams and idle connections."""
+    dashboard_stream = urlopen(
         f"{server.urls[0]}api/mockdriver.control.v1.Journal/WatchCalls", timeout=LIMIT_SECONDS
     )
-    with _connections(server, 5), server.control.journal.WatchCalls(), page:
+    with _connections(server, 5), server.control.journal.WatchCalls(), dashboard_stream:
         time.sleep(random.random())
-        return server.end(random.choice([SIGTERM, SIGINT, SIGHUP]))
+        return server.stop(random.choice([SIGTERM, SIGINT, SIGHUP]))
 
 
 def sigterm_twice(server: Server, random: Random, size: float) -> float:
-    """Stop it while a call waits, and then again."""
-    with _publishes_that_wait(server, 1) as arrived:
+    """Send SIGTERM while a call is blocked, and repeat it to force the exit."""
+    with _blocked_publishes(server, 1) as arrived:
         arrived.wait(timeout_seconds=LIMIT_SECONDS, arrived=True)
-        return server.end(SIGTERM, 128 + SIGTERM, impatient=True)
+        return server.stop(SIGTERM, 128 + SIGTERM, repeat=True)
 
 
 def sigterm_while_nobody_reads(server: Server, random: Random, size: float) -> float:
-    """Stop it while its standard error is full."""
-    server.somebody_reads.clear()
+    """Stop the server while its stderr pipe is full."""
+    server.reading_log.clear()
     many_lookups(server, random, size)
-    return server.end(SIGTERM)
+    return server.stop(SIGTERM)
 
 
 def out_of_threads(server: Server, random: Random, size: float) -> float:
-    """Leave it room for the stacks of a few more threads only, for a while."""
-    pid, kind = server.process.pid, resource.RLIMIT_AS
-    before, stack = resource.prlimit(pid, kind), 8 * MIB + resource.getpagesize()
+    """Temporarily limit the server's address space, so that only a few more thread stacks fit."""
+    pid, resource_id = server.process.pid, resource.RLIMIT_AS
+    before, stack = resource.prlimit(pid, resource_id), 8 * MIB + resource.getpagesize()
     pages = int(Path(f"/proc/{pid}/statm").read_text().split()[0])
     limit = pages * resource.getpagesize() + 6 * stack - 1
-    resource.prlimit(pid, kind, (limit, before[1]))
-    with _publishes_that_wait(server, 100):
+    resource.prlimit(pid, resource_id, (limit, before[1]))
+    with _blocked_publishes(server, 100):
         time.sleep(1)
-        resource.prlimit(pid, kind, before)
-    server.must_answer()
-    _must_take_connections(server)
-    return server.end(SIGTERM)
+        resource.prlimit(pid, resource_id, before)
+    server.require_responsive()
+    _require_new_connection(server)
+    return server.stop(SIGTERM)
 
 
 def kill(server: Server, random: Random, size: float) -> float:
-    """Kill it; the next one finds its socket."""
-    return server.end(SIGKILL, -SIGKILL)
+    """Send SIGKILL, which leaves the socket file behind."""
+    return server.stop(SIGKILL, -SIGKILL)
 
 
 def many_kills(server: Server, random: Random, size: float) -> float:
-    """Kill it at any moment, again and again; the next one goes on with its state."""
+    """Kill the server repeatedly at random times. Each new process restores the saved state."""
     seconds = 0.0
     for _ in range(int(60 * size)):
         time.sleep(random.random() / 4)
-        seconds = max(seconds, server.end(SIGKILL, -SIGKILL))
+        seconds = max(seconds, server.stop(SIGKILL, -SIGKILL))
         server.start()
 
-    def is_found() -> bool:  # connections that were refused pause before they are made again
+    def is_reachable() -> bool:  # gRPC channels back off before they reconnect
         try:
             server.control.clock.GetClock()
             server.csi.identity.Probe()
@@ -182,13 +184,13 @@ def many_kills(server: Server, random: Random, size: float) -> float:
             return False
         return True
 
-    server.wait_until(is_found, "clients could not reconnect")
+    server.wait_until(is_reachable, "clients could not reconnect")
     return seconds
 
 
 @contextmanager
-def _publishes_that_wait(server: Server, count: int) -> Iterator[Calls]:
-    """Begin publishes that the cloud lets wait while the block runs; yield their record."""
+def _blocked_publishes(server: Server, count: int) -> Iterator[Calls]:
+    """Start publishes that the cloud delays during the block, and yield a query for them."""
     server.control.cloud.SetQuota(api="attach", quota=cloud_pb2.Quota(delay="1h"))
     publish = server.csi.controller.ControllerPublishVolume.within(5 * LIMIT_SECONDS)
     calls = [
@@ -200,13 +202,13 @@ def _publishes_that_wait(server: Server, count: int) -> Iterator[Calls]:
     finally:
         for call in calls:
             call.cancel()
-        if not server.is_ending:  # The cloud has accepted the attaches, so let them finish.
+        if not server.is_stopping:  # The cloud has accepted the attaches, so let them finish.
             server.control.cloud.SetQuota(api="attach")
             server.control.clock.advance(3600)
 
 
 def _send(server: Server, path: str, body: bytes) -> str:
-    """Make a call with any bytes; return its code."""
+    """Send raw bytes as a request, and return the status code."""
     call: Any = server.control.channel.unary_unary(path)
     try:
         call(body, timeout=LIMIT_SECONDS)
@@ -215,35 +217,35 @@ def _send(server: Server, path: str, body: bytes) -> str:
     return "OK"
 
 
-def _must_take_connections(server: Server) -> None:
-    fresh = server.connect()
+def _require_new_connection(server: Server) -> None:
+    stubs = server.connect()
     try:
-        fresh.identity.Probe()
+        stubs.identity.Probe()
     except CallFailed as error:
-        raise server.broken(f"the server accepts no new connections: {error}") from None
-    fresh.close()
+        raise server.abort(f"the server accepts no new connections: {error}") from None
+    stubs.close()
 
 
 @contextmanager
 def _connections(server: Server, count: int) -> Iterator[list[socket.socket]]:
-    """Connect to socket, page and metrics, so often to each."""
+    """Open `count` connections each to the CSI socket, the dashboard and the metrics endpoint."""
     urls = [urlsplit(url) for url in server.urls]
     addresses: list[Any] = [str(server.socket), *((url.hostname, url.port) for url in urls)]
-    with ExitStack() as open_ones:
+    with ExitStack() as stack:
         peers = []
         for address in addresses * count:
             family = socket.AF_UNIX if isinstance(address, str) else socket.AF_INET
-            peers.append(open_ones.enter_context(socket.socket(family)))
+            peers.append(stack.enter_context(socket.socket(family)))
             peers[-1].settimeout(LIMIT_SECONDS)
             peers[-1].connect(address)
         yield peers
 
 
-ENDS: tuple[Attack, ...] = (
+STOPPING_ATTACKS: tuple[Attack, ...] = (
     *(sigterm, sigterm_twice, sigterm_while_nobody_reads, out_of_threads, kill, many_kills),
 )
 ATTACKS: tuple[Attack, ...] = (
     *(many_lookups, many_publishes_that_wait, many_watchers, malformed_messages, large_requests),
     *(idle_connections, out_of_descriptors, nobody_reads_the_log, the_driver_restarts),
-    *ENDS,
+    *STOPPING_ATTACKS,
 )

@@ -1,4 +1,4 @@
-"""What clients were told, and whether it is what is there."""
+"""Track the state that CSI responses imply, and compare it with the server's actual state."""
 
 from __future__ import annotations
 
@@ -10,53 +10,60 @@ from mockdriver.control.v1 import cloud_pb2
 from soak.process import NODES, SLOTS, Server, Violation, eventually
 
 Fact = tuple[str, ...]
-"""("volume", name), ("snapshot", name), ("attached", volume id, node id), ("target", the same)."""
+"""A resource that may exist, as a tuple.
+
+The forms are ("volume", name), ("snapshot", name), ("attached", volume id, node id) and ("target",
+volume id, node id).
+"""
 
 
 class Facts:
-    """For each fact whether it may be true now, and whether it may be false.
+    """The values, true or false or both, that each fact can currently have.
 
-    An answer settles it. A call without one may have done its work, or may do it later on, when
-    others have been answered: its effect stays possible until the server has come to rest.
+    A successful response determines the value. A call with an unknown outcome may have taken
+    effect, or may still do so after later calls complete. Its effect remains possible until the
+    server is idle.
     """
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._possible: dict[Fact, set[bool]] = {}
-        self._late: defaultdict[Fact, set[bool]] = defaultdict(set)
+        self._pending: defaultdict[Fact, set[bool]] = defaultdict(set)
         self._history: defaultdict[str, deque[str]] = defaultdict(lambda: deque(maxlen=20))
 
-    def told(self, fact: Fact, value: bool, said: str) -> None:
-        """Note that a call was answered with OK, after which the fact has this value."""
+    def record_success(self, fact: Fact, value: bool, description: str) -> None:
+        """Record a successful call that set the fact to `value`."""
         with self._lock:
-            self._history[fact[1]].append(said)
-            self._possible[fact] = {value} | self._late[fact]
+            self._history[fact[1]].append(description)
+            self._possible[fact] = {value} | self._pending[fact]
 
-    def unanswered(self, fact: Fact, value: bool, said: str) -> None:
-        """Note a call that would give the fact this value, and has or has not done so."""
+    def record_unknown(self, fact: Fact, value: bool, description: str) -> None:
+        """Record a call with an unknown outcome, which may set the fact to `value`."""
         with self._lock:
-            self._history[fact[1]].append(said)
-            self._late[fact].add(value)
+            self._history[fact[1]].append(description)
+            self._pending[fact].add(value)
             self._possible[fact] = {value} | self._possible.get(fact, {False})
 
-    def check(self, fact: Fact, seen: bool, by: str) -> None:
-        """Raise Violation if what somebody sees cannot be."""
+    def check(self, fact: Fact, observed: bool, source: str) -> None:
+        """Raise Violation if the observed value contradicts the recorded calls."""
         with self._lock:
-            if seen not in self._possible.get(fact, {False}):
-                told = "\n  ".join(self._history[fact[1]]) or "no calls"
-                state = "exists" if seen else "is missing"
-                raise Violation(f"{by} reports that {' '.join(fact)} {state} after:\n  {told}")
+            if observed not in self._possible.get(fact, {False}):
+                history = "\n  ".join(self._history[fact[1]]) or "no calls"
+                state = "exists" if observed else "is missing"
+                raise Violation(
+                    f"{source} reports that {' '.join(fact)} {state} after:\n  {history}"
+                )
 
-    def settle(self, there: Collection[Fact], by: str) -> None:
-        """Compare all with what is there while no call is under way, and go on from that."""
-        for fact in {*self._possible, *there}:
-            self.check(fact, fact in there, by)
+    def settle(self, existing: Collection[Fact], source: str) -> None:
+        """Check all facts against an idle server's state, and use that as the new baseline."""
+        for fact in {*self._possible, *existing}:
+            self.check(fact, fact in existing, source)
         with self._lock:
-            self._possible = {fact: {True} for fact in there}
-            self._late.clear()
-            known = {fact[1] for fact in there}
-            for gone in self._history.keys() - known:
-                del self._history[gone]
+            self._possible = {fact: {True} for fact in existing}
+            self._pending.clear()
+            names = {fact[1] for fact in existing}
+            for name in self._history.keys() - names:
+                del self._history[name]
 
 
 def unfinished(server: Server) -> list[str]:
@@ -81,35 +88,37 @@ def settle(server: Server, facts: Facts, quotas: Collection[cloud_pb2.Api]) -> N
     for api in quotas:
         control.cloud.SetQuota(api=api.name, quota=api.quota)
 
-    def is_at_rest() -> bool:
+    def is_idle() -> bool:
         control.cloud.Release()
         for node in NODES:  # Only cloud API reads advance an "after N reads" transition.
             server.csi.controller.ControllerGetNodeInfo(node_id=node)
         return not unfinished(server)
 
-    if not eventually(is_at_rest):
-        raise server.broken(f"the server did not become idle: {'; '.join(unfinished(server))}")
+    if not eventually(is_idle):
+        raise server.abort(f"the server did not become idle: {'; '.join(unfinished(server))}")
     attachments = control.cloud.ListAttachments.all().attachments
     disks = control.cloud.ListDisks.all().disks
-    there: set[Fact] = {("volume", disk.tags["csi-volume-name"]) for disk in disks if disk.tags}
+    existing: set[Fact] = {("volume", disk.tags["csi-volume-name"]) for disk in disks if disk.tags}
     snapshots = control.cloud.ListDiskSnapshots.all().snapshots
-    there |= {("snapshot", item.tags["csi-snapshot-name"]) for item in snapshots}
-    there |= {
+    existing |= {("snapshot", item.tags["csi-snapshot-name"]) for item in snapshots}
+    existing |= {
         ("attached", item.disk, item.instance) for item in attachments if not item.out_of_band
     }
-    there |= {("target", *path.name.split("@")) for path in (server.folder / "targets").iterdir()}
-    facts.settle(there, "the control API")
+    existing |= {
+        ("target", *path.name.split("@")) for path in (server.directory / "targets").iterdir()
+    }
+    facts.settle(existing, "the control API")
     for node in NODES:
-        told = server.csi.controller.ControllerGetNodeInfo(node_id=node)
-        known = control.cloud.GetNodeInfo(node_id=node)
-        on = [item.disk for item in attachments if item.instance == node]
-        listed = [item.volume_id for item in told.published_volumes]
+        response = server.csi.controller.ControllerGetNodeInfo(node_id=node)
+        control_view = control.cloud.GetNodeInfo(node_id=node)
+        attached = [item.disk for item in attachments if item.instance == node]
+        listed = [item.volume_id for item in response.published_volumes]
         if not (
-            sorted(listed) == sorted(known.published_volumes) == sorted(on)
-            and told.max_volumes_per_node == known.max_volumes_per_node
-            and len(on) <= SLOTS
+            sorted(listed) == sorted(control_view.published_volumes) == sorted(attached)
+            and response.max_volumes_per_node == control_view.max_volumes_per_node
+            and len(attached) <= SLOTS
         ):
             raise Violation(
-                f"{node} has the disks {on}, but CSI reports {told} "
-                f"and the control API reports {known}"
+                f"{node} has the disks {attached}, but CSI reports {response} "
+                f"and the control API reports {control_view}"
             )

@@ -1,4 +1,4 @@
-"""A short run of what `make soak` does for long."""
+"""Short runs of the soak test."""
 
 from __future__ import annotations
 
@@ -13,19 +13,21 @@ from soak.model import Facts, settle, unfinished
 from soak.process import LIMIT_SECONDS, Server, Violation
 
 
-def lie(server: Server, random: Random, size: float) -> None:
-    server.control.faults.add("DeleteVolume", code="OK", name="lie")
-    server.control.calls("DeleteVolume", fault="lie").wait(2, timeout_seconds=LIMIT_SECONDS)
+def fake_successful_deletes(server: Server, random: Random, size: float) -> None:
+    server.control.faults.add("DeleteVolume", code="OK", name="fake-success")
+    server.control.calls("DeleteVolume", fault="fake-success").wait(
+        2, timeout_seconds=LIMIT_SECONDS
+    )
 
 
 @pytest.mark.slow
-def test_a_server_that_lies_is_found() -> None:
+def test_soak_detects_delete_volume_that_succeeds_without_deleting() -> None:
     with pytest.raises(Violation, match=r"(?s)exists after:.* DeleteVolume .* -> OK"):
-        Run(seed=1).go(LIMIT_SECONDS, [lie])
+        Run(seed=1).go(LIMIT_SECONDS, [fake_successful_deletes])
 
 
 @pytest.mark.slow
-def test_what_clients_were_told_is_there_whatever_else_is_done_to_a_server() -> None:
+def test_responses_match_server_state_under_disruptions() -> None:
     Run(seed=1, size=0.05).go(seconds=10)
 
 
