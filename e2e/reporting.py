@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Generator
 from pathlib import Path
 
+import httpx
 import pytest
 
 from e2e.cluster.api import ApiError
@@ -59,7 +60,7 @@ def _environment_sections(environment: DriverEnvironment) -> list[tuple[str, str
         sections.append(("most recent CSI calls", "\n".join(calls)))
     try:
         sections.append(("events", "\n".join(environment.namespace.events())))
-    except (ApiError, OSError) as error:
+    except (ApiError, httpx.TransportError) as error:
         sections.append(("events", f"cannot list events: {error}"))
     return sections + _crash_sections(environment.processes.unexpected_exits())
 

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import json
 import ssl
-import urllib.error
-import urllib.request
 from pathlib import Path
-from typing import Any
+
+import httpx
 
 from e2e.objects.kinds import KINDS, Json, Kind
 
@@ -26,9 +24,15 @@ class Api:
     """A client that authenticates as one user and addresses objects by kind and name."""
 
     def __init__(self, server: str, token: str, ca_file: Path) -> None:
-        self._server = server
-        self._token = token
-        self._tls = ssl.create_default_context(cafile=ca_file)
+        self._client = httpx.Client(
+            base_url=server,
+            headers={"Authorization": f"Bearer {token}"},
+            verify=ssl.create_default_context(cafile=ca_file),
+            timeout=_TIMEOUT_SECONDS,
+            trust_env=False,  # the API server is on loopback, so never use a proxy
+            # Without idle connections, the client survives API server restarts and needs no close.
+            limits=httpx.Limits(max_keepalive_connections=0),
+        )
 
     def find(self, kind: Kind, name: str, namespace: str | None = None) -> Json | None:
         """Return the object, or None if it does not exist."""
@@ -73,35 +77,22 @@ class Api:
             if error.code != 404:
                 raise
 
-    def request(self, method: str, path: str, body: Json | None = None) -> str:
-        """Send a request and return the response body. Raises ApiError or OSError."""
-        content = "application/merge-patch+json" if method == "PATCH" else "application/json"
-        request = urllib.request.Request(  # noqa: S310  (the scheme is ours)
-            self._server + path,
-            None if body is None else json.dumps(body).encode(),
-            {"Authorization": f"Bearer {self._token}", "Content-Type": content},
-            method=method,
-        )
-        try:
-            with urllib.request.urlopen(  # noqa: S310
-                request, context=self._tls, timeout=_TIMEOUT_SECONDS
-            ) as response:
-                return str(response.read(), "utf-8")
-        except urllib.error.HTTPError as error:
-            with error:
-                raise ApiError(error.code, f"{method} {path}: {_reason(error)}") from None
-
-    def _object(self, method: str, path: str, body: Json | None = None) -> Json:
-        response: Any = json.loads(self.request(method, path, body))
-        if not isinstance(response, dict):
-            raise TypeError(f"{method} {path}: no object: {response!r}")
+    def request(self, method: str, path: str, body: Json | None = None) -> httpx.Response:
+        """Send a request and return its response. Raises ApiError or httpx.TransportError."""
+        headers = {"Content-Type": "application/merge-patch+json"} if method == "PATCH" else None
+        response = self._client.request(method, path, json=body, headers=headers)
+        if not response.is_success:
+            code = response.status_code
+            raise ApiError(code, f"{method} {path}: {code} {_error_message(response)}")
         return response
 
+    def _object(self, method: str, path: str, body: Json | None = None) -> Json:
+        result: Json = self.request(method, path, body).json()
+        return result
 
-def _reason(error: urllib.error.HTTPError) -> str:
-    text = str(error.read(), "utf-8", "replace")
+
+def _error_message(response: httpx.Response) -> str:
     try:
-        message = json.loads(text)["message"]
+        return str(response.json()["message"])
     except (ValueError, KeyError, TypeError):
-        message = text[:400]
-    return f"{error.code} {message}"
+        return response.text[:400]

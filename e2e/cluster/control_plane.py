@@ -7,6 +7,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import httpx
+
 from e2e.cluster import users
 from e2e.cluster.api import Api, ApiError
 from e2e.cluster.gateway import Gateway
@@ -152,9 +154,9 @@ def _is_ready(api: Api) -> bool:
     """Return whether the API server is ready and has created its bootstrap objects."""
     try:
         return (
-            api.request("GET", "/readyz") == "ok"
+            api.request("GET", "/readyz").text == "ok"
             and api.find(NAMESPACE, "default") is not None
             and api.find(CLUSTER_ROLE, "system:kube-scheduler") is not None
         )
-    except (ApiError, OSError):
+    except (ApiError, httpx.TransportError):
         return False

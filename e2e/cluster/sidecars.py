@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -49,5 +48,5 @@ def create_account(
         api.create(manifest, users.SIDECAR_NAMESPACE)
     path = f"{SERVICE_ACCOUNT.path(users.SIDECAR_NAMESPACE)}/{name}/token"
     response = api.request("POST", path, {"spec": {"expirationSeconds": _TOKEN_SECONDS}})
-    token = json.loads(response)["status"]["token"]
+    token = response.json()["status"]["token"]
     return replace(api_access, token=token).write_kubeconfig(directory / f"{name}.kubeconfig")
