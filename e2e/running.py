@@ -10,13 +10,14 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 from pathlib import Path
 from typing import Protocol
 
+import psutil
 import pytest
 
 from e2e.cluster.machine import BRIDGE
+from e2e.cluster.processes import command_lines
 from e2e.cluster.programs import PROGRAMS_VARIABLE
 from e2e.cluster.waiting import TIMEOUT_SECONDS, wait_until
 from tools.bootstrap import CACHE, ROOT
@@ -81,8 +82,13 @@ class Run:
         self._wait(lambda: text in self.output(), f"{text!r} is printed", seconds)
 
     def programs(self) -> list[str]:
-        """Return the names of the run's live processes, excluding its main process."""
-        return [Path(arguments[0]).name for arguments in self._processes().values()]
+        """Return the names of the processes whose arguments mention the run's directory."""
+        self._directory_names |= {path.name for path in self._temporary.glob("mock-e2e-*")}
+        return [
+            Path(program).name
+            for _, (program, *arguments) in command_lines()
+            if any(str(self._temporary) in argument for argument in arguments)
+        ]
 
     def run_script(self, script: str) -> subprocess.CompletedProcess[str]:
         """Run a shell script after the `export` lines that the cluster printed."""
@@ -97,23 +103,10 @@ class Run:
 
     def kill_driver(self) -> None:
         """Kill mockdriver, whether it runs on the host or in a pod."""
-        (driver,) = (
-            pid for pid, arguments in _descendants(self.process.pid) if "serve" in arguments
-        )
-        os.kill(driver, signal.SIGKILL)
-
-    def _processes(self) -> dict[int, list[str]]:
-        """Return the command lines, by pid, that mention the run's temporary directory."""
-        self._directory_names |= {path.name for path in self._temporary.glob("mock-e2e-*")}
-        found = {}
-        for line in Path("/proc").glob("[0-9]*/cmdline"):
-            try:
-                arguments = line.read_bytes().decode("utf-8", "replace").split("\0")
-            except OSError:
-                continue  # it has ended since
-            if any(str(self._temporary) in word for word in arguments[1:]):
-                found[int(line.parent.name)] = arguments
-        return found
+        descendants = psutil.Process(self.process.pid).children(recursive=True)
+        serving = {process.pid for process, command in command_lines() if "serve" in command}
+        (driver,) = (process for process in descendants if process.pid in serving)
+        driver.kill()
 
     def stop(self, number: signal.Signals) -> int:
         """Send a signal, and return the exit code."""
@@ -144,21 +137,6 @@ class Run:
             return condition()
 
         wait_until(poll, description, seconds)
-
-
-def _descendants(pid: int) -> Iterator[tuple[int, list[str]]]:
-    """Yield the pid and command line of each process below `pid`, including those in pods."""
-    parents, commands = {}, {}
-    for directory in Path("/proc").glob("[0-9]*"):
-        with suppress(OSError):  # the process has exited
-            commands[int(directory.name)] = os.fsdecode((directory / "cmdline").read_bytes())
-            stat = (directory / "stat").read_bytes()
-            parents[int(directory.name)] = int(stat.rpartition(b")")[2].split()[1])
-    family = [pid]
-    for member in family:
-        children = [child for child, parent in parents.items() if parent == member]
-        family += children
-        yield from ((child, commands[child].split("\0")) for child in children)
 
 
 def _loop_devices() -> set[Path]:

@@ -6,8 +6,10 @@ import os
 import signal
 import subprocess
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
+
+import psutil
 
 from e2e.cluster.signals import signals_blocked
 from e2e.cluster.waiting import wait_until
@@ -125,3 +127,10 @@ class Processes:
         with signals_blocked():
             while self._all:
                 self._all.pop().stop()
+
+
+def command_lines() -> Iterator[tuple[psutil.Process, list[str]]]:
+    """Yield each process on the host with its command line, except zombies and kernel threads."""
+    for process in psutil.process_iter(["cmdline"]):
+        if command := process.info["cmdline"]:
+            yield process, command

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import json
-import os
 import shutil
-import signal
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
@@ -15,11 +13,13 @@ from functools import cached_property
 from ipaddress import ip_interface
 from pathlib import Path
 
+import psutil
+
 from e2e.cluster import mounts, users
 from e2e.cluster.control_plane import ControlPlane
 from e2e.cluster.machine import API_ADDRESS, BRIDGE, Machine
 from e2e.cluster.node import Node
-from e2e.cluster.processes import Processes
+from e2e.cluster.processes import Processes, command_lines
 from e2e.cluster.programs import Programs, gate_flags
 from e2e.cluster.router import Router
 from e2e.cluster.run_directory import RunDirectory
@@ -108,11 +108,10 @@ class RealNodes:
         config = f"--config={self._machine_directory(node)}/"
 
         def killed() -> bool:
-            for line in Path("/proc").glob("[0-9]*/cmdline"):
-                with suppress(OSError):  # The process has exited.
-                    first, *others = line.read_bytes().decode("utf-8", "replace").split("\0")
-                    if Path(first).name == program and config in " ".join(others):
-                        os.kill(int(line.parent.name), signal.SIGKILL)
+            for process, (executable, *arguments) in command_lines():
+                if Path(executable).name == program and config in " ".join(arguments):
+                    with suppress(psutil.NoSuchProcess):
+                        process.kill()
                         return True
             return False
 
