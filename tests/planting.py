@@ -1,4 +1,4 @@
-"""Planted bugs: a test that finds none of them tells nothing."""
+"""Plants bugs in the product, to check that stories and state machines detect them."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ Plant = Callable[[pytest.MonkeyPatch], object]
 
 
 def replaced(owner: object, name: str, replacement: object) -> Plant:
-    """Plant a bug by putting something else in the place of a function or a constant."""
+    """Return a Plant that replaces a function or a constant."""
     return lambda monkeypatch: monkeypatch.setattr(owner, name, replacement)
 
 
 def assert_caught_by(machine: type[RuleBasedStateMachine]) -> None:
-    """Have a state machine look for a bug that is planted; the same steps each time."""
+    """Assert that a deterministic run of the state machine detects the planted bug."""
     quick = settings(
         max_examples=200,
         stateful_step_count=30,
@@ -28,6 +28,6 @@ def assert_caught_by(machine: type[RuleBasedStateMachine]) -> None:
         report_multiple_bugs=False,
         phases=[Phase.generate],
     )
-    # A race that is planted may end otherwise the next time, which Hypothesis calls flaky.
+    # A planted race may not reproduce on replay, which Hypothesis reports as Flaky.
     with pytest.raises((AssertionError, pytest.fail.Exception, Flaky)):
         run_state_machine_as_test(machine, settings=quick)

@@ -1,1 +1,1 @@
-"""What goes wrong on purpose: an ordered list of faults, and the barriers that hold calls."""
+"""Fault injection: an ordered list of faults, and the barriers that hold calls."""

@@ -30,7 +30,7 @@ def status_bytes(code: int, message: str, details: Sequence[Mapping[str, Any]]) 
     return bytes(status.SerializeToString())
 
 
-def problem_of(detail: Any) -> str | None:
+def detail_problem(detail: Any) -> str | None:
     """Return why a detail is invalid, or None if it is valid."""
     try:
         _message(detail)

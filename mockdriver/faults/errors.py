@@ -1,4 +1,4 @@
-"""What the list of faults refuses, and what a call ends with because of a fault."""
+"""Errors from managing faults, and the errors that faults inject into calls."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ ERROR_DETAILS_KEY = "grpc-status-details-bin"
 
 
 class FaultsError(Exception):
-    """Base of what the list of faults refuses."""
+    """The base class of errors from managing faults."""
 
 
 class FaultExists(FaultsError):
@@ -27,10 +27,10 @@ class FaultNotFound(FaultsError):
 
     def __init__(self, name: str, known: Iterable[str]) -> None:
         names = [quoted(item) for item in known]
-        shown = ", ".join(names[:_SHOWN_NAMES]) or "none"
+        listing = ", ".join(names[:_SHOWN_NAMES]) or "none"
         more = len(names) - _SHOWN_NAMES
-        shown += f" and {more} more" if more > 0 else ""
-        super().__init__(f"{self.kind} {quoted(name)} not found; existing: {shown}")
+        listing += f" and {more} more" if more > 0 else ""
+        super().__init__(f"{self.kind} {quoted(name)} not found; existing: {listing}")
 
 
 class BarrierNotFound(FaultNotFound):
@@ -38,22 +38,22 @@ class BarrierNotFound(FaultNotFound):
 
 
 class TooManyFaults(FaultsError):
-    def __init__(self, most: int) -> None:
-        super().__init__(f"the limit of {most} faults has been reached")
+    def __init__(self, limit: int) -> None:
+        super().__init__(f"the limit of {limit} faults has been reached")
 
 
 class NotHeldInTime(FaultsError):
-    def __init__(self, barrier: str, wanted: int, held: int, timeout_seconds: float) -> None:
+    def __init__(self, barrier: str, expected: int, held: int, timeout_seconds: float) -> None:
         super().__init__(
-            f"{held} of {plural(wanted, 'call')} held at barrier {quoted(barrier)} after "
+            f"{held} of {plural(expected, 'call')} held at barrier {quoted(barrier)} after "
             f"{timeout_seconds:g} s"
         )
 
 
 class InjectedFailure(Exception):
-    """What a call ends with because of a fault: the name of a status code, and a message.
+    """An error that a fault injects into a call. `code` is the name of a gRPC status code.
 
-    `details` are the bytes of a google.rpc.Status, empty if there are none.
+    `details` is a serialized google.rpc.Status, or empty if there are no details.
     """
 
     def __init__(self, code: str, message: str, details: bytes = b"") -> None:
@@ -62,7 +62,7 @@ class InjectedFailure(Exception):
 
 
 class StateReplaced(InjectedFailure):
-    """The state was set back while the call waited: it must not act on the new one."""
+    """The state was reset while the call was blocked, so the call must not continue."""
 
     def __init__(self, fault: str) -> None:
         text = f"the faults were reset while fault {quoted(fault)} was blocking this call"
@@ -70,7 +70,7 @@ class StateReplaced(InjectedFailure):
 
 
 class ProcessEnds(InjectedFailure):
-    """The process ends, so nobody gets an answer; the code is what the peer makes of that."""
+    """A fault terminates the process. UNAVAILABLE is the code that the client then sees."""
 
     def __init__(self, fault: str, exit_code: int) -> None:
         self.fault, self.exit_code = fault, exit_code

@@ -27,7 +27,7 @@ from mockdriver.validation.models import Model
 from mockdriver.validation.scalars import as_json, as_text
 
 MAX_FAULTS = 1_000
-"""A call may be compared with every fault."""
+"""Bounds the cost of a call, which may have to be compared with every fault."""
 
 
 class ActionKind(Enum):

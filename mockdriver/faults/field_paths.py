@@ -1,12 +1,13 @@
-"""Fields of messages by path, in the plain data that protobuf's JSON makes of a message.
+"""Field paths, which address values in the protobuf JSON form of a message.
 
-A path is names with dots between (`volume_capability.access_mode.mode`), an index after a list
-(`volume_capabilities[0]` or `.0`; `[*]` is any item), and a key after a map: all that follows the
-dot (`parameters.csi.storage.k8s.io/fstype`), or a text in brackets (`parameters["a.b/c"]`). The
-name of a oneof stands for the member that is set (`volume_capability.access_type` is `mount`).
+A path is a sequence of dot-separated field names (`volume_capability.access_mode.mode`). A list
+takes an index (`volume_capabilities[0]` or `.0`), where `[*]` means any item. A map takes a key,
+which is either the rest of the path (`parameters.csi.storage.k8s.io/fstype`) or a quoted string
+(`parameters["a.b/c"]`). The name of a oneof evaluates to the name of the member that is set, so
+`volume_capability.access_type` can be `mount`.
 
-Values are compared as text: an enum is its name, a flag `true` or `false`. A message, a list or a
-map as a whole has no text; `*` says that it is there, an empty text that it is not.
+Values are compared as strings: an enum by name, and a boolean as `true` or `false`. A whole
+message, list or map can only be tested for presence: `*` means set and an empty string means unset.
 """
 
 from __future__ import annotations
@@ -39,16 +40,16 @@ ANY = -1
 """The index `[*]`."""
 
 SERVICE_ACCOUNT_TOKENS = "csi.storage.k8s.io/serviceAccount.tokens"
-"""A key of volume_context whose value is secret although its field is not."""
+"""A volume_context key whose value is secret, although the field is not marked as secret."""
 
 STRIPPED = "***stripped***"
 """Replaces a secret value in logs and messages."""
 
-Words = str | UnknownName
-"""What is wrong with something."""
+ProblemText = str | UnknownName
+"""The description of a validation error."""
 
 _NAME = re.compile(r"\w*")
-# Three digits at most: an override fills a list that is shorter with empty items.
+# Indexes have at most three digits, because an override pads a list up to the index.
 _INDEX = re.compile(r"\[(\d{1,3}|\*)\]|\.(\d{1,3}|\*)(?=[.\[]|$)")
 _KEY = re.compile(r"""\.(.+)|\[(["'])(.*)\2\]""", re.DOTALL)
 _KEP_FIELD = re.compile(r"published_?volume_?ids(.*)", re.IGNORECASE)
@@ -57,26 +58,26 @@ _Message = TypeVar("_Message", bound=Message)
 
 
 class FieldPath(NamedTuple):
-    """A path into messages of one type. Where it leads nowhere, `problem` says why.
+    """A parsed path for one message type. If the path is invalid, `problem` explains why.
 
-    `steps` are the names, indexes and keys on the way, as far as it could be followed, and `fields`
-    what each of them is, or is in. `oneof` is what it ends in, if it is one; `is_whole`: it ends at
-    a message, a list or a map.
+    `steps` holds the field names, indexes and keys that could be resolved, and `fields` holds the
+    field descriptor for each step. `oneof` is set if the path ends at a oneof. `is_composite` is
+    true if it ends at a message, list or map.
     """
 
     steps: tuple[str | int, ...]
     fields: tuple[FieldDescriptor, ...] = ()
-    problem: Words | None = None
+    problem: ProblemText | None = None
     oneof: OneofDescriptor | None = None
-    is_whole: bool = False
+    is_composite: bool = False
 
-    def texts(self, data: Mapping[str, Any]) -> Iterator[str | None]:
-        """Yield the values in a message's plain data as text; None for one that is not there."""
+    def strings(self, data: Mapping[str, Any]) -> Iterator[str | None]:
+        """Yield each value at this path as a string, or None if the value is unset."""
         field = self.fields[-1] if self.fields else None
-        if_left_out = None  # by JSON, since the field has its default
+        default = None  # protobuf JSON omits fields that have their default value
         if field is not None and not field.has_presence and not is_repeated(field):
-            if_left_out = field.enum_type.values[0].name if field.enum_type else field.default_value
-        for value in _values(data, self.steps, if_left_out):
+            default = field.enum_type.values[0].name if field.enum_type else field.default_value
+        for value in _values(data, self.steps, default):
             if self.oneof is not None and value is not None:
                 yield next((field.name for field in self.oneof.fields if field.name in value), None)
             elif isinstance(value, bool):
@@ -87,57 +88,62 @@ class FieldPath(NamedTuple):
                 yield None if value is None else str(value)
 
 
-def _values(data: Any, steps: tuple[str | int, ...], if_left_out: Any) -> Iterator[Any]:
+def _values(data: Any, steps: tuple[str | int, ...], default: Any) -> Iterator[Any]:
     if data is None or not steps:
         yield data
         return
     step, rest = steps[0], steps[1:]
     if isinstance(step, str):
-        yield from _values(data.get(step, None if rest else if_left_out), rest, if_left_out)
+        yield from _values(data.get(step, None if rest else default), rest, default)
     else:
         for item in data if step == ANY else data[step : step + 1] or [None]:
-            yield from _values(item, rest, if_left_out)
+            yield from _values(item, rest, default)
 
 
-Type = Descriptor | tuple[str, ...]
-"""What has fields: a message, or, by their names alone, a call of the cloud's API."""
+Schema = Descriptor | tuple[str, ...]
+"""A message descriptor, or the field names of a cloud API call."""
 
 
-def parse(text: str, of: Type) -> FieldPath:
-    """Return the path that a text names in what is of a type."""
-    if isinstance(of, tuple):
+def parse(text: str, schema: Schema) -> FieldPath:
+    """Parse a path against a schema. Errors are returned in the result's `problem`."""
+    if isinstance(schema, tuple):
         return FieldPath(
-            (text,), problem=None if text in of else unknown_name_error("field", text, of)
+            (text,), problem=None if text in schema else unknown_name_error("field", text, schema)
         )
-    path, type_, at = FieldPath(()), of, 0
+    path, type_, offset = FieldPath(()), schema, 0
     if len(text) > MAX_PATH_CHARACTERS:
         return path._replace(problem=not_allowed(text, f"at most {MAX_PATH_CHARACTERS} characters"))
-    if "published_volumes" in of.fields_by_name:
+    if "published_volumes" in schema.fields_by_name:
         text = _from_kep_name(text)
     while True:
-        name = _NAME.findall(text, at)[0]
-        at += len(name)
+        name = _NAME.findall(text, offset)[0]
+        offset += len(name)
         name = by_fold([*type_.fields_by_name, *type_.oneofs_by_name]).get(fold(name), name)
         field, oneof = type_.fields_by_name.get(name), type_.oneofs_by_name.get(name)
-        if field is None and oneof is not None and at == len(text):
-            return path._replace(oneof=oneof, is_whole=False)
+        if field is None and oneof is not None and offset == len(text):
+            return path._replace(oneof=oneof, is_composite=False)
         if field is None:
             unknown = unknown_name_error(f"{type_.name} field", name, type_.fields_by_name)
             return path._replace(problem=unknown)
         steps, fields = (*path.steps, name), (*path.fields, field)
-        is_map, is_whole = proto_json.is_map(field), is_repeated(field) or _is_object(field)
-        place = (_KEY if is_map else _INDEX).match(text, at) if is_repeated(field) else None
-        if place is not None:
-            where, at = place[1] or place[place.lastindex or 0], place.end()
-            steps = (*steps, where if is_map else ANY if where == "*" else int(where))
-            fields, is_whole = (*fields, field), not is_map and _is_object(field)
-        path = FieldPath(steps, fields, is_whole=is_whole)
-        if at == len(text):
+        is_map, is_composite = proto_json.is_map(field), is_repeated(field) or _is_object(field)
+        subscript = (_KEY if is_map else _INDEX).match(text, offset) if is_repeated(field) else None
+        if subscript is not None:
+            key, offset = subscript[1] or subscript[subscript.lastindex or 0], subscript.end()
+            steps = (*steps, key if is_map else ANY if key == "*" else int(key))
+            fields, is_composite = (*fields, field), not is_map and _is_object(field)
+        path = FieldPath(steps, fields, is_composite=is_composite)
+        if offset == len(text):
             return path
-        if text[at] != "." or not _is_object(field) or is_map or is_repeated(field) != bool(place):
-            known = f'{name}["key"]' if is_map else f"{name}[0]" if is_repeated(field) else "a.b"
-            return path._replace(problem=not_allowed(text, f"a path such as {known}"))
-        type_, at = cast(Descriptor, field.message_type), at + 1
+        if (
+            text[offset] != "."
+            or not _is_object(field)
+            or is_map
+            or is_repeated(field) != bool(subscript)
+        ):
+            example = f'{name}["key"]' if is_map else f"{name}[0]" if is_repeated(field) else "a.b"
+            return path._replace(problem=not_allowed(text, f"a path such as {example}"))
+        type_, offset = cast(Descriptor, field.message_type), offset + 1
 
 
 def _from_kep_name(text: str) -> str:
@@ -149,51 +155,56 @@ def _from_kep_name(text: str) -> str:
 
 
 def _is_object(field: FieldDescriptor) -> bool:
-    """Tell whether a value is a message that JSON writes as an object: no time, no wrapper."""
+    """Return whether the field's JSON form is an object, which excludes well-known types."""
     type_ = field.message_type
     return type_ is not None and not type_.full_name.startswith("google.protobuf.")
 
 
-def to_dict(message: Message) -> dict[str, Any]:
-    """Return a message as the JSON of protobuf has it, with the names of the .proto file."""
+def to_json_dict(message: Message) -> dict[str, Any]:
+    """Return the protobuf JSON form of a message, with the field names of the .proto file."""
     return json_format.MessageToDict(message, preserving_proto_field_name=True)
 
 
-def in_types(
-    text: str, types: Mapping[str, Type], problem_of: Callable[[FieldPath], Words | None]
-) -> tuple[dict[str, FieldPath], Words]:
-    """Return a path in each of the named types that have it, and where it is no problem.
+def parse_in_schemas(
+    text: str, schemas: Mapping[str, Schema], check: Callable[[FieldPath], ProblemText | None]
+) -> tuple[dict[str, FieldPath], ProblemText]:
+    """Parse a path against several named schemas, and return the valid results by name.
 
-    If there is none, say why: of several types the one in which it leads furthest was meant.
+    `check` can reject a parsed path. The second result explains why no schema accepts the path. It
+    comes from the schema that resolved the most steps, which is probably the intended one.
     """
-    found, furthest = dict[str, FieldPath](), -1
-    words: Words = ""
-    for name, type_ in types.items():
-        path = parse(text, type_)
-        problem = path.problem or problem_of(path)
+    paths, furthest = dict[str, FieldPath](), -1
+    best_problem: ProblemText = ""
+    for name, schema in schemas.items():
+        path = parse(text, schema)
+        problem = path.problem or check(path)
         if problem is None:
-            found[name] = path
+            paths[name] = path
         elif len(path.steps) > furthest:
-            furthest, words = len(path.steps), problem
-    return found, words
+            furthest, best_problem = len(path.steps), problem
+    return paths, best_problem
 
 
 # ---------------------------------------------------------------------------------- conditions
 
 
-def wanted(
-    text: str, value: str, types: Mapping[str, Type]
-) -> tuple[dict[str, FieldPath], Pattern, Words]:
-    """Return where a field can have a value, in which of the types; if in none, say why."""
+def parse_condition(
+    text: str, value: str, schemas: Mapping[str, Schema]
+) -> tuple[dict[str, FieldPath], Pattern, ProblemText]:
+    """Parse a condition that the field at path `text` matches `value`.
+
+    Returns the path for each schema in which the condition is valid, the normalized pattern, and
+    the problem to report if there is no such schema.
+    """
     pattern = Pattern(value)
-    paths, words = in_types(text, types, lambda path: _never(path, pattern))
+    paths, problem = parse_in_schemas(text, schemas, lambda path: _pattern_problem(path, pattern))
     for path in paths.values():
         pattern = Pattern(_canonical_text(path, Pattern(value)))
-    return paths, pattern, words
+    return paths, pattern, problem
 
 
 def _canonical_text(path: FieldPath, pattern: Pattern) -> str:
-    """Spell a value as `FieldPath.texts` does: `yes` as `true`, and `1Ki` as `1024`.
+    """Normalize a value to the form of `FieldPath.strings`: `yes` to `true`, `1Ki` to `1024`.
 
     Raises InvalidInput if the field cannot have the value.
     """
@@ -215,11 +226,11 @@ def _canonical_text(path: FieldPath, pattern: Pattern) -> str:
     return str(as_text(value))
 
 
-def _never(path: FieldPath, pattern: Pattern) -> Words | None:
-    """Say why the values of a path can never be, or must not be, as a pattern says."""
-    wanted = pattern.text
-    if path.is_whole:
-        return None if wanted in ("", "*") else not_allowed(wanted, '"*" (set) or "" (not set)')
+def _pattern_problem(path: FieldPath, pattern: Pattern) -> ProblemText | None:
+    """Return why the pattern is invalid for the path, or None if it is valid."""
+    expected = pattern.text
+    if path.is_composite:
+        return None if expected in ("", "*") else not_allowed(expected, '"*" (set) or "" (not set)')
     if any(map(is_secret, path.fields)) or path.steps[-1:] == (SERVICE_ACCOUNT_TOKENS,):
         return "secret fields cannot be matched"
     try:
@@ -230,7 +241,7 @@ def _never(path: FieldPath, pattern: Pattern) -> Words | None:
 
 
 def is_secret(field: FieldDescriptor) -> bool:
-    """Tell whether CSI marks a field as one that no log may show (CSI spec, "csi_secret")."""
+    """Return whether the field has the `csi_secret` option, which forbids logging its value."""
     return bool(field.GetOptions().Extensions[csi_pb2.csi_secret])
 
 
@@ -243,17 +254,17 @@ def redact_mount_flag(flag: str) -> str:
 # ----------------------------------------------------------------------------------- overrides
 
 
-def overridden(reply: _Message, values: Mapping[str, Any]) -> _Message:
-    """Return a reply with other values at some paths, which `never_overridden` allows."""
-    data = to_dict(reply)
+def overridden(response: _Message, values: Mapping[str, Any]) -> _Message:
+    """Return a copy of a response with new values at paths that `override_problem` accepts."""
+    data = to_json_dict(response)
     for text, value in values.items():
-        path = parse(text, cast(Descriptor, reply.DESCRIPTOR))
-        _put(data, path.steps, path.fields, _override_json(path, value))
-    return json_format.ParseDict(data, type(reply)())
+        path = parse(text, cast(Descriptor, response.DESCRIPTOR))
+        _set_value(data, path.steps, path.fields, _override_json(path, value))
+    return json_format.ParseDict(data, type(response)())
 
 
-def never_overridden(path: FieldPath, value: Any) -> Words | None:
-    """Say why a value can never take the place of what is at a path."""
+def override_problem(path: FieldPath, value: Any) -> ProblemText | None:
+    """Return why the value cannot be assigned at the path, or None if it can."""
     if path.oneof is not None:
         known = [field.name for field in path.oneof.fields]
         return unknown_name_error("field", path.oneof.name, known)
@@ -263,7 +274,7 @@ def never_overridden(path: FieldPath, value: Any) -> Words | None:
     type_ = path.fields[0].containing_type
     assert type_ is not None
     try:
-        _put(data, path.steps, path.fields, _override_json(path, value))
+        _set_value(data, path.steps, path.fields, _override_json(path, value))
         proto_json.fill(message_factory.GetMessageClass(type_)(), data)
     except InvalidInput as invalid:
         return str(invalid)
@@ -278,22 +289,22 @@ def _override_json(path: FieldPath, value: Any) -> Any:
     return (proto_json.item_json if is_item else proto_json.field_json)(field, value)
 
 
-def _put(
-    place: Any, steps: tuple[str | int, ...], fields: tuple[FieldDescriptor, ...], value: Any
+def _set_value(
+    container: Any, steps: tuple[str | int, ...], fields: tuple[FieldDescriptor, ...], value: Any
 ) -> None:
-    """Put a value into plain data. What is on the way is made; None takes away what is there."""
+    """Set a value in JSON data, creating missing parents. None clears the value."""
     step, field = steps[0], fields[0]
     empty: Any = {} if _is_object(field) else "" if field.type == field.TYPE_STRING else 0
-    if isinstance(place, list):
-        place.extend(deepcopy(empty) for _ in range(len(place), int(step) + 1))
+    if isinstance(container, list):
+        container.extend(deepcopy(empty) for _ in range(len(container), int(step) + 1))
     elif field.containing_oneof is not None:
         for other in field.containing_oneof.fields:
-            place.pop(other.name if other is not field else None, None)
+            container.pop(other.name if other is not field else None, None)
     if steps[1:]:
-        if isinstance(place, dict):
-            place.setdefault(step, [] if isinstance(steps[1], int) else {})
-        _put(place[step], steps[1:], fields[1:], value)
-    elif value is None and isinstance(place, dict):
-        place.pop(step, None)
+        if isinstance(container, dict):
+            container.setdefault(step, [] if isinstance(steps[1], int) else {})
+        _set_value(container[step], steps[1:], fields[1:], value)
+    elif value is None and isinstance(container, dict):
+        container.pop(step, None)
     else:
-        place[step] = empty if value is None else value
+        container[step] = empty if value is None else value

@@ -22,28 +22,28 @@ class _Field(NamedTuple):
 
 
 class FaultIndex:
-    """Files each fault of one RPC under the literal text of its rarest condition."""
+    """Indexes the faults of one RPC, each by the least common literal in its conditions."""
 
     def __init__(self, matchers: Sequence[Matcher]) -> None:
         self._fields: dict[str, _Field] = {}
         self._unindexed: list[int] = []
         literals = [_literals(matcher) for matcher in matchers]
-        uses = Counter(text for found in literals for text in found)
-        for position, found in enumerate(literals):
-            if not found:
+        uses = Counter(text for conditions in literals for text in conditions)
+        for position, conditions in enumerate(literals):
+            if not conditions:
                 self._unindexed.append(position)
                 continue
-            text = min(found, key=uses.__getitem__)
-            condition = found[text]
+            text = min(conditions, key=uses.__getitem__)
+            condition = conditions[text]
             field = self._fields.setdefault(condition.name, _Field(condition, {}, {}))
-            table = field.by_value if text == condition.wanted else field.by_substring
+            table = field.by_value if text == condition.expected else field.by_substring
             table.setdefault(text, []).append(position)
 
     def candidates(self, call: Call) -> list[int]:
         """Return positions in ascending order. They include every fault that matches."""
         positions = set(self._unindexed)
         for reader, by_value, by_substring in self._fields.values():
-            for value in filter(None, reader.found(call)):
+            for value in filter(None, reader.values(call)):
                 positions.update(by_value.get(value, ()))
                 positions.update(*[by_substring[text] for text in by_substring if text in value])
         return sorted(positions)
@@ -53,6 +53,6 @@ def _literals(matcher: Matcher) -> dict[str, Condition]:
     return {
         text: condition
         for condition in matcher.conditions
-        for text in _PATTERN_SYNTAX.split(condition.wanted)
+        for text in _PATTERN_SYNTAX.split(condition.expected)
         if text
     }

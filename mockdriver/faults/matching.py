@@ -1,7 +1,7 @@
-"""Which calls somebody means, by RPC and by fields; that there can be any is found at once.
+"""Validates faults and call filters, and compiles them into conditions on calls.
 
-With a name that there is not, a fault would never act, and an expectation would be met for the
-wrong reason.
+Unknown names are rejected up front. Otherwise a misspelled fault would never trigger, and an
+expectation could pass for the wrong reason.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from google.protobuf.descriptor import MethodDescriptor
 from mockdriver.faults import error_details, field_paths
 from mockdriver.faults.errors import InjectedFailure
 from mockdriver.faults.fault_model import ActionKind, FaultModel
-from mockdriver.faults.field_paths import FieldPath, Words
+from mockdriver.faults.field_paths import FieldPath, ProblemText
 from mockdriver.faults.pattern import Pattern
 from mockdriver.faults.targets import CLOUD_ERRORS, CLOUD_FIELDS, rpc_matcher, rpcs
 from mockdriver.validation.errors import (
@@ -30,107 +30,114 @@ from mockdriver.validation.errors import (
 from mockdriver.validation.status_codes import OK, STATUS_CODES
 
 KUBELET_REGISTRATION = "pluginregistration.Registration"
-"""A service that is none of CSI's, whose calls stand in the journal of a server that has it."""
+"""The kubelet's plugin registration service. It is not part of CSI, but its calls are journaled."""
 
 MAX_FIELDS = 100
 MAX_PATTERN_CHARACTERS = 4_096
-"""Comparing takes time by its length, and other calls wait for that."""
+"""Matching time grows with the length of a pattern, and matching blocks other calls."""
 
 MAX_HEADER_BYTES = 7_000
-"""Message and details travel in headers. Where these exceed 8 KiB, gRPC may refuse the answer and
-give RESOURCE_EXHAUSTED by itself, which a CO would take for a full node."""
+"""The size limit for an injected error's message and details, which are sent as headers.
+
+If headers exceed 8 KiB, gRPC may reject the response with RESOURCE_EXHAUSTED, which a CO would
+interpret as a full node.
+"""
 
 _Known = TypeVar("_Known")
 
 
-def too_large(**given: str | Mapping[str, str] | None) -> list[Problem]:
-    """Say which texts, or fields and their texts, are more than each call can be compared with."""
+def size_problems(**patterns: str | Mapping[str, str] | None) -> list[Problem]:
+    """Return a problem for each pattern, or map of patterns, that exceeds the size limits."""
     problems: list[Problem] = []
-    for key, value in given.items():
+    for key, value in patterns.items():
         fields = value if isinstance(value, Mapping) else {}
         if len(fields) > MAX_FIELDS:
-            words = f"{len(fields)} fields exceed the limit of {MAX_FIELDS}"
-            problems.append(((key,), words))
+            problem = f"{len(fields)} fields exceed the limit of {MAX_FIELDS}"
+            problems.append(((key,), problem))
         texts: dict[Path, str] = {(key, path): text for path, text in fields.items()}
-        for place, text in texts.items() if fields else (((key,), value or ""),):
+        for location, text in texts.items() if fields else (((key,), value or ""),):
             if len(text) > MAX_PATTERN_CHARACTERS:
-                words = not_allowed(text, f"at most {MAX_PATTERN_CHARACTERS} characters")
-                problems.append((place, words))
+                problem = not_allowed(text, f"at most {MAX_PATTERN_CHARACTERS} characters")
+                problems.append((location, problem))
     return problems
 
 
-def _named(
-    key: str, kind: str, wanted: str, known: Mapping[str, _Known], problems: list[Problem]
+def _select_by_name(
+    key: str, kind: str, pattern: str, known: Mapping[str, _Known], problems: list[Problem]
 ) -> dict[str, _Known]:
-    """Return what a pattern names; that it names nothing is a problem."""
-    matches = rpc_matcher(wanted) if key == "rpc" else Pattern(wanted).matches
-    found = {name: item for name, item in known.items() if matches(name)}
-    if not found:
-        problems.append(((key,), unknown_name_error(kind, wanted, known)))
-    return found
+    """Return the entries of `known` whose names match. If there are none, append a problem."""
+    matches = rpc_matcher(pattern) if key == "rpc" else Pattern(pattern).matches
+    selected = {name: item for name, item in known.items() if matches(name)}
+    if not selected:
+        problems.append(((key,), unknown_name_error(kind, pattern, known)))
+    return selected
 
 
 class Condition(NamedTuple):
-    """What a call must be like. Of the texts that it has there, one that matches is enough.
+    """A condition on a call, which is met if any of the call's `values` matches.
 
-    A text is None for what is not there.
+    A value of None means that the field is unset.
     """
 
     name: str
-    wanted: str
+    expected: str
     matches: Callable[[str | None], bool]
-    found: Callable[[Any], Iterable[str | None]]
+    values: Callable[[Any], Iterable[str | None]]
 
     def is_met(self, call: Any) -> bool:
-        return any(map(self.matches, self.found(call)))
+        return any(map(self.matches, self.values(call)))
 
-    def shown(self, call: Any) -> list[str | None]:
+    def redacted_values(self, call: Any) -> list[str | None]:
         """Return the call's values for use in a message, with mount flags redacted."""
         if ".mount_flags" in self.name:
-            return [flag and field_paths.redact_mount_flag(flag) for flag in self.found(call)]
-        return list(self.found(call))
+            return [flag and field_paths.redact_mount_flag(flag) for flag in self.values(call)]
+        return list(self.values(call))
 
 
-def _of_field(side: str, name: str, pattern: Pattern, paths: Mapping[str, FieldPath]) -> Condition:
-    """Return the condition of a field of the request or the response; `paths` are by RPC or API."""
+def _field_condition(
+    side: str, name: str, pattern: Pattern, paths: Mapping[str, FieldPath]
+) -> Condition:
+    """Return a condition on a request or response field. `paths` is keyed by RPC or cloud API."""
 
-    def found(call: Any) -> Iterable[str | None]:
+    def values(call: Any) -> Iterable[str | None]:
         data = call.fields(side) if call.rpc in paths else None
-        return () if data is None else paths[call.rpc].texts(data)
+        return () if data is None else paths[call.rpc].strings(data)
 
-    return Condition(name, pattern.text, pattern.matches, found)
+    return Condition(name, pattern.text, pattern.matches, values)
 
 
 def parse_conditions(
     rpc: str, service: str, request: Mapping[str, str], response: Mapping[str, str]
 ) -> tuple[list[Condition], list[Problem]]:
-    """Return what messages of calls must have for somebody's question, and why none can have it.
+    """Return a call filter's conditions on request and response fields, and its problems.
 
-    A field has to be one of an RPC that is meant, not of all of them.
+    Each field must exist in at least one of the selected RPCs.
     """
-    problems = too_large(rpc=rpc, service=service, request=request, response=response)
+    problems = size_problems(rpc=rpc, service=service, request=request, response=response)
     if problems:
         return [], problems
     services: dict[str, dict[str, MethodDescriptor]] = {}
     known_methods = [*rpcs().values()]
-    with suppress(KeyError):  # by name, since only the server may know the package
-        kubelets = descriptor_pool.Default().FindServiceByName(KUBELET_REGISTRATION)
-        known_methods += kubelets.methods
+    with suppress(KeyError):  # looked up by name, because only the server may import kubelet_spec
+        registration = descriptor_pool.Default().FindServiceByName(KUBELET_REGISTRATION)
+        known_methods += registration.methods
     for method in known_methods:
         services.setdefault(method.containing_service.name, {})[method.name] = method
-    asked = _named("service", "service", service or "*", services, problems)
-    methods = {name: method for known in asked.values() for name, method in known.items()}
+    selected = _select_by_name("service", "service", service or "*", services, problems)
+    methods = {name: method for known in selected.values() for name, method in known.items()}
     if methods:
-        methods = _named("rpc", "RPC", rpc or "*", methods, problems)
+        methods = _select_by_name("rpc", "RPC", rpc or "*", methods, problems)
     conditions: list[Condition] = []
     sides = {"request": (request, "input_type"), "response": (response, "output_type")}
     for side, (fields, type_) in sides.items() if methods else ():
         types = {name: getattr(method, type_) for name, method in methods.items()}
-        for path, wanted in sorted(fields.items()):
-            paths, pattern, words = field_paths.wanted(path, wanted, types)
-            conditions.append(_of_field(side, path, pattern, paths)._replace(name=f"{side}.{path}"))
+        for path, expected in sorted(fields.items()):
+            paths, pattern, problem = field_paths.parse_condition(path, expected, types)
+            conditions.append(
+                _field_condition(side, path, pattern, paths)._replace(name=f"{side}.{path}")
+            )
             if not paths:
-                problems.append(((side, path), words))
+                problems.append(((side, path), problem))
     return conditions, problems
 
 
@@ -138,16 +145,16 @@ def parse_conditions(
 
 
 class Matcher(NamedTuple):
-    """Which calls a fault is about: of the RPCs or APIs that can have all of it, and like this."""
+    """A compiled fault: the RPCs or cloud APIs that it applies to, and its conditions."""
 
     names: tuple[str, ...] = ()
     conditions: tuple[Condition, ...] = ()
 
 
 def examine(fault: FaultModel) -> tuple[Matcher, list[Problem]]:
-    """Return what a fault is about, and all that is wrong with it, each with its place."""
-    problems = [*_of_actions(fault)]
-    too_much = too_large(
+    """Compile a fault. Returns its matcher and all validation problems, each with its path."""
+    problems = [*_action_problems(fault)]
+    oversized = size_problems(
         rpc=fault.rpc,
         cloud_api=fault.cloud_api,
         node_id=fault.node_id,
@@ -156,66 +163,73 @@ def examine(fault: FaultModel) -> tuple[Matcher, list[Problem]]:
     )
     if bool(fault.rpc) == bool(fault.cloud_api):
         problems.append(((), "exactly one of rpc and cloud_api is required"))
-    if too_much or bool(fault.rpc) == bool(fault.cloud_api):
-        return Matcher(), [*too_much, *problems]
+    if oversized or bool(fault.rpc) == bool(fault.cloud_api):
+        return Matcher(), [*oversized, *problems]
     key, kind = ("rpc", "RPC") if fault.rpc else ("cloud_api", "cloud API")
     known: Mapping[str, Any] = rpcs() if fault.rpc else CLOUD_FIELDS
-    wanted = fault.rpc or fault.cloud_api or ""
-    found = _named(key, kind, wanted, known, problems)
-    fitting, conditions = set(found), list[Condition]()
-    for place, able, words in _needs(fault, found, conditions) if found else ():
-        if not able:
-            problems.append((place, words))
-        fitting.intersection_update(able)
-    if not fitting and not problems:
+    pattern = fault.rpc or fault.cloud_api or ""
+    targets = _select_by_name(key, kind, pattern, known, problems)
+    applicable, conditions = set(targets), list[Condition]()
+    for location, supported, problem in (
+        _requirements(fault, targets, conditions) if targets else ()
+    ):
+        if not supported:
+            problems.append((location, problem))
+        applicable.intersection_update(supported)
+    if not applicable and not problems:
         problems.append(((key,), f"no {kind} has all the fields that the fault uses"))
-    return Matcher(tuple(filter(fitting.__contains__, found)), tuple(conditions)), problems
+    return Matcher(tuple(filter(applicable.__contains__, targets)), tuple(conditions)), problems
 
 
-def _needs(
-    fault: FaultModel, found: Mapping[str, Any], conditions: list[Condition]
-) -> Iterator[tuple[Path, Collection[str], Words]]:
-    """Yield where a fault names something, which RPCs or APIs have it, and what is wrong if none.
+def _requirements(
+    fault: FaultModel, targets: Mapping[str, Any], conditions: list[Condition]
+) -> Iterator[tuple[Path, Collection[str], ProblemText]]:
+    """Yield a (path, supporting targets, problem) tuple for each field or error that a fault uses.
 
-    What calls have to be like goes to `conditions`.
+    The problem applies if no RPC or cloud API supports that field or error. The fault's conditions
+    are appended to `conditions`.
     """
-    requests = {name: item.input_type for name, item in found.items()} if fault.rpc else found
+    requests = {name: item.input_type for name, item in targets.items()} if fault.rpc else targets
     if fault.node_id:
-        able = [name for name in found if _is_about_a_node(name)]
+        supported = [name for name in targets if _has_node(name)]
         node = Pattern(fault.node_id)
         conditions.append(
             Condition("node_id", node.text, node.matches, lambda call: [call.node_id or None])
         )
         target = fault.rpc or fault.cloud_api
-        yield ("node_id",), able, f"{target} calls have no node; remove node_id"
-    for path, wanted in fault.request.items():
-        paths, pattern, words = field_paths.wanted(path, wanted, requests)
-        conditions.append(_of_field("request", path, pattern, paths))
-        yield ("request", path), paths, words
+        yield ("node_id",), supported, f"{target} calls have no node; remove node_id"
+    for path, expected in fault.request.items():
+        paths, pattern, problem = field_paths.parse_condition(path, expected, requests)
+        conditions.append(_field_condition("request", path, pattern, paths))
+        yield ("request", path), paths, problem
     for path, value in fault.reply.items() if fault.rpc else ():
-        replies = {name: item.output_type for name, item in found.items()}
-        problem_of = partial(field_paths.never_overridden, value=value)
-        yield ("reply", path), *field_paths.in_types(path, replies, problem_of)
+        responses = {name: item.output_type for name, item in targets.items()}
+        check = partial(field_paths.override_problem, value=value)
+        yield ("reply", path), *field_paths.parse_in_schemas(path, responses, check)
     if fault.error and fault.cloud_api:
-        able = [name for name in found if fault.error in CLOUD_ERRORS[name]]
-        known = [error for name in found for error in CLOUD_ERRORS[name]]
-        yield ("error",), able, unknown_name_error(f"{fault.cloud_api} error", fault.error, known)
+        supported = [name for name in targets if fault.error in CLOUD_ERRORS[name]]
+        known = [error for name in targets for error in CLOUD_ERRORS[name]]
+        yield (
+            ("error",),
+            supported,
+            unknown_name_error(f"{fault.cloud_api} error", fault.error, known),
+        )
 
 
-def _is_about_a_node(name: str) -> bool:
+def _has_node(name: str) -> bool:
     if name in CLOUD_FIELDS:
         return "instance" in CLOUD_FIELDS[name]
     method = rpcs()[name]
     return "node_id" in method.input_type.fields_by_name or method.containing_service.name == "Node"
 
 
-def _of_actions(fault: FaultModel) -> Iterator[Problem]:
-    answers = fault.actions(ActionKind.ANSWER)
+def _action_problems(fault: FaultModel) -> Iterator[Problem]:
+    responses = fault.actions(ActionKind.ANSWER)
     allowed = ", ".join(fault.action_keys(ActionKind.ANSWER))
-    if len(answers) > 1:
-        words = f"{' and '.join(answers)} conflict; set at most one of {allowed}"
-        yield (answers[1],), words
-    if not answers and not fault.actions(ActionKind.WAIT):
+    if len(responses) > 1:
+        problem = f"{' and '.join(responses)} conflict; set at most one of {allowed}"
+        yield (responses[1],), problem
+    if not responses and not fault.actions(ActionKind.WAIT):
         waits = ", ".join(fault.action_keys(ActionKind.WAIT))
         yield (), f"the fault has no action; set one of {allowed}, {waits}"
     if fault.error and fault.rpc:
@@ -228,12 +242,12 @@ def _of_actions(fault: FaultModel) -> Iterator[Problem]:
             if getattr(fault, key):
                 yield (key,), "this key requires a code other than OK"
     else:
-        yield from _of_failure(fault)
+        yield from _failure_problems(fault)
 
 
-def _of_failure(fault: FaultModel) -> Iterator[Problem]:
+def _failure_problems(fault: FaultModel) -> Iterator[Problem]:
     for index, detail in enumerate(fault.details):
-        if problem := error_details.problem_of(detail):
+        if problem := error_details.detail_problem(detail):
             yield ("details", index), problem
             return
     error = failure(fault)

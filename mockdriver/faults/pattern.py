@@ -1,4 +1,4 @@
-"""Patterns of text with `*` and `?`, as in a shell."""
+"""Shell-style wildcard patterns with `*` and `?`."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ _SPECIAL = re.compile(r"\\([*?\\])|\[")
 
 
 class Pattern:
-    r"""A text to compare with: `*` stands for any text, `?` for one character, `\*` for a star.
+    r"""A pattern in which `*` matches any string, `?` one character, and `\*` a literal asterisk.
 
-    Matching never goes back over a star, so that no pattern takes long.
+    Matching never backtracks over a `*`, so no pattern can take exponential time.
     """
 
     __slots__ = ("_match", "is_exact", "text")
@@ -20,10 +20,11 @@ class Pattern:
     def __init__(self, text: str) -> None:
         self.text = text
         self.is_exact = _WILDCARD.search(text) is None
-        # fnmatch has `[*]` in the place of `\*`, and sets of characters, which ids may look like.
-        escaped = _SPECIAL.sub(lambda found: f"[{found[1] or '['}]", text)
+        # fnmatch escapes `*` as `[*]`. Also escape `[`, so that an ID is never read as a character
+        # class.
+        escaped = _SPECIAL.sub(lambda match: f"[{match[1] or '['}]", text)
         self._match = re.compile(translate(escaped)).match
 
     def matches(self, text: str | None) -> bool:
-        """Tell whether all of `text` is as the pattern says. None is only an empty pattern."""
+        """Return whether the whole string matches. None matches only the empty pattern."""
         return self.text == "" if text is None else self._match(text) is not None

@@ -1,4 +1,4 @@
-"""What faults can be about: calls of the RPCs of CSI, and of the APIs of the cloud."""
+"""The targets of faults: CSI RPCs and cloud APIs."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from google.protobuf.descriptor import MethodDescriptor
 from google.protobuf.message import Message
 
 from csi_spec import csi_pb2
-from mockdriver.faults.field_paths import to_dict
+from mockdriver.faults.field_paths import to_json_dict
 from mockdriver.faults.pattern import Pattern
 
 CLOUD_FIELDS: Mapping[str, tuple[str, ...]] = {
@@ -26,7 +26,7 @@ CLOUD_FIELDS: Mapping[str, tuple[str, ...]] = {
     "delete_snapshot": ("snapshot",),
     "describe_snapshots": ("snapshot",),
 }
-"""The APIs of the cloud, and the fields that their calls have."""
+"""The request fields of each cloud API."""
 
 CLOUD_ERRORS: Mapping[str, tuple[str, ...]] = {
     "describe_instances": ("InstanceNotFound", "Throttled", "TooManyIds"),
@@ -68,7 +68,7 @@ CLOUD_ERRORS: Mapping[str, tuple[str, ...]] = {
     "delete_snapshot": ("DiskSnapshotNotFound", "Throttled"),
     "describe_snapshots": ("DiskSnapshotNotFound", "Throttled"),
 }
-"""What each API can refuse with; the names of classes in cloud/errors.py."""
+"""The errors that each cloud API can return, as class names from cloud/errors.py."""
 
 ERROR_NAMES = tuple(dict.fromkeys(name for names in CLOUD_ERRORS.values() for name in names))
 
@@ -93,7 +93,7 @@ def rpc_matcher(text: str) -> Callable[[str | None], bool]:
 
 
 def short_rpc_name(text: str) -> str:
-    """Return `Probe` for `/csi.v1.Identity/Probe`, and anything but a method name unchanged."""
+    """Shorten `/csi.v1.Identity/Probe` to `Probe`. Other strings are returned unchanged."""
     name = text.replace(".", "/").rpartition("/")[2]
     return name if name in rpcs() and text in _qualified_names(name) else text
 
@@ -105,7 +105,7 @@ def _qualified_names(rpc: str) -> list[str]:
 
 
 class Call:
-    """A call as faults see it: the name of its RPC or of its API, its node, and its fields."""
+    """The input to fault matching: an RPC or cloud API name, a node and a request."""
 
     def __init__(
         self, name: str, node_id: str | None, request: Message | Mapping[str, str]
@@ -115,17 +115,17 @@ class Call:
         self._request = request
 
     def fields(self, side: str) -> Mapping[str, Any]:
-        """Return the request as plain data; faults look at no other side."""
+        """Return the request as JSON data. `side` is ignored, since faults match only requests."""
         if not isinstance(self._request, Mapping):
-            self._request = to_dict(self._request)
+            self._request = to_json_dict(self._request)
         return self._request
 
 
 def rpc_call(rpc: str, request: Message, served_node: str | None = None) -> Call:
-    """Return a call of an RPC; it is about the request's node_id, else the node that is asked."""
+    """Return a CSI call. Its node is the request's node_id field, or else the serving node."""
     return Call(rpc, getattr(request, "node_id", served_node), request)
 
 
 def cloud_call(api: str, fields: Mapping[str, str]) -> Call:
-    """Return a call of a cloud API; it is about the instance that it names."""
+    """Return a cloud API call. Its node is the `instance` field."""
     return Call(api, fields.get("instance"), fields)

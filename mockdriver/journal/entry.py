@@ -99,7 +99,7 @@ class Entry:
             else:
                 ok = self.code == "OK"
                 message = decoded(self.response_type, self.response_bytes) if ok else None
-            known[side] = None if message is None else field_paths.to_dict(message)
+            known[side] = None if message is None else field_paths.to_json_dict(message)
         found: dict[str, Any] | None = known[side]
         return found
 

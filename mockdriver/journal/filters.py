@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Mapping
 from heapq import nlargest
 from typing import Any
 
-from mockdriver.faults.matching import Condition, parse_conditions, too_large
+from mockdriver.faults.matching import Condition, parse_conditions, size_problems
 from mockdriver.faults.pattern import Pattern
 from mockdriver.faults.targets import rpc_matcher
 from mockdriver.journal.entry import RUNNING, Entry, decoded
@@ -54,7 +54,7 @@ class CallFilter:
         service = service.removeprefix("csi.v1.")
         self.code, self.after = code_name(code), after
         of_fields, problems = parse_conditions(rpc, service, request, response)
-        problems += too_large(node_id=node_id, code=code, fault=fault, message=message, note=note)
+        problems += size_problems(node_id=node_id, code=code, fault=fault, message=message, note=note)
         if after < 0:
             problems.append((("after",), not_allowed(after, "0 or more")))
         bare_code = self.code.removeprefix("!")
@@ -86,7 +86,7 @@ class CallFilter:
 
     def __str__(self) -> str:
         """Return what belongs after the word "calls": ` with code="OK" after call 17`."""
-        wanted = ", ".join(f"{item.name}={quoted(item.wanted)}" for item in self.conditions)
+        wanted = ", ".join(f"{item.name}={quoted(item.expected)}" for item in self.conditions)
         with_these = f" with {wanted}" if wanted else ""
         return f"{with_these} after call {self.after}" if self.after else with_these
 
@@ -112,7 +112,7 @@ class CallFilter:
 
     def _lacking(self, call: Entry) -> str:
         lacking = [
-            f"its {condition.name} is {_texts(condition.shown(call))}"
+            f"its {condition.name} is {_texts(condition.redacted_values(call))}"
             for condition in self.conditions
             # The line has these three anyway.
             if condition.name not in ("rpc", "code", "note") and not condition.is_met(call)

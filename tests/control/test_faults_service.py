@@ -18,7 +18,7 @@ from mockdriver.faults.errors import (
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.validation.errors import InvalidInput, path_text
-from tests.faults.calls import engine, fault, publish, who_acts
+from tests.faults.calls import engine, fault, publish, triggered_fault
 from tests.seeded_runtime import SeededRuntime
 
 RPC = "ControllerPublishVolume"
@@ -93,9 +93,9 @@ def test_the_list_is_changed_as_the_rpcs_say() -> None:
     api.service.UpdateFault(faults_pb2.UpdateFaultRequest(fault=updated), api.caller)
     off = api.service.EnableFault(faults_pb2.EnableFaultRequest(name="a"), api.caller)
     assert off.enabled is False
-    assert who_acts(api.faults, publish()) == "b"
+    assert triggered_fault(api.faults, publish()) == "b"
     api.service.EnableFault(faults_pb2.EnableFaultRequest(name="a", enabled=True), api.caller)
-    assert who_acts(api.faults, publish()) == "a"
+    assert triggered_fault(api.faults, publish()) == "a"
     api.service.DeleteFault(faults_pb2.DeleteFaultRequest(name="a"), api.caller)
     assert api.names() == ["b", "c"]
     cleared = api.service.ClearFaults(faults_pb2.ClearFaultsRequest(), api.caller)

@@ -1,4 +1,4 @@
-"""Calls that faults act on, and lists of faults, for tests of both."""
+"""Builders for the faults, calls and fault engines used in tests."""
 
 from __future__ import annotations
 
@@ -19,32 +19,30 @@ RPC = "ControllerPublishVolume"
 
 
 def a_fault(**keys: Any) -> FaultModel:
-    """Return a fault with these fields of the model, whose values nobody has checked."""
+    """Return a fault that has not been checked against its RPC or cloud API."""
     return FaultModel(**keys)
 
 
 def described(encoded: bytes) -> dict[str, Any]:
-    """Return the JSON of a google.rpc.Status."""
+    """Decode a serialized google.rpc.Status to a dict."""
     return json_format.MessageToDict(status_pb2.Status.FromString(encoded))
 
 
 def rpc_call(rpc: str = RPC, at_node: str | None = None, **fields: Any) -> Call:
-    """Return a call of an RPC; `fields` are those of its request, `at_node` is who is asked."""
+    """Return a CSI call with the given request fields, served by the node `at_node`."""
     return _rpc_call(rpc, getattr(csi_pb2, f"{rpc}Request")(**fields), at_node)
 
 
 def publish(volume: str = "vol-1", node: str = "i-1") -> Call:
-    """Return a call of ControllerPublishVolume."""
     return rpc_call(RPC, volume_id=volume, node_id=node)
 
 
 def cloud_call(api: str, **fields: str) -> Call:
-    """Return a call of a cloud API."""
     return _cloud_call(api, fields)
 
 
 def fault(name: str | None = None, **keys: Any) -> FaultModel:
-    """Return a fault of ControllerPublishVolume that answers UNAVAILABLE, unless `keys` differ."""
+    """Return a fault that, by default, fails ControllerPublishVolume with UNAVAILABLE."""
     if not {"rpc", "cloud_api"} & keys.keys():
         keys["rpc"] = RPC
     if not {"code", "error", "no_answer", "reply", "exit", "hold", "delay_seconds"} & keys.keys():
@@ -53,18 +51,18 @@ def fault(name: str | None = None, **keys: Any) -> FaultModel:
 
 
 def engine(*faults: FaultModel, runtime: Runtime | None = None) -> FaultEngine:
-    """Return a list of faults, on a virtual clock unless there is a runtime."""
+    """Return a fault engine, on a virtual clock by default."""
     return FaultEngine(runtime or VirtualRuntime(), faults)
 
 
-def who_acts(faults: FaultEngine, call: Call) -> str | None:
-    """Make a call; return the name of the fault that acts on it."""
-    acting = faults.choose(call)
-    return None if acting is None else acting.fault.name
+def triggered_fault(faults: FaultEngine, call: Call) -> str | None:
+    """Submit a call, and return the name of the fault that triggers, if any."""
+    chosen = faults.choose(call)
+    return None if chosen is None else chosen.fault.name
 
 
 def counters(faults: FaultEngine) -> dict[str, tuple[int, int]]:
-    """Return how often each fault has matched and acted."""
+    """Return each fault's (matched, acted) counters by name."""
     return {
         state.fault.name or "": (state.matched, state.acted) for state in faults.snapshot().faults
     }

@@ -1,4 +1,4 @@
-"""Barriers: calls are held, somebody waits for them to be, and they go on; in any order."""
+"""Holding calls at barriers, waiting for them and releasing them, under seeded interleavings."""
 
 from __future__ import annotations
 
@@ -18,39 +18,40 @@ from mockdriver.faults.errors import (
 from mockdriver.faults.fault_model import FaultModel
 from tests.faults.calls import engine, fault, publish
 from tests.seeded_runtime import SeededRuntime
+from tests.seeds import seeds
 
-SEEDS = range(12)
+SEEDS = seeds(12)
 GATE = fault("gate", hold="b")
 
 
-class Held:
-    """Callers at the barriers of a list, one at a time in an order that a seed chooses."""
+class BarrierRace:
+    """Runs calls against a fault engine, interleaved in an order that the seed determines."""
 
     def __init__(self, seed: int, *faults: FaultModel) -> None:
         self.runtime = SeededRuntime(seed)
         self.faults: FaultEngine = engine(*faults, runtime=self.runtime)
-        self.ends: Counter[str] = Counter()
+        self.outcomes: Counter[str] = Counter()
         self.order: list[int] = []
         self.callers: dict[int, CallContext] = {}
         self.calls = 0
 
     def arrive(self, number: int | None = None) -> Callable[[], None]:
-        """Return a call that comes to the list, waits as its fault says, and tells how it ended."""
+        """Return a task that submits a call, blocks if a fault applies, and records the outcome."""
         self.calls += 1
         number = self.calls if number is None else number
 
-        def act() -> None:
+        def task() -> None:
             caller = self.callers.setdefault(number, CallContext(self.runtime))
             try:
-                acting = self.faults.choose(publish())
-                if acting is not None:
-                    acting.wait(caller, number)
-                self.ends["went on"] += 1
+                chosen = self.faults.choose(publish())
+                if chosen is not None:
+                    chosen.wait(caller, number)
+                self.outcomes["continued"] += 1
             except (CallerGone, InjectedFailure) as error:
-                self.ends[type(error).__name__] += 1
+                self.outcomes[type(error).__name__] += 1
             self.order.append(number)
 
-        return act
+        return task
 
     def held(self, barrier: str = "b") -> int:
         return next((item.held for item in self.faults.barriers() if item.name == barrier), 0)
@@ -60,41 +61,41 @@ class Held:
         return self.faults.wait_until_held("b", calls, timeout_seconds, caller).held
 
     def later(self, seconds: float, action: Callable[[], object]) -> Callable[[], None]:
-        def act() -> None:
+        def task() -> None:
             CallContext(self.runtime).sleep_until(self.runtime.now() + seconds)
             action()
 
-        return act
+        return task
 
     def run(self, *actions: Callable[[], object]) -> None:
         self.runtime.run(*[lambda action=action: (action(), None)[1] for action in actions])
-        assert not self.faults._waiting._waits, "nobody is left behind"
+        assert not self.faults._blocked._waits, "a call is still blocked"
 
 
-# --------------------------------------------------------------------------------- held, released
+# ---------------------------------------------------------------------------- holding and releasing
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_calls_are_held_until_they_are_released(seed: int) -> None:
-    race = Held(seed, GATE)
-    found = []
+def test_calls_are_held_until_released(seed: int) -> None:
+    race = BarrierRace(seed, GATE)
+    released = []
 
-    def steer() -> None:
+    def control() -> None:
         assert race.wait(3) == 3
         assert race.runtime.now() == 0
-        assert race.ends == {}
-        found.append(race.faults.release("b"))
+        assert race.outcomes == {}
+        released.append(race.faults.release("b"))
 
-    race.run(*[race.arrive(number) for number in range(1, 4)], steer)
-    assert found == [3]
-    assert race.ends == {"went on": 3}
+    race.run(*[race.arrive(number) for number in range(1, 4)], control)
+    assert released == [3]
+    assert race.outcomes == {"continued": 3}
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_the_longest_held_go_first(seed: int) -> None:
-    race = Held(seed, GATE)
+def test_partial_release_frees_the_oldest_calls_first(seed: int) -> None:
+    race = BarrierRace(seed, GATE)
 
-    def steer() -> None:
+    def control() -> None:
         for number in range(1, 5):
             race.runtime.start(race.arrive(number), f"call-{number}")
             race.wait(number)
@@ -105,13 +106,13 @@ def test_the_longest_held_go_first(seed: int) -> None:
         assert race.faults.release("b", 3) == 1
         assert race.faults.release("b", 3) == 0
 
-    race.run(steer)
+    race.run(control)
     assert sorted(race.order) == [1, 2, 3, 4]
     assert race.order.index(4) > 0
 
 
-def test_an_unknown_barrier_is_told_with_those_that_there_are() -> None:
-    race = Held(0, GATE)
+def test_unknown_barrier_error_lists_existing_barriers() -> None:
+    race = BarrierRace(0, GATE)
     with pytest.raises(BarrierNotFound, match="barrier 'x' not found; existing: 'b'"):
         race.faults.release("x")
     with pytest.raises(BarrierNotFound):
@@ -122,10 +123,10 @@ def test_an_unknown_barrier_is_told_with_those_that_there_are() -> None:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_who_waits_is_told_how_many_calls_came_or_at_once_that_the_fault_is_gone(seed: int) -> None:
-    race = Held(seed, GATE)
+def test_wait_for_held_fails_on_timeout_or_when_the_fault_is_removed(seed: int) -> None:
+    race = BarrierRace(seed, GATE)
 
-    def steer() -> None:
+    def control() -> None:
         with pytest.raises(NotHeldInTime, match="2 of 3 calls held at barrier 'b' after 5 s"):
             race.wait(3, 5)
         assert race.runtime.now() == 5
@@ -133,28 +134,28 @@ def test_who_waits_is_told_how_many_calls_came_or_at_once_that_the_fault_is_gone
             race.wait(3)
         assert race.runtime.now() == 7
 
-    race.run(race.arrive(), race.arrive(), steer, race.later(7, race.faults.clear))
+    race.run(race.arrive(), race.arrive(), control, race.later(7, race.faults.clear))
 
 
-# ------------------------------------------------------------------------------- who leaves
+# ------------------------------------------------------------------------------------- cancellation
 
 
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("keys", [{"hold": "b"}, {"delay_seconds": 60}], ids=["held", "delayed"])
-def test_a_caller_that_leaves_gives_up_its_place(seed: int, keys: dict[str, object]) -> None:
-    race = Held(seed, fault("a", **keys))
+def test_canceled_call_stops_blocking(seed: int, keys: dict[str, object]) -> None:
+    race = BarrierRace(seed, fault("a", **keys))
 
-    def leave() -> None:
+    def cancel() -> None:
         race.callers[1].cancel()
 
-    race.run(race.arrive(1), race.later(3, leave))
-    assert race.ends == {"CallerGone": 1}
+    race.run(race.arrive(1), race.later(3, cancel))
+    assert race.outcomes == {"CallerGone": 1}
     assert race.runtime.now() == 3
 
 
-@pytest.mark.parametrize("seed", range(40))
-def test_however_a_release_races_with_arrivals_nobody_is_forgotten(seed: int) -> None:
-    race = Held(seed, GATE)
+@pytest.mark.parametrize("seed", seeds(40))
+def test_release_racing_with_arrivals_loses_no_calls(seed: int) -> None:
+    race = BarrierRace(seed, GATE)
     released: list[int] = []
 
     def release() -> None:
@@ -163,14 +164,14 @@ def test_however_a_release_races_with_arrivals_nobody_is_forgotten(seed: int) ->
             released.append(race.faults.release("b", 2))
 
     race.run(*[race.arrive(number) for number in range(6)], release)
-    assert race.ends == {"went on": 6}
+    assert race.outcomes == {"continued": 6}
     assert sum(released) == 6
 
 
-# --------------------------------------------------------------------- faults that go away
+# ------------------------------------------------------------------------- removed and reset faults
 
 
-def remove(faults: FaultEngine) -> None:
+def delete(faults: FaultEngine) -> None:
     faults.delete("gate")
 
 
@@ -178,87 +179,87 @@ def clear(faults: FaultEngine) -> None:
     faults.clear()
 
 
-def replace(faults: FaultEngine) -> None:
+def update(faults: FaultEngine) -> None:
     faults.update(fault("gate", hold="b", node_id="i-2"))
 
 
-@pytest.mark.parametrize("go_away", [remove, clear, replace])
-@pytest.mark.parametrize("seed", range(25))
-def test_calls_are_released_when_their_fault_goes_away_even_as_they_come(
-    go_away: Callable[[FaultEngine], None], seed: int
+@pytest.mark.parametrize("remove_fault", [delete, clear, update])
+@pytest.mark.parametrize("seed", seeds(25))
+def test_removing_a_fault_releases_calls_that_arrive_concurrently(
+    remove_fault: Callable[[FaultEngine], None], seed: int
 ) -> None:
-    race = Held(seed, GATE)
-    # No call is held for ever: that would be a Deadlock.
-    race.run(*[race.arrive(number) for number in range(4)], lambda: go_away(race.faults))
-    assert race.ends == {"went on": 4}
+    race = BarrierRace(seed, GATE)
+    # A call that stayed held would raise Deadlock.
+    race.run(*[race.arrive(number) for number in range(4)], lambda: remove_fault(race.faults))
+    assert race.outcomes == {"continued": 4}
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_calls_are_released_when_the_lifetime_of_their_fault_is_over(seed: int) -> None:
-    race = Held(seed, fault("gate", hold="b", lifetime_seconds=10))
+def test_fault_expiry_releases_held_calls(seed: int) -> None:
+    race = BarrierRace(seed, fault("gate", hold="b", lifetime_seconds=10))
     race.run(race.arrive(), race.later(4, race.arrive()))
-    assert race.ends == {"went on": 2}
+    assert race.outcomes == {"continued": 2}
     assert race.runtime.now() == 10
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_calls_stay_held_when_their_fault_is_switched_off(seed: int) -> None:
-    race = Held(seed, GATE)
+def test_disabling_a_fault_keeps_its_calls_held(seed: int) -> None:
+    race = BarrierRace(seed, GATE)
 
-    def steer() -> None:
+    def control() -> None:
         race.wait(1)
         race.faults.enable("gate", False)
         assert race.held() == 1
-        race.arrive(2)()  # not held any more
+        race.arrive(2)()  # the disabled fault does not hold this call
         race.faults.release("b")
 
-    race.run(race.arrive(1), steer)
+    race.run(race.arrive(1), control)
     assert race.order == [2, 1]
 
 
-@pytest.mark.parametrize("seed", range(25))
+@pytest.mark.parametrize("seed", seeds(25))
 @pytest.mark.parametrize(
     "keys", [{"hold": "b"}, {"delay_seconds": 60}, {"hold": "b", "delay_seconds": 0.5}]
 )
-def test_a_state_that_is_set_back_ends_those_who_wait(seed: int, keys: dict[str, object]) -> None:
-    race = Held(seed, fault("a", **keys))
+def test_restoring_a_snapshot_fails_blocked_calls(seed: int, keys: dict[str, object]) -> None:
+    race = BarrierRace(seed, fault("a", **keys))
     snapshot = race.faults.snapshot()
 
-    def steer() -> None:
+    def control() -> None:
         race.runtime.wait(race.runtime.event(), 1)
         race.faults.restore(snapshot)
 
-    race.run(race.arrive(1), race.arrive(2), steer)
-    assert race.ends == {"StateReplaced": 2}
+    race.run(race.arrive(1), race.arrive(2), control)
+    assert race.outcomes == {"StateReplaced": 2}
     assert race.runtime.now() == 1
 
 
-@pytest.mark.parametrize("seed", range(25))
-def test_a_state_may_be_set_back_at_any_moment(seed: int) -> None:
-    race = Held(seed, GATE)
+@pytest.mark.parametrize("seed", seeds(25))
+def test_restore_racing_with_arrivals_leaves_no_call_blocked(seed: int) -> None:
+    race = BarrierRace(seed, GATE)
     snapshot = race.faults.snapshot()
 
-    def steer() -> None:
+    def control() -> None:
         race.faults.restore(snapshot)
         race.faults.release("b")
         race.runtime.wait(race.runtime.event(), 1)
         race.faults.clear()
 
-    race.run(*[race.arrive(number) for number in range(4)], steer)
-    assert sum(race.ends.values()) == 4
-    assert set(race.ends) <= {"went on", "StateReplaced"}
+    race.run(*[race.arrive(number) for number in range(4)], control)
+    assert sum(race.outcomes.values()) == 4
+    assert set(race.outcomes) <= {"continued", "StateReplaced"}
 
 
-# ---------------------------------------------------------------------------- delay, and the most
+# ------------------------------------------------------------------------------------------- delays
 
 
-def test_a_delay_comes_before_the_barrier() -> None:
-    race = Held(0, fault("a", delay_seconds=5, hold="b"))
+def test_delay_elapses_before_the_call_reaches_the_barrier() -> None:
+    race = BarrierRace(0, fault("a", delay_seconds=5, hold="b"))
 
-    def steer() -> None:
+    def control() -> None:
         race.wait(1)
         assert race.runtime.now() == 5
         race.faults.release("b")
 
-    race.run(race.arrive(), steer)
+    race.run(race.arrive(), control)
     assert race.runtime.now() == 5

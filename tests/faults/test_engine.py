@@ -1,4 +1,4 @@
-"""The list of faults: which one acts, what is counted, and how the list is changed."""
+"""The fault engine: choosing a fault, counting calls and changing the fault list."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tests.faults.calls import (
     fault,
     publish,
     rpc_call,
-    who_acts,
+    triggered_fault,
 )
 
 
@@ -28,46 +28,46 @@ def names(faults: FaultEngine) -> list[str]:
     return [state.fault.name or "" for state in faults.snapshot().faults]
 
 
-def acts_on(faults: FaultEngine, calls: int) -> list[int]:
-    """Make calls; return the numbers of those that a fault acted on."""
-    return [number for number in range(1, calls + 1) if who_acts(faults, publish())]
+def triggered_calls(faults: FaultEngine, calls: int) -> list[int]:
+    """Submit `calls` calls, and return the numbers of those that triggered a fault."""
+    return [number for number in range(1, calls + 1) if triggered_fault(faults, publish())]
 
 
-# ------------------------------------------------------------------------------ which fault acts
+# ----------------------------------------------------------------------------------------- matching
 
 
-def test_a_fault_is_about_the_node_that_the_request_names_or_that_is_asked() -> None:
+def test_node_id_matches_the_request_field_or_the_serving_node() -> None:
     faults = engine(
         fault("controller", rpc="ControllerGetNodeInfo", node_id="i-1"),
         fault("node", rpc="NodeGetInfo", node_id="i-*"),
     )
-    assert who_acts(faults, rpc_call("ControllerGetNodeInfo", node_id="i-1")) == "controller"
-    assert who_acts(faults, rpc_call("ControllerGetNodeInfo", node_id="i-2")) is None
-    assert who_acts(faults, rpc_call("NodeGetInfo", at_node="i-2")) == "node"
-    assert who_acts(faults, rpc_call("NodeGetInfo", at_node="j-2")) is None
-    assert who_acts(faults, rpc_call("NodeGetInfo")) is None
+    assert triggered_fault(faults, rpc_call("ControllerGetNodeInfo", node_id="i-1")) == "controller"
+    assert triggered_fault(faults, rpc_call("ControllerGetNodeInfo", node_id="i-2")) is None
+    assert triggered_fault(faults, rpc_call("NodeGetInfo", at_node="i-2")) == "node"
+    assert triggered_fault(faults, rpc_call("NodeGetInfo", at_node="j-2")) is None
+    assert triggered_fault(faults, rpc_call("NodeGetInfo")) is None
 
 
-def test_a_fault_of_a_cloud_api_is_about_what_its_calls_name() -> None:
+def test_cloud_api_fault_matches_api_instance_and_disk() -> None:
     faults = engine(
         fault("a", cloud_api="attach", node_id="i-1", request={"disk": "vol-*"}, error="Throttled")
     )
-    assert who_acts(faults, cloud_call("attach", disk="vol-1", instance="i-1")) == "a"
-    assert who_acts(faults, cloud_call("attach", disk="boot", instance="i-1")) is None
-    assert who_acts(faults, cloud_call("attach", disk="vol-1", instance="i-2")) is None
-    assert who_acts(faults, cloud_call("detach", disk="vol-1", instance="i-1")) is None
+    assert triggered_fault(faults, cloud_call("attach", disk="vol-1", instance="i-1")) == "a"
+    assert triggered_fault(faults, cloud_call("attach", disk="boot", instance="i-1")) is None
+    assert triggered_fault(faults, cloud_call("attach", disk="vol-1", instance="i-2")) is None
+    assert triggered_fault(faults, cloud_call("detach", disk="vol-1", instance="i-1")) is None
 
 
-def test_a_call_that_names_no_disk_has_none() -> None:
+def test_empty_pattern_matches_a_cloud_call_without_that_field() -> None:
     faults = engine(
         fault("all", cloud_api="describe_disks", request={"disk": ""}, error="Throttled"),
         fault("some", cloud_api="describe_disks", request={"disk": "*"}, error="Throttled"),
     )
-    assert who_acts(faults, cloud_call("describe_disks")) == "all"
-    assert who_acts(faults, cloud_call("describe_disks", disk="vol")) == "some"
+    assert triggered_fault(faults, cloud_call("describe_disks")) == "all"
+    assert triggered_fault(faults, cloud_call("describe_disks", disk="vol")) == "some"
 
 
-# ---------------------------------------------------------------------- which of those that match
+# --------------------------------------------------------------------- calls, times and probability
 
 
 @pytest.mark.parametrize(
@@ -87,9 +87,11 @@ def test_a_call_that_names_no_disk_has_none() -> None:
         ({"probability": 1.0}, [1, 2, 3, 4, 5, 6]),
     ],
 )
-def test_a_fault_acts_on_these_of_six_calls(keys: dict[str, object], numbers: list[int]) -> None:
+def test_calls_and_times_select_which_calls_trigger(
+    keys: dict[str, object], numbers: list[int]
+) -> None:
     faults = engine(fault("a", **keys))
-    assert acts_on(faults, 6) == numbers
+    assert triggered_calls(faults, 6) == numbers
     assert counters(faults) == {"a": (6, len(numbers))}
 
 
@@ -101,29 +103,29 @@ def test_a_fault_acts_on_these_of_six_calls(keys: dict[str, object], numbers: li
         *("9" * 40, "every " + "9" * 40, "1" * 1_000, "first 1\nfirst 2"),
     ],
 )
-def test_nothing_else_says_which_calls(text: str) -> None:
+def test_invalid_call_numbers_are_rejected(text: str) -> None:
     assert parse(text) is None
 
 
-def test_chance_is_the_same_for_the_same_seed_and_order_of_calls() -> None:
-    def acting(seed: int, name: str = "a") -> list[int]:
+def test_probability_is_deterministic_for_a_seed() -> None:
+    def triggered(seed: int, name: str = "a") -> list[int]:
         faults = engine(fault(name, probability=0.5, seed=seed))
-        return acts_on(faults, 200)
+        return triggered_calls(faults, 200)
 
-    assert acting(7) == acting(7, "another name")
-    assert acting(7) != acting(8)
-    assert 60 < len(acting(7)) < 140
-
-
-# --------------------------------------------------------------------------- the list is changed
+    assert triggered(7) == triggered(7, "another name")
+    assert triggered(7) != triggered(8)
+    assert 60 < len(triggered(7)) < 140
 
 
-def test_a_made_up_name_is_none_that_a_later_fault_of_the_list_has() -> None:
+# -------------------------------------------------------------------------------- changing the list
+
+
+def test_generated_name_avoids_the_names_of_later_faults() -> None:
     faults = engine(fault(), fault("fault-1"), fault("fault-2"))
     assert names(faults) == ["fault-3", "fault-1", "fault-2"]
 
 
-def test_a_fault_with_flaws_changes_nothing() -> None:
+def test_invalid_fault_leaves_the_list_unchanged() -> None:
     faults = engine(fault("a"))
     with pytest.raises(InvalidInput, match='unknown RPC "Prob"'):
         faults.create(fault(rpc="Prob"))
@@ -135,11 +137,11 @@ def test_a_fault_with_flaws_changes_nothing() -> None:
     assert faults.create(fault()).fault.name == "fault-1"
 
 
-def test_an_unknown_name_is_told_with_those_that_there_are() -> None:
+def test_unknown_fault_error_lists_existing_faults() -> None:
     faults = engine(fault("a"), fault("b"))
-    for ask in (faults.get, faults.delete, lambda name: faults.enable(name, True)):
+    for operation in (faults.get, faults.delete, lambda name: faults.enable(name, True)):
         with pytest.raises(FaultNotFound, match="fault 'x' not found; existing: 'a', 'b'"):
-            ask("x")
+            operation("x")
     with pytest.raises(FaultNotFound):
         faults.update(fault("x"))
     with pytest.raises(FaultNotFound):
@@ -147,7 +149,7 @@ def test_an_unknown_name_is_told_with_those_that_there_are() -> None:
     assert names(faults) == ["a", "b"]
 
 
-def test_there_is_a_most_of_faults() -> None:
+def test_number_of_faults_is_limited() -> None:
     faults = engine(*[fault() for _ in range(MAX_FAULTS)])
     with pytest.raises(TooManyFaults, match=f"limit of {MAX_FAULTS} faults"):
         faults.create(fault())
@@ -158,7 +160,7 @@ def test_there_is_a_most_of_faults() -> None:
 # -------------------------------------------------------------------------------------- snapshots
 
 
-def test_a_snapshot_keeps_what_is_left_of_lifetimes() -> None:
+def test_snapshot_preserves_remaining_lifetimes() -> None:
     runtime = VirtualRuntime()
     faults = engine(fault("a", lifetime_seconds=10), runtime=runtime)
     runtime.advance(4)
@@ -175,7 +177,7 @@ def test_a_snapshot_keeps_what_is_left_of_lifetimes() -> None:
 # --------------------------------------------------------------------------------------- explain
 
 
-def test_explain_says_of_each_fault_what_it_would_do() -> None:
+def test_explain_gives_a_reason_for_each_fault() -> None:
     faults = engine(
         fault("off", enabled=False),
         fault("other rpc", rpc="Node*"),
@@ -189,7 +191,7 @@ def test_explain_says_of_each_fault_what_it_would_do() -> None:
         fault("acts"),
         fault("later"),
     )
-    who_acts(faults, publish())
+    triggered_fault(faults, publish())
     assert [(item.fault, item.acts, item.reason) for item in faults.explain(publish())] == [
         ("off", False, "the fault is disabled"),
         ("other rpc", False, "the fault matches only Node*"),

@@ -1,4 +1,4 @@
-"""The details of errors: google.rpc messages, as clients of any language read them."""
+"""Encoding of google.rpc error details."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from mockdriver.faults.error_details import kinds, problem_of, status_bytes
+from mockdriver.faults.error_details import detail_problem, kinds, status_bytes
 from tests.faults.calls import described
 
 EXAMPLES: dict[str, dict[str, Any]] = {
@@ -26,17 +26,17 @@ EXAMPLES: dict[str, dict[str, Any]] = {
 
 
 @pytest.mark.parametrize("kind", kinds())
-def test_each_kind_of_detail_can_be_written_as_json(kind: str) -> None:
+def test_every_detail_type_can_be_specified_as_json(kind: str) -> None:
     detail = {"@type": kind, **EXAMPLES[kind.removeprefix("google.rpc.")]}
-    assert problem_of(detail) is None
-    found = described(status_bytes(8, "full", [detail]))
-    assert (found["code"], found["message"]) == (8, "full")
-    assert found["details"] == [{**found["details"][0], "@type": f"type.googleapis.com/{kind}"}]
-    assert len(found["details"][0]) > 1
+    assert detail_problem(detail) is None
+    status = described(status_bytes(8, "full", [detail]))
+    assert (status["code"], status["message"]) == (8, "full")
+    assert status["details"] == [{**status["details"][0], "@type": f"type.googleapis.com/{kind}"}]
+    assert len(status["details"][0]) > 1
 
 
-def test_the_bytes_are_those_of_a_google_rpc_status() -> None:
-    # written by hand from status.proto and error_details.proto
+def test_details_serialize_as_a_google_rpc_status() -> None:
+    # The expected bytes follow status.proto and error_details.proto, without a protobuf library.
     assert status_bytes(14, "m", [{"@type": "google.rpc.RetryInfo", "retryDelay": "3s"}]) == (
         b"\x08\x0e\x12\x01m\x1a\x30"
         b"\x0a\x28type.googleapis.com/google.rpc.RetryInfo\x12\x04\x0a\x02\x08\x03"

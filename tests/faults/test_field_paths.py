@@ -1,4 +1,4 @@
-"""Fields of messages by path: their values as text, and other values in their place."""
+"""Reading, matching and overriding message fields by path."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from csi_spec import csi_pb2
 from mockdriver.faults.field_paths import (
     MAX_PATH_CHARACTERS,
     SERVICE_ACCOUNT_TOKENS,
-    in_types,
-    never_overridden,
     overridden,
+    override_problem,
     parse,
-    to_dict,
-    wanted,
+    parse_condition,
+    parse_in_schemas,
+    to_json_dict,
 )
 
 Mode = csi_pb2.VolumeCapability.AccessMode
@@ -32,7 +32,7 @@ REQUEST = csi_pb2.CreateVolumeRequest(
         ),
         csi_pb2.VolumeCapability(
             block=csi_pb2.VolumeCapability.BlockVolume(),
-            access_mode=Mode(mode=99),  # type: ignore[arg-type]  # what CSI does not define
+            access_mode=Mode(mode=99),  # type: ignore[arg-type]  # not a CSI access mode
         ),
     ],
     parameters={"type": "fast", "csi.storage.k8s.io/fstype": "xfs", 'a"[0]': "odd", "": "empty"},
@@ -43,12 +43,12 @@ REQUEST = csi_pb2.CreateVolumeRequest(
 )
 
 
-def texts(path: str, message: Any = REQUEST) -> list[str | None]:
-    return list(parse(path, message.DESCRIPTOR).texts(to_dict(message)))
+def strings_at(path: str, message: Any = REQUEST) -> list[str | None]:
+    return list(parse(path, message.DESCRIPTOR).strings(to_json_dict(message)))
 
 
 @pytest.mark.parametrize(
-    ("path", "found"),
+    ("path", "expected"),
     [
         ("name", ["pvc-1"]),
         ("capacity_range.required_bytes", ["-5"]),
@@ -80,19 +80,19 @@ def texts(path: str, message: Any = REQUEST) -> list[str | None]:
         ("accessibility_requirements.preferred[*].segments.zone", [None]),
     ],
 )
-def test_a_path_leads_to_values_as_text(path: str, found: list[str | None]) -> None:
-    assert texts(path) == found
+def test_path_yields_field_values_as_strings(path: str, expected: list[str | None]) -> None:
+    assert strings_at(path) == expected
 
 
-def test_flags_wrappers_and_times_are_their_values() -> None:
-    assert texts("readonly", csi_pb2.ControllerPublishVolumeRequest(readonly=True)) == ["true"]
-    assert texts("readonly", csi_pb2.ControllerPublishVolumeRequest()) == ["false"]
+def test_booleans_wrappers_and_timestamps_are_read_as_scalars() -> None:
+    assert strings_at("readonly", csi_pb2.ControllerPublishVolumeRequest(readonly=True)) == ["true"]
+    assert strings_at("readonly", csi_pb2.ControllerPublishVolumeRequest()) == ["false"]
     ready = csi_pb2.ProbeResponse(ready=wrappers_pb2.BoolValue(value=False))
-    assert texts("ready", ready) == ["false"]
-    assert texts("ready", csi_pb2.ProbeResponse()) == [None]
+    assert strings_at("ready", ready) == ["false"]
+    assert strings_at("ready", csi_pb2.ProbeResponse()) == [None]
     snapshot = csi_pb2.Snapshot()
     snapshot.creation_time.FromJsonString("2026-11-30T12:00:00Z")
-    assert texts("creation_time", snapshot) == ["2026-11-30T12:00:00Z"]
+    assert strings_at("creation_time", snapshot) == ["2026-11-30T12:00:00Z"]
 
 
 @pytest.mark.parametrize(
@@ -117,7 +117,7 @@ def test_flags_wrappers_and_times_are_their_values() -> None:
         ("n" * (MAX_PATH_CHARACTERS + 1), f"at most {MAX_PATH_CHARACTERS} characters"),
     ],
 )
-def test_what_is_no_path_is_told_with_what_is_allowed(path: str, problem: str) -> None:
+def test_invalid_path_error_explains_what_is_allowed(path: str, problem: str) -> None:
     assert problem in str(parse(path, csi_pb2.CreateVolumeRequest.DESCRIPTOR).problem)
 
 
@@ -144,10 +144,10 @@ def test_what_is_no_path_is_told_with_what_is_allowed(path: str, problem: str) -
         ("secrets", "*", True),
     ],
 )
-def test_a_value_is_compared_as_text(path: str, value: str, is_met: bool) -> None:
-    paths, pattern, _ = wanted(path, value, {"CreateVolume": REQUEST.DESCRIPTOR})
-    found = paths["CreateVolume"].texts(to_dict(REQUEST))
-    assert any(map(pattern.matches, found)) == is_met
+def test_condition_compares_field_values_as_strings(path: str, value: str, is_met: bool) -> None:
+    paths, pattern, _ = parse_condition(path, value, {"CreateVolume": REQUEST.DESCRIPTOR})
+    actual = paths["CreateVolume"].strings(to_json_dict(REQUEST))
+    assert any(map(pattern.matches, actual)) == is_met
 
 
 @pytest.mark.parametrize(
@@ -163,12 +163,12 @@ def test_a_value_is_compared_as_text(path: str, value: str, is_met: bool) -> Non
         (f"parameters.{SERVICE_ACCOUNT_TOKENS}", "a*", "secret fields"),
     ],
 )
-def test_what_can_never_be_or_must_not_be_guessed_is_refused(
+def test_condition_on_an_impossible_value_or_a_secret_is_rejected(
     path: str, value: str, problem: str
 ) -> None:
-    paths, _, words = wanted(path, value, {"CreateVolume": REQUEST.DESCRIPTOR})
+    paths, _, message = parse_condition(path, value, {"CreateVolume": REQUEST.DESCRIPTOR})
     assert not paths
-    assert problem in str(words)
+    assert problem in str(message)
 
 
 # ----------------------------------------------------------------------------------- overrides
@@ -210,34 +210,34 @@ NODE = csi_pb2.ControllerGetNodeInfoResponse(
         ),
     ],
 )
-def test_a_value_takes_the_place_of_what_is_there_and_all_else_stays(
+def test_override_changes_only_the_addressed_field(
     values: dict[str, Any], expected: dict[str, Any]
 ) -> None:
-    whole = {**to_dict(NODE), **expected}
-    assert to_dict(overridden(NODE, values)) == {
-        name: value for name, value in whole.items() if value is not None
+    merged = {**to_json_dict(NODE), **expected}
+    assert to_json_dict(overridden(NODE, values)) == {
+        name: value for name, value in merged.items() if value is not None
     }
 
 
-def test_what_is_on_the_way_is_made() -> None:
-    found = overridden(
+def test_override_creates_missing_parents_and_list_items() -> None:
+    actual = overridden(
         csi_pb2.ListVolumesResponse(),
         {
             "entries[1].volume.accessible_topology[0].segments.zone": "z",
             "entries[0].status.published_node_ids[1]": "i-1",
         },
     )
-    assert to_dict(found)["entries"] == [
+    assert to_json_dict(actual)["entries"] == [
         {"status": {"published_node_ids": ["", "i-1"]}},
         {"volume": {"accessible_topology": [{"segments": {"zone": "z"}}]}},
     ]
 
 
-def test_a_member_of_a_oneof_takes_the_place_of_another() -> None:
+def test_overriding_a_oneof_member_clears_the_other() -> None:
     source = csi_pb2.VolumeContentSource
     volume = csi_pb2.Volume(content_source=source(volume=source.VolumeSource(volume_id="v")))
-    found = overridden(volume, {"content_source.snapshot.snapshot_id": "s"})
-    assert to_dict(found) == {"content_source": {"snapshot": {"snapshot_id": "s"}}}
+    actual = overridden(volume, {"content_source.snapshot.snapshot_id": "s"})
+    assert to_json_dict(actual) == {"content_source": {"snapshot": {"snapshot_id": "s"}}}
 
 
 @pytest.mark.parametrize(
@@ -256,9 +256,9 @@ def test_a_member_of_a_oneof_takes_the_place_of_another() -> None:
         ("accessible_topology.segments.zone", [], "expected a string"),
     ],
 )
-def test_a_value_that_is_none_for_its_field_is_told(path: str, value: Any, problem: str) -> None:
-    problem_of = partial(never_overridden, value=value)
-    paths, words = in_types(path, {"ControllerGetNodeInfo": NODE.DESCRIPTOR}, problem_of)
+def test_invalid_override_is_rejected_with_a_reason(path: str, value: Any, problem: str) -> None:
+    check = partial(override_problem, value=value)
+    paths, message = parse_in_schemas(path, {"ControllerGetNodeInfo": NODE.DESCRIPTOR}, check)
     assert not paths
-    assert problem in str(words)
-    assert str(words).isprintable()
+    assert problem in str(message)
+    assert str(message).isprintable()

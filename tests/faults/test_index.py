@@ -23,11 +23,13 @@ def test_candidates_include_every_match():
     index = FaultIndex(matchers)
     for call in map(attach, words):
         matches = [
-            at for at, it in enumerate(matchers) if all(c.is_met(call) for c in it.conditions)
+            position
+            for position, item in enumerate(matchers)
+            if all(condition.is_met(call) for condition in item.conditions)
         ]
-        assert [at for at in index.candidates(call) if at in matches] == matches
+        assert [position for position in index.candidates(call) if position in matches] == matches
 
 
-def test_faults_are_filed_under_their_rarest_text():
+def test_faults_are_indexed_by_their_least_common_literal():
     index = FaultIndex(list(map(matcher, ["vol-1", "vol-2", "vol*-2", "vol*-3", "*"])))
     assert index.candidates(attach("vol-2")) == [1, 2, 4]

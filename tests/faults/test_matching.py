@@ -1,4 +1,4 @@
-"""Which RPCs and APIs a fault is about, and what is wrong with one that cannot be."""
+"""Which RPCs and cloud APIs a fault targets, and how invalid faults are reported."""
 
 from __future__ import annotations
 
@@ -26,22 +26,22 @@ DETAIL = {"@type": "google.rpc.ErrorInfo"}
 
 
 def problems(**keys: Any) -> list[str]:
-    found = examine(a_fault(**keys))[1]
-    return [f"{path_text(('fault', *place))}: {text}" for place, text in found]
+    reported = examine(a_fault(**keys))[1]
+    return [f"{path_text(('fault', *location))}: {text}" for location, text in reported]
 
 
-def about(**keys: Any) -> set[str]:
-    matcher, found = examine(a_fault(code="ABORTED", **keys))
-    assert found == []
+def targets(**keys: Any) -> set[str]:
+    matcher, reported = examine(a_fault(code="ABORTED", **keys))
+    assert reported == []
     return set(matcher.names)
 
 
 @pytest.mark.parametrize("rpc", rpcs())
-def test_every_rpc_that_answers_once_can_have_faults(rpc: str) -> None:
-    assert about(rpc=rpc) == {rpc}
+def test_every_csi_rpc_can_be_a_fault_target(rpc: str) -> None:
+    assert targets(rpc=rpc) == {rpc}
 
 
-def test_every_api_of_the_cloud_can_have_faults_and_its_own_errors() -> None:
+def test_every_cloud_api_accepts_only_its_own_errors() -> None:
     assert set(CLOUD_FIELDS) == set(CLOUD_ERRORS) == set(API_NAMES)
     for api in API_NAMES:
         for error in ERROR_NAMES:
@@ -49,16 +49,16 @@ def test_every_api_of_the_cloud_can_have_faults_and_its_own_errors() -> None:
             assert bool(problems(cloud_api=api, error=error)) == (error not in CLOUD_ERRORS[api])
 
 
-def test_a_pattern_is_about_those_that_have_all_that_the_fault_names() -> None:
-    assert about(rpc="*") == set(rpcs())
-    assert about(rpc="Controller*Volume", request={"node_id": "i-1"}) == {
+def test_wildcard_targets_only_rpcs_that_have_all_the_fields() -> None:
+    assert targets(rpc="*") == set(rpcs())
+    assert targets(rpc="Controller*Volume", request={"node_id": "i-1"}) == {
         "ControllerPublishVolume",
         "ControllerUnpublishVolume",
     }
-    assert about(rpc="Node*", request={"target_path": "*", "readonly": "true"}) == {
+    assert targets(rpc="Node*", request={"target_path": "*", "readonly": "true"}) == {
         "NodePublishVolume"
     }
-    assert about(cloud_api="*", request={"disk": "vol-*"}, node_id="i-1") == {"attach", "detach"}
+    assert targets(cloud_api="*", request={"disk": "vol-*"}, node_id="i-1") == {"attach", "detach"}
     assert examine(a_fault(cloud_api="*", error="SlotsExhausted"))[0].names == ("attach",)
 
 
@@ -137,26 +137,26 @@ GET_INFO = {"rpc": "ControllerGetNodeInfo"}
     ],
     ids=lambda item: str(item)[:50],
 )
-def test_a_fault_that_cannot_be_is_told_why(keys: dict[str, Any], problem: str) -> None:
+def test_invalid_fault_is_rejected_with_a_reason(keys: dict[str, Any], problem: str) -> None:
     (line,) = problems(**keys)
     assert problem in line
 
 
 @pytest.mark.parametrize("when", [None, "before", "after"])
-@pytest.mark.parametrize("answer", [{}, {"code": "ABORTED"}, {"no_answer": True}, {"exit": 0}])
-def test_delay_and_hold_go_with_each_answer_and_alone(
-    answer: dict[str, Any], when: str | None
+@pytest.mark.parametrize("action", [{}, {"code": "ABORTED"}, {"no_answer": True}, {"exit": 0}])
+def test_delay_and_hold_work_alone_or_with_any_response_action(
+    action: dict[str, Any], when: str | None
 ) -> None:
-    assert problems(**GET_INFO, **answer, delay_seconds=1.0, hold="b", when=when) == []
+    assert problems(**GET_INFO, **action, delay_seconds=1.0, hold="b", when=when) == []
 
 
 # ----------------------------------------------------------------------------------------- secrets
 
 
-def secret_places(type_: Any, before: str = "") -> Iterator[str]:
-    """Yield the path of all that can hold a secret in messages of a type, at any depth."""
+def secret_paths(type_: Any, prefix: str = "") -> Iterator[str]:
+    """Recursively yield every path that can hold a secret in a message type."""
     for field in type_.fields:
-        path = before + field.name
+        path = prefix + field.name
         if field.message_type is None:
             assert not field.GetOptions().Extensions[csi_pb2.csi_secret]
         elif field.GetOptions().Extensions[csi_pb2.csi_secret]:
@@ -166,21 +166,21 @@ def secret_places(type_: Any, before: str = "") -> Iterator[str]:
             yield f"{path}.{SERVICE_ACCOUNT_TOKENS}"
             yield f'{path}["{SERVICE_ACCOUNT_TOKENS}"]'
         elif not field.message_type.full_name.startswith("google."):
-            yield from secret_places(field.message_type, f"{path}{'[*]' * field.is_repeated}.")
+            yield from secret_paths(field.message_type, f"{path}{'[*]' * field.is_repeated}.")
 
 
-def test_no_pattern_of_a_fault_or_a_filter_can_guess_a_secret() -> None:
+def test_faults_and_filters_cannot_match_on_secrets() -> None:
     tried = 0
     for rpc, method in rpcs().items():
         sides = {"request": method.input_type, "response": method.output_type}
-        places = [(side, path) for side, type_ in sides.items() for path in secret_places(type_)]
-        for (side, path), wanted in product(places, ("*", "", "s*", "swordfish")):
+        paths = [(side, path) for side, type_ in sides.items() for path in secret_paths(type_)]
+        for (side, path), pattern in product(paths, ("*", "", "s*", "swordfish")):
             tried += 1
-            for any_of in (rpc, "*"):
-                asked: dict[str, Any] = {"rpc": any_of, side: {path: wanted}}
+            for rpc_pattern in (rpc, "*"):
+                fields: dict[str, Any] = {"rpc": rpc_pattern, side: {path: pattern}}
                 with pytest.raises(InvalidInput, match="secret fields"):
-                    CallFilter(**asked)
+                    CallFilter(**fields)
             if side == "request":
-                (line,) = problems(rpc=rpc, request={path: wanted}, code="ABORTED")
+                (line,) = problems(rpc=rpc, request={path: pattern}, code="ABORTED")
                 assert "secret fields" in line
     assert tried > 100

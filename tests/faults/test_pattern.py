@@ -1,4 +1,4 @@
-"""Patterns of text, as in a shell."""
+"""Shell-style wildcard patterns."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from mockdriver.faults.pattern import Pattern
 
 
 @pytest.mark.parametrize(
-    ("pattern", "texts", "others"),
+    ("pattern", "matching", "not_matching"),
     [
         ("vol-1", ["vol-1"], ["vol-10", "Vol-1", ""]),
         ("", [""], ["a"]),
@@ -27,18 +27,20 @@ from mockdriver.faults.pattern import Pattern
         ("a\\", ["a\\"], ["a"]),
     ],
 )
-def test_a_pattern_matches_whole_texts(pattern: str, texts: list[str], others: list[str]) -> None:
-    found = Pattern(pattern)
-    assert [text for text in [*texts, *others] if found.matches(text)] == texts
+def test_pattern_must_match_the_whole_string(
+    pattern: str, matching: list[str], not_matching: list[str]
+) -> None:
+    compiled = Pattern(pattern)
+    assert [text for text in [*matching, *not_matching] if compiled.matches(text)] == matching
 
 
 @given(st.text("ab*?", max_size=8), st.text("ab", max_size=10))
-def test_stars_and_question_marks_are_those_of_a_shell(pattern: str, text: str) -> None:
+def test_wildcards_agree_with_fnmatch(pattern: str, text: str) -> None:
     assert Pattern(pattern).matches(text) == fnmatchcase(text, pattern)
 
 
 @given(st.text(max_size=20))
-def test_an_escaped_text_matches_itself_and_nothing_else(text: str) -> None:
+def test_escaped_string_matches_only_itself(text: str) -> None:
     pattern = Pattern(re.sub(r"([*?\\])", r"\\\1", text))
     assert pattern.is_exact
     assert pattern.matches(text)
@@ -46,6 +48,6 @@ def test_an_escaped_text_matches_itself_and_nothing_else(text: str) -> None:
 
 
 @pytest.mark.parametrize("pattern", ["*a" * 2_000, "*" + "a?" * 2_000 + "b", "*" * 4_000 + "b"])
-def test_no_pattern_takes_more_than_a_moment(pattern: str) -> None:
-    # a matcher that goes back over its stars would not return in the life of the universe
+def test_pathological_pattern_does_not_backtrack(pattern: str) -> None:
+    # A matcher that backtracked over `*` would take exponential time here.
     assert not Pattern(pattern).matches("a" * 1_000 + "c")

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from mockdriver.faults.engine import ActingFault, FaultEngine
-from tests.faults.test_machine import FaultMachine
+from tests.faults.test_state_machine import FaultMachine
 from tests.planting import Plant, assert_caught_by, replaced
 
 
@@ -17,8 +17,8 @@ def skip_reason_ignoring_times(state: ActingFault, number: int) -> str | None:
 
 def choose_counting_only_triggers(faults: FaultEngine, call: Any) -> ActingFault | None:
     """Choose a fault, but count the call as matched only if the fault triggers."""
-    for state in faults._about.get(call.rpc, ()):
-        if state.mismatch(call) is None and state.passes_over(state.matched + 1) is None:
+    for state in faults._by_target.get(call.rpc, ()):
+        if state.mismatch(call) is None and state.skip_reason(state.matched + 1) is None:
             state.matched += 1
             state.acted += 1
             return state
@@ -29,7 +29,7 @@ BUGS: dict[str, Plant] = {
     "skipped calls are not counted as matched": replaced(
         FaultEngine, "choose", choose_counting_only_triggers
     ),
-    "the times limit is ignored": replaced(ActingFault, "passes_over", skip_reason_ignoring_times),
+    "the times limit is ignored": replaced(ActingFault, "skip_reason", skip_reason_ignoring_times),
     "disabling a fault has no effect": replaced(FaultEngine, "enable", lambda faults, *_: None),
 }
 

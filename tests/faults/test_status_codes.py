@@ -1,4 +1,4 @@
-"""One code, and the ways in which people write it."""
+"""The accepted spellings of gRPC status codes."""
 
 from __future__ import annotations
 
@@ -8,18 +8,18 @@ from mockdriver.validation.status_codes import code_name, go_name
 
 
 @pytest.mark.parametrize(
-    "given", ["RESOURCE_EXHAUSTED", "ResourceExhausted", "resource_exhausted", "8", 8]
+    "spelling", ["RESOURCE_EXHAUSTED", "ResourceExhausted", "resource_exhausted", "8", 8]
 )
-def test_a_code_has_one_name_however_it_is_written(given: object) -> None:
-    assert code_name(given) == "RESOURCE_EXHAUSTED"
+def test_every_spelling_of_a_code_normalizes_to_one_name(spelling: object) -> None:
+    assert code_name(spelling) == "RESOURCE_EXHAUSTED"
 
 
-@pytest.mark.parametrize("given", ["", "!", "NOTFOUND", "17", "-1", "08", "NOT_*", "8.0"])
-def test_what_means_no_code_stays_as_it_is(given: str) -> None:
-    assert code_name(given) == given
+@pytest.mark.parametrize("spelling", ["", "!", "NOTFOUND", "17", "-1", "08", "NOT_*", "8.0"])
+def test_unrecognized_code_is_returned_unchanged(spelling: str) -> None:
+    assert code_name(spelling) == spelling
 
 
-def test_codes_have_the_names_that_go_prints() -> None:
+def test_go_name_matches_the_grpc_go_spelling() -> None:
     assert [go_name(code) for code in ("OK", "CANCELLED", "RESOURCE_EXHAUSTED")] == [
         *("OK", "Canceled", "ResourceExhausted")
     ]

@@ -1,4 +1,4 @@
-"""Calls that wait because of faults: delayed, held at a barrier, or left without an answer."""
+"""Tracks the calls that faults block with `delay`, `hold` or `no_answer`."""
 
 from __future__ import annotations
 
@@ -17,17 +17,17 @@ class BlockingFault(Protocol):
     """What a blocked call needs to know about the fault that blocks it."""
 
     is_removed: bool
-    is_set_back: bool
+    is_reset: bool
 
     @property
     def name(self) -> str: ...
 
 
 class Barrier(NamedTuple):
-    """Where calls are held.
+    """A named point at which calls are held until they are released.
 
-    `calls` are their numbers in the record of calls, longest held first; 0 for one that is not
-    recorded.
+    `calls` holds their journal sequence numbers, oldest first. A call that is not journaled has the
+    number 0.
     """
 
     name: str
@@ -40,7 +40,7 @@ class Barrier(NamedTuple):
 
 @dataclass(eq=False, slots=True)
 class _Wait:
-    """One call's wait; `barrier` is empty unless it is held at one."""
+    """A blocked call. `barrier` is empty unless the call is held at a barrier."""
 
     caller: CallContext
     fault: BlockingFault
@@ -48,30 +48,30 @@ class _Wait:
     call_number: int
 
 
-class Waiting:
-    """Who waits now, in the order in which they began; with the lock of the list of faults."""
+class BlockedCalls:
+    """The blocked calls, in order of arrival. Also owns the fault engine's lock."""
 
     def __init__(self, runtime: Runtime) -> None:
         self.runtime = runtime
         self._lock = runtime.lock()
         self._waits: dict[_Wait, None] = {}
         self._watchers: dict[CallContext, None] = {}
-        self._woken: list[CallContext] = []
+        self._to_wake: list[CallContext] = []
 
     @contextmanager
     def locked(self) -> Iterator[None]:
-        """Have the lock; those whose waits end meanwhile are woken after it."""
-        woken: list[CallContext] = []
+        """Hold the lock. Calls unblocked in the meantime are woken after it is released."""
+        to_wake: list[CallContext] = []
         try:
             with self._lock:
-                self._woken = woken
+                self._to_wake = to_wake
                 yield
         finally:
-            # Without the lock: whoever wakes up takes it first of all.
-            for caller in woken:
+            # Wake outside the lock, because each woken thread immediately acquires it.
+            for caller in to_wake:
                 caller.wake()
 
-    def stay(
+    def block(
         self,
         caller: CallContext,
         fault: BlockingFault,
@@ -79,9 +79,9 @@ class Waiting:
         barrier: str = "",
         call_number: int = 0,
     ) -> None:
-        """Let a call wait until then, or until it is released.
+        """Block a call until `until_seconds`, or until it is released.
 
-        Raises CallerGone, StateReplaced.
+        Raises CallerGone if the request is canceled, and StateReplaced if the faults are reset.
         """
         wait = _Wait(caller, fault, barrier, call_number)
         with caller.nested_wait():
@@ -94,24 +94,24 @@ class Waiting:
                     caller.wait(until_seconds)
                     caller.prepare()
             except CallerGone:
-                if wait in self._waits:  # else it was released before, and waits for nothing
+                if wait in self._waits:  # a cancellation after the release is ignored here
                     raise
             finally:
                 with self._lock:
                     self._waits.pop(wait, None)
-        if fault.is_set_back:
+        if fault.is_reset:
             raise StateReplaced(fault.name)
 
     def _enter(self, wait: _Wait) -> None:
         with self.locked():
-            # Whoever removed the fault has released those who waited then, and not this call.
-            if wait.fault.is_set_back or (wait.barrier and wait.fault.is_removed):
+            # The fault was removed after it was chosen, so nothing would release this call.
+            if wait.fault.is_reset or (wait.barrier and wait.fault.is_removed):
                 return
             self._waits[wait] = None
             if wait.barrier:
-                self._woken += self._watchers
+                self._to_wake += self._watchers
 
-    # ------------------------------------------------------------------ those who have the lock
+    # ------------------------------------------------------------------- methods that need the lock
 
     def end_holds(self, fault: BlockingFault) -> None:
         """Release the calls that a fault holds."""
@@ -121,13 +121,13 @@ class Waiting:
         self._end(list(self._waits))
 
     def release(self, barrier: str, calls: int) -> int:
-        """Release the longest held `calls` at a barrier, 0 for all; "" is every barrier."""
+        """Release the oldest `calls` held calls (all if 0). An empty `barrier` means all."""
         held = [wait for wait in self._waits if wait.barrier and barrier in ("", wait.barrier)]
         return self._end(held[:calls] if calls else held)
 
-    def barriers(self, named: Iterable[str | None]) -> tuple[Barrier, ...]:
-        """Return the barriers that have a name in `named`, and those at which calls are held."""
-        held: dict[str, list[int]] = {name: [] for name in named if name}
+    def barriers(self, names: Iterable[str | None]) -> tuple[Barrier, ...]:
+        """Return the barriers in `names`, and any others that still hold calls."""
+        held: dict[str, list[int]] = {name: [] for name in names if name}
         for wait in self._waits:
             if wait.barrier:
                 held.setdefault(wait.barrier, []).append(wait.call_number)
@@ -136,14 +136,14 @@ class Waiting:
     def _end(self, waits: Collection[_Wait]) -> int:
         for wait in waits:
             del self._waits[wait]
-        self._woken += [*(wait.caller for wait in waits), *self._watchers]
+        self._to_wake += [*(wait.caller for wait in waits), *self._watchers]
         return len(waits)
 
-    # ------------------------------------------------------------------ those who wait for them
+    # ------------------------------------------------------------------------------------- watchers
 
     @contextmanager
     def watched_by(self, caller: CallContext) -> Iterator[None]:
-        """Wake `caller` whenever a call comes to a barrier or leaves, or a fault is gone."""
+        """Wake `caller` whenever a call is held or released, or a fault is removed."""
         with self._lock:
             self._watchers[caller] = None
         try:

@@ -1,4 +1,4 @@
-"""A list of faults as naive as can be, to compare the real one with."""
+"""A naive reference model of the fault engine, for the state machine test."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from mockdriver.faults.fault_model import FaultModel
 
 @dataclass
 class NaiveFault:
-    """A fault with its counters. `ends_at` is when its lifetime is over."""
+    """A fault with its counters. It expires at `ends_at`."""
 
     fault: FaultModel
     ends_at: float | None
@@ -21,10 +21,10 @@ class NaiveFault:
 
 @dataclass
 class NaiveFaults:
-    """What the list must do, written down as it is described, without any haste."""
+    """Implements the documented behavior directly, without indexes or locks."""
 
     now: float = 0.0
-    names_made: int = 0
+    name_counter: int = 0
     items: list[NaiveFault] = field(default_factory=list)
 
     def expire(self) -> None:
@@ -32,27 +32,27 @@ class NaiveFaults:
             item for item in self.items if item.ends_at is None or self.now < item.ends_at
         ]
 
-    def made(self, fault: FaultModel) -> NaiveFault:
+    def prepare(self, fault: FaultModel) -> NaiveFault:
         names = [item.fault.name for item in self.items]
         if not fault.name:
             while True:
-                self.names_made += 1
-                if f"fault-{self.names_made}" not in names:
+                self.name_counter += 1
+                if f"fault-{self.name_counter}" not in names:
                     break
-            fault = fault.model_copy(update={"name": f"fault-{self.names_made}"})
+            fault = fault.model_copy(update={"name": f"fault-{self.name_counter}"})
         lifetime = fault.lifetime_seconds
         return NaiveFault(fault, None if lifetime is None else self.now + lifetime)
 
-    def place(self, name: str) -> int | None:
+    def position(self, name: str) -> int | None:
         return next((i for i, item in enumerate(self.items) if item.fault.name == name), None)
 
-    def acting(self, rpc: str, fields: dict[str, str]) -> str | None:
-        """Make a call; return who acts on it."""
+    def choose(self, rpc: str, fields: dict[str, str]) -> str | None:
+        """Submit a call, and return the name of the fault that triggers, if any."""
         for item in self.items:
             if not item.fault.enabled or not matches(item.fault, rpc, fields):
                 continue
             item.matched += 1
-            if acts(item):
+            if triggers(item):
                 item.acted += 1
                 return item.fault.name
         return None
@@ -64,25 +64,27 @@ class NaiveFaults:
         ]
 
     def copy(self) -> Any:
-        left = [None if item.ends_at is None else item.ends_at - self.now for item in self.items]
-        return [replace(item) for item in self.items], left, self.names_made
+        remaining = [
+            None if item.ends_at is None else item.ends_at - self.now for item in self.items
+        ]
+        return [replace(item) for item in self.items], remaining, self.name_counter
 
     def restore(self, copied: Any) -> None:
-        items, left, self.names_made = copied
+        items, remaining, self.name_counter = copied
         self.items = [
             replace(item, ends_at=None if seconds is None else self.now + seconds)
-            for item, seconds in zip(items, left, strict=True)
+            for item, seconds in zip(items, remaining, strict=True)
         ]
 
 
 def matches(fault: FaultModel, rpc: str, fields: dict[str, str]) -> bool:
     if fault.rpc not in ("*", rpc):
         return False
-    wanted = {**fault.request, **({"node_id": fault.node_id} if fault.node_id else {})}
-    return all(fields.get(name) == value for name, value in wanted.items())
+    expected = {**fault.request, **({"node_id": fault.node_id} if fault.node_id else {})}
+    return all(fields.get(name) == value for name, value in expected.items())
 
 
-def acts(item: NaiveFault) -> bool:
+def triggers(item: NaiveFault) -> bool:
     fault = item.fault
     if fault.calls and item.matched not in (parse(fault.calls) or ()):
         return False

@@ -1,4 +1,4 @@
-"""Whatever is done to the list of faults, it does what a naive list does."""
+"""Compares the fault engine with a reference model under random operations."""
 
 from __future__ import annotations
 
@@ -13,8 +13,9 @@ from mockdriver.faults.engine import FaultEngine
 from mockdriver.faults.errors import FaultExists, FaultNotFound
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.runtime import VirtualRuntime
-from tests.faults.calls import a_fault, rpc_call, who_acts
-from tests.faults.machine import NaiveFaults
+from tests.faults.calls import a_fault, rpc_call, triggered_fault
+from tests.faults.reference_model import NaiveFaults
+from tests.seeds import examples
 
 RPCS = ("ControllerPublishVolume", "ControllerUnpublishVolume", "DeleteVolume")
 NAMES = ("a", "b", "c")
@@ -36,7 +37,7 @@ faults = st.builds(
 
 
 class FaultMachine(RuleBasedStateMachine):
-    """Changes of the list, and calls, in any order."""
+    """Interleaves calls with changes to the fault list."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -47,43 +48,43 @@ class FaultMachine(RuleBasedStateMachine):
 
     @rule(fault=faults, before=st.sampled_from(("", "", *NAMES)))
     def create(self, fault: FaultModel, before: str) -> None:
-        taken = bool(fault.name) and self.naive.place(fault.name or "") is not None
-        place = self.naive.place(before) if before else len(self.naive.items)
-        if taken or place is None:
+        is_duplicate = bool(fault.name) and self.naive.position(fault.name or "") is not None
+        position = self.naive.position(before) if before else len(self.naive.items)
+        if is_duplicate or position is None:
             with pytest.raises((FaultExists, FaultNotFound)):
                 self.real.create(fault, before=before)
             return
-        item = self.naive.made(fault)
-        self.naive.items.insert(place, item)
+        item = self.naive.prepare(fault)
+        self.naive.items.insert(position, item)
         assert self.real.create(fault, before=before).fault.name == item.fault.name
 
     @rule(fault=faults)
     def update(self, fault: FaultModel) -> None:
-        place = self.naive.place(fault.name or "")
-        if place is None:
+        position = self.naive.position(fault.name or "")
+        if position is None:
             with pytest.raises(FaultNotFound):
                 self.real.update(fault)
             return
         self.real.update(fault)
-        self.naive.items[place] = self.naive.made(fault)
+        self.naive.items[position] = self.naive.prepare(fault)
 
     @rule(name=names, enabled=st.booleans())
     def enable(self, name: str, enabled: bool) -> None:
-        place = self.naive.place(name)
-        if place is not None:
+        position = self.naive.position(name)
+        if position is not None:
             self.real.enable(name, enabled)
-            item = self.naive.items[place]
+            item = self.naive.items[position]
             item.fault = item.fault.model_copy(update={"enabled": enabled})
 
     @rule(name=names)
     def delete(self, name: str) -> None:
-        place = self.naive.place(name)
-        if place is None:
+        position = self.naive.position(name)
+        if position is None:
             with pytest.raises(FaultNotFound):
                 self.real.delete(name)
             return
         self.real.delete(name)
-        del self.naive.items[place]
+        del self.naive.items[position]
 
     @precondition(lambda self: len(self.naive.items) > 3)
     @rule()
@@ -106,10 +107,10 @@ class FaultMachine(RuleBasedStateMachine):
 
     def call_once(self, rpc: str, fields: dict[str, str]) -> None:
         call = rpc_call(rpc, **fields)
-        said = [item.fault for item in self.real.explain(call) if item.acts]
-        expected = self.naive.acting(rpc, fields)
-        assert who_acts(self.real, call) == expected
-        assert said == ([] if expected is None else [expected])
+        predicted = [item.fault for item in self.real.explain(call) if item.acts]
+        expected = self.naive.choose(rpc, fields)
+        assert triggered_fault(self.real, call) == expected
+        assert predicted == ([] if expected is None else [expected])
         if expected is not None:
             assert self.real.may_match(rpc)
 
@@ -132,13 +133,15 @@ class FaultMachine(RuleBasedStateMachine):
         self.naive.restore(naive)
 
     @invariant()
-    def lists_and_counters_are_the_same(self) -> None:
-        found = [
+    def faults_and_counters_match_model(self) -> None:
+        actual = [
             (state.fault.name, state.fault.enabled, state.matched, state.acted)
             for state in self.real.snapshot().faults
         ]
-        assert found == self.naive.states()
+        assert actual == self.naive.states()
 
 
-FaultMachine.TestCase.settings = settings(max_examples=60, stateful_step_count=30, deadline=None)
-TestTheListOfFaults = FaultMachine.TestCase
+FaultMachine.TestCase.settings = settings(
+    max_examples=examples(60), stateful_step_count=30, deadline=None
+)
+TestFaultEngineMatchesModel = FaultMachine.TestCase
