@@ -1,4 +1,4 @@
-"""What the driver was asked and what it answered: a bounded record, and log lines."""
+"""The journal, a bounded record of CSI calls, and the log output derived from it."""
 
 from mockdriver.journal.entry import CloudCall, Entry
 from mockdriver.journal.journal import Journal

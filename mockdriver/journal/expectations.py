@@ -1,4 +1,4 @@
-"""What somebody expects of the calls so far, and why it is not so."""
+"""Checks expectations about the number and order of journaled calls, and explains failures."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from mockdriver.validation.errors import plural
 
 @dataclass(frozen=True)
 class Verdict:
-    """Whether the calls are as expected. If not, `problem` says why and `nearest` shows calls.
+    """The result of an expectation. On failure, `problem` and the `nearest` calls explain why.
 
-    `count` is how many calls match; of an order, how many of its places are taken.
+    `count` is the number of matching calls or, for an order, the number of steps that matched.
     """
 
     met: bool
@@ -25,67 +25,69 @@ class Verdict:
 
 
 def check_count(
-    journal: Journal, wanted: CallFilter, at_least: int = 0, at_most: int | None = None
+    journal: Journal, call_filter: CallFilter, at_least: int = 0, at_most: int | None = None
 ) -> Verdict:
-    """Judge how many calls match: so many at least, and at most if there is a most.
+    """Check that the number of matching calls is within the bounds.
 
-    Where the bounded record has lost calls that could have matched, a count says nothing about
-    how many there are at most: such an expectation is not met.
+    An upper bound fails if the journal has dropped calls that might have matched, because the true
+    count is unknown.
     """
-    calls, lost = journal.view(wanted.after)
-    matching = wanted.matching(calls)
+    calls, dropped = journal.view(call_filter.after)
+    matching = call_filter.matching(calls)
     count = len(matching)
-    problem = f"expected {_bounds(at_least, at_most)}{wanted}, found {count}"
+    problem = f"expected {_describe_bounds(at_least, at_most)}{call_filter}, found {count}"
     if count < at_least:
-        problem += _lost(lost)
-        near, words = wanted.nearest(calls, without=matching)
-    elif at_most is None or (count <= at_most and not lost):
+        problem += _dropped_hint(dropped)
+        nearest, description = call_filter.nearest(calls, without=matching)
+    elif at_most is None or (count <= at_most and not dropped):
         return Verdict(True, count)
     elif count <= at_most:
-        return Verdict(False, count, f"{problem}, but the count may be incomplete{_lost(lost)}")
+        return Verdict(
+            False, count, f"{problem}, but the count may be incomplete{_dropped_hint(dropped)}"
+        )
     else:
-        near, words = wanted.nearest(matching)
-    return Verdict(False, count, f"{problem}; {words}", near)
+        nearest, description = call_filter.nearest(matching)
+    return Verdict(False, count, f"{problem}; {description}", nearest)
 
 
-def _bounds(at_least: int, at_most: int | None) -> str:
+def _describe_bounds(at_least: int, at_most: int | None) -> str:
     if at_most == 0:
         return "no call"
     if at_most is not None and 0 < at_least < at_most:
         return f"{at_least} to {at_most} calls"
-    word = "at least" if at_most is None else "exactly" if at_least == at_most else "at most"
+    qualifier = "at least" if at_most is None else "exactly" if at_least == at_most else "at most"
     number = at_least if at_most is None else at_most
-    return f"{word} {number} {'call' if number == 1 else 'calls'}"
+    return f"{qualifier} {number} {'call' if number == 1 else 'calls'}"
 
 
-def in_this_order(journal: Journal, within: CallFilter, places: Sequence[CallFilter]) -> Verdict:
-    """Look for a call for each of the places, one after the other by arrival.
+def in_this_order(journal: Journal, within: CallFilter, steps: Sequence[CallFilter]) -> Verdict:
+    """Check that calls matching `steps` arrived in that order.
 
-    They are among those that match `within`; others may lie between.
+    Only calls that match `within` are considered. Other calls may come between the steps.
     """
-    seen, lost = journal.view(within.after)
-    calls = within.matching(seen)
+    all_calls, dropped = journal.view(within.after)
+    calls = within.matching(all_calls)
     start = 0
-    for taken, place in enumerate(places):
-        later = (at for at in range(start, len(calls)) if place.matches(calls[at]))
+    for matched, step in enumerate(steps):
+        later = (index for index in range(start, len(calls)) if step.matches(calls[index]))
         position = next(later, None)
         if position is not None:
             start = position + 1
             continue
-        problem = f"expected, at position {taken + 1} of {len(places)}, a call{place}"
-        if taken:
-            before = calls[start - 1]
-            problem += f", after call {before.sequence}, {before.rpc}"
-        problem += f": found none{_lost(lost)}"
-        earlier = len(place.matching(calls[:start]))
+        problem = f"expected, at position {matched + 1} of {len(steps)}, a call{step}"
+        if matched:
+            previous = calls[start - 1]
+            problem += f", after call {previous.sequence}, {previous.rpc}"
+        problem += f": found none{_dropped_hint(dropped)}"
+        earlier = len(step.matching(calls[:start]))
         if earlier:
             problem += f"; {plural(earlier, 'matching call')} came earlier"
-        near, words = place.nearest(calls)
-        return Verdict(False, taken, f"{problem}; {words}", near)
-    return Verdict(True, len(places))
+        nearest, description = step.nearest(calls)
+        return Verdict(False, matched, f"{problem}; {description}", nearest)
+    return Verdict(True, len(steps))
 
 
-def _lost(number: int) -> str:
+def _dropped_hint(number: int) -> str:
     if not number:
         return ""
     return f" (the journal dropped {plural(number, 'older call')}; raise --journal-size)"

@@ -1,4 +1,4 @@
-"""Which calls somebody asks about: conditions that a call must meet, all of them."""
+"""Filters that select journaled calls."""
 
 from __future__ import annotations
 
@@ -20,21 +20,21 @@ from mockdriver.validation.status_codes import STATUS_CODES, code_name
 
 NO_FIELDS: Mapping[str, str] = {}
 
-NEAREST = 5
-"""How many calls are shown to somebody whose expectation is not met."""
+MAX_NEAREST = 5
+"""The number of closest matches to report when an expectation fails."""
 
-_IN_WORDS = 3
+_MAX_DESCRIBED = 3
 
 
 class CallFilter:
-    """Conditions of calls; what is left empty is none. In texts, `*` and `?` are as in a shell.
+    """Selects the calls that meet every non-empty condition. Strings support `*` and `?`.
 
-    `node_id` is the node that the request names, else the one whose Node service was asked.
-    `code` is the name of a status code, RUNNING, or `!` and a name: ended with another code.
-    `request` and `response` are texts by path, as faults have them (`faults.field_paths`).
-    `message` is somewhere in the message, `note` in one of the notes. `after` is a sequence number:
-    it is no condition, it says which calls are looked at.
-    Raises InvalidInput for an RPC, service, code, field or value that CSI does not have.
+    `node_id` matches the node in the request, or else the node that served the call. `code` is a
+    status code name, RUNNING, or a negation such as `!OK`, which matches only completed calls.
+    `request` and `response` map field paths to patterns (see `faults.field_paths`). `message` and
+    `note` match substrings. Calls with a sequence number up to `after` are ignored entirely.
+
+    Raises InvalidInput for an RPC, service, code, field or value that CSI does not define.
     """
 
     def __init__(
@@ -53,16 +53,18 @@ class CallFilter:
     ) -> None:
         service = service.removeprefix("csi.v1.")
         self.code, self.after = code_name(code), after
-        of_fields, problems = parse_conditions(rpc, service, request, response)
-        problems += size_problems(node_id=node_id, code=code, fault=fault, message=message, note=note)
+        field_conditions, problems = parse_conditions(rpc, service, request, response)
+        problems += size_problems(
+            node_id=node_id, code=code, fault=fault, message=message, note=note
+        )
         if after < 0:
             problems.append((("after",), not_allowed(after, "0 or more")))
         bare_code = self.code.removeprefix("!")
         if Pattern(bare_code).is_exact and bare_code not in ("", *STATUS_CODES, RUNNING):
             problems.append((("code",), unknown_code(bare_code, RUNNING)))
         raise_if_any(problems)
-        # Those that take the longest come last.
-        texts: list[tuple[str, str, Callable[[Any], Iterable[str | None]]]] = [
+        # The most expensive conditions come last.
+        patterns: list[tuple[str, str, Callable[[Any], Iterable[str | None]]]] = [
             ("rpc", rpc, lambda call: [call.rpc]),
             ("service", service, lambda call: [call.service]),
             ("code", self.code, lambda call: [call.code]),
@@ -72,9 +74,11 @@ class CallFilter:
             ("node_id", node_id, _node_id),
         ]
         self.conditions = [
-            Condition(name, text, _like(name, text), found) for name, text, found in texts if text
+            Condition(name, text, _predicate(name, text), values)
+            for name, text, values in patterns
+            if text
         ]
-        self.conditions += of_fields
+        self.conditions += field_conditions
 
     def matches(self, call: Entry) -> bool:
         if call.sequence <= self.after:
@@ -85,58 +89,58 @@ class CallFilter:
         return [call for call in calls if self.matches(call)]
 
     def __str__(self) -> str:
-        """Return what belongs after the word "calls": ` with code="OK" after call 17`."""
-        wanted = ", ".join(f"{item.name}={quoted(item.expected)}" for item in self.conditions)
-        with_these = f" with {wanted}" if wanted else ""
-        return f"{with_these} after call {self.after}" if self.after else with_these
+        """Describe the filter as a suffix for "calls": ` with code="OK" after call 17`."""
+        conditions = ", ".join(f"{item.name}={quoted(item.expected)}" for item in self.conditions)
+        suffix = f" with {conditions}" if conditions else ""
+        return f"{suffix} after call {self.after}" if self.after else suffix
 
     def nearest(
         self, calls: Iterable[Entry], without: Iterable[Entry] = ()
     ) -> tuple[tuple[Entry, ...], str]:
-        """Return the calls that meet the most conditions, and of those the newest; best first.
+        """Return the closest matches, best first, and a description of how they differ.
 
-        Only calls that the filter looks at, and none of those in `without`. Beside them words: what
-        each has instead of what is wanted.
+        Calls are ranked by the number of conditions they meet, then by recency. Calls in `without`
+        and calls up to `after` are excluded.
         """
-        left_out = {call.sequence for call in without}
+        excluded = {call.sequence for call in without}
 
-        def likeness(call: Entry) -> tuple[int, int]:
+        def rank(call: Entry) -> tuple[int, int]:
             return sum(item.is_met(call) for item in self.conditions), call.sequence
 
-        others = (call for call in calls if call.sequence > self.after)
-        found = nlargest(
-            NEAREST, (call for call in others if call.sequence not in left_out), key=likeness
+        candidates = (call for call in calls if call.sequence > self.after)
+        closest = nlargest(
+            MAX_NEAREST, (call for call in candidates if call.sequence not in excluded), key=rank
         )
-        lines = "; ".join(map(self._lacking, found[:_IN_WORDS]))
-        return tuple(found), f"nearest: {lines}" if found else "there are no other calls"
+        lines = "; ".join(map(self._describe_mismatch, closest[:_MAX_DESCRIBED]))
+        return tuple(closest), f"nearest: {lines}" if closest else "there are no other calls"
 
-    def _lacking(self, call: Entry) -> str:
-        lacking = [
-            f"its {condition.name} is {_texts(condition.redacted_values(call))}"
+    def _describe_mismatch(self, call: Entry) -> str:
+        mismatches = [
+            f"its {condition.name} is {_format_values(condition.redacted_values(call))}"
             for condition in self.conditions
-            # The line has these three anyway.
+            # The description always includes these three.
             if condition.name not in ("rpc", "code", "note") and not condition.is_met(call)
         ]
         line = f"call {call.sequence}, {call.rpc} {call.code}"
-        if lacking:
-            line += f" ({', '.join(lacking)})"
+        if mismatches:
+            line += f" ({', '.join(mismatches)})"
         return f"{line} [{'; '.join(call.notes)}]" if call.notes else line
 
 
-def _texts(texts: Iterable[str | None]) -> str:
-    there = [quoted(text) for text in texts if text is not None]
-    more = len(there) - _IN_WORDS
-    shown = ", ".join(there[:_IN_WORDS]) + (f" and {more} more" if more > 0 else "")
-    return shown or "not set"
+def _format_values(values: Iterable[str | None]) -> str:
+    present = [quoted(text) for text in values if text is not None]
+    more = len(present) - _MAX_DESCRIBED
+    listing = ", ".join(present[:_MAX_DESCRIBED]) + (f" and {more} more" if more > 0 else "")
+    return listing or "not set"
 
 
-def _like(name: str, text: str) -> Callable[[str | None], bool]:
+def _predicate(name: str, text: str) -> Callable[[str | None], bool]:
     if name == "rpc":
         return rpc_matcher(text)
     if name == "code" and text.startswith("!"):
-        # A call in flight has no code yet, so it has no other one either.
-        other = Pattern(text[1:])
-        return lambda code: code != RUNNING and not other.matches(code)
+        # A call in flight has no status code yet, so a negation does not match it.
+        negated = Pattern(text[1:])
+        return lambda code: code != RUNNING and not negated.matches(code)
     return Pattern(f"*{text}*" if name in ("message", "note") else text).matches
 
 

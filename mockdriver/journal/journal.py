@@ -1,4 +1,4 @@
-"""The record of calls: the newest ones, and who is told of each as it arrives and as it ends."""
+"""A ring buffer of recent calls, which notifies subscribers when a call arrives or ends."""
 
 from __future__ import annotations
 
@@ -14,24 +14,24 @@ from mockdriver.journal.violations import Rule, Violations
 from mockdriver.runtime import Runtime
 
 DEFAULT_CAPACITY = 10_000
-"""How many calls are remembered."""
+"""The default number of calls to retain."""
 
 MAX_CAPACITY = 1_000_000
-"""How many it may be told to remember; a call takes about 1 KiB besides its messages."""
+"""The largest allowed capacity. An entry uses about 1 KiB in addition to its messages."""
 
 MAX_BYTES = 256 * 1024 * 1024
-"""How many bytes the remembered requests and responses have at most, the newest call's aside."""
+"""The limit on the total size of retained messages. The newest call is always retained."""
 
 
-MAX_BEHIND = 10_000
-"""How many arrivals and ends are kept for those who follow; who is further behind misses some."""
+MAX_BUFFERED_EVENTS = 10_000
+"""The number of events buffered for subscribers. A subscriber further behind misses events."""
 
 
 class Journal:
-    """Remembers the newest `capacity` calls, fewer if they are larger than `max_bytes` together.
+    """Retains the newest `capacity` calls, or fewer if their messages exceed `max_bytes`.
 
-    `on_end` is called with each call that has ended. Recording a call takes the same short time
-    however many are remembered; nothing is decoded until somebody reads it.
+    `on_end` is called with each completed call. Recording a call takes constant time, and messages
+    are decoded only when they are read.
     """
 
     def __init__(
@@ -50,14 +50,14 @@ class Journal:
         self._bytes = 0
         self._on_end = on_end
         self.sequence = 0
-        """The number of the newest call."""
+        """The sequence number of the newest call."""
         self._in_flight = 0
-        self._forgotten = 0
-        self._newest_forgotten = 0
-        # Replaced, never changed: whoever wakes the followers needs no copy.
-        self._followers: tuple[CallContext, ...] = ()
-        self._changes: deque[Entry] = deque()
-        self._changes_made = 0
+        self._dropped = 0
+        self._newest_dropped = 0
+        # Copy-on-write, so that subscribers can be woken outside the lock without a copy.
+        self._subscribers: tuple[CallContext, ...] = ()
+        self._events: deque[Entry] = deque()
+        self._event_count = 0
         self._violations: dict[Rule, Violations] = {}
 
     def begin(
@@ -72,7 +72,7 @@ class Journal:
         now = self._runtime.now()
         entry = Entry(service, rpc, request_type, response_type, request_bytes, node_id, now)
         if len(request_bytes) > MAX_REQUEST_BYTES:
-            entry.shorten()
+            entry.truncate_request()
         with self._lock:
             self.sequence += 1
             entry.sequence, entry.calls_in_flight = self.sequence, self._in_flight
@@ -80,11 +80,11 @@ class Journal:
             self._ring.append(entry)
             self._bytes += len(entry.request_bytes)
             if len(self._ring) > self.capacity or self._bytes > self._max_bytes:
-                self._forget_oldest()
-            if not self._followers:
+                self._drop_oldest()
+            if not self._subscribers:
                 return entry
-            followers = self._tell(entry.seen(ended=False))
-        _wake(followers)
+            subscribers = self._publish(entry.snapshot(ended=False))
+        _wake(subscribers)
         return entry
 
     def end(
@@ -96,24 +96,25 @@ class Journal:
         code_number: int = 0,
         message: str = "",
     ) -> None:
-        """Complete a call's record with what it was answered."""
+        """Record a call's response or error."""
         entry.duration_seconds = self._runtime.now() - entry.started_seconds
         entry.response_bytes = response_bytes
         entry.message = message
         entry.code_number = code_number
-        followers: Sequence[CallContext] = ()
+        subscribers: Sequence[CallContext] = ()
         with self._lock:
             entry.code = code
             self._in_flight -= 1
-            # Only the oldest are ever dropped, and clear() leaves calls in flight.
+            # Check that the entry is still retained. Only the oldest entries are dropped, and
+            # clear() keeps calls in flight.
             if self._ring and entry.sequence >= self._ring[0].sequence:
                 self._bytes += len(response_bytes)
                 if self._bytes > self._max_bytes:
-                    self._forget_oldest()
-            if self._followers:
-                followers = self._tell(entry.seen(ended=True))
-        if followers:
-            _wake(followers)
+                    self._drop_oldest()
+            if self._subscribers:
+                subscribers = self._publish(entry.snapshot(ended=True))
+        if subscribers:
+            _wake(subscribers)
         if self._on_end is not None:
             self._on_end(entry)
 
@@ -129,38 +130,38 @@ class Journal:
     def violations(self) -> tuple[list[Violations], int]:
         """Return the violations and the number of calls since `clear`, dropped calls included."""
         with self._lock:
-            return list(self._violations.values()), len(self._ring) + self._forgotten
+            return list(self._violations.values()), len(self._ring) + self._dropped
 
     def entries(self) -> list[Entry]:
-        """Return the remembered calls, oldest first."""
+        """Return the live entries, oldest first."""
         with self._lock:
             return list(self._ring)
 
     def calls(self) -> list[Entry]:
-        """Return the remembered calls as they are now, oldest first."""
+        """Return snapshots of the entries, oldest first."""
         return self.view()[0]
 
     def view(self, after: int = 0) -> tuple[list[Entry], int]:
-        """Return the remembered calls, and how many the record has lost because it is bounded.
+        """Return snapshots of the entries, and the number of calls dropped since `clear`.
 
-        Calls no later than the sequence number `after` do not count as lost, nor do those that
-        were lost before the last clear().
+        The number is 0 if no dropped call has a sequence number greater than `after`.
         """
         with self._lock:
             entries = list(self._ring)
-            lost = self._forgotten if self._newest_forgotten > after else 0
-        return [entry.seen(ended=entry.ended) for entry in entries], lost
+            dropped = self._dropped if self._newest_dropped > after else 0
+        return [entry.snapshot(ended=entry.ended) for entry in entries], dropped
 
     def clear(self) -> int:
-        """Forget all calls that have ended; return how many those were.
+        """Remove all completed calls, and return the number removed.
 
-        Calls in flight stay, sequence numbers go on, and the count of lost calls begins anew.
+        Calls in flight are kept and sequence numbers continue. The counts of dropped calls and of
+        violations are reset.
         """
         with self._lock:
             before = len(self._ring)
             self._ring = deque(entry for entry in self._ring if not entry.ended)
             self._bytes = sum(len(entry.request_bytes) for entry in self._ring)
-            self._forgotten = self._newest_forgotten = 0
+            self._dropped = self._newest_dropped = 0
             self._violations.clear()
             return before - len(self._ring)
 
@@ -169,59 +170,62 @@ class Journal:
             return self._in_flight
 
     @contextmanager
-    def following(
+    def subscribe(
         self, caller: CallContext, *, from_start: bool = True
     ) -> Iterator[tuple[Iterator[Entry], Callable[[], tuple[list[Entry], int]]]]:
-        """Have `caller` woken for each call that arrives or ends while the block runs.
+        """Wake `caller` whenever a call arrives or ends, for the duration of the block.
 
-        Gives the calls remembered at its beginning, if they are wanted, and a function that returns
-        what came since the last time, and how many it has missed before that. Nothing comes twice.
+        Yields the existing calls (none unless `from_start`) and a function. The function returns
+        the events since it was last called, and the number of events missed. No event is delivered
+        twice.
         """
         with self._lock:
-            present = [(entry, entry.ended) for entry in self._ring] if from_start else []
-            self._followers = (*self._followers, caller)
-            read = self._changes_made
+            existing = [(entry, entry.ended) for entry in self._ring] if from_start else []
+            self._subscribers = (*self._subscribers, caller)
+            cursor = self._event_count
 
         def take() -> tuple[list[Entry], int]:
-            nonlocal read
+            nonlocal cursor
             with self._lock:
-                new, read = self._changes_made - read, self._changes_made
-                kept = min(new, len(self._changes))
-                return [self._changes[-back] for back in range(kept, 0, -1)], new - kept
+                new, cursor = self._event_count - cursor, self._event_count
+                available = min(new, len(self._events))
+                return [self._events[-back] for back in range(available, 0, -1)], new - available
 
         try:
-            # One at a time: thousands of copies for each of many readers would fill the memory.
-            yield (entry.seen(ended=ended) for entry, ended in present), take
+            # Copy lazily. Thousands of copies for each subscriber would use too much memory.
+            yield (entry.snapshot(ended=ended) for entry, ended in existing), take
         finally:
             with self._lock:
-                self._followers = tuple(other for other in self._followers if other is not caller)
-                if not self._followers:
-                    self._changes.clear()
+                self._subscribers = tuple(
+                    other for other in self._subscribers if other is not caller
+                )
+                if not self._subscribers:
+                    self._events.clear()
 
-    def _tell(self, call: Entry) -> Sequence[CallContext]:
-        """Keep what followers are told, with the lock; return who has to be woken without it."""
-        self._changes.append(call)
-        self._changes_made += 1
-        if len(self._changes) > MAX_BEHIND:
-            self._changes.popleft()
-        return self._followers
+    def _publish(self, call: Entry) -> Sequence[CallContext]:
+        """Buffer an event and return the subscribers to wake. The lock must be held."""
+        self._events.append(call)
+        self._event_count += 1
+        if len(self._events) > MAX_BUFFERED_EVENTS:
+            self._events.popleft()
+        return self._subscribers
 
-    def _forget_oldest(self) -> None:
-        """Drop calls until the bounds hold. Each is dropped once, so that a call stays O(1)."""
-        ring, are_too_large = self._ring, self._bytes > self._max_bytes
+    def _drop_oldest(self) -> None:
+        """Drop the oldest calls until the limits are met, in amortized constant time."""
+        ring, over_byte_limit = self._ring, self._bytes > self._max_bytes
         while len(ring) > self.capacity or (self._bytes > self._max_bytes and len(ring) > 1):
             oldest = ring.popleft()
             self._bytes -= len(oldest.request_bytes)
             if oldest.ended:
                 self._bytes -= len(oldest.response_bytes)
-            self._forgotten += 1
-            self._newest_forgotten = oldest.sequence
-        # For a follower that reads nothing, what is large is not kept either.
-        while are_too_large and self._changes and self._changes[0].sequence < ring[0].sequence:
-            self._changes.popleft()
+            self._dropped += 1
+            self._newest_dropped = oldest.sequence
+        # Also drop their events, so that a stalled subscriber cannot retain large messages.
+        while over_byte_limit and self._events and self._events[0].sequence < ring[0].sequence:
+            self._events.popleft()
 
 
-def _wake(followers: Sequence[CallContext]) -> None:
-    # Without the lock: whoever wakes up takes it first of all.
-    for follower in followers:
-        follower.wake()
+def _wake(subscribers: Sequence[CallContext]) -> None:
+    # Call this outside the lock, because each woken thread immediately acquires it.
+    for subscriber in subscribers:
+        subscriber.wake()

@@ -1,4 +1,4 @@
-"""The journal as a file: a JSON object a line, one for each call that has ended."""
+"""Writes the journal to a JSON Lines file, with one line for each completed call."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ _log = logging.getLogger("mockdriver.journal")
 
 
 class JournalFileError(Exception):
-    """The path is none that a journal can be written to; the text says why."""
+    """The journal file cannot be opened for writing."""
 
 
 class JournalFile(LineWriter):
-    """Appends a line for each call to a file while its block runs.
+    """A context manager that appends completed calls to a file.
 
-    A file that is there already is continued. Where lines cannot be written, calls go on, and the
-    log says so. Raises JournalFileError.
+    An existing file is appended to. Write errors are logged and do not affect calls. Raises
+    JournalFileError if the file cannot be opened.
     """
 
     def __init__(self, runtime: Runtime, path: Path) -> None:
@@ -37,9 +37,9 @@ class JournalFile(LineWriter):
             reason = error.strerror if isinstance(error, OSError) else str(error)
             raise JournalFileError(f"cannot write to {str(path)!r}: {reason}") from None
         super().__init__(runtime, file)
-        # What others left without a line's end must not spoil the first line.
+        # If the file ends in a partial line, the first write must start a new one.
         size = file.seek(0, os.SEEK_END)
-        self._is_torn = size > 0 and os.pread(file.fileno(), 1, size - 1) != b"\n"
+        self._has_partial_line = size > 0 and os.pread(file.fileno(), 1, size - 1) != b"\n"
 
     def __enter__(self) -> Self:
         self.start()
@@ -49,15 +49,15 @@ class JournalFile(LineWriter):
         self.close()
         self.file.close()
 
-    def line_of(self, entry: Entry) -> str:
+    def format_entry(self, entry: Entry) -> str:
         return json_line(record(entry, self.runtime.epoch_seconds))
 
     def write(self, lines: Sequence[str]) -> None:
-        before = self.lost
+        lost_before = self.lost
         super().write(lines)
-        if self.lost and not before:
+        if self.lost and not lost_before:
             _log.error(
                 "cannot write the journal %s: %s; calls are being dropped", self._path, self.reason
             )
-        if before and not self.lost:
-            _log.warning("%s calls are missing from the journal %s", f"{before:,}", self._path)
+        if lost_before and not self.lost:
+            _log.warning("%s calls are missing from the journal %s", f"{lost_before:,}", self._path)

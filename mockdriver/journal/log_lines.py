@@ -1,4 +1,4 @@
-"""How a call, or a remark of the program, looks as one line of log."""
+"""Formats calls and `logging` records as log lines."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ from mockdriver.runtime.utc import timestamp
 from mockdriver.validation.status_codes import go_name
 
 MAX_BODY_BYTES = 64 * 1024
-"""A longer response is not written out: nobody reads a line of megabytes."""
+"""A larger message is logged as its size only, to keep lines readable."""
 
 _UNSAFE_IN_GO = re.compile("[<>&\x7f-\x9f\u2028\u2029]")
-"""What Go's encoding/json escapes by default, and what a terminal takes for a command."""
+"""Characters that Go's encoding/json escapes by default, plus terminal control characters."""
 
 
 class LogFormat(StrEnum):
@@ -30,21 +30,21 @@ class LogFormat(StrEnum):
 
 
 def call_line(entry: Entry, log_format: LogFormat, epoch_seconds: float) -> str:
-    """Return the line for a call that has ended, secrets stripped, without a line end."""
-    in_go = log_format is LogFormat.KUBERNETES_E2E
-    request = _text(entry.request_type, entry.request_bytes, in_go, entry.omitted_bytes)
-    response = _text(entry.response_type, entry.response_bytes, in_go)
-    if in_go:
+    """Return the redacted log line for a completed call, without a trailing newline."""
+    go_style = log_format is LogFormat.KUBERNETES_E2E
+    request = _format_body(entry.request_type, entry.request_bytes, go_style, entry.omitted_bytes)
+    response = _format_body(entry.response_type, entry.response_bytes, go_style)
+    if go_style:
         return _e2e_line(entry, request, response)
     time = timestamp(epoch_seconds + entry.started_seconds)
     milliseconds = entry.duration_seconds * 1000
-    more = {
+    optional = {
         "message": entry.message,
         "faults": entry.faults,
         "notes": entry.notes,
         "warnings": entry.warnings,
     }
-    more = {name: json_line(value) for name, value in more.items() if value}
+    optional = {name: json_line(value) for name, value in optional.items() if value}
     if log_format is LogFormat.JSON:
         return _object(
             time=json_line(time),
@@ -55,19 +55,19 @@ def call_line(entry: Entry, log_format: LogFormat, epoch_seconds: float) -> str:
             duration_ms=json_line(round(milliseconds, 3)),
             request=request,
             response=response,
-            **more,
+            **optional,
         )
     node = "" if entry.node_id is None else f" node={json_line(entry.node_id)}"
     line = f"{time} {entry.rpc} {entry.code} {milliseconds:.2f}ms{node} {request}"
     if entry.code == "OK":
         line += f" -> {response}"
-    return line + "".join(f" {name}={text}" for name, text in more.items())
+    return line + "".join(f" {name}={text}" for name, text in optional.items())
 
 
 def _e2e_line(entry: Entry, request: str, response: str) -> str:
-    """Return the line that Kubernetes' e2e suite reads out of the log of its mock CSI driver.
+    """Return the line that the Kubernetes e2e suite parses from its mock CSI driver's log.
 
-    The suite looks for `gRPCCall:` and has encoding/json read what follows.
+    The suite searches for `gRPCCall:` and decodes the rest of the line with encoding/json.
     """
     package = entry.request_type.DESCRIPTOR.file.package
     error, full_error = '""', "null"
@@ -75,7 +75,7 @@ def _e2e_line(entry: Entry, request: str, response: str) -> str:
         response = "null"
         text = f"rpc error: code = {go_name(entry.code)} desc = {entry.message}"
         error = json_line(text, _UNSAFE_IN_GO)
-        # google.rpc.Status as Go writes it: an empty message is left out.
+        # Match Go's encoding of google.rpc.Status, which omits an empty message.
         message = entry.message and json_line(entry.message, _UNSAFE_IN_GO)
         full_error = _object(code=str(entry.code_number), message=message)
     fields = _object(
@@ -89,36 +89,36 @@ def _e2e_line(entry: Entry, request: str, response: str) -> str:
 
 
 def _object(**fields: object) -> str:
-    """Return a JSON object of values that are JSON already, without those that are empty."""
+    """Join already encoded JSON values into an object, omitting empty values."""
     return "{" + ",".join(f'"{name}":{text}' for name, text in fields.items() if text) + "}"
 
 
-def _text(type_: type[Message], body: bytes, in_go: bool, omitted_bytes: int = 0) -> str:
+def _format_body(type_: type[Message], body: bytes, go_style: bool, omitted_bytes: int = 0) -> str:
     if len(body) > MAX_BODY_BYTES:
         return _object(omitted_bytes=len(body))
-    written = _small_text if len(body) <= _SMALL_BYTES else _large_text
-    return written(type_, body, in_go, omitted_bytes)
+    render = _render_small if len(body) <= _SMALL_BYTES else _render_large
+    return render(type_, body, go_style, omitted_bytes)
 
 
-def _written(type_: type[Message], body: bytes, in_go: bool, omitted_bytes: int) -> str:
+def _render(type_: type[Message], body: bytes, go_style: bool, omitted_bytes: int) -> str:
     message = decoded(type_, body)
-    data = {} if message is None else go_json(message) if in_go else to_redacted_dict(message)
+    data = {} if message is None else go_json(message) if go_style else to_redacted_dict(message)
     if omitted_bytes:
         data["omitted_bytes"] = omitted_bytes
-    return json_line(data, _UNSAFE_IN_GO) if in_go else json_line(data)
+    return json_line(data, _UNSAFE_IN_GO) if go_style else json_line(data)
 
 
-_Written = Callable[[type[Message], bytes, bool, int], str]
+_Render = Callable[[type[Message], bytes, bool, int], str]
 
-# COs ask the same again and again, for whole lists too, and writing a page of volumes takes a
-# millisecond. What is kept of that is some megabytes.
+# COs repeat the same requests, including list requests, and formatting a page of volumes takes
+# about a millisecond. These caches use a few megabytes.
 _SMALL_BYTES = 16 * 1024
-_small_text: _Written = lru_cache(maxsize=1_000)(_written)  # type: ignore[assignment]  # classes have hashes
-_large_text: _Written = lru_cache(maxsize=64)(_written)  # type: ignore[assignment]
+_render_small: _Render = lru_cache(maxsize=1_000)(_render)  # type: ignore[assignment]  # classes are hashable
+_render_large: _Render = lru_cache(maxsize=64)(_render)  # type: ignore[assignment]
 
 
 def record_line(record: logging.LogRecord, log_format: LogFormat) -> str:
-    """Return the line for a log record; a traceback keeps its lines in text form."""
+    """Return the line for a log record. In text formats, a traceback follows on further lines."""
     message = record.getMessage()
     trace = logging.Formatter().formatException(record.exc_info) if record.exc_info else ""
     if log_format is LogFormat.JSON:

@@ -1,4 +1,4 @@
-"""The log: a line for each call that has ended, and for each remark of the program."""
+"""Writes completed calls and `logging` records to the log from a background thread."""
 
 from __future__ import annotations
 
@@ -16,101 +16,105 @@ from mockdriver.journal.log_lines import LogFormat, call_line, record_line
 from mockdriver.runtime import Runtime
 
 LINGER_SECONDS = 0.05
-"""How long lines are collected before they are written together.
+"""How long the writer collects lines before writing them as a batch.
 
-A writer that wakes for each line takes Python's lock from the calls each time: that, not the
-formatting, is what a log costs (docs/decisions).
+Waking for every line would take the GIL from the RPC threads each time, which costs more than the
+formatting does.
 """
 
-MAX_WAITING_BYTES = 32 * 1024 * 1024
-"""What may wait for a reader that pauses: some 30,000 calls. Of what comes on top only the number
-is kept, since a mock that nobody reads must not grow until it is killed."""
+MAX_QUEUED_BYTES = 32 * 1024 * 1024
+"""The queue's size limit, about 30,000 calls.
+
+Further lines are dropped and counted, so that a server whose log is never read does not run out of
+memory.
+"""
 
 TIMEOUT_SECONDS = 1.0
-"""How long the end of the process waits for a reader that reads nothing."""
+"""How long a flush, including the one at exit, waits for a stalled reader."""
 
 _log = logging.getLogger("mockdriver.journal")
 
-_BYTES_AT_ONCE = 16 * 1024
-_LINES_AT_ONCE = 200
+_BYTES_PER_WRITE = 16 * 1024
+_LINES_PER_BATCH = 200
 
 
 class LineWriter:
-    """Writes lines on a thread of its own, so that no call waits for a terminal or a disk.
+    """Writes lines from a background thread, so that calls never block on a terminal or disk.
 
-    `file` is a raw one, without a buffer. Lines that it does not take are counted.
+    `file` must be unbuffered. Lines that cannot be written are counted in `lost`.
     """
 
     def __init__(self, runtime: Runtime, file: Any) -> None:
         self.runtime = runtime
         self.file = file
-        # Between the lines stand those who are told when all before them is written.
+        # A nested queue is a flush marker, signaled once all earlier lines are written. None stops
+        # the thread.
         self._queue: SimpleQueue[Entry | str | SimpleQueue[None] | None] = SimpleQueue()
-        self._waiting_bytes = self._refused = 0
-        self._hurry: SimpleQueue[None] = SimpleQueue()
-        self._runs = False
-        # These belong to the thread.
+        self._queued_bytes = self._dropped = 0
+        self._flush_requests: SimpleQueue[None] = SimpleQueue()
+        self._running = False
+        # Only the writer thread modifies these.
         self.lost, self.reason = 0, ""
-        self._is_torn = False
+        self._has_partial_line = False
         self._writes = 0
 
-    def line_of(self, entry: Entry) -> str:
+    def format_entry(self, entry: Entry) -> str:
         raise NotImplementedError
 
-    def instead_of_lost(self) -> str:
-        """Return what is written in the place of the lines that were lost."""
+    def lost_lines_notice(self) -> str:
+        """Return the line that reports lost lines, or an empty string for no report."""
         return ""
 
     def start(self) -> None:
-        self._runs = True
+        self._running = True
         self.runtime.start(self._run, "line-writer")
 
     def call(self, entry: Entry) -> None:
         self._put(entry, 1_000 + len(entry.request_bytes) + len(entry.response_bytes))
 
     def _put(self, item: Entry | str, size: int) -> None:
-        # Without a lock, since a finalizer may log in the midst of this. What threads that do so at
-        # the same moment miscount is forgotten with the next batch.
-        if self._waiting_bytes > MAX_WAITING_BYTES:
-            self._refused += 1
+        # A lock could deadlock, because a finalizer may log in the middle of this method. A race
+        # can skew the counters, but the next batch resets them.
+        if self._queued_bytes > MAX_QUEUED_BYTES:
+            self._dropped += 1
         else:
-            self._waiting_bytes += size
+            self._queued_bytes += size
             self._queue.put(item)
 
     def flush(self) -> None:
-        """Return once all that was put is written, or nobody reads it."""
+        """Block until all queued lines are written, or the reader stalls."""
         written: SimpleQueue[None] = SimpleQueue()
         self._queue.put(written)
-        self._hurry.put(None)
+        self._flush_requests.put(None)
         writes = -1
-        while self._runs and writes != self._writes:
+        while self._running and writes != self._writes:
             writes = self._writes
             with suppress(Empty):
                 written.get(timeout=TIMEOUT_SECONDS)
                 return
 
     def close(self) -> None:
-        """Write what is left and end the thread; leave it alone if nobody reads."""
+        """Flush and stop the thread. If the reader has stalled, do not wait for the thread."""
         self.flush()
-        self._runs = False
+        self._running = False
         self._queue.put(None)
 
     def _run(self) -> None:
-        more = True
-        while more:
+        running = True
+        while running:
             items = [self._queue.get()]
             with suppress(Empty):
-                self._hurry.get(timeout=LINGER_SECONDS)
+                self._flush_requests.get(timeout=LINGER_SECONDS)
             with suppress(Empty):
                 while True:
                     items.append(self._queue.get_nowait())
-            refused, self._refused, self._waiting_bytes = self._refused, 0, 0
-            more = None not in items
+            dropped, self._dropped, self._queued_bytes = self._dropped, 0, 0
+            running = None not in items
             lines = [item for item in items if isinstance(item, Entry | str)]
-            for start in range(0, len(lines), _LINES_AT_ONCE):
-                self.write([self._line(item) for item in lines[start : start + _LINES_AT_ONCE]])
-            if refused:
-                self.lost, self.reason = self.lost + refused, "the reader was too slow"
+            for start in range(0, len(lines), _LINES_PER_BATCH):
+                self.write([self._line(item) for item in lines[start : start + _LINES_PER_BATCH]])
+            if dropped:
+                self.lost, self.reason = self.lost + dropped, "the reader was too slow"
                 self.write([])
             for item in items:
                 if isinstance(item, SimpleQueue):
@@ -118,37 +122,39 @@ class LineWriter:
 
     def _line(self, item: Entry | str) -> str:
         try:
-            return self.line_of(item) if isinstance(item, Entry) else item
-        except Exception:  # a bug of ours: all other calls still have their lines
+            return self.format_entry(item) if isinstance(item, Entry) else item
+        except Exception:  # a formatting bug must not affect other lines
             _log.exception("cannot format a call for the log")
             return ""
 
     def write(self, lines: Sequence[str]) -> None:
-        """Write lines, after a word about those that were lost before."""
-        told = self.instead_of_lost() if self.lost else ""
-        text = "".join(f"{line}\n" for line in (told, *lines) if line)
-        # A name from the command line may hold what is no text; as \udc80 it is still JSON.
-        data = memoryview(("\n" * self._is_torn + text).encode("utf-8", "backslashreplace"))
+        """Write lines, preceded by a notice if earlier lines were lost."""
+        notice = self.lost_lines_notice() if self.lost else ""
+        text = "".join(f"{line}\n" for line in (notice, *lines) if line)
+        # Command-line arguments may contain lone surrogates. The escape \udc80 is valid JSON.
+        data = memoryview(
+            ("\n" * self._has_partial_line + text).encode("utf-8", "backslashreplace")
+        )
         try:
             while data:
-                written = self.file.write(data[:_BYTES_AT_ONCE])
-                if written is None:  # it is full, and somebody made it non-blocking
+                written = self.file.write(data[:_BYTES_PER_WRITE])
+                if written is None:  # the file is non-blocking and full
                     select.select([], [self.file], [])
                 else:
-                    self._is_torn = data[written - 1] != ord("\n")
+                    self._has_partial_line = data[written - 1] != ord("\n")
                     data = data[written:]
                     self._writes += 1
             self.lost = 0
         except (OSError, ValueError) as error:
-            # Whoever read may have gone. A mock that dies of that would fail the wrong test.
+            # The reader may have exited. Crashing here would fail an unrelated test.
             self.reason = getattr(error, "strerror", None) or str(error)
             unwritten = bytes(data).count(b"\n")
-            before = 0 if told and unwritten <= len(lines) else self.lost
-            self.lost = before + min(unwritten, len(lines))
+            unreported = 0 if notice and unwritten <= len(lines) else self.lost
+            self.lost = unreported + min(unwritten, len(lines))
 
 
 class LogWriter(LineWriter, logging.Handler):
-    """A sink for calls and for the records of `logging`, which keep their order."""
+    """Writes calls and `logging` records to one stream, preserving their order."""
 
     def __init__(self, runtime: Runtime, file: Any, log_format: LogFormat) -> None:
         LineWriter.__init__(self, runtime, file)
@@ -156,18 +162,18 @@ class LogWriter(LineWriter, logging.Handler):
         self._format = log_format
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Write a line for a log record, made at once: what it is about may change."""
+        """Queue a log record. It is formatted now, because its arguments may change later."""
         try:
             line = record_line(record, self._format)
-        except Exception:  # a record that fits its arguments badly must not end the thread
+        except Exception:  # mismatched format arguments must not crash the thread
             self.handleError(record)
         else:
             self._put(line, len(line))
 
-    def line_of(self, entry: Entry) -> str:
+    def format_entry(self, entry: Entry) -> str:
         return call_line(entry, self._format, self.runtime.epoch_seconds)
 
-    def instead_of_lost(self) -> str:
+    def lost_lines_notice(self) -> str:
         lost = "1 line was" if self.lost == 1 else f"{self.lost:,} lines were"
         text = f"{lost} lost: {self.reason}"
         record = logging.LogRecord(__name__, logging.WARNING, __file__, 0, text, (), None)
@@ -175,7 +181,7 @@ class LogWriter(LineWriter, logging.Handler):
 
 
 def standard_error() -> Any:
-    """Return it without a buffer: that is locked while its writer waits, even at Python's end."""
-    # Where it was closed at the start, the number may be that of another file now.
-    number = os.open(os.devnull, os.O_WRONLY) if sys.stderr is None else 2
-    return os.fdopen(number, "wb", buffering=0, closefd=False)
+    """Return unbuffered stderr. A blocked write would hold a buffer's lock, even at exit."""
+    # If stderr was closed at startup, descriptor 2 may now belong to another file.
+    descriptor = os.open(os.devnull, os.O_WRONLY) if sys.stderr is None else 2
+    return os.fdopen(descriptor, "wb", buffering=0, closefd=False)

@@ -1,4 +1,4 @@
-"""A call as plain data with all that is known of it, under the names of journal.proto; and JSON."""
+"""Converts journal entries to dicts with the field names of journal.proto, and to JSON lines."""
 
 from __future__ import annotations
 
@@ -10,15 +10,15 @@ from mockdriver.journal.entry import Entry
 from mockdriver.runtime.utc import timestamp
 
 _UNSAFE = re.compile("[\x7f-\x9f\u2028\u2029]")
-"""What JSON leaves as it is, but readers take for a line's end, or terminals for a command."""
+"""Characters that JSON does not escape, but that act as line breaks or terminal controls."""
 
 _encode = json.JSONEncoder(ensure_ascii=False, check_circular=False, separators=(",", ":")).encode
 
 
 def record(call: Entry, epoch_seconds: float) -> dict[str, Any]:
-    """Return all fields of `Call` in journal.proto. `start` is UTC, as RFC 3339 writes it.
+    """Return all fields of `Call` in journal.proto. `start` is an RFC 3339 timestamp in UTC.
 
-    `epoch_seconds` is the runtime's.
+    `epoch_seconds` is the Unix time at which the runtime's clock read zero.
     """
     return {
         "sequence": call.sequence,
@@ -36,9 +36,12 @@ def record(call: Entry, epoch_seconds: float) -> dict[str, Any]:
         "faults": list(call.faults),
         "calls_in_flight": call.calls_in_flight,
         "cloud_calls": [
-            made._asdict()
-            | {"ids": list(made.ids), "duration_seconds": round(made.duration_seconds, 6)}
-            for made in call.cloud_calls
+            cloud_call._asdict()
+            | {
+                "ids": list(cloud_call.ids),
+                "duration_seconds": round(cloud_call.duration_seconds, 6),
+            }
+            for cloud_call in call.cloud_calls
         ],
         "notes": list(call.notes),
         "warnings": list(call.warnings),
@@ -46,11 +49,12 @@ def record(call: Entry, epoch_seconds: float) -> dict[str, Any]:
 
 
 def json_line(value: Any, unsafe: re.Pattern[str] | None = None) -> str:
-    """Return a value as JSON on one line.
+    """Encode a value as one line of JSON.
 
-    What `unsafe` matches is escaped besides; without it what could end a line or command terminals.
+    Characters that match `unsafe` are also escaped. By default, these are line breaks and terminal
+    controls.
     """
     text = _encode(value)
     if unsafe is None and text.isascii() and "\x7f" not in text:
         return text
-    return (unsafe or _UNSAFE).sub(lambda found: f"\\u{ord(found[0]):04x}", text)
+    return (unsafe or _UNSAFE).sub(lambda match: f"\\u{ord(match[0]):04x}", text)

@@ -1,4 +1,4 @@
-"""Messages as plain data for people and programs to read, with the secrets taken out."""
+"""Converts protobuf messages to dicts with secrets redacted."""
 
 from __future__ import annotations
 
@@ -25,23 +25,27 @@ def to_redacted_dict(message: Message) -> dict[str, Any]:
 
 
 def go_json(message: Message) -> dict[str, Any]:
-    """Return what Go's json.Marshal makes of a message, in the order of its fields there.
+    """Return a redacted message in the form and field order of Go's json.Marshal.
 
-    That is not the JSON of protobuf: names are those of the .proto file, enums and 64-bit integers
-    are numbers, and a oneof is a field of its own, in the place of its first one, that holds an
-    object with the one key that is set, both under their names in Go; null if none is set.
-    Kubernetes' e2e suite reads what its mock driver logs in this form.
+    The Kubernetes e2e suite parses its mock driver's log in this form, which differs from protobuf
+    JSON. Fields have their .proto names, and enums and 64-bit integers are numbers. A oneof appears
+    at the position of its first member, as `{"OneofName": {"MemberName": value}}` with Go names, or
+    as null if no member is set.
     """
-    there = _converter(message.DESCRIPTOR, go_json)(message)
+    set_fields = _converter(message.DESCRIPTOR, go_json)(message)
     data: dict[str, Any] = {}
     for field in message.DESCRIPTOR.fields:
         oneof = field.containing_oneof
-        # What proto3 makes of `optional` is none in Go.
+        # The synthetic oneof of a proto3 `optional` field is a regular field in Go.
         if oneof is None or oneof.name == f"_{field.name}":
-            if field.name in there:
-                data[field.name] = there[field.name]
+            if field.name in set_fields:
+                data[field.name] = set_fields[field.name]
         elif oneof.fields[0].name == field.name:
-            members = {_go_name(it.name): there[it.name] for it in oneof.fields if it.name in there}
+            members = {
+                _go_name(member.name): set_fields[member.name]
+                for member in oneof.fields
+                if member.name in set_fields
+            }
             data[_go_name(oneof.name)] = members or None
     return data
 
@@ -60,20 +64,22 @@ def _converter(descriptor: Any, convert: _Convert) -> Callable[[Message], dict[s
     It is built once per type, because descriptors are slow to query. `convert` handles nested
     messages.
     """
-    writers = {field: (field.name, _writer(field, convert)) for field in descriptor.fields}
+    converters = {
+        field: (field.name, _field_converter(field, convert)) for field in descriptor.fields
+    }
 
     def set_fields(message: Message) -> dict[str, Any]:
         data = {}
         for field, value in message.ListFields():
-            name, write = writers[field]
-            data[name] = write(value)
+            name, convert_field = converters[field]
+            data[name] = convert_field(value)
         return data
 
     return set_fields
 
 
-def _writer(field: FieldDescriptor, convert: _Convert) -> _Convert:
-    one, secret = convert, is_secret(field)
+def _field_converter(field: FieldDescriptor, convert: _Convert) -> _Convert:
+    convert_item, secret = convert, is_secret(field)
     if field.message_type is not None and field.message_type.GetOptions().map_entry:
         return lambda entries: {
             key: STRIPPED if secret or key == SERVICE_ACCOUNT_TOKENS else entries[key]
@@ -82,14 +88,18 @@ def _writer(field: FieldDescriptor, convert: _Convert) -> _Convert:
     if secret:
         return lambda value: STRIPPED
     if field.name == "mount_flags":
-        one = redact_mount_flag
+        convert_item = redact_mount_flag
     elif field.enum_type is not None and convert is to_redacted_dict:
         names = {number: value.name for number, value in field.enum_type.values_by_number.items()}
-        one = lambda value: names.get(value, value)  # noqa: E731 - one of several short ones
+        convert_item = lambda value: names.get(value, value)  # noqa: E731 - a short converter
     elif field.type == FieldDescriptor.TYPE_BYTES:
-        one = lambda value: base64.b64encode(value).decode()  # noqa: E731 - as above
+        convert_item = lambda value: base64.b64encode(value).decode()  # noqa: E731 - as above
     elif field.message_type is None:
         return list if is_repeated(field) else lambda value: value
     elif convert is to_redacted_dict:
-        one = _converter(field.message_type, to_redacted_dict)
-    return (lambda values: [one(value) for value in values]) if is_repeated(field) else one
+        convert_item = _converter(field.message_type, to_redacted_dict)
+    return (
+        (lambda values: [convert_item(value) for value in values])
+        if is_repeated(field)
+        else convert_item
+    )

@@ -1,4 +1,4 @@
-"""The rules that CSI 1.14.0 puts on a CO, and a tally of the calls that broke them."""
+"""The rules that CSI 1.14.0 requires a CO to follow, and a tally of violations."""
 
 from __future__ import annotations
 

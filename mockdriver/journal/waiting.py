@@ -1,4 +1,4 @@
-"""Waiting until calls have come, and watching them come. Nobody polls."""
+"""Waits for and streams matching calls, using journal subscriptions instead of polling."""
 
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ from mockdriver.validation.errors import InvalidInput, not_allowed, plural
 
 
 class CallsNotSeen(Exception):
-    """The calls that were waited for did not come in time; the text names the nearest ones."""
+    """The expected calls did not arrive in time. The message lists the closest matches."""
 
 
 class TooFarBehind(Exception):
-    """Whoever watches is so slow that he has missed calls."""
+    """A subscriber read too slowly and missed events."""
 
 
 def wait_for_calls(
     journal: Journal,
-    wanted: CallFilter,
+    call_filter: CallFilter,
     caller: CallContext,
     runtime: Runtime,
     *,
@@ -32,56 +32,59 @@ def wait_for_calls(
     timeout_seconds: float = 10.0,
     arrived: bool = False,
 ) -> list[Entry]:
-    """Wait until `count` calls match, those of before included; return them, oldest first.
+    """Wait until `count` calls match, including earlier calls, and return them oldest first.
 
-    A call counts when it has ended. With `arrived`, and where the filter's code is RUNNING, it
-    counts as soon as it matches, and no longer than it does: 5 calls with the code RUNNING are 5
-    at the same time. The timeout is on the runtime's clock. Raises CallsNotSeen when it is over,
-    CallerGone when the caller leaves, and InvalidInput for a count that the record cannot hold.
+    By default, only completed calls count. If `arrived` is true or the filter's code is RUNNING, a
+    call counts for as long as it matches. Waiting for 5 RUNNING calls therefore means 5 concurrent
+    calls.
+
+    The timeout uses the runtime's clock. Raises CallsNotSeen on timeout, CallerGone on
+    cancellation, and InvalidInput if `count` exceeds the journal's capacity.
     """
     if not 1 <= count <= journal.capacity:
         allowed = f"1 to {journal.capacity}, the size of the journal"
         raise InvalidInput(("count",), not_allowed(count, allowed))
-    at_once = arrived or wanted.code == RUNNING
+    include_running = arrived or call_filter.code == RUNNING
     until_seconds = runtime.now() + timeout_seconds
     while True:
-        found: dict[int, Entry] = {}
+        matches: dict[int, Entry] = {}
         try:
             for call in chain.from_iterable(_follow(journal, caller, runtime, until_seconds)):
-                if (call.ended or at_once) and wanted.matches(call):
-                    found[call.sequence] = call
-                    if len(found) == count:
-                        return [found[sequence] for sequence in sorted(found)]
+                if (call.ended or include_running) and call_filter.matches(call):
+                    matches[call.sequence] = call
+                    if len(matches) == count:
+                        return [matches[sequence] for sequence in sorted(matches)]
                 else:
-                    found.pop(call.sequence, None)
+                    matches.pop(call.sequence, None)
         except TooFarBehind:
-            continue  # the record has what was missed, or has lost it
-        _, words = wanted.nearest(journal.calls(), without=found.values())
+            continue  # start over from the calls that the journal still has
+        _, description = call_filter.nearest(journal.calls(), without=matches.values())
         raise CallsNotSeen(
             f"timed out after {timeout_seconds:g} s: "
-            f"found {len(found)} of {plural(count, 'call')}{wanted}; "
-            f"{words}"
+            f"found {len(matches)} of {plural(count, 'call')}{call_filter}; "
+            f"{description}"
         )
 
 
 def watch_calls(
     journal: Journal,
-    wanted: CallFilter,
+    call_filter: CallFilter,
     caller: CallContext,
     runtime: Runtime,
     *,
     from_start: bool = False,
 ) -> Iterator[Entry]:
-    """Return an iterator of each call that matches, as it arrives and again as it ends.
+    """Stream each matching call twice: when it arrives and when it ends.
 
-    It misses nothing from now on, and ends when the caller leaves. With `from_start` those in the
-    record come first, each once. Calls never wait for a reader: one that is more than
-    `journal.MAX_BEHIND` messages behind gets TooFarBehind. Raises CallerGone.
+    The subscription starts before this function returns. With `from_start`, the existing calls come
+    first, once each. RPCs never block on a slow reader. Instead, the iterator raises TooFarBehind
+    once it lags by more than `journal.MAX_BUFFERED_EVENTS` events. It raises CallerGone on
+    cancellation.
     """
-    following = _follow(journal, caller, runtime, None, from_start=from_start)
-    present = next(following)  # from this moment on nothing is missed
-    calls = chain(present, chain.from_iterable(following))
-    return (call for call in calls if wanted.matches(call))
+    batches = _follow(journal, caller, runtime, None, from_start=from_start)
+    existing = next(batches)  # subscribes now, so that no later event is missed
+    calls = chain(existing, chain.from_iterable(batches))
+    return (call for call in calls if call_filter.matches(call))
 
 
 def _follow(
@@ -92,10 +95,10 @@ def _follow(
     *,
     from_start: bool = True,
 ) -> Iterator[Iterable[Entry]]:
-    """Yield the calls in the record, and then what arrives and ends, until then."""
-    with journal.following(caller, from_start=from_start) as (present, take):
+    """Yield the existing calls, then batches of new events until `until_seconds`."""
+    with journal.subscribe(caller, from_start=from_start) as (existing, take):
         last = journal.sequence
-        yield present
+        yield existing
         while True:
             caller.prepare()
             calls, missed = take()
@@ -109,6 +112,7 @@ def _follow(
             if not calls and until_seconds is not None and runtime.now() >= until_seconds:
                 return
             if not calls:
-                # No call of a story waits for one who only watches: that is no wait of theirs.
+                # A watcher is not part of a story's work, so its wait must not let the virtual
+                # clock advance.
                 with runtime.working() if until_seconds is None else nullcontext():
                     caller.wait(until_seconds)

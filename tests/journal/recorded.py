@@ -1,4 +1,4 @@
-"""Calls as the journal records them, without a driver."""
+"""A journal in which tests record calls directly, without a driver."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from mockdriver.validation.status_codes import STATUS_CODES
 
 
 class SmallJournal:
-    """A journal, on a virtual clock by default; `ended` are the entries that its sink saw."""
+    """A journal, on a virtual clock by default. `ended` collects the entries passed to `on_end`."""
 
     def __init__(
         self, capacity: int = 100, *, runtime: Runtime | None = None, max_bytes: int = MAX_BYTES
@@ -34,7 +34,7 @@ class SmallJournal:
         service: str = "Controller",
         node_id: str | None = None,
     ) -> Entry:
-        """Record a call that arrives."""
+        """Record the arrival of a call."""
         return self.journal.begin(
             service=service,
             rpc=rpc,
@@ -53,7 +53,7 @@ class SmallJournal:
         message: str = "",
         response: Message | None = None,
     ) -> Entry:
-        """Record that a call ends."""
+        """Record the end of a call."""
         self.journal.end(
             entry,
             code=code,
@@ -64,15 +64,15 @@ class SmallJournal:
         return entry
 
     def call(self, request: Message | bytes = b"", *args: Any, **kwargs: Any) -> Entry:
-        """Record a call that arrives and is OK at once."""
+        """Record a call that succeeds immediately."""
         return self.end(self.begin(request, *args, **kwargs))
 
     def fail(self, code: str, request: Message | bytes = b"", *args: Any, **kwargs: Any) -> Entry:
-        """Record a call that arrives and fails at once."""
+        """Record a call that fails immediately."""
         entry = self.begin(request, *args, **kwargs)
         number = STATUS_CODES.index(code)
         return self.end(entry, code, number=number, message=f"because of {code}")
 
-    def sequences(self, wanted: CallFilter) -> list[int]:
+    def sequences(self, call_filter: CallFilter) -> list[int]:
         """Return the sequence numbers of the calls that match."""
-        return [call.sequence for call in wanted.matching(self.journal.calls())]
+        return [call.sequence for call in call_filter.matching(self.journal.calls())]

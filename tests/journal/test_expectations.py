@@ -1,4 +1,4 @@
-"""What is expected of calls, and how it is told that it is not so."""
+"""Expectations about call counts and order, and their failure messages."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ def delete(volume_id: str) -> csi_pb2.DeleteVolumeRequest:
 
 
 def journal_of(*rpcs: str, capacity: int = 100) -> SmallJournal:
-    """Return a journal of calls that were OK, one after the other."""
-    small = SmallJournal(capacity)
+    """Return a journal with one successful call for each RPC, in order."""
+    recorder = SmallJournal(capacity)
     for rpc in rpcs:
-        small.call(b"", rpc)
-    return small
+        recorder.call(b"", rpc)
+    return recorder
 
 
-def shown(verdict: Verdict) -> list[int]:
+def nearest_sequences(verdict: Verdict) -> list[int]:
     return [call.sequence for call in verdict.nearest]
 
 
@@ -41,32 +41,34 @@ BOUNDS = [
 ]
 
 
-@pytest.mark.parametrize(("bounds", "words", "expected"), BOUNDS, ids=[item[1] for item in BOUNDS])
-def test_a_count_is_met_within_its_bounds_or_says_what_was_found(
-    bounds: tuple[int, int | None], words: str, expected: list[bool]
+@pytest.mark.parametrize(
+    ("bounds", "description", "expected"), BOUNDS, ids=[item[1] for item in BOUNDS]
+)
+def test_count_outside_its_bounds_reports_the_actual_count(
+    bounds: tuple[int, int | None], description: str, expected: list[bool]
 ) -> None:
     for number, met in enumerate(expected):
-        small = journal_of(*["Probe"] * number, "DeleteVolume")
-        verdict = check_count(small.journal, PROBE, *bounds)
+        recorder = journal_of(*["Probe"] * number, "DeleteVolume")
+        verdict = check_count(recorder.journal, PROBE, *bounds)
         assert (verdict.met, verdict.count) == (met, number)
-        problem = f'expected {words} with rpc="Probe", found {number}; '
+        problem = f'expected {description} with rpc="Probe", found {number}; '
         assert verdict.problem.startswith("" if met else problem)
 
 
 # ----------------------------------------------------------------------------------------- nearest
 
 
-def test_the_nearest_calls_meet_the_most_conditions_and_then_are_the_newest() -> None:
-    small = SmallJournal()
-    small.call(delete("vol-1"))
-    small.fail("ABORTED", delete("vol-2"))
-    small.call(b"", "Probe")
-    small.call(delete("vol-3"))
-    wanted = CallFilter(rpc="DeleteVolume", code="ABORTED", request={"volume_id": "vol-9"})
+def test_nearest_calls_are_ranked_by_conditions_met_then_recency() -> None:
+    recorder = SmallJournal()
+    recorder.call(delete("vol-1"))
+    recorder.fail("ABORTED", delete("vol-2"))
+    recorder.call(b"", "Probe")
+    recorder.call(delete("vol-3"))
+    call_filter = CallFilter(rpc="DeleteVolume", code="ABORTED", request={"volume_id": "vol-9"})
 
-    verdict = check_count(small.journal, wanted, at_least=1)
+    verdict = check_count(recorder.journal, call_filter, at_least=1)
 
-    assert shown(verdict) == [2, 4, 1, 3]
+    assert nearest_sequences(verdict) == [2, 4, 1, 3]
     assert verdict.problem == (
         'expected at least 1 call with rpc="DeleteVolume", code="ABORTED", '
         'request.volume_id="vol-9", found 0; nearest: '
@@ -76,28 +78,28 @@ def test_the_nearest_calls_meet_the_most_conditions_and_then_are_the_newest() ->
     )
 
 
-def test_where_there_are_too_many_those_are_shown() -> None:
-    small = journal_of("Probe", "DeleteVolume", "Probe")
-    verdict = check_count(small.journal, PROBE, at_most=0)
-    assert shown(verdict) == [3, 1]
+def test_exceeded_upper_bound_lists_the_matching_calls() -> None:
+    recorder = journal_of("Probe", "DeleteVolume", "Probe")
+    verdict = check_count(recorder.journal, PROBE, at_most=0)
+    assert nearest_sequences(verdict) == [3, 1]
     assert verdict.problem.endswith("found 2; nearest: call 3, Probe OK; call 1, Probe OK")
 
 
-def test_calls_of_before_are_not_near() -> None:
-    small = journal_of("Probe", "DeleteVolume", "DeleteVolume")
-    verdict = check_count(small.journal, CallFilter(rpc="Probe", after=2), at_least=1)
-    assert shown(verdict) == [3]
-    verdict = check_count(small.journal, CallFilter(rpc="Probe", after=3), at_least=1)
+def test_nearest_calls_respect_the_after_filter() -> None:
+    recorder = journal_of("Probe", "DeleteVolume", "DeleteVolume")
+    verdict = check_count(recorder.journal, CallFilter(rpc="Probe", after=2), at_least=1)
+    assert nearest_sequences(verdict) == [3]
+    verdict = check_count(recorder.journal, CallFilter(rpc="Probe", after=3), at_least=1)
     assert verdict.problem == (
         'expected at least 1 call with rpc="Probe" after call 3, found 0; there are no other calls'
     )
 
 
-def test_what_is_not_there_is_told_as_such() -> None:
-    small = SmallJournal()
-    small.call(csi_pb2.CreateVolumeRequest(name="v"), "CreateVolume")
-    wanted = CallFilter(request={"parameters.type": "ssd"}, fault="flaky")
-    problem = check_count(small.journal, wanted, at_least=1).problem
+def test_unset_fields_are_reported_as_not_set() -> None:
+    recorder = SmallJournal()
+    recorder.call(csi_pb2.CreateVolumeRequest(name="v"), "CreateVolume")
+    call_filter = CallFilter(request={"parameters.type": "ssd"}, fault="flaky")
+    problem = check_count(recorder.journal, call_filter, at_least=1).problem
     assert (
         "call 1, CreateVolume OK (its fault is not set, its request.parameters.type is not set)"
         in (problem)
@@ -107,12 +109,12 @@ def test_what_is_not_there_is_told_as_such() -> None:
 # ------------------------------------------------------------------------------------------ order
 
 
-def order(small: SmallJournal, *rpcs: str) -> Verdict:
-    return in_this_order(small.journal, CallFilter(), [CallFilter(rpc=rpc) for rpc in rpcs])
+def order(recorder: SmallJournal, *rpcs: str) -> Verdict:
+    return in_this_order(recorder.journal, CallFilter(), [CallFilter(rpc=rpc) for rpc in rpcs])
 
 
 @pytest.mark.parametrize(
-    ("wanted", "met", "taken"),
+    ("steps", "met", "matched"),
     [
         (["Probe"], True, 1),
         (["Probe", "DeleteVolume"], True, 2),
@@ -124,33 +126,33 @@ def order(small: SmallJournal, *rpcs: str) -> Verdict:
         (["CreateVolume"], False, 0),
     ],
 )
-def test_an_order_is_met_by_calls_one_after_the_other_with_others_between(
-    wanted: list[str], met: bool, taken: int
+def test_order_expectation_allows_other_calls_in_between(
+    steps: list[str], met: bool, matched: int
 ) -> None:
-    small = journal_of("Probe", "DeleteVolume", "Probe", "NodeGetInfo")
-    verdict = order(small, *wanted)
-    assert (verdict.met, verdict.count) == (met, taken)
+    recorder = journal_of("Probe", "DeleteVolume", "Probe", "NodeGetInfo")
+    verdict = order(recorder, *steps)
+    assert (verdict.met, verdict.count) == (met, matched)
 
 
-def test_the_problem_of_an_order_says_which_place_is_missing_and_after_what() -> None:
-    small = journal_of("NodeGetInfo", "Probe", "DeleteVolume")
-    verdict = order(small, "Probe", "NodeGetInfo", "DeleteVolume")
+def test_order_failure_names_the_missing_step_and_its_predecessor() -> None:
+    recorder = journal_of("NodeGetInfo", "Probe", "DeleteVolume")
+    verdict = order(recorder, "Probe", "NodeGetInfo", "DeleteVolume")
     assert verdict.problem == (
         'expected, at position 2 of 3, a call with rpc="NodeGetInfo", after call 2, Probe: '
         "found none; "
         "1 matching call came earlier; nearest: call 1, NodeGetInfo OK; call 3, DeleteVolume OK; "
         "call 2, Probe OK"
     )
-    assert shown(verdict) == [1, 3, 2]
+    assert nearest_sequences(verdict) == [1, 3, 2]
 
 
-# ------------------------------------------------------------------------------------- lost calls
+# ------------------------------------------------------------------------------------ dropped calls
 
 
-def test_what_must_not_be_there_cannot_be_told_where_calls_have_been_lost() -> None:
-    small = journal_of(*["Probe"] * 5, capacity=3)
+def test_upper_bound_fails_if_the_journal_dropped_calls() -> None:
+    recorder = journal_of(*["Probe"] * 5, capacity=3)
     for at_most in (0, 9):
-        verdict = check_count(small.journal, DELETE, at_most=at_most)
+        verdict = check_count(recorder.journal, DELETE, at_most=at_most)
         assert not verdict.met
         assert (
             "found 0, but the count may be incomplete (the journal dropped 2 older calls"
@@ -159,16 +161,16 @@ def test_what_must_not_be_there_cannot_be_told_where_calls_have_been_lost() -> N
         assert "--journal-size" in verdict.problem
 
 
-def test_too_few_calls_may_be_too_few_because_some_have_been_lost() -> None:
-    small = journal_of(*["Probe"] * 5, capacity=3)
+def test_missing_calls_error_mentions_dropped_calls() -> None:
+    recorder = journal_of(*["Probe"] * 5, capacity=3)
     assert (
         "found 3 (the journal dropped 2 older calls"
-        in check_count(small.journal, PROBE, at_least=5).problem
+        in check_count(recorder.journal, PROBE, at_least=5).problem
     )
-    verdict = order(small, *["Probe"] * 5)
+    verdict = order(recorder, *["Probe"] * 5)
     assert "found none (the journal dropped 2 older calls" in verdict.problem
 
 
-def test_lost_calls_of_before_do_not_matter() -> None:
-    small = journal_of(*["Probe"] * 5, capacity=3)
-    assert check_count(small.journal, CallFilter(rpc="Probe", after=2), at_most=3).met
+def test_dropped_calls_outside_the_after_filter_are_ignored() -> None:
+    recorder = journal_of(*["Probe"] * 5, capacity=3)
+    assert check_count(recorder.journal, CallFilter(rpc="Probe", after=2), at_most=3).met

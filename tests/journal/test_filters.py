@@ -1,4 +1,4 @@
-"""Which calls a filter finds, and what a filter may not ask."""
+"""Matching and validation of call filters."""
 
 from __future__ import annotations
 
@@ -19,30 +19,30 @@ def publish(**fields: Any) -> csi_pb2.ControllerPublishVolumeRequest:
     return csi_pb2.ControllerPublishVolumeRequest(**fields)
 
 
-# -------------------------------------------------------------------------------- what is found
+# ----------------------------------------------------------------------------------------- matching
 
 
 def some_calls() -> SmallJournal:
     """Return a journal of five calls, of which the fourth is in flight."""
-    small = SmallJournal()
-    small.call(publish(volume_id="vol-1", node_id="i-1"), "ControllerPublishVolume")
-    second = small.begin(publish(volume_id="vol-10", node_id="i-2"), "ControllerPublishVolume")
+    recorder = SmallJournal()
+    recorder.call(publish(volume_id="vol-1", node_id="i-1"), "ControllerPublishVolume")
+    second = recorder.begin(publish(volume_id="vol-10", node_id="i-2"), "ControllerPublishVolume")
     second.faults = ("flaky", "slow")
-    small.end(second, "ABORTED", number=10, message="no disk vol-1")
-    third = small.call(
+    recorder.end(second, "ABORTED", number=10, message="no disk vol-1")
+    third = recorder.call(
         csi_pb2.NodeUnpublishVolumeRequest(volume_id="vol-2"),
         "NodeUnpublishVolume",
         service="Node",
         node_id="i-1",
     )
     third.notes = ("still staged",)
-    small.begin(b"", "NodeGetInfo", service="Node", node_id="i-2")
-    small.fail("NOT_FOUND", csi_pb2.DeleteVolumeRequest(volume_id="vol-1"))
-    return small
+    recorder.begin(b"", "NodeGetInfo", service="Node", node_id="i-2")
+    recorder.fail("NOT_FOUND", csi_pb2.DeleteVolumeRequest(volume_id="vol-1"))
+    return recorder
 
 
 @pytest.mark.parametrize(
-    ("wanted", "found"),
+    ("fields", "expected"),
     [
         ({}, [1, 2, 3, 4, 5]),
         ({"after": 3}, [4, 5]),
@@ -67,44 +67,44 @@ def some_calls() -> SmallJournal:
         ({"rpc": "Node*", "node_id": "i-2", "code": "OK"}, []),
     ],
 )
-def test_a_filter_finds_the_calls_that_meet_all_of_it(
-    wanted: dict[str, Any], found: list[int]
+def test_filter_selects_calls_that_meet_all_conditions(
+    fields: dict[str, Any], expected: list[int]
 ) -> None:
-    assert some_calls().sequences(CallFilter(**wanted)) == found
+    assert some_calls().sequences(CallFilter(**fields)) == expected
 
 
-# ----------------------------------------------------------------------------- fields of messages
+# ----------------------------------------------------------------------------------- message fields
 
 
-def test_bytes_that_are_no_request_have_no_fields() -> None:
-    small = SmallJournal()
-    small.call(b"\x0a\xff")
-    assert small.sequences(CallFilter(request={"volume_id": ""})) == []
+def test_malformed_request_matches_no_field_condition() -> None:
+    recorder = SmallJournal()
+    recorder.call(b"\x0a\xff")
+    assert recorder.sequences(CallFilter(request={"volume_id": ""})) == []
 
 
-def test_a_response_has_fields_only_if_the_call_was_ok() -> None:
-    small = SmallJournal()
+def test_response_conditions_match_only_successful_calls() -> None:
+    recorder = SmallJournal()
     response = csi_pb2.ControllerGetNodeInfoResponse(published_volumes=volumes("a", "b"))
-    entry = small.begin(b"", "ControllerGetNodeInfo")
+    entry = recorder.begin(b"", "ControllerGetNodeInfo")
     unset = CallFilter(response={"max_volumes_per_node": "0"})
-    assert small.sequences(unset) == []
-    small.end(entry, response=response)
-    small.fail("ABORTED", b"", "ControllerGetNodeInfo")
-    assert small.sequences(unset) == [1]
-    assert small.sequences(CallFilter(response={"published_volumes[*].volume_id": "b"})) == [1]
-    assert small.sequences(CallFilter(response={"published_volumes[0].volume_id": "b"})) == []
+    assert recorder.sequences(unset) == []
+    recorder.end(entry, response=response)
+    recorder.fail("ABORTED", b"", "ControllerGetNodeInfo")
+    assert recorder.sequences(unset) == [1]
+    assert recorder.sequences(CallFilter(response={"published_volumes[*].volume_id": "b"})) == [1]
+    assert recorder.sequences(CallFilter(response={"published_volumes[0].volume_id": "b"})) == []
 
 
-def test_the_node_that_a_request_names_comes_before_the_one_that_was_asked() -> None:
-    small = SmallJournal()
-    small.call(publish(node_id="i-1"), "ControllerPublishVolume", node_id="i-9")
-    assert small.sequences(CallFilter(node_id="i-1")) == [1]
-    assert small.sequences(CallFilter(node_id="i-9")) == []
+def test_request_node_id_takes_precedence_over_the_serving_node() -> None:
+    recorder = SmallJournal()
+    recorder.call(publish(node_id="i-1"), "ControllerPublishVolume", node_id="i-9")
+    assert recorder.sequences(CallFilter(node_id="i-1")) == [1]
+    assert recorder.sequences(CallFilter(node_id="i-9")) == []
 
 
-# --------------------------------------------------------------------------------------- mistakes
+# --------------------------------------------------------------------------------------- validation
 
-MISTAKES: list[tuple[dict[str, Any], str]] = [
+INVALID_FILTERS: list[tuple[dict[str, Any], str]] = [
     (
         {"rpc": "ControlerGetNodeInfo"},
         'rpc: unknown RPC "ControlerGetNodeInfo", did you mean "ControllerGetNodeInfo"\\?',
@@ -129,34 +129,36 @@ MISTAKES: list[tuple[dict[str, Any], str]] = [
 ]
 
 
-@pytest.mark.parametrize(("fields", "text"), MISTAKES, ids=[item[1][:40] for item in MISTAKES])
-def test_what_no_call_can_ever_meet_is_a_mistake(fields: dict[str, Any], text: str) -> None:
+@pytest.mark.parametrize(
+    ("fields", "text"), INVALID_FILTERS, ids=[item[1][:40] for item in INVALID_FILTERS]
+)
+def test_invalid_filter_is_rejected_with_a_reason(fields: dict[str, Any], text: str) -> None:
     with pytest.raises(InvalidInput, match=text):
         CallFilter(**fields)
 
 
-def test_a_filter_in_words_has_its_conditions_in_the_order_of_its_fields() -> None:
-    wanted = CallFilter(
+def test_filter_description_lists_conditions_in_a_fixed_order() -> None:
+    call_filter = CallFilter(
         request={"volume_id": "v", "node_id": "i-1"}, code="!OK", rpc="Controller*", after=3
     )
-    assert str(wanted) == (
+    assert str(call_filter) == (
         ' with rpc="Controller*", code="!OK", request.node_id="i-1", request.volume_id="v" '
         "after call 3"
     )
     assert str(CallFilter()) == ""
 
 
-def test_a_hostile_pattern_does_not_take_its_time() -> None:
-    small = SmallJournal()
-    small.call(csi_pb2.CreateVolumeRequest(name="a" * 100_000), "CreateVolume")
+def test_pathological_filter_pattern_does_not_backtrack() -> None:
+    recorder = SmallJournal()
+    recorder.call(csi_pb2.CreateVolumeRequest(name="a" * 100_000), "CreateVolume")
     hostile = "*a" * 2_000 + "b"
-    assert small.sequences(CallFilter(request={"name": hostile})) == []
+    assert recorder.sequences(CallFilter(request={"name": hostile})) == []
 
 
-def test_the_kubelets_calls_at_a_registration_socket_can_be_asked_for() -> None:
-    small = SmallJournal()
+def test_filter_matches_kubelet_registration_calls() -> None:
+    recorder = SmallJournal()
     request = pluginregistration_pb2.RegistrationStatus(plugin_registered=True)
-    entry = small.journal.begin(
+    entry = recorder.journal.begin(
         service="Registration",
         rpc="NotifyRegistrationStatus",
         request_type=pluginregistration_pb2.RegistrationStatus,
@@ -164,10 +166,10 @@ def test_the_kubelets_calls_at_a_registration_socket_can_be_asked_for() -> None:
         request_bytes=request.SerializeToString(),
         node_id="i-1",
     )
-    small.end(entry)
-    wanted = CallFilter(service="Registration", request={"plugin_registered": "true"})
-    assert small.sequences(wanted) == [1]
-    assert small.sequences(CallFilter(rpc="Notify*", node_id="i-1")) == [1]
+    recorder.end(entry)
+    call_filter = CallFilter(service="Registration", request={"plugin_registered": "true"})
+    assert recorder.sequences(call_filter) == [1]
+    assert recorder.sequences(CallFilter(rpc="Notify*", node_id="i-1")) == [1]
     assert '"Method":"/pluginregistration.Registration/NotifyRegistrationStatus"' in call_line(
         entry, LogFormat.KUBERNETES_E2E, 0
     )

@@ -1,4 +1,4 @@
-"""The record of calls: what an entry holds, and which entries are kept."""
+"""Journal entries: completion callbacks, dropped calls, snapshots and truncation."""
 
 from __future__ import annotations
 
@@ -12,38 +12,38 @@ from tests.requests import CAPABILITY
 DELETE = csi_pb2.DeleteVolumeRequest(volume_id="vol-1")
 
 
-def test_the_sink_sees_each_call_once_as_it_ends() -> None:
-    small = SmallJournal()
-    first, second = small.begin(DELETE), small.begin(DELETE)
-    assert small.ended == []
-    small.end(second)
-    small.end(first)
-    assert small.ended == [second, first]
+def test_on_end_receives_each_call_once_when_it_ends() -> None:
+    recorder = SmallJournal()
+    first, second = recorder.begin(DELETE), recorder.begin(DELETE)
+    assert recorder.ended == []
+    recorder.end(second)
+    recorder.end(first)
+    assert recorder.ended == [second, first]
 
 
-# ------------------------------------------------------------------------------------- lost calls
+# ------------------------------------------------------------------------------------ dropped calls
 
 
-def lost(small: SmallJournal, after: int = 0) -> int:
-    return small.journal.view(after)[1]
+def dropped(recorder: SmallJournal, after: int = 0) -> int:
+    return recorder.journal.view(after)[1]
 
 
-def test_whoever_asks_about_later_calls_has_lost_none_of_before() -> None:
-    small = SmallJournal(capacity=3)
+def test_dropped_count_is_zero_after_the_last_dropped_call() -> None:
+    recorder = SmallJournal(capacity=3)
     for _ in range(5):
-        small.call(DELETE)
-    assert [lost(small, after) for after in (0, 1, 2, 3)] == [2, 2, 0, 0]
+        recorder.call(DELETE)
+    assert [dropped(recorder, after) for after in (0, 1, 2, 3)] == [2, 2, 0, 0]
 
 
-# ---------------------------------------------------------------------------------------- views
+# ---------------------------------------------------------------------------------------- snapshots
 
 
-def test_a_view_keeps_telling_of_the_call_as_it_was() -> None:
-    small = SmallJournal()
-    entry = small.begin(DELETE)
-    (before,) = small.journal.calls()
-    small.end(entry, "NOT_FOUND", number=5, message="no such volume")
-    (after,) = small.journal.calls()
+def test_entry_snapshot_does_not_change_when_the_call_ends() -> None:
+    recorder = SmallJournal()
+    entry = recorder.begin(DELETE)
+    (before,) = recorder.journal.calls()
+    recorder.end(entry, "NOT_FOUND", number=5, message="no such volume")
+    (after,) = recorder.journal.calls()
     assert (before.code, before.code_number, before.message) == ("RUNNING", -1, "")
     assert (after.code, after.code_number, after.message) == ("NOT_FOUND", 5, "no such volume")
 
@@ -51,27 +51,27 @@ def test_a_view_keeps_telling_of_the_call_as_it_was() -> None:
 # --------------------------------------------------------------------------------- large requests
 
 
-def test_of_a_request_of_10_mb_the_beginning_and_the_size_are_kept() -> None:
+def test_oversized_request_is_truncated_and_its_size_recorded() -> None:
     request = csi_pb2.CreateVolumeRequest(
         name="pvc-1" + "x" * 5_000_000,
         volume_capabilities=[CAPABILITY] * 10_000,
         parameters={f"key-{n}": "x" * 5_000 for n in range(1_000)},
         secrets={"password": "swordfish" * 1_000},
     )
-    small = SmallJournal()
-    entry = small.call(request, "CreateVolume")
+    recorder = SmallJournal()
+    entry = recorder.call(request, "CreateVolume")
     assert len(entry.request_bytes) < MAX_REQUEST_BYTES
-    assert small.journal._bytes == len(entry.request_bytes)
-    found = entry.request()
-    assert found["name"].startswith("pvc-1xx")
-    assert found["volume_capabilities"][0] == to_redacted_dict(CAPABILITY)
-    assert found["parameters"]["key-0"].startswith("x")
-    assert found["secrets"] == {"password": "***stripped***"}
-    assert found["omitted_bytes"] == request.ByteSize()
-    assert small.sequences(CallFilter(request={"name": "pvc-1*"})) == [1]
+    assert recorder.journal._bytes == len(entry.request_bytes)
+    recorded = entry.request()
+    assert recorded["name"].startswith("pvc-1xx")
+    assert recorded["volume_capabilities"][0] == to_redacted_dict(CAPABILITY)
+    assert recorded["parameters"]["key-0"].startswith("x")
+    assert recorded["secrets"] == {"password": "***stripped***"}
+    assert recorded["omitted_bytes"] == request.ByteSize()
+    assert recorder.sequences(CallFilter(request={"name": "pvc-1*"})) == [1]
 
 
-def test_a_large_request_that_is_none_has_a_size_only() -> None:
+def test_oversized_malformed_request_records_only_its_size() -> None:
     entry = SmallJournal().call(b"\xff" * 1_000_000)
     assert entry.request() == {"omitted_bytes": 1_000_000}
     assert entry.request_bytes == b""

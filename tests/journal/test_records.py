@@ -1,4 +1,4 @@
-"""A call as plain data: all that is known of it, under the names of journal.proto."""
+"""Conversion of journal entries to dicts with the field names of journal.proto."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ EPOCH_SECONDS = 1_767_225_600.0
 """2026-01-01T00:00:00Z."""
 
 
-def a_call() -> Entry:
-    """Return a call that has everything."""
-    small = SmallJournal()
-    small.begin()
-    small.runtime.advance(1.25)
-    entry = small.begin(
+def detailed_call() -> Entry:
+    """Return a failed call with a secret, faults, a note and a cloud call."""
+    recorder = SmallJournal()
+    recorder.begin()
+    recorder.runtime.advance(1.25)
+    entry = recorder.begin(
         csi_pb2.NodeStageVolumeRequest(volume_id="v", secrets={"password": "swordfish"}),
         "NodeStageVolume",
         service="Node",
@@ -25,14 +25,14 @@ def a_call() -> Entry:
     )
     entry.faults = ("slow", "flaky")
     entry.notes = ("the volume is staged elsewhere",)
-    small.runtime.advance(0.5)
+    recorder.runtime.advance(0.5)
     entry.cloud_calls.append(CloudCall("describe_disks", ("v",), 0.5, "DiskNotFound"))
-    small.end(entry, "NOT_FOUND", number=5, message="disk 'v' does not exist")
+    recorder.end(entry, "NOT_FOUND", number=5, message="disk 'v' does not exist")
     return entry
 
 
-def test_a_record_has_all_that_is_known_of_a_call() -> None:
-    assert record(a_call(), EPOCH_SECONDS) == {
+def test_record_contains_every_field_of_the_call() -> None:
+    assert record(detailed_call(), EPOCH_SECONDS) == {
         "sequence": 2,
         "start": "2026-01-01T00:00:01.250000Z",
         "duration_seconds": 0.5,
@@ -61,9 +61,9 @@ def test_a_record_has_all_that_is_known_of_a_call() -> None:
     }
 
 
-def test_its_names_are_those_of_the_control_api() -> None:
-    found = record(a_call(), EPOCH_SECONDS)
-    assert list(found) == [field.name for field in journal_pb2.Call.DESCRIPTOR.fields]
-    assert list(found["cloud_calls"][0]) == [
+def test_record_keys_match_the_control_api_fields() -> None:
+    fields = record(detailed_call(), EPOCH_SECONDS)
+    assert list(fields) == [field.name for field in journal_pb2.Call.DESCRIPTOR.fields]
+    assert list(fields["cloud_calls"][0]) == [
         field.name for field in journal_pb2.CloudCall.DESCRIPTOR.fields
     ]

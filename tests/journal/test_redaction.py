@@ -1,4 +1,4 @@
-"""Messages as plain data, with the secrets taken out."""
+"""Conversion of messages to dicts with secrets redacted."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.requests import CAPABILITY
 Mode = csi_pb2.VolumeCapability.AccessMode
 
 
-def test_messages_lists_maps_and_enums_become_plain_data() -> None:
+def test_nested_messages_lists_maps_and_enums_are_converted() -> None:
     request = csi_pb2.CreateVolumeRequest(
         name="pvc-1",
         capacity_range=csi_pb2.CapacityRange(required_bytes=1),
@@ -39,12 +39,12 @@ def test_messages_lists_maps_and_enums_become_plain_data() -> None:
     }
 
 
-def test_secret_values_are_stripped_and_their_keys_stay() -> None:
+def test_secret_values_are_redacted_and_keys_are_kept() -> None:
     request = csi_pb2.DeleteVolumeRequest(secrets={"password": "hunter2", "user": "root"})
     assert to_redacted_dict(request) == {"secrets": {"password": STRIPPED, "user": STRIPPED}}
 
 
-def test_tokens_of_service_accounts_are_stripped_from_the_volume_context() -> None:
+def test_service_account_tokens_are_redacted_from_volume_context() -> None:
     request = csi_pb2.ControllerPublishVolumeRequest(
         volume_context={SERVICE_ACCOUNT_TOKENS: '{"": {"token": "hunter2"}}', "path": "/a"}
     )
@@ -53,26 +53,26 @@ def test_tokens_of_service_accounts_are_stripped_from_the_volume_context() -> No
     }
 
 
-def test_unknown_fields_are_not_shown() -> None:
+def test_unknown_fields_are_omitted() -> None:
     unknown = b"\xfa\x3e\x07hunter2"  # field 1007, seven bytes
     request = csi_pb2.DeleteVolumeRequest.FromString(b"\x0a\x05vol-1" + unknown)
     assert to_redacted_dict(request) == {"volume_id": "vol-1"}
 
 
 @pytest.mark.parametrize("name", sorted(csi_pb2.DESCRIPTOR.message_types_by_name))
-def test_every_message_of_csi_becomes_something_that_json_can_write(name: str) -> None:
+def test_every_csi_message_converts_to_json_serializable_data(name: str) -> None:
     message = getattr(csi_pb2, name)()
     for field in message.DESCRIPTOR.fields:
         if field.message_type is None and not field.is_repeated:
             setattr(message, field.name, type(getattr(message, field.name))(1))
-    found = to_redacted_dict(message)
-    assert json.loads(json.dumps(found)) == found
+    data = to_redacted_dict(message)
+    assert json.loads(json.dumps(data)) == data
 
 
-# --------------------------------------------------------------------------------------- as in Go
+# ------------------------------------------------------------------------------- Go's JSON encoding
 
 
-def test_a_oneof_is_a_field_with_the_name_of_what_is_set() -> None:
+def test_go_json_nests_a_oneof_member_under_the_oneof_name() -> None:
     assert go_json(CAPABILITY) == {"AccessType": {"Mount": {}}, "access_mode": {"mode": 1}}
     source = csi_pb2.VolumeContentSource(
         volume=csi_pb2.VolumeContentSource.VolumeSource(volume_id="v")
@@ -83,13 +83,13 @@ def test_a_oneof_is_a_field_with_the_name_of_what_is_set() -> None:
     assert go_json(expansion) == {"Type": {"VolumeExpansion": {"type": 1}}}
 
 
-def test_enums_and_large_integers_are_numbers() -> None:
+def test_go_json_encodes_enums_and_int64_as_numbers() -> None:
     assert go_json(Mode(mode=Mode.MULTI_NODE_MULTI_WRITER)) == {"mode": 5}
     assert go_json(Mode(mode=Mode.Mode.ValueType(99))) == {"mode": 99}
     assert go_json(csi_pb2.CapacityRange(required_bytes=2**62)) == {"required_bytes": 2**62}
 
 
-def test_wrappers_and_times_are_the_messages_that_they_are() -> None:
+def test_go_json_encodes_wrappers_and_timestamps_as_messages() -> None:
     response = csi_pb2.ProbeResponse(ready=wrappers_pb2.BoolValue(value=False))
     assert go_json(response) == {"ready": {}}
     snapshot = csi_pb2.Snapshot()
@@ -97,8 +97,8 @@ def test_wrappers_and_times_are_the_messages_that_they_are() -> None:
     assert go_json(snapshot) == {"creation_time": {"seconds": 1, "nanos": 500_000_000}}
 
 
-def test_what_csi_does_not_have_yet_is_written_as_go_would() -> None:
-    # Bytes, `optional`, a list of bytes, a secret that is no map.
+def test_go_json_supports_field_types_that_csi_does_not_use_yet() -> None:
+    # Covers bytes, repeated bytes, `optional`, and a secret that is not a map.
     kinds = descriptor_pb2.FieldDescriptorProto
     file = descriptor_pb2.FileDescriptorProto(
         name="later.proto", package="later", dependency=[csi_pb2.DESCRIPTOR.name], syntax="proto3"
@@ -120,9 +120,9 @@ def test_what_csi_does_not_have_yet_is_written_as_go_would() -> None:
     message.field[3].options.Extensions[csi_pb2.csi_secret] = True
     pool = descriptor_pool.Default()
     pool.AddSerializedFile(file.SerializeToString())
-    kind_: Any = GetMessageClass(pool.FindMessageTypeByName("later.Request"))
+    request_type: Any = GetMessageClass(pool.FindMessageTypeByName("later.Request"))
 
-    request = kind_(data=b"\xff\x00", parts=[b"", b"a"], count=0, password="swordfish")
+    request = request_type(data=b"\xff\x00", parts=[b"", b"a"], count=0, password="swordfish")
 
     assert go_json(request) == {
         "data": "/wA=",
@@ -130,5 +130,5 @@ def test_what_csi_does_not_have_yet_is_written_as_go_would() -> None:
         "count": 0,
         "password": STRIPPED,
     }
-    assert go_json(kind_()) == {}
+    assert go_json(request_type()) == {}
     assert to_redacted_dict(request)["password"] == STRIPPED

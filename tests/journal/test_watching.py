@@ -1,4 +1,4 @@
-"""Watching calls come: each as it arrives and as it ends, and no call ever waits for a reader."""
+"""Streaming calls as they arrive and end, without blocking on slow readers."""
 
 from __future__ import annotations
 
@@ -18,18 +18,19 @@ from mockdriver.runtime import Runtime, VirtualRuntime
 from tests.journal.recorded import SmallJournal
 from tests.runtime.threads import finish, spin_until
 from tests.seeded_runtime import SeededRuntime
+from tests.seeds import seeds
 
-SEEDS = range(100)
+SEEDS = seeds(100)
 EVERY_CALL = CallFilter()
-Shown = tuple[int, str]
+Summary = tuple[int, str]
 
 
-def shown(moment: Entry) -> Shown:
-    return moment.sequence, moment.code
+def summary(entry: Entry) -> Summary:
+    return entry.sequence, entry.code
 
 
-class _During(CallContext):
-    """A caller during whose first wait something is done, after which it leaves."""
+class _ScriptedCaller(CallContext):
+    """A caller that runs `actions` during its first wait, and cancels on its second."""
 
     def __init__(self, runtime: Runtime, *actions: Callable[[], object]) -> None:
         super().__init__(runtime)
@@ -44,32 +45,34 @@ class _During(CallContext):
         super().wait(until_seconds)
 
 
-def watched(
-    small: SmallJournal,
+def watch_events(
+    recorder: SmallJournal,
     *actions: Callable[[], object],
-    wanted: CallFilter = EVERY_CALL,
+    call_filter: CallFilter = EVERY_CALL,
     from_start: bool = False,
 ) -> list[Entry]:
-    """Return what somebody sees who watches while actions are done."""
-    found: list[Entry] = []
-    caller = _During(small.runtime, *actions)
-    stream = watch_calls(small.journal, wanted, caller, small.runtime, from_start=from_start)
+    """Return the events that a watcher receives while `actions` run."""
+    events: list[Entry] = []
+    caller = _ScriptedCaller(recorder.runtime, *actions)
+    stream = watch_calls(
+        recorder.journal, call_filter, caller, recorder.runtime, from_start=from_start
+    )
     with pytest.raises(CallerGone):
-        found.extend(stream)
-    assert small.journal._followers == ()
-    return found
+        events.extend(stream)
+    assert recorder.journal._subscribers == ()
+    return events
 
 
-def test_what_arrives_tells_nothing_of_what_came_later() -> None:
-    small = SmallJournal()
+def test_arrival_event_excludes_later_updates() -> None:
+    recorder = SmallJournal()
 
-    def call_with_all() -> None:
-        entry = small.begin(csi_pb2.DeleteVolumeRequest(volume_id="v"))
+    def detailed_call() -> None:
+        entry = recorder.begin(csi_pb2.DeleteVolumeRequest(volume_id="v"))
         entry.faults = ("flaky",)
         entry.cloud_calls.append(CloudCall("attach", ("v",), 1.0, ""))
-        small.end(entry, "ABORTED", number=10, message="why")
+        recorder.end(entry, "ABORTED", number=10, message="why")
 
-    arrival, end = watched(small, call_with_all)
+    arrival, end = watch_events(recorder, detailed_call)
     assert arrival.request() == end.request() == {"volume_id": "v"}
     assert (arrival.faults, arrival.cloud_calls, arrival.message) == ((), [], "")
     assert (arrival.code_number, arrival.duration_seconds) == (-1, 0)
@@ -77,101 +80,108 @@ def test_what_arrives_tells_nothing_of_what_came_later() -> None:
     assert len(end.cloud_calls) == 1
 
 
-def test_from_the_start_those_in_the_record_come_first_each_once() -> None:
-    small = SmallJournal()
-    small.call()
-    running = small.begin()
-    found = watched(small, lambda: small.end(running), small.call, from_start=True)
-    assert [shown(moment) for moment in found] == [
+def test_from_start_delivers_existing_calls_first_and_once() -> None:
+    recorder = SmallJournal()
+    recorder.call()
+    running = recorder.begin()
+    events = watch_events(recorder, lambda: recorder.end(running), recorder.call, from_start=True)
+    assert [summary(entry) for entry in events] == [
         *((1, "OK"), (2, "RUNNING")),
         *((2, "OK"), (3, "RUNNING"), (3, "OK")),
     ]
 
 
 @pytest.mark.parametrize(
-    ("wanted", "expected"),
+    ("call_filter", "expected"),
     [
         (CallFilter(code="RUNNING"), [(1, "RUNNING"), (2, "RUNNING")]),
         (CallFilter(code="!OK"), [(2, "ABORTED")]),
     ],
 )
-def test_only_what_matches_at_that_moment_is_seen(
-    wanted: CallFilter, expected: list[Shown]
+def test_filter_applies_to_the_call_state_at_each_event(
+    call_filter: CallFilter, expected: list[Summary]
 ) -> None:
-    small = SmallJournal()
-    found = watched(small, small.call, lambda: small.fail("ABORTED", b"", "Probe"), wanted=wanted)
-    assert [shown(moment) for moment in found] == expected
+    recorder = SmallJournal()
+    events = watch_events(
+        recorder,
+        recorder.call,
+        lambda: recorder.fail("ABORTED", b"", "Probe"),
+        call_filter=call_filter,
+    )
+    assert [summary(entry) for entry in events] == expected
 
 
 # ------------------------------------------------------------------------------------------ races
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_nothing_is_missed_and_nothing_comes_twice(seed: int) -> None:
+def test_concurrent_calls_are_delivered_exactly_once(seed: int) -> None:
     runtime = SeededRuntime(seed)
-    small = SmallJournal(runtime=runtime)
+    recorder = SmallJournal(runtime=runtime)
     caller = CallContext(runtime)
-    found: list[Shown] = []
+    events: list[Summary] = []
 
     def watch() -> None:
-        stream = watch_calls(small.journal, CallFilter(), caller, runtime, from_start=True)
+        stream = watch_calls(recorder.journal, CallFilter(), caller, runtime, from_start=True)
         ends = 0
-        for moment in stream:
-            found.append(shown(moment))
-            ends += moment.ended
+        for entry in stream:
+            events.append(summary(entry))
+            ends += entry.ended
             if ends == 4:
                 break
         stream.close()  # type: ignore[attr-defined]  # it is a generator
 
     def two_calls() -> None:
-        small.call()
-        small.call()
+        recorder.call()
+        recorder.call()
 
     runtime.run(two_calls, watch, two_calls)
 
-    assert small.journal._followers == ()
-    assert len(set(found)) == len(found)
-    assert {sequence for sequence, code in found if code == "OK"} == {1, 2, 3, 4}
+    assert recorder.journal._subscribers == ()
+    assert len(set(events)) == len(events)
+    assert {sequence for sequence, code in events if code == "OK"} == {1, 2, 3, 4}
     for sequence in range(1, 5):
-        codes = [code for number, code in found if number == sequence]
+        codes = [code for number, code in events if number == sequence]
         assert codes in (["OK"], ["RUNNING", "OK"])
 
 
 # ----------------------------------------------------------------------------------- slow readers
 
 
-def test_a_reader_that_is_too_slow_is_told_where_to_go_on(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(journal, "MAX_BEHIND", 6)
-    small = SmallJournal()
+def test_slow_reader_error_gives_the_sequence_to_resume_after(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(journal, "MAX_BUFFERED_EVENTS", 6)
+    recorder = SmallJournal()
 
-    def many() -> None:
+    def ten_calls() -> None:
         for _ in range(10):
-            small.call()
+            recorder.call()
 
-    caller = _During(small.runtime, small.call, many)
-    stream = watch_calls(small.journal, CallFilter(), caller, small.runtime)
+    caller = _ScriptedCaller(recorder.runtime, recorder.call, ten_calls)
+    stream = watch_calls(recorder.journal, CallFilter(), caller, recorder.runtime)
     with pytest.raises(TooFarBehind) as behind:
         next(stream)
     assert "has missed 16 messages; resume with after=0" in str(behind.value)
-    assert small.journal._followers == ()
+    assert recorder.journal._subscribers == ()
 
 
-def test_for_a_reader_that_reads_nothing_no_more_bytes_are_kept_than_for_the_record() -> None:
-    small = SmallJournal(max_bytes=10_000)
-    with small.journal.following(CallContext(small.runtime)) as (_, take):
+def test_event_buffer_respects_the_journal_byte_limit() -> None:
+    recorder = SmallJournal(max_bytes=10_000)
+    with recorder.journal.subscribe(CallContext(recorder.runtime)) as (_, take):
         for _ in range(100):
-            small.call(csi_pb2.DeleteVolumeRequest(volume_id="x" * 1_000))
-        kept, missed = take()
-    assert len(kept) < 20
-    assert len(kept) + missed == 200
+            recorder.call(csi_pb2.DeleteVolumeRequest(volume_id="x" * 1_000))
+        buffered, missed = take()
+    assert len(buffered) < 20
+    assert len(buffered) + missed == 200
 
 
-def test_many_readers_of_a_long_record_hold_no_copies_of_it() -> None:
-    small, caller = SmallJournal(), CallContext(VirtualRuntime())
+def test_idle_watchers_do_not_copy_the_journal() -> None:
+    recorder, caller = SmallJournal(), CallContext(VirtualRuntime())
     for _ in range(100):
-        small.call()
+        recorder.call()
     readers = [
-        watch_calls(small.journal, EVERY_CALL, caller, small.runtime, from_start=from_start)
+        watch_calls(recorder.journal, EVERY_CALL, caller, recorder.runtime, from_start=from_start)
         for from_start in (True, False) * 20
     ]
     assert sum(isinstance(item, Entry) for item in gc.get_objects()) < 300, len(readers)
@@ -180,14 +190,14 @@ def test_many_readers_of_a_long_record_hold_no_copies_of_it() -> None:
 # ---------------------------------------------------------------------------------- virtual clock
 
 
-def test_watching_does_not_let_the_clock_of_a_story_jump() -> None:
+def test_watching_does_not_advance_the_virtual_clock() -> None:
     runtime = VirtualRuntime()
-    small = SmallJournal(runtime=runtime)
+    recorder = SmallJournal(runtime=runtime)
     caller = CallContext(runtime)
 
     def watch() -> None:
         with pytest.raises(CallerGone):
-            list(watch_calls(small.journal, CallFilter(), caller, runtime))
+            list(watch_calls(recorder.journal, CallFilter(), caller, runtime))
 
     def wait_an_hour() -> None:
         with runtime.working():
@@ -198,7 +208,7 @@ def test_watching_does_not_let_the_clock_of_a_story_jump() -> None:
         spin_until(lambda: len(runtime._waiters) == 1)
         waiter = runtime.start(wait_an_hour, "waiter")
         spin_until(lambda: len(runtime._waiters) == 2 or runtime.now() > 0)
-        # This block is work that does not wait.
+        # This block counts as running work, so the clock must not advance.
         assert runtime.now() == 0
         caller.cancel()
     finish(watcher, waiter)
