@@ -1,4 +1,4 @@
-"""The control API, `mockdriver.control.v1`: steers a running mock and reads all of its state.
+"""The control API, `mockdriver.control.v1`, which inspects and changes a running server.
 
-Nothing is imported here: a client needs only the messages in `mockdriver.control.v1`.
+This module imports nothing, because clients need only the messages in `mockdriver.control.v1`.
 """

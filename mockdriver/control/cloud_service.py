@@ -1,4 +1,4 @@
-"""The Cloud service of the control API: the state of the simulated cloud, and changes of it."""
+"""The control API's Cloud service, which inspects and changes the simulated cloud."""
 
 from __future__ import annotations
 
@@ -28,9 +28,9 @@ from mockdriver.cloud.resources import GIB, NO_TAGS
 from mockdriver.cloud.store import Store
 from mockdriver.control.errors import AttachmentGone
 from mockdriver.control.messages import (
-    changed,
+    apply_changes,
+    build_page,
     message,
-    page,
     required,
     to_dict,
 )
@@ -59,27 +59,27 @@ from mockdriver.validation.field_types import Id, Tags, wait_text
 from mockdriver.validation.models import validate
 
 MAX_AT_ONCE = 1_000
-"""Network interfaces that one call adds or removes."""
+"""The maximum number of network interfaces that one request can add or remove."""
 
 DEFAULT_PAGE_SIZE = 1_000
 
-_ALL = 1_000_000
-"""What costs next to nothing comes in pages that only the size of an answer limits."""
+_UNLIMITED = 1_000_000
+"""The default page size for cheap records. In effect, only the response size limit applies."""
 
 _Count = Annotated[int, Field(ge=0, le=MAX_AT_ONCE)]
 
 Rpc = Callable[["CloudService", Any, CallContext], Any]
 
 
-def _list(answer: type[Any], page_size: int = _ALL) -> Rpc:
-    """Return the RPC that lists the table after which the answer's first field is named."""
-    name = answer.DESCRIPTOR.fields[0].name
+def _list(response_type: type[Any], page_size: int = _UNLIMITED) -> Rpc:
+    """Build a List RPC for the table that has the name of the response's first field."""
+    name = response_type.DESCRIPTOR.fields[0].name
 
-    def found(store: Store, request: Any) -> tuple[list[tuple[int, Any]], int]:
-        """Return all records, or those of an instance or a disk, and the last place."""
+    def candidates(store: Store, request: Any) -> tuple[list[tuple[int, Any]], int]:
+        """Check the request's instance and disk, and return candidates and the last position."""
         table = getattr(store, name)
         if disk := getattr(request, "disk", ""):
-            store.disks[disk]
+            store.disks[disk]  # raises if the disk does not exist
         if instance := getattr(request, "instance", ""):
             store.instances[instance]
             if name == "disks":
@@ -88,38 +88,38 @@ def _list(answer: type[Any], page_size: int = _ALL) -> Rpc:
         return table.items(), table.last_place
 
     def rpc(self: CloudService, request: Any, caller: CallContext) -> Any:
-        cloud = self._world.cloud
+        cloud = self._state.cloud
 
-        def show(place: int) -> Any:
-            def seen(store: Store) -> Any:
-                record = getattr(store, name).at(place)
+        def message_at(position: int) -> Any:
+            def convert(store: Store) -> Any:
+                record = getattr(store, name).at(position)
                 return None if record is None else self._message(store, record)
 
-            return cloud.inspect(seen)
+            return cloud.inspect(convert)
 
-        records, last_place = cloud.inspect(lambda store: found(store, request))
-        return page(answer, request, records, last_place, show, page_size)
+        records, last_position = cloud.inspect(lambda store: candidates(store, request))
+        return build_page(response_type, request, records, last_position, message_at, page_size)
 
     return rpc
 
 
 def _get(table: str, *key: str) -> Rpc:
-    """Return the RPC that shows the record of a table that has the key in the request."""
+    """Build a Get RPC that looks up a record by the request's `key` fields."""
     key_of = attrgetter(*key)
 
     def rpc(self: CloudService, request: Any, caller: CallContext) -> Any:
         required(request, *key)
-        return self._show(lambda store: getattr(store, table)[key_of(request)])
+        return self._describe(lambda store: getattr(store, table)[key_of(request)])
 
     return rpc
 
 
 class CloudService:
-    """What each RPC does is said in cloud.proto."""
+    """The RPCs are documented in cloud.proto."""
 
-    def __init__(self, world: ServerState) -> None:
-        self._world = world
-        self._operator = world.cloud.operator
+    def __init__(self, server_state: ServerState) -> None:
+        self._state = server_state
+        self._operator = server_state.cloud.operator
 
     def GetCloud(self, request: pb.GetCloudRequest, caller: CallContext) -> Any:
         def summary(store: Store) -> pb.CloudSummary:
@@ -136,23 +136,23 @@ class CloudService:
             zones = [zone.name for zone in store.zones]
             return message(pb.CloudSummary, store.region, zones=zones, **counts)
 
-        return self._world.cloud.inspect(summary)
+        return self._state.cloud.inspect(summary)
 
     def GetCloudSettings(self, request: pb.GetCloudSettingsRequest, caller: CallContext) -> Any:
-        return pb.CloudSettings(**data(self._world.cloud.settings, CloudSettingsModel))
+        return pb.CloudSettings(**data(self._state.cloud.settings, CloudSettingsModel))
 
     def ChangeCloudSettings(self, request: pb.CloudSettings, caller: CallContext) -> Any:
         changes = {key: value or None for key, value in to_dict(request).items()}
         settings = self._operator.change_settings(
-            lambda present: changed(present, CloudSettingsModel, changes)
+            lambda current: apply_changes(current, CloudSettingsModel, changes)
         )
         return pb.CloudSettings(**data(settings, CloudSettingsModel))
 
-    # ------------------------------------------------------------------- records and their messages
+    # --------------------------------------------------------------- converting records to messages
 
-    def _show(self, find: Callable[[Store], object]) -> Any:
-        """Return the message of what is found, with what is on it now."""
-        return self._world.cloud.inspect(lambda store: self._message(store, find(store)))
+    def _describe(self, find: Callable[[Store], object]) -> Any:
+        """Look up a record and convert it to a message, with its current related resources."""
+        return self._state.cloud.inspect(lambda store: self._message(store, find(store)))
 
     def _message(self, store: Store, record: object) -> Any:
         match record:
@@ -161,7 +161,7 @@ class CloudService:
                     pb.Zone,
                     record,
                     available_gib=store.available_bytes(name) // GIB,
-                    accessible_topology=self._world.driver.topology_of_zone(name),
+                    accessible_topology=self._state.driver.topology_of_zone(name),
                 )
             case Instance():
                 return self._instance(store, record)
@@ -209,7 +209,7 @@ class CloudService:
     def AddZone(self, request: pb.AddZoneRequest, caller: CallContext) -> Any:
         required(request, "name")
         zone = self._operator.add_zone(validate(Id, request.name, "name"))
-        return self._show(lambda _: zone)
+        return self._describe(lambda _: zone)
 
     def RemoveZone(self, request: pb.RemoveZoneRequest, caller: CallContext) -> None:
         required(request, "name")
@@ -219,21 +219,21 @@ class CloudService:
     GetInstanceType = _get("instance_types", "name")
 
     def AddInstanceType(self, request: pb.AddInstanceTypeRequest, caller: CallContext) -> Any:
-        new = to_dict(request.instance_type, "name")
+        fields = to_dict(request.instance_type, "name")
         name = validate(Id, request.instance_type.name, "instance_type", "name")
-        own = validate(InstanceTypeModel, new, "instance_type")
-        model = provider(self._world.cloud.settings.provider).instance_type(name, own)
+        declared = validate(InstanceTypeModel, fields, "instance_type")
+        model = provider(self._state.cloud.settings.provider).instance_type(name, declared)
         type_ = record(InstanceType, model, name=name)
         self._operator.add_instance_type(type_)
-        return self._show(lambda _: type_)
+        return self._describe(lambda _: type_)
 
     def ChangeInstanceType(self, request: pb.InstanceType, caller: CallContext) -> Any:
         required(request, "name")
         changes = to_dict(request, "name")
         type_ = self._operator.change_type(
-            request.name, lambda present: changed(present, InstanceTypeModel, changes)
+            request.name, lambda current: apply_changes(current, InstanceTypeModel, changes)
         )
-        return self._show(lambda _: type_)
+        return self._describe(lambda _: type_)
 
     def RemoveInstanceType(
         self, request: pb.RemoveInstanceTypeRequest, caller: CallContext
@@ -249,14 +249,15 @@ class CloudService:
         model = validate(DiskTypeModel, to_dict(request, "name"))
         type_ = record(DiskType, model, name=validate(Id, request.name, "name"))
         self._operator.add_disk_type(type_)
-        return self._show(lambda _: type_)
+        return self._describe(lambda _: type_)
 
     def ChangeDiskType(self, request: pb.DiskType, caller: CallContext) -> Any:
         required(request, "name")
         type_ = self._operator.change_disk_type(
-            request.name, lambda present: changed(present, DiskTypeModel, to_dict(request, "name"))
+            request.name,
+            lambda current: apply_changes(current, DiskTypeModel, to_dict(request, "name")),
         )
-        return self._show(lambda _: type_)
+        return self._describe(lambda _: type_)
 
     def RemoveDiskType(self, request: pb.RemoveDiskTypeRequest, caller: CallContext) -> None:
         required(request, "name")
@@ -270,20 +271,20 @@ class CloudService:
     def AddInstance(self, request: pb.Instance, caller: CallContext) -> Any:
         _warn_about_reasons(request.health)
         required(request, "id")
-        new = _given(request)
-        if "network_interface_count" in new:
-            if "network_interfaces" in new:
+        fields = _new_resource_fields(request)
+        if "network_interface_count" in fields:
+            if "network_interfaces" in fields:
                 problem = "cannot be combined with network_interfaces"
                 raise InvalidInput(("network_interface_count",), problem)
-            count = new.pop("network_interface_count")
-            new["network_interfaces"] = validate(_Count, count, "network_interface_count")
-        cloud = self._world.cloud
+            count = fields.pop("network_interface_count")
+            fields["network_interfaces"] = validate(_Count, count, "network_interface_count")
+        cloud = self._state.cloud
         zone = cloud.inspect(lambda store: store.region.default_zone)
-        plan = plan_instance(validate(NewInstance, new), request.id, zone=zone)
+        plan = plan_instance(validate(NewInstance, fields), request.id, zone=zone)
         for key, id in plan.disks():
-            self._world.loaded.driver.check_volume_id(id, key)
+            self._state.loaded.driver.check_volume_id(id, key)
         instance = add_instance(cloud, plan, force=request.force)
-        return self._show(lambda _: instance)
+        return self._describe(lambda _: instance)
 
     def ChangeInstance(self, request: pb.Instance, caller: CallContext) -> Any:
         _warn_about_reasons(request.health)
@@ -292,11 +293,13 @@ class CloudService:
         if "type" in changes:
             changes["type"] = request.type or None
         instance = self._operator.change_instance(
-            request.id, lambda present: changed(present, NewInstance, changes), force=request.force
+            request.id,
+            lambda current: apply_changes(current, NewInstance, changes),
+            force=request.force,
         )
         if instance.state is InstanceState.STOPPED:
             self._drop_mounts(request.id)
-        return self._show(lambda _: instance)
+        return self._describe(lambda _: instance)
 
     def StopInstance(self, request: pb.StopInstanceRequest, caller: CallContext) -> Any:
         return self.ChangeInstance(pb.Instance(id=request.id, state=InstanceState.STOPPED), caller)
@@ -317,7 +320,7 @@ class CloudService:
         self._drop_mounts(request.id)
 
     def _drop_mounts(self, node_id: str) -> None:
-        self._world.mounts.forget_node(node_id, self._world.driver.targets)
+        self._state.mounts.forget_node(node_id, self._state.driver.targets)
 
     def GetNodeInfo(self, request: pb.GetNodeInfoRequest, caller: CallContext) -> pb.NodeInfo:
         required(request, "node_id")
@@ -326,8 +329,8 @@ class CloudService:
             described = store.describe(request.node_id)
             instance = described.instance
             if instance.type is not None:
-                store.instance_types[instance.type]  # one that has gone is not found
-            topology = self._world.driver.node_topology(instance, store.type_of(instance))
+                store.instance_types[instance.type]  # raises if the type was removed
+            topology = self._state.driver.node_topology(instance, store.type_of(instance))
             return message(
                 pb.NodeInfo,
                 volume_limits.controller_side_limit(described, store.type_of(instance)),
@@ -335,7 +338,7 @@ class CloudService:
                 accessible_topology=dict(topology.segments) if topology else {},
             )
 
-        return self._world.cloud.inspect(info)
+        return self._state.cloud.inspect(info)
 
     # --------------------------------------------------------------------------- network interfaces
 
@@ -344,16 +347,16 @@ class CloudService:
     def AddNetworkInterface(
         self, request: pb.AddNetworkInterfaceRequest, caller: CallContext
     ) -> Any:
-        count = _count(request)
+        count = _interface_count(request)
         id = validate(Id, request.id, "id") if request.id else None
         added = self._operator.add_network_interfaces(request.instance, count, id)
-        shown = [message(pb.NetworkInterface, interface) for interface in added]
-        return pb.AddNetworkInterfaceResponse(network_interfaces=shown)
+        messages = [message(pb.NetworkInterface, interface) for interface in added]
+        return pb.AddNetworkInterfaceResponse(network_interfaces=messages)
 
     def RemoveNetworkInterface(
         self, request: pb.RemoveNetworkInterfaceRequest, caller: CallContext
     ) -> None:
-        count = _count(request)
+        count = _interface_count(request)
         self._operator.remove_network_interfaces(request.instance, count, request.id or None)
 
     # ---------------------------------------------------------------------------------------- disks
@@ -364,12 +367,12 @@ class CloudService:
     def AddDisk(self, request: pb.Disk, caller: CallContext) -> Any:
         _warn_about_reasons(request.health)
         required(request, "id")
-        self._world.loaded.driver.check_volume_id(request.id, "id")
-        model = validate(DiskModel, _given(request))
-        zone = model.zone or self._world.cloud.inspect(lambda store: store.region.default_zone)
+        self._state.loaded.driver.check_volume_id(request.id, "id")
+        model = validate(DiskModel, _new_resource_fields(request))
+        zone = model.zone or self._state.cloud.inspect(lambda store: store.region.default_zone)
         disk = record(Disk, model, zone=zone)
         self._operator.add_disk(disk, check_room=not request.force)
-        return self._show(lambda _: disk)
+        return self._describe(lambda _: disk)
 
     def ChangeDisk(self, request: pb.Disk, caller: CallContext) -> Any:
         _warn_about_reasons(request.health)
@@ -379,18 +382,20 @@ class CloudService:
             changes["type"] = request.type or None
         set_tags = validate(Tags, dict(request.set_tags), "set_tags")
 
-        def new(present: Disk) -> Disk:
-            tags = {**changes.get("tags", present.tags), **set_tags}
-            kept = {key: value for key, value in tags.items() if key not in request.remove_tags}
-            return changed(present, DiskModel, {**changes, "tags": kept})
+        def update(current: Disk) -> Disk:
+            tags = {**changes.get("tags", current.tags), **set_tags}
+            remaining = {
+                key: value for key, value in tags.items() if key not in request.remove_tags
+            }
+            return apply_changes(current, DiskModel, {**changes, "tags": remaining})
 
-        disk = self._operator.change_disk(request.id, new, force=request.force)
-        return self._show(lambda _: disk)
+        disk = self._operator.change_disk(request.id, update, force=request.force)
+        return self._describe(lambda _: disk)
 
     def RemoveDisk(self, request: pb.RemoveDiskRequest, caller: CallContext) -> None:
         required(request, "id")
         self._operator.remove_disk(request.id, force=request.force)
-        self._world.driver.contents.remove(request.id)
+        self._state.driver.contents.remove(request.id)
 
     # ------------------------------------------------------------------------------------ snapshots
 
@@ -399,22 +404,22 @@ class CloudService:
 
     def AddDiskSnapshot(self, request: pb.DiskSnapshot, caller: CallContext) -> Any:
         required(request, "id", "disk")
-        self._world.loaded.driver.check_volume_id(request.id, "id")
-        model = validate(SnapshotModel, _given(request))
-        snapshot = add_snapshot(self._world.cloud, model)
+        self._state.loaded.driver.check_volume_id(request.id, "id")
+        model = validate(SnapshotModel, _new_resource_fields(request))
+        snapshot = add_snapshot(self._state.cloud, model)
         try:
-            self._world.driver.contents.copy({snapshot.disk: snapshot.id})
+            self._state.driver.contents.copy({snapshot.disk: snapshot.id})
         except DriverError:
             self._operator.remove_snapshot(snapshot.id)
             raise
-        return self._show(lambda _: snapshot)
+        return self._describe(lambda _: snapshot)
 
     def RemoveDiskSnapshot(
         self, request: pb.RemoveDiskSnapshotRequest, caller: CallContext
     ) -> None:
         required(request, "id")
         self._operator.remove_snapshot(request.id)
-        self._world.driver.contents.remove(request.id)
+        self._state.driver.contents.remove(request.id)
 
     # ---------------------------------------------------------------------------------- attachments
 
@@ -423,33 +428,35 @@ class CloudService:
 
     def Attach(self, request: pb.AttachRequest, caller: CallContext) -> Any:
         required(request, "instance", "disk")
-        self._world.loaded.driver.check_volume_id(request.disk, "disk")
-        made = self._operator.attach(
+        self._state.loaded.driver.check_volume_id(request.disk, "disk")
+        attachment = self._operator.attach(
             request.disk,
             request.instance,
             tags=PUBLISHED_TAGS if request.published else NO_TAGS,
             immediately=request.immediately,
             force=request.force,
             make=True,
-            any_zone=not self._world.driver.has_topology,
+            any_zone=not self._state.driver.has_topology,
         )
         if request.wait:
-            settled = self._operator.wait_until_settled(made, caller)
+            settled = self._operator.wait_until_settled(attachment, caller)
             if settled is None:
                 text = f"disk {quoted(request.disk)} was detached from instance "
                 text += f"{quoted(request.instance)} while this call waited for it"
                 raise AttachmentGone(text)
-            made = settled
-        return self._show(lambda _: made)
+            attachment = settled
+        return self._describe(lambda _: attachment)
 
     def Detach(self, request: pb.DetachRequest, caller: CallContext) -> pb.DetachResponse:
         required(request, "instance", "disk")
-        leaving = self._operator.detach(
+        attachment = self._operator.detach(
             request.disk, request.instance, immediately=request.immediately, force=request.force
         )
-        if leaving is not None and request.wait:
-            leaving = self._operator.wait_until_settled(leaving, caller)
-        return pb.DetachResponse(attachment=self._show(lambda _: leaving) if leaving else None)
+        if attachment is not None and request.wait:
+            attachment = self._operator.wait_until_settled(attachment, caller)
+        return pb.DetachResponse(
+            attachment=self._describe(lambda _: attachment) if attachment else None
+        )
 
     def ChangeAttachment(self, request: pb.ChangeAttachmentRequest, caller: CallContext) -> Any:
         required(request, "instance", "disk")
@@ -461,7 +468,7 @@ class CloudService:
             set_tags=validate(Tags, dict(request.set_tags), "set_tags"),
             remove_tags=frozenset(request.remove_tags),
         )
-        return self._show(lambda _: attachment)
+        return self._describe(lambda _: attachment)
 
     def Release(self, request: pb.ReleaseRequest, caller: CallContext) -> pb.ReleaseResponse:
         released = self._operator.release(
@@ -474,16 +481,18 @@ class CloudService:
     def GetTransitions(
         self, request: pb.GetTransitionsRequest, caller: CallContext
     ) -> pb.Transitions:
-        transitions = self._world.cloud.inspect(lambda store: store.region.transitions)
+        transitions = self._state.cloud.inspect(lambda store: store.region.transitions)
         return pb.Transitions(**data(transitions, TransitionsModel))
 
     def SetTransitions(
         self, request: pb.SetTransitionsRequest, caller: CallContext
     ) -> pb.Transitions:
-        new = to_dict(request)
-        model = validate(TransitionsModel, new)
-        set_now = self._operator.set_transitions(**{name: getattr(model, name) for name in new})
-        return pb.Transitions(**data(set_now, TransitionsModel))
+        changes = to_dict(request)
+        model = validate(TransitionsModel, changes)
+        transitions = self._operator.set_transitions(
+            **{name: getattr(model, name) for name in changes}
+        )
+        return pb.Transitions(**data(transitions, TransitionsModel))
 
     def ListApis(self, request: pb.ListApisRequest, caller: CallContext) -> pb.ListApisResponse:
         return pb.ListApisResponse(apis=self._apis())
@@ -492,11 +501,11 @@ class CloudService:
         required(request, "api")
         validate(ApiName, request.api, "api")
         quota = validate(QuotaModel, to_dict(request.quota), "quota").quota()
-        self._world.cloud.api.set_quota(request.api, quota)
+        self._state.cloud.api.set_quota(request.api, quota)
         return next(api for api in self._apis() if api.name == request.api)
 
     def _apis(self) -> Iterator[pb.Api]:
-        api = self._world.cloud.api
+        api = self._state.cloud.api
         for meter in api.meters():
             quota = pb.Quota(**short_data(api.quota(meter.name), QuotaModel))
             yield message(pb.Api, meter, quota=quota)
@@ -518,12 +527,12 @@ def _warn_about_reasons(health: Iterable[str]) -> None:
         logging.getLogger("mockdriver").warning("%s", problem)
 
 
-def _given(request: Any) -> dict[str, Any]:
-    """Return what a request gives of a new resource: an empty text is none."""
+def _new_resource_fields(request: Any) -> dict[str, Any]:
+    """Return the fields of an Add request, treating empty strings as unset."""
     return {key: value for key, value in to_dict(request, "force").items() if value != ""}
 
 
-def _count(request: Any) -> int:
+def _interface_count(request: Any) -> int:
     required(request, "instance")
     count: int = validate(_Count, request.count, "count")
     if request.id and count > 1:

@@ -1,7 +1,7 @@
 """Strict decoding of control API requests.
 
 CSI ignores unknown fields, as protobuf intends. The control API rejects them, because a test that
-loses part of its setup would go on to pass or fail for the wrong reason.
+loses part of its setup would then pass or fail for the wrong reason.
 """
 
 from __future__ import annotations

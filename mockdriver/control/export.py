@@ -1,4 +1,4 @@
-"""The present state as a scenario file that can be loaded again."""
+"""Exports the current state as a loadable scenario file."""
 
 from __future__ import annotations
 
@@ -22,71 +22,71 @@ from mockdriver.state.server_state import StateSnapshot
 from mockdriver.validation.errors import InvalidInput, ScenarioErrors
 
 
-def export(name: str, present: StateSnapshot, loaded: LoadedScenario, config: DriverConfig) -> str:
+def export(name: str, snapshot: StateSnapshot, loaded: LoadedScenario, config: DriverConfig) -> str:
     """Return the current state as a scenario file, with comments that list what it omits.
 
     Raises StateNotSayable if the file would not load, for example because it exceeds a limit.
     """
     try:
-        text = _file(name, present, loaded, config)
+        text = _file(name, snapshot, loaded, config)
         loads(decode(text.encode(), "export"), "export")
     except (InvalidInput, ScenarioErrors) as error:
         raise StateNotSayable(f"the current state cannot be exported: {error}") from None
     return text
 
 
-def _file(name: str, present: StateSnapshot, loaded: LoadedScenario, config: DriverConfig) -> str:
-    notes: list[str] = []
-    cloud = cloud_data(present.cloud, notes)
+def _file(name: str, snapshot: StateSnapshot, loaded: LoadedScenario, config: DriverConfig) -> str:
+    omissions: list[str] = []
+    cloud = cloud_data(snapshot.cloud, omissions)
     if (template := loaded.instance_template) is not None:
         cloud["instance_template"] = template.model_dump(mode="json", exclude_defaults=True)
     data = {
         "scenario": name,
         "about": loaded.about,
-        "driver": _driver(config, notes),
+        "driver": _driver(config),
         "cloud": cloud,
-        "faults": _faults(present.faults, notes),
+        "faults": _faults(snapshot.faults, omissions),
     }
-    mounted = sum(len(part) for state in present.mounts.values() for part in state)
+    mounted = sum(len(part) for state in snapshot.mounts.values() for part in state)
     if mounted:
-        notes.append(f"volumes staged or published on nodes ({mounted})")
+        omissions.append(f"volumes staged or published on nodes ({mounted})")
     comments = [
         f"Exported by mockdriver {mockdriver.__version__} from {loaded.name}.",
         "Not exported: attachment numbers, cloud API counters and rate limit tokens,",
         "disk order, the journal, state snapshots and the clock.",
-        *(f"Not exported: {note}." for note in notes),
+        *(f"Not exported: {omission}." for omission in omissions),
     ]
     return file_text(
         {key: value for key, value in data.items() if value not in ("", {}, [])}, comments
     )
 
 
-def _driver(config: DriverConfig, notes: list[str]) -> dict[str, Any]:
+def _driver(config: DriverConfig) -> dict[str, Any]:
     data = short_data(config, DriverModel, exclude={"capabilities", "topology_keys"})
     if "node_info_reply" in data:
         data["node_info_reply"] = str(config.node_info_reply)
     if config.topology_keys is not None:
         data["topology_keys"] = short_data(config.topology_keys, TopologyKeysModel)
-    switches: dict[str, dict[str, bool]] = {}
+    overrides: dict[str, dict[str, bool]] = {}
     for capability in ALL:
-        on = capability in config.capabilities
-        if on != is_on_by_default(capability):
-            switches.setdefault(capability.service, {})[capability.name] = on
-    if switches:
-        data["capabilities"] = switches
+        enabled = capability in config.capabilities
+        if enabled != is_on_by_default(capability):
+            overrides.setdefault(capability.service, {})[capability.name] = enabled
+    if overrides:
+        data["capabilities"] = overrides
     return data
 
 
-def _faults(snapshot: Snapshot, notes: list[str]) -> list[dict[str, Any]]:
-    found = []
+def _faults(snapshot: Snapshot, omissions: list[str]) -> list[dict[str, Any]]:
+    faults = []
     for state in snapshot.faults:
         data = fault_to_dict(state.fault)
         if state.expires_at is not None:
             data["lifetime"] = format_duration(max(1e-9, state.expires_at - snapshot.taken_at))
         if state.matched or state.acted:
-            notes.append(
+            omissions.append(
                 f"the counters of fault {state.fault.name} "
                 f"(matched {state.matched}, acted {state.acted})"
             )
-        found.append(data)
-    return found
+        faults.append(data)
+    return faults

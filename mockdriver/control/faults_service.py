@@ -1,4 +1,4 @@
-"""The faults over the control API: the service Faults of faults.proto."""
+"""The control API's Faults service. The RPCs are documented in faults.proto."""
 
 from __future__ import annotations
 
@@ -32,24 +32,24 @@ class FaultsService:
         self._runtime = runtime
 
     def CreateFault(self, request: pb.CreateFaultRequest, caller: CallContext) -> pb.Fault:
-        return _message(self._faults.create(_fault(request.fault), before=request.before))
+        return _to_message(self._faults.create(_parse_fault(request.fault), before=request.before))
 
     def ListFaults(
         self, request: pb.ListFaultsRequest, caller: CallContext
     ) -> pb.ListFaultsResponse:
-        return pb.ListFaultsResponse(faults=map(_message, self._faults.snapshot().faults))
+        return pb.ListFaultsResponse(faults=map(_to_message, self._faults.snapshot().faults))
 
     def GetFault(self, request: pb.GetFaultRequest, caller: CallContext) -> pb.Fault:
         required(request, "name")
-        return _message(self._faults.get(request.name))
+        return _to_message(self._faults.get(request.name))
 
     def UpdateFault(self, request: pb.UpdateFaultRequest, caller: CallContext) -> pb.Fault:
         required(request.fault, "name")
-        return _message(self._faults.update(_fault(request.fault)))
+        return _to_message(self._faults.update(_parse_fault(request.fault)))
 
     def EnableFault(self, request: pb.EnableFaultRequest, caller: CallContext) -> pb.Fault:
         required(request, "name")
-        return _message(self._faults.enable(request.name, request.enabled))
+        return _to_message(self._faults.enable(request.name, request.enabled))
 
     def DeleteFault(self, request: pb.DeleteFaultRequest, caller: CallContext) -> None:
         required(request, "name")
@@ -63,11 +63,11 @@ class FaultsService:
     def ExplainFaults(
         self, request: pb.ExplainFaultsRequest, caller: CallContext
     ) -> pb.ExplainFaultsResponse:
-        verdicts = self._faults.explain(_call(request))
-        kind = pb.ExplainFaultsResponse.Verdict
+        verdicts = self._faults.explain(_parse_call(request))
+        verdict_type = pb.ExplainFaultsResponse.Verdict
         return pb.ExplainFaultsResponse(
             acts=next((verdict.fault for verdict in verdicts if verdict.acts), ""),
-            verdicts=[kind(**verdict._asdict()) for verdict in verdicts],
+            verdicts=[verdict_type(**verdict._asdict()) for verdict in verdicts],
         )
 
     def ListBarriers(
@@ -91,52 +91,56 @@ class FaultsService:
         return pb.ReleaseBarrierResponse(released=released)
 
 
-def _fault(given: pb.Fault) -> FaultModel:
-    data = to_dict(given, "matched", "acted")
-    # Values of any kind are JSON in the message.
+def _parse_fault(proto: pb.Fault) -> FaultModel:
+    data = to_dict(proto, "matched", "acted")
+    # The message encodes values of arbitrary type as JSON strings.
     data["reply"] = {
-        path: _json(text, "fault", "reply", path) for path, text in given.reply.items()
+        path: _parse_json(text, "fault", "reply", path) for path, text in proto.reply.items()
     }
-    data["details"] = [_json(text, "fault", "details", at) for at, text in enumerate(given.details)]
+    data["details"] = [
+        _parse_json(text, "fault", "details", index) for index, text in enumerate(proto.details)
+    ]
     fault: FaultModel = validate(FaultModel, data, "fault")
     return fault
 
 
-def _json(text: str, *place: str | int) -> Any:
+def _parse_json(text: str, *location: str | int) -> Any:
     try:
         return json.loads(text)
     except (ValueError, RecursionError):
-        raise InvalidInput(place, not_allowed(text, _JSON)) from None
+        raise InvalidInput(location, not_allowed(text, _JSON)) from None
 
 
-def _message(state: ActingFault) -> pb.Fault:
-    shown = fault_to_message(state.fault)
-    shown.enabled = state.fault.enabled
-    shown.matched, shown.acted = state.matched, state.acted
-    return shown
+def _to_message(state: ActingFault) -> pb.Fault:
+    result = fault_to_message(state.fault)
+    result.enabled = state.fault.enabled
+    result.matched, result.acted = state.matched, state.acted
+    return result
 
 
-def _call(request: pb.ExplainFaultsRequest) -> Call:
+def _parse_call(request: pb.ExplainFaultsRequest) -> Call:
     if bool(request.rpc) == bool(request.cloud_api):
-        given = "both" if request.rpc else "neither"
-        raise InvalidInput(("rpc",), f"exactly one of rpc and cloud_api is required, got {given}")
-    fields = _json(request.request or "{}", "request")
+        actual = "both" if request.rpc else "neither"
+        raise InvalidInput(("rpc",), f"exactly one of rpc and cloud_api is required, got {actual}")
+    fields = _parse_json(request.request or "{}", "request")
     if request.cloud_api:
         known = CLOUD_FIELDS.get(request.cloud_api)
         if known is None:
-            words = unknown_name("cloud API", request.cloud_api, CLOUD_FIELDS)
-            raise InvalidInput(("cloud_api",), words)
+            problem = unknown_name("cloud API", request.cloud_api, CLOUD_FIELDS)
+            raise InvalidInput(("cloud_api",), problem)
         if not isinstance(fields, dict) or not fields.keys() <= set(known):
             allowed = f"a mapping from {', '.join(known)} to strings"
             raise InvalidInput(("request",), not_allowed(request.request, allowed))
-        named = {"instance": request.node_id} if request.node_id and "instance" in known else {}
-        return cloud_call(request.cloud_api, {**named, **{key: str(fields[key]) for key in fields}})
+        defaults = {"instance": request.node_id} if request.node_id and "instance" in known else {}
+        return cloud_call(
+            request.cloud_api, {**defaults, **{key: str(fields[key]) for key in fields}}
+        )
     rpc = short_rpc_name(request.rpc)
     if rpc not in rpcs():
         raise InvalidInput(("rpc",), unknown_name("RPC", request.rpc, rpcs()))
-    asked = message_factory.GetMessageClass(rpcs()[rpc].input_type)()
+    csi_request = message_factory.GetMessageClass(rpcs()[rpc].input_type)()
     try:
-        fill(asked, fields)
+        fill(csi_request, fields)
     except InvalidInput as invalid:
         raise invalid.inside("request") from None
-    return rpc_call(rpc, asked, request.node_id or None)
+    return rpc_call(rpc, csi_request, request.node_id or None)

@@ -1,4 +1,4 @@
-"""The journal over the control API: the service Journal of journal.proto."""
+"""The control API's Journal service. The RPCs are documented in journal.proto."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 
 from mockdriver.cloud import CallContext
 from mockdriver.control.errors import CallNotFound
-from mockdriver.control.messages import DEFAULT_TIMEOUT, MAX_ANSWER_BYTES, message, to_dict
+from mockdriver.control.messages import DEFAULT_TIMEOUT, MAX_RESPONSE_BYTES, message, to_dict
 from mockdriver.control.v1 import journal_pb2 as pb
 from mockdriver.journal import Journal
 from mockdriver.journal.entry import Entry
@@ -23,49 +23,51 @@ from mockdriver.validation.field_types import Count, Seconds
 from mockdriver.validation.models import validate
 
 DEFAULT_LIMIT = 1_000
-"""How many calls are listed where the request does not say."""
+"""The number of calls that ListCalls returns if the request sets no limit."""
 
 _EXACT_IN_DOUBLE = 2**53
-"""Numbers in a Struct are doubles; a larger integer goes as text, as in the JSON of protobuf."""
+"""Struct numbers are doubles, so larger integers are sent as strings, as in protobuf JSON."""
 
 
 class JournalService:
     def __init__(self, journal: Journal, runtime: Runtime) -> None:
         self._journal = journal
         self._runtime = runtime
-        # All who watch are told of a call by one object, and its message is made once for them.
-        self._told = lru_cache(maxsize=100)(self._call)
+        # All watchers receive the same Entry object for an event, so it is converted only once.
+        self._cached_message = lru_cache(maxsize=100)(self._to_message)
 
     def ListCalls(self, request: pb.ListCallsRequest, caller: CallContext) -> pb.ListCallsResponse:
-        wanted = _filter(request.filter, "filter")
+        call_filter = _parse_filter(request.filter, "filter")
         limit = validate(Count, request.limit, "limit") or DEFAULT_LIMIT
-        calls, lost = self._journal.view()
-        matching = wanted.matching(calls)
-        shown = self._newest(matching, limit)
-        return pb.ListCallsResponse(calls=shown, total=len(matching), forgotten=lost)
+        calls, dropped = self._journal.view()
+        matching = call_filter.matching(calls)
+        messages = self._newest(matching, limit)
+        return pb.ListCallsResponse(calls=messages, total=len(matching), forgotten=dropped)
 
     def GetCall(self, request: pb.GetCallRequest, caller: CallContext) -> pb.Call:
         calls = self._journal.calls()
         for call in calls:
             if call.sequence == request.sequence:
-                return self._call(call)
-        known = f"{calls[0].sequence} to {calls[-1].sequence}" if calls else "none"
+                return self._to_message(call)
+        retained = f"{calls[0].sequence} to {calls[-1].sequence}" if calls else "none"
         raise CallNotFound(
-            f"call {request.sequence} is not in the journal; retained calls: {known}"
+            f"call {request.sequence} is not in the journal; retained calls: {retained}"
         )
 
     def CountCalls(
         self, request: pb.CountCallsRequest, caller: CallContext
     ) -> pb.CountCallsResponse:
-        matching = _filter(request.filter, "filter").matching(self._journal.calls())
+        matching = _parse_filter(request.filter, "filter").matching(self._journal.calls())
         return pb.CountCallsResponse(count=len(matching))
 
     def ExpectCalls(
         self, request: pb.ExpectCallsRequest, caller: CallContext
     ) -> pb.ExpectCallsResponse:
-        verdict = _judged(request, self._journal)
-        # Best first, so that a cut takes the least near ones.
-        return message(pb.ExpectCallsResponse, verdict, nearest=self._fitting(verdict.nearest))
+        verdict = _evaluate(request, self._journal)
+        # The closest matches come first, so truncation drops the least useful ones.
+        return message(
+            pb.ExpectCallsResponse, verdict, nearest=self._within_size_limit(verdict.nearest)
+        )
 
     def VerifyRules(
         self, request: pb.VerifyRulesRequest, caller: CallContext
@@ -88,7 +90,7 @@ class JournalService:
     ) -> pb.WaitForCallsResponse:
         calls = wait_for_calls(
             self._journal,
-            _filter(request.filter, "filter"),
+            _parse_filter(request.filter, "filter"),
             caller,
             self._runtime,
             count=request.count or 1,
@@ -98,12 +100,12 @@ class JournalService:
         return pb.WaitForCallsResponse(calls=self._newest(calls, len(calls)))
 
     def WatchCalls(self, request: pb.WatchCallsRequest, caller: CallContext) -> Iterator[pb.Call]:
-        # Checked here, not at the first step of the stream.
-        wanted = _filter(request.filter, "filter")
+        # Validate the filter now, not when the stream is first read.
+        call_filter = _parse_filter(request.filter, "filter")
         calls = watch_calls(
-            self._journal, wanted, caller, self._runtime, from_start=request.from_start
+            self._journal, call_filter, caller, self._runtime, from_start=request.from_start
         )
-        return map(self._told, calls)
+        return map(self._cached_message, calls)
 
     def ClearCalls(
         self, request: pb.ClearCallsRequest, caller: CallContext
@@ -111,63 +113,64 @@ class JournalService:
         return pb.ClearCallsResponse(forgotten=self._journal.clear())
 
     def _newest(self, calls: Sequence[Entry], limit: int) -> list[pb.Call]:
-        """Return the newest calls, at most `limit` and at most so many as fit, oldest first."""
+        """Return up to `limit` of the newest calls that fit in a response, oldest first."""
         newest_first = reversed(calls[max(0, len(calls) - limit) :])
-        return self._fitting(newest_first)[::-1]
+        return self._within_size_limit(newest_first)[::-1]
 
-    def _fitting(self, calls: Iterable[Entry]) -> list[pb.Call]:
-        """Return the first calls whose messages fit into an answer, one at the least."""
-        fitting: list[pb.Call] = []
-        room = MAX_ANSWER_BYTES
+    def _within_size_limit(self, calls: Iterable[Entry]) -> list[pb.Call]:
+        """Convert calls until the response size limit is reached. The first is always included."""
+        messages: list[pb.Call] = []
+        remaining_bytes = MAX_RESPONSE_BYTES
         for call in calls:
-            shown = self._call(call)
-            room -= shown.ByteSize()
-            if room < 0 and fitting:
+            converted = self._to_message(call)
+            remaining_bytes -= converted.ByteSize()
+            if remaining_bytes < 0 and messages:
                 break
-            fitting.append(shown)
-        return fitting
+            messages.append(converted)
+        return messages
 
-    def _call(self, call: Entry) -> pb.Call:
+    def _to_message(self, call: Entry) -> pb.Call:
         fields = record(call, self._runtime.epoch_seconds)
         start, request, response = (fields.pop(name) for name in ("start", "request", "response"))
-        shown = pb.Call(**fields)
-        shown.start.FromJsonString(start)
-        shown.request.update(_for_struct(request))
-        shown.response.update(_for_struct(response))
-        return shown
+        converted = pb.Call(**fields)
+        converted.start.FromJsonString(start)
+        converted.request.update(_for_struct(request))
+        converted.response.update(_for_struct(response))
+        return converted
 
 
-def _filter(wanted: pb.CallFilter, *place: str | int) -> CallFilter:
-    """Return a filter; mistakes in it are told with its place."""
+def _parse_filter(proto: pb.CallFilter, *location: str | int) -> CallFilter:
+    """Parse a filter. Validation errors are reported under `location`."""
     try:
-        return CallFilter(**to_dict(wanted))
+        return CallFilter(**to_dict(proto))
     except InvalidInput as invalid:
-        raise invalid.inside(*place) from None
+        raise invalid.inside(*location) from None
 
 
-def _judged(request: pb.ExpectCallsRequest, journal: Journal) -> Verdict:
-    given = to_dict(request, "filter")
-    if len(given) != 1:
+def _evaluate(request: pb.ExpectCallsRequest, journal: Journal) -> Verdict:
+    expectations = to_dict(request, "filter")
+    if len(expectations) != 1:
         kinds = ", ".join(name for name in request.DESCRIPTOR.fields_by_name if name != "filter")
-        found = " and ".join(given) or "none"
-        words = f"exactly one of {kinds} is required, got {found}"
-        raise InvalidInput(("expectation",), words)
-    wanted = _filter(request.filter, "filter")
+        actual = " and ".join(expectations) or "none"
+        problem = f"exactly one of {kinds} is required, got {actual}"
+        raise InvalidInput(("expectation",), problem)
+    call_filter = _parse_filter(request.filter, "filter")
     if request.in_this_order:
-        places = [
-            _filter(place, "in_this_order", at) for at, place in enumerate(request.in_this_order)
+        steps = [
+            _parse_filter(step, "in_this_order", index)
+            for index, step in enumerate(request.in_this_order)
         ]
-        return in_this_order(journal, wanted, places)
-    ((kind, number),) = given.items()
+        return in_this_order(journal, call_filter, steps)
+    ((kind, number),) = expectations.items()
     if kind == "never":
-        return check_count(journal, wanted, at_most=0)
+        return check_count(journal, call_filter, at_most=0)
     validate(Count, number, kind)
     at_least = 0 if kind == "at_most" else number
-    return check_count(journal, wanted, at_least, None if kind == "at_least" else number)
+    return check_count(journal, call_filter, at_least, None if kind == "at_least" else number)
 
 
 def _for_struct(value: Any) -> Any:
-    """Return plain data with integers that a double cannot hold as text."""
+    """Recursively convert integers that a double cannot represent to strings."""
     if isinstance(value, dict):
         return {key: _for_struct(item) for key, item in value.items()}
     if isinstance(value, list):

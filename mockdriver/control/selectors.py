@@ -13,7 +13,7 @@ from mockdriver.validation.errors import Path, path_text
 _log = logging.getLogger(__name__)
 
 _WARNING_RPCS = ("CreateFault", "UpdateFault", "ExpectCalls", "CountCalls", "WaitForCalls")
-"""ListCalls and WatchCalls are absent because the dashboard sends them while the user types."""
+"""ListCalls and WatchCalls are excluded because the dashboard sends them while the user types."""
 
 
 def selectors(request: Any) -> Iterator[tuple[Path, Any]]:

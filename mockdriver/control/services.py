@@ -1,4 +1,4 @@
-"""The services of the control API: in-process, and as handlers that a gRPC server can register."""
+"""Dispatches control API requests, both in-process and through gRPC handlers."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from mockdriver.control.decoding import decode
 from mockdriver.control.errors import NoSuchRpc, TooManyWaiting
 from mockdriver.control.faults_service import FaultsService
 from mockdriver.control.journal_service import JournalService
-from mockdriver.control.messages import fitting
+from mockdriver.control.messages import truncate_to_fit
 from mockdriver.control.selectors import warn_of_unknown_nodes
 from mockdriver.control.state_service import ClockService, StateService
 from mockdriver.control.status import ERROR_KEY, status_of
@@ -31,68 +31,72 @@ DESCRIPTORS: Mapping[str, ServiceDescriptor] = {
 }
 """The services by their short names: Cloud, Faults, Journal, State, Clock."""
 
-PLACES = {"wait": 150, "watch": 40}
-"""Calls that wait, and streams, at once. Each keeps a thread, and others need some, too. A stream
-also makes each CSI call dearer: there is one more reader to tell."""
+CONCURRENCY_LIMITS = {"wait": 150, "watch": 40}
+"""The maximum numbers of concurrent blocking requests and streams.
+
+Each one occupies a thread, and other requests need threads too. Each stream also adds a subscriber
+that every CSI call must notify.
+"""
 
 
 class ControlServices:
-    """All services of the control API over a world.
+    """The control API services of one server.
 
-    Their methods have the names of the RPCs, take the request and a `CallContext` to wait with, and
-    return the response, None for an empty one, or an iterator of responses for a stream.
+    Each service method is named after its RPC and takes the request and a `CallContext`. It returns
+    the response, None for an empty response, or an iterator for a stream.
     """
 
-    def __init__(self, world: ServerState) -> None:
-        self._world = world
-        self._runtime = world.runtime
-        self._lock = world.runtime.lock()
-        self._taken = dict.fromkeys(PLACES, 0)
+    def __init__(self, server_state: ServerState) -> None:
+        self._state = server_state
+        self._runtime = server_state.runtime
+        self._lock = server_state.runtime.lock()
+        self._active = dict.fromkeys(CONCURRENCY_LIMITS, 0)
         self._services = {
-            "Cloud": CloudService(world),
-            "Faults": FaultsService(world.faults, world.runtime),
-            "Journal": JournalService(world.journal, world.runtime),
-            "State": StateService(world),
-            "Clock": ClockService(world),
+            "Cloud": CloudService(server_state),
+            "Faults": FaultsService(server_state.faults, server_state.runtime),
+            "Journal": JournalService(server_state.journal, server_state.runtime),
+            "State": StateService(server_state),
+            "Clock": ClockService(server_state),
         }
 
     def call(self, service: str, rpc: str, request: Message, caller: CallContext) -> Any:
-        """Make a call in this process: `call("Cloud", "Attach", AttachRequest(...), caller)`.
+        """Call an RPC in-process: `call("Cloud", "Attach", AttachRequest(...), caller)`.
 
-        Returns the response, or an iterator of responses. Raises the typed errors that `status`
-        has codes for, and NoSuchRpc.
+        Returns the response, or an iterator for a stream. Raises the errors in `status.CODES`.
         """
         method = getattr(self._services.get(service), rpc, None)
         if method is None or rpc not in DESCRIPTORS[service].methods_by_name:
             raise NoSuchRpc(f"unknown RPC {service}.{rpc}")
         descriptor = DESCRIPTORS[service].methods_by_name[rpc]
-        warn_of_unknown_nodes(rpc, request, self._world.cloud)
+        warn_of_unknown_nodes(rpc, request, self._state.cloud)
         if descriptor.server_streaming:
             return self._stream(method(request, caller))
         waits = "timeout" in descriptor.input_type.fields_by_name or getattr(request, "wait", False)
-        with self._place("wait") if waits else nullcontext():
-            answer = method(request, caller)
-        return GetMessageClass(descriptor.output_type)() if answer is None else answer
+        with self._admit("wait") if waits else nullcontext():
+            response = method(request, caller)
+        return GetMessageClass(descriptor.output_type)() if response is None else response
 
-    def _stream(self, answers: Iterator[Message]) -> Iterator[Message]:
-        with self._place("watch"):
-            yield from answers
+    def _stream(self, responses: Iterator[Message]) -> Iterator[Message]:
+        with self._admit("watch"):
+            yield from responses
 
     @contextmanager
-    def _place(self, kind: str) -> Iterator[None]:
-        """Take one of the places; raises TooManyWaiting."""
+    def _admit(self, kind: str) -> Iterator[None]:
+        """Count a request against its concurrency limit, or raise TooManyWaiting."""
         with self._lock:
-            if self._taken[kind] >= PLACES[kind]:
-                raise TooManyWaiting(f"at most {PLACES[kind]} calls can {kind} at the same time")
-            self._taken[kind] += 1
+            if self._active[kind] >= CONCURRENCY_LIMITS[kind]:
+                raise TooManyWaiting(
+                    f"at most {CONCURRENCY_LIMITS[kind]} calls can {kind} at the same time"
+                )
+            self._active[kind] += 1
         try:
             yield
         finally:
             with self._lock:
-                self._taken[kind] -= 1
+                self._active[kind] -= 1
 
     def handlers(self) -> Mapping[str, Mapping[str, grpc.RpcMethodHandler[Any, Any]]]:
-        """Return gRPC's handlers by the full name of a service and the name of an RPC."""
+        """Return the gRPC handlers, keyed by full service name and then by RPC name."""
         return {
             DESCRIPTORS[name].full_name: {
                 method.name: self._handler(name, method) for method in DESCRIPTORS[name].methods
@@ -101,30 +105,30 @@ class ControlServices:
         }
 
     def _handler(self, service: str, method: MethodDescriptor) -> grpc.RpcMethodHandler[Any, Any]:
-        def begin(body: bytes, context: grpc.ServicerContext) -> Any:
+        def dispatch(body: bytes, context: grpc.ServicerContext) -> Any:
             request = decode(method, body)
             return self.call(service, method.name, request, CallContext(self._runtime, context))
 
-        def answer(body: bytes, context: grpc.ServicerContext) -> bytes:
+        def unary(body: bytes, context: grpc.ServicerContext) -> bytes:
             try:
-                response: Message = begin(body, context)
-                return fitting(response).SerializeToString()
+                response: Message = dispatch(body, context)
+                return truncate_to_fit(response).SerializeToString()
             except Exception as error:
                 _abort(context, error, method.name)
 
         def stream(body: bytes, context: grpc.ServicerContext) -> Iterator[bytes]:
             try:
-                responses = begin(body, context)
-                # The peer learns from this that it misses nothing from now on.
+                responses = dispatch(body, context)
+                # Initial metadata tells the client that the subscription is active.
                 context.send_initial_metadata(())
                 for response in responses:
-                    yield fitting(response).SerializeToString()
+                    yield truncate_to_fit(response).SerializeToString()
             except Exception as error:
                 _abort(context, error, method.name)
 
         if method.server_streaming:
             return grpc.unary_stream_rpc_method_handler(stream)
-        return grpc.unary_unary_rpc_method_handler(answer)
+        return grpc.unary_unary_rpc_method_handler(unary)
 
 
 def _abort(context: grpc.ServicerContext, error: Exception, rpc: str) -> NoReturn:

@@ -1,7 +1,4 @@
-"""The State and Clock services of the control API: the whole of a running mock.
-
-What each RPC does is said in state.proto.
-"""
+"""The control API's State and Clock services. The RPCs are documented in state.proto."""
 
 from __future__ import annotations
 
@@ -26,90 +23,93 @@ from mockdriver.validation.field_types import Id, Seconds
 from mockdriver.validation.models import validate
 
 MAX_CLOCK_SECONDS = 100 * 365 * 86_400
-"""A hundred years: records tell times, and no calendar goes beyond the year 9999."""
+"""100 years. This keeps timestamps well below their upper limit, the year 9999."""
 
 _CLOCK_RANGE = "a total of at most 100 years since the server started"
 
 
 class StateService:
-    def __init__(self, world: ServerState) -> None:
-        self._world = world
+    def __init__(self, server_state: ServerState) -> None:
+        self._state = server_state
 
     def GetServer(self, request: pb.GetServerRequest, caller: CallContext) -> pb.Server:
-        world = self._world
-        config, endpoints = world.driver.config, world.endpoints
+        server_state = self._state
+        config, endpoints = server_state.driver.config, server_state.endpoints
         return pb.Server(
             version=mockdriver.__version__,
             driver_name=config.name,
             endpoint=endpoints.endpoint,
             node_endpoints=endpoints.nodes,
             capabilities=map(str, config.capabilities),
-            scenario=world.loaded.name,
+            scenario=server_state.loaded.name,
             node_id=endpoints.node_id or "",
             control_endpoint=endpoints.control,
             shipped_scenarios=shipped.names(),
         )
 
     def GetScenario(self, request: pb.GetScenarioRequest, caller: CallContext) -> pb.Scenario:
-        loaded = self._world.loaded
+        loaded = self._state.loaded
         return pb.Scenario(name=loaded.name, yaml=loaded.text)
 
     def LoadScenario(
         self, request: pb.LoadScenarioRequest, caller: CallContext
     ) -> pb.LoadScenarioResponse:
         if bool(request.name) == bool(request.yaml):
-            given = "both" if request.name else "neither"
-            raise InvalidInput(("name",), f"exactly one of name and yaml is required, got {given}")
-        loaded = _loaded(request)
-        self._world.load(loaded, caller)
+            actual = "both" if request.name else "neither"
+            raise InvalidInput(("name",), f"exactly one of name and yaml is required, got {actual}")
+        loaded = _load_scenario(request)
+        self._state.load(loaded, caller)
         return pb.LoadScenarioResponse(name=loaded.name, warnings=self._warnings(loaded))
 
     def ExportScenario(self, request: pb.ExportScenarioRequest, caller: CallContext) -> pb.Scenario:
-        name = request.name or self._world.loaded.name
-        return pb.Scenario(name=name, yaml=export(name, *self._world.present()))
+        name = request.name or self._state.loaded.name
+        return pb.Scenario(name=name, yaml=export(name, *self._state.present()))
 
     def Reset(self, request: pb.ResetRequest, caller: CallContext) -> None:
-        self._world.reset(request.parts, caller)
+        self._state.reset(request.parts, caller)
 
     def SaveSnapshot(self, request: pb.SaveSnapshotRequest, caller: CallContext) -> pb.Snapshot:
         required(request, "name")
         validate(Id, request.name, "name")
-        return self._snapshot(request.name, self._world.save(request.name))
+        return self._snapshot(request.name, self._state.save(request.name))
 
     def RestoreSnapshot(
         self, request: pb.RestoreSnapshotRequest, caller: CallContext
     ) -> pb.Snapshot:
         required(request, "name")
-        return self._snapshot(request.name, self._world.restore(request.name, caller))
+        return self._snapshot(request.name, self._state.restore(request.name, caller))
 
     def ListSnapshots(
         self, request: pb.ListSnapshotsRequest, caller: CallContext
     ) -> pb.ListSnapshotsResponse:
-        kept = self._world.snapshots().items()
+        snapshots = self._state.snapshots().items()
         return pb.ListSnapshotsResponse(
-            snapshots=[self._snapshot(name, snapshot) for name, snapshot in kept]
+            snapshots=[self._snapshot(name, snapshot) for name, snapshot in snapshots]
         )
 
     def DeleteSnapshot(self, request: pb.DeleteSnapshotRequest, caller: CallContext) -> None:
         required(request, "name")
-        self._world.delete(request.name)
+        self._state.delete(request.name)
 
     def FlushLog(self, request: pb.FlushLogRequest, caller: CallContext) -> None:
         for handler in logging.getLogger().handlers:
             handler.flush()
 
     def RestartDriver(self, request: pb.RestartDriverRequest, caller: CallContext) -> None:
-        self._world.restart_driver(caller)
+        self._state.restart_driver(caller)
 
     def _snapshot(self, name: str, snapshot: StateSnapshot) -> pb.Snapshot:
-        taken = _timestamp(self._world.runtime.epoch_seconds + snapshot.taken_seconds)
+        taken = _timestamp(self._state.runtime.epoch_seconds + snapshot.taken_seconds)
         return pb.Snapshot(name=name, taken=taken)
 
     def _warnings(self, loaded: LoadedScenario) -> list[str]:
-        """Return what is allowed but perhaps not meant; the nodes of sockets stay what they are."""
-        config, endpoints = self._world.driver.config, self._world.endpoints
-        served = [endpoints.node_id, *endpoints.nodes, *self._world.agents.nodes]
-        instances = self._world.cloud.inspect(lambda store: {item.id for item in store.instances})
+        """Return warnings about a loaded scenario, such as served nodes that it does not define.
+
+        Loading a scenario does not change which node each endpoint serves.
+        """
+        config, endpoints = self._state.driver.config, self._state.endpoints
+        served = [endpoints.node_id, *endpoints.nodes, *self._state.agents.nodes]
+        instances = self._state.cloud.inspect(lambda store: {item.id for item in store.instances})
         return [
             *map(str, loaded.warnings),
             *config.capabilities.broken_invariants(),
@@ -122,10 +122,10 @@ class StateService:
 
 
 class ClockService:
-    """The clock that transitions, quotas and delays go by. It never goes back."""
+    """Controls the monotonic clock used by transitions, rate limits and delays."""
 
-    def __init__(self, world: ServerState) -> None:
-        self._runtime = world.runtime
+    def __init__(self, server_state: ServerState) -> None:
+        self._runtime = server_state.runtime
 
     def GetClock(self, request: pb.GetClockRequest, caller: CallContext) -> pb.ClockReading:
         return self._reading()
@@ -162,8 +162,8 @@ def _timestamp(epoch_seconds: float) -> Timestamp:
     )
 
 
-def _loaded(request: pb.LoadScenarioRequest) -> LoadedScenario:
-    """Return the scenario that is meant; a name is never taken for that of a file."""
+def _load_scenario(request: pb.LoadScenarioRequest) -> LoadedScenario:
+    """Load the requested scenario. `name` selects a built-in scenario and is never a file path."""
     try:
         if not request.name:
             text = decode(request.yaml.encode(), "scenario")
@@ -172,5 +172,5 @@ def _loaded(request: pb.LoadScenarioRequest) -> LoadedScenario:
             raise InvalidInput(("name",), unknown_name("built-in scenario", request.name, known))
         path, file = shipped.shipped_file(request.name)
         return loads(read_text(path, file), file)
-    except ScenarioErrors as mistakes:
-        raise ScenarioRefused(str(mistakes)) from None
+    except ScenarioErrors as errors:
+        raise ScenarioRefused(str(errors)) from None

@@ -1,6 +1,6 @@
-"""How the control API answers typed errors: which code, and with what words.
+"""Maps exceptions to the control API's gRPC status codes and messages.
 
-What the cloud refuses has the code that the driver answers it with, so there is one table of these.
+Cloud errors reuse the driver's table, so both APIs return the same code for them.
 """
 
 from __future__ import annotations
@@ -40,16 +40,16 @@ CODES: dict[type[Exception], grpc.StatusCode] = {
 }
 
 ERROR_KEY = "mockdriver-error"
-"""The trailing metadata that holds the name of the error."""
+"""The trailing metadata key that holds the error's class name."""
 
 _log = logging.getLogger("mockdriver.control")
 
 
 def status_of(error: Exception, rpc: str) -> tuple[grpc.StatusCode, str, str]:
-    """Return the code, the name and the message that answer `error`.
+    """Return the status code, error name and message for an exception.
 
-    The message begins with the name. An error outside the table is a bug of ours: its text goes to
-    the log, not to the peer.
+    The message starts with the error name. An exception that is not in CODES is a server bug, so
+    its details are logged and not sent to the client.
     """
     code = CODES.get(type(error))
     name = type(error).__name__

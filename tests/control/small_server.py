@@ -1,4 +1,4 @@
-"""A whole mock in the test's process, and its control API without a socket."""
+"""An in-process server whose control API is called directly, without a socket."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ cloud:
 
 
 class SmallServer:
-    """A server that does not listen, on a virtual clock. `call` makes calls of its control API."""
+    """A server without a listener, on a virtual clock by default."""
 
     def __init__(self, scenario: str = SCENARIO, runtime: Runtime | None = None) -> None:
         self.loaded = loads(scenario)
@@ -38,18 +38,18 @@ class SmallServer:
         self.control = self.server.control
 
     def call(self, rpc: str, caller: CallContext | None = None, **fields: Any) -> Any:
-        """Make a call, as in `call("Cloud.Attach", instance="i-1", disk="vol")`."""
+        """Call a control API RPC, as in `call("Cloud.Attach", instance="i-1", disk="vol")`."""
         service, _, name = rpc.partition(".")
-        request = request_of(rpc, **fields)
+        request = make_request(rpc, **fields)
         return self.control.call(service, name, request, caller or CallContext(self.runtime))
 
     def data(self, rpc: str, **fields: Any) -> dict[str, Any]:
-        """Make a call; return its response as plain data, with numbers of 64 bits as text."""
+        """Call an RPC and return its response as protobuf JSON, in which int64 is a string."""
         return json_format.MessageToDict(self.call(rpc, **fields), preserving_proto_field_name=True)
 
 
-def request_of(rpc: str, **fields: Any) -> Message:
-    """Return the request of an RPC with these fields."""
+def make_request(rpc: str, **fields: Any) -> Message:
+    """Build the request for an RPC such as "Cloud.Attach"."""
     service, _, name = rpc.partition(".")
     method = DESCRIPTORS[service].methods_by_name[name]
     return message_factory.GetMessageClass(method.input_type)(**fields)

@@ -56,7 +56,7 @@ def test_export_writes_a_provider_fleet_as_one_entry():
     assert ScenarioDriver(text=exported).world.loaded.instances == driver.world.loaded.instances
 
 
-def everything(mock):
+def observable_state(mock):
     lists = ("Zones", "InstanceTypes", "DiskTypes", "Instances", "DiskSnapshots")
     responses = [getattr(mock.cloud, f"List{name}")() for name in lists]
     for instance in responses[3].instances:
@@ -95,8 +95,8 @@ def test_features_survive_a_restart_and_an_export(tmp_path, provider):
         cloud.AddDiskSnapshot(id="s", disk="d")
         cloud.AddInstance(id="n", type=type_, zone="far", topology={"rack": "1"}, published=["d"])
         cloud.StopInstance(id="n")
-        before = everything(mock)
+        before = observable_state(mock)
         mock.restart()
-        assert everything(mock) == before
+        assert observable_state(mock) == before
         mock.control.state.LoadScenario(yaml=mock.control.state.ExportScenario().yaml)
-        assert everything(mock) == before
+        assert observable_state(mock) == before

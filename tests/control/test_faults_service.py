@@ -1,4 +1,4 @@
-"""The service Faults of the control API: the same schema as scenario files, and clear mistakes."""
+"""The control API's Faults service, which shares its schema with scenario files."""
 
 from __future__ import annotations
 
@@ -20,12 +20,13 @@ from mockdriver.runtime import VirtualRuntime
 from mockdriver.validation.errors import InvalidInput, path_text
 from tests.faults.calls import engine, fault, publish, triggered_fault
 from tests.seeded_runtime import SeededRuntime
+from tests.seeds import seeds
 
 RPC = "ControllerPublishVolume"
 
 
 class Api:
-    """A client of the service, without gRPC."""
+    """Calls the service directly, without gRPC."""
 
     def __init__(self) -> None:
         self.runtime = VirtualRuntime()
@@ -37,11 +38,11 @@ class Api:
         request = faults_pb2.CreateFaultRequest(fault=faults_pb2.Fault(**keys), before=before)
         return self.service.CreateFault(request, self.caller)
 
-    def refused(self, **keys: Any) -> list[str]:
-        """Return why a fault cannot be created."""
+    def creation_errors(self, **keys: Any) -> list[str]:
+        """Try to create an invalid fault, and return the validation errors."""
         with pytest.raises(InvalidInput) as caught:
             self.create(**keys)
-        return [f"{path_text(place)}: {text}" for place, text in caught.value.problems]
+        return [f"{path_text(location)}: {text}" for location, text in caught.value.problems]
 
     def names(self) -> list[str]:
         response = self.service.ListFaults(faults_pb2.ListFaultsRequest(), self.caller)
@@ -71,28 +72,28 @@ EVERY_KEY: dict[str, Any] = {
 }
 
 
-def test_a_fault_comes_back_as_it_was_created() -> None:
+def test_created_fault_round_trips_all_fields() -> None:
     api = Api()
     created = api.create(**EVERY_KEY)
     assert created == faults_pb2.Fault(**EVERY_KEY)
-    got = api.service.GetFault(faults_pb2.GetFaultRequest(name="all"), api.caller)
-    assert got == created
+    fetched = api.service.GetFault(faults_pb2.GetFaultRequest(name="all"), api.caller)
+    assert fetched == created
 
 
-def test_the_keys_are_those_of_scenario_files() -> None:
+def test_fault_message_fields_match_the_scenario_keys() -> None:
     fields = set(faults_pb2.Fault.DESCRIPTOR.fields_by_name) - {"matched", "acted"}
     assert fields == set(FaultModel.key_spellings().values())
 
 
-def test_the_list_is_changed_as_the_rpcs_say() -> None:
+def test_create_update_enable_delete_and_clear_faults() -> None:
     api = Api()
     for name, before in (("b", ""), ("c", ""), ("a", "b")):
         api.create(name=name, rpc=RPC, code="ABORTED", before=before)
     assert api.names() == ["a", "b", "c"]
     updated = faults_pb2.Fault(name="b", rpc=RPC, code="INTERNAL")
     api.service.UpdateFault(faults_pb2.UpdateFaultRequest(fault=updated), api.caller)
-    off = api.service.EnableFault(faults_pb2.EnableFaultRequest(name="a"), api.caller)
-    assert off.enabled is False
+    disabled = api.service.EnableFault(faults_pb2.EnableFaultRequest(name="a"), api.caller)
+    assert disabled.enabled is False
     assert triggered_fault(api.faults, publish()) == "b"
     api.service.EnableFault(faults_pb2.EnableFaultRequest(name="a", enabled=True), api.caller)
     assert triggered_fault(api.faults, publish()) == "a"
@@ -102,7 +103,7 @@ def test_the_list_is_changed_as_the_rpcs_say() -> None:
     assert (cleared.removed, api.names()) == (2, [])
 
 
-# ---------------------------------------------------------------------------------------- mistakes
+# --------------------------------------------------------------------------------------- validation
 
 
 HUGE = "x" * 1_000_000
@@ -133,8 +134,10 @@ HUGE = "x" * 1_000_000
     ],
     ids=lambda item: str(item)[:40],
 )
-def test_a_mistake_is_told_in_one_clear_message(keys: dict[str, Any], problem: str) -> None:
-    (line,) = Api().refused(**{"rpc": RPC, **keys})
+def test_invalid_fault_produces_one_short_printable_error(
+    keys: dict[str, Any], problem: str
+) -> None:
+    (line,) = Api().creation_errors(**{"rpc": RPC, **keys})
     assert problem in line
     assert len(line) < 900
     assert line.isprintable()
@@ -143,21 +146,21 @@ def test_a_mistake_is_told_in_one_clear_message(keys: dict[str, Any], problem: s
 # ---------------------------------------------------------------------------------------- explain
 
 
-def test_explain_takes_an_rpc_with_its_request_as_json() -> None:
+def test_explain_evaluates_an_rpc_with_a_json_request() -> None:
     api = Api()
     api.create(name="a", rpc=RPC, node_id="i-2", code="ABORTED")
     api.create(name="b", rpc=RPC, request={"volume_id": "vol-*"}, code="ABORTED")
     request = json.dumps({"volume_id": "vol-1", "nodeId": "i-1"})
-    answer = api.explain(rpc=RPC, request=request)
-    assert answer.acts == "b"
-    assert [(item.fault, item.acts, item.reason) for item in answer.verdicts] == [
+    response = api.explain(rpc=RPC, request=request)
+    assert response.acts == "b"
+    assert [(item.fault, item.acts, item.reason) for item in response.verdicts] == [
         ("a", False, "node_id is 'i-1', expected 'i-2'"),
         ("b", True, "the call matches"),
     ]
     assert api.explain(rpc=RPC).acts == ""
 
 
-def test_explain_takes_a_call_of_the_cloud() -> None:
+def test_explain_evaluates_a_cloud_api_call() -> None:
     api = Api()
     api.create(name="a", cloud_api="attach", node_id="i-1", error="Throttled")
     assert api.explain(cloud_api="attach", node_id="i-1").acts == "a"
@@ -179,7 +182,7 @@ def test_explain_takes_a_call_of_the_cloud() -> None:
     ],
     ids=lambda item: str(item)[:40],
 )
-def test_a_call_that_cannot_be_is_told(keys: dict[str, str], problem: str) -> None:
+def test_explain_rejects_an_invalid_call(keys: dict[str, str], problem: str) -> None:
     with pytest.raises(InvalidInput) as caught:
         Api().explain(**keys)
     assert problem in str(caught.value)
@@ -189,36 +192,36 @@ def test_a_call_that_cannot_be_is_told(keys: dict[str, str], problem: str) -> No
 # --------------------------------------------------------------------------------------- barriers
 
 
-@pytest.mark.parametrize("seed", range(10))
-def test_barriers_are_listed_waited_for_and_released(seed: int) -> None:
+@pytest.mark.parametrize("seed", seeds(10))
+def test_list_wait_for_and_release_barriers(seed: int) -> None:
     runtime = SeededRuntime(seed)
     faults = engine(fault("a", hold="gate"), fault("b", hold="empty"), runtime=runtime)
     service = FaultsService(faults, runtime)
-    seen: list[Any] = []
+    observed: list[Any] = []
 
     def call(number: int) -> Callable[[], None]:
-        def act() -> None:
-            acting = faults.choose(publish())
-            assert acting is not None
-            acting.wait(CallContext(runtime), number)
+        def task() -> None:
+            chosen = faults.choose(publish())
+            assert chosen is not None
+            chosen.wait(CallContext(runtime), number)
 
-        return act
+        return task
 
-    def steer() -> None:
+    def control() -> None:
         caller = CallContext(runtime)
         held = service.WaitForHeld(faults_pb2.WaitForHeldRequest(barrier="gate", calls=2), caller)
-        seen.append((held.name, held.held, sorted(held.calls)))
+        observed.append((held.name, held.held, sorted(held.calls)))
         listed = service.ListBarriers(faults_pb2.ListBarriersRequest(), caller).barriers
-        seen.append([(item.name, item.held) for item in listed])
-        one = faults_pb2.ReleaseBarrierRequest(barrier="gate", calls=1)
-        seen.append(service.ReleaseBarrier(one, caller).released)
-        seen.append(service.ReleaseBarrier(faults_pb2.ReleaseBarrierRequest(), caller).released)
+        observed.append([(item.name, item.held) for item in listed])
+        release_one = faults_pb2.ReleaseBarrierRequest(barrier="gate", calls=1)
+        observed.append(service.ReleaseBarrier(release_one, caller).released)
+        observed.append(service.ReleaseBarrier(faults_pb2.ReleaseBarrierRequest(), caller).released)
 
-    runtime.run(call(5), call(6), steer)
-    assert seen == [("gate", 2, [5, 6]), [("gate", 2), ("empty", 0)], 1, 1]
+    runtime.run(call(5), call(6), control)
+    assert observed == [("gate", 2, [5, 6]), [("gate", 2), ("empty", 0)], 1, 1]
 
 
-def test_waiting_has_an_end() -> None:
+def test_wait_for_held_times_out() -> None:
     api = Api()
     api.create(name="a", rpc=RPC, hold="gate")
 

@@ -1,7 +1,7 @@
-"""Whatever a request of the control API holds, the answer is a clear one and the server lives on.
+"""Invalid control API requests get a clear error and do not crash the server.
 
-Each field of each RPC gets what it must not: texts that are huge or hold control characters, ids
-that nobody knows, numbers below zero and beyond all use.
+Every field of every RPC is tested with huge strings, control characters, unknown IDs, and negative
+or extreme numbers.
 """
 
 from __future__ import annotations
@@ -22,29 +22,29 @@ from tests.control.live_server import LiveServer, live_world
 
 _F = FieldDescriptor
 
-TEXTS = ("x" * 100_000, "\x00", "a\nb", "\u2028", "none", "*" * 5_000 + "?", "-", "😀" * 70)
+STRINGS = ("x" * 100_000, "\x00", "a\nb", "\u2028", "none", "*" * 5_000 + "?", "-", "😀" * 70)
 NUMBERS = (-1, -(2**31), 2**31 - 1)
 LARGE = (-(2**63), 2**63 - 1)
 FRACTIONS = (-1.0, float("nan"), float("inf"), 1e308)
 
 BY_TYPE: dict[int, tuple[Any, ...]] = {
-    _F.TYPE_STRING: TEXTS,
+    _F.TYPE_STRING: STRINGS,
     _F.TYPE_INT32: NUMBERS,
     _F.TYPE_INT64: (*NUMBERS, *LARGE),
     _F.TYPE_DOUBLE: FRACTIONS,
 }
 
-ENDLESS = {"Journal.WatchCalls"}
-"""A stream that goes on: what it answers at once is looked at elsewhere."""
+STREAMING = {"Journal.WatchCalls"}
+"""Streams never end, so they are tested separately."""
 
 UNARY = [
     (service, method.name)
     for service, descriptor in DESCRIPTORS.items()
     for method in descriptor.methods
-    if f"{service}.{method.name}" not in ENDLESS
+    if f"{service}.{method.name}" not in STREAMING
 ]
 
-ALLOWED = {
+ALLOWED_CODES = {
     "OK",
     "INVALID_ARGUMENT",
     "NOT_FOUND",
@@ -55,7 +55,7 @@ ALLOWED = {
     "ABORTED",
     "DEADLINE_EXCEEDED",
 }
-"""Never INTERNAL, UNKNOWN, UNAVAILABLE."""
+"""Excludes INTERNAL, UNKNOWN and UNAVAILABLE, which would indicate a server bug."""
 
 SCENARIO = """\
 scenario: hostile
@@ -63,7 +63,7 @@ cloud:
   instance_types: {small: {slots: 3}}
   instances: [{id: i-1, type: small, attached: [vol]}]
 """
-KNOWN = {
+VALID_VALUES = {
     "instance": "i-1",
     "id": "i-1",
     "disk": "vol",
@@ -74,39 +74,39 @@ KNOWN = {
     "barrier": "b",
     "by": "1ms",
 }
-"""What the other fields say, so that the one that is tried is looked at."""
+"""Valid values for the other fields, so that validation reaches the field under test."""
 
 
 @pytest.fixture(scope="module")
-def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LiveServer]:
-    folder: Path = tmp_path_factory.mktemp("hostile")
-    with live_world(folder, SCENARIO) as world:
-        yield world
+def live(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LiveServer]:
+    directory: Path = tmp_path_factory.mktemp("hostile")
+    with live_world(directory, SCENARIO) as live:
+        yield live
 
 
-def hostile(request: Message) -> Iterator[tuple[str, Message]]:
-    """Yield requests with one field each that is not as it should be."""
+def hostile_variants(request: Message) -> Iterator[tuple[str, Message]]:
+    """Yield (field name, request) pairs, each with a hostile value in that one field."""
     descriptor: Any = request.DESCRIPTOR
     for field in descriptor.fields:
         for value in _values(field):
-            bad = type(request)()
-            bad.CopyFrom(request)
-            _set(bad, field, value)
-            yield field.name, bad
+            variant = type(request)()
+            variant.CopyFrom(request)
+            _set(variant, field, value)
+            yield field.name, variant
         if field.message_type is not None and not field.message_type.GetOptions().map_entry:
             inner = message_factory.GetMessageClass(field.message_type)()
-            for name, worse in hostile(inner):
-                bad = type(request)()
-                bad.CopyFrom(request)
-                _set(bad, field, worse)
-                yield f"{field.name}.{name}", bad
+            for name, nested_variant in hostile_variants(inner):
+                variant = type(request)()
+                variant.CopyFrom(request)
+                _set(variant, field, nested_variant)
+                yield f"{field.name}.{name}", variant
 
 
 def _values(field: FieldDescriptor) -> tuple[Any, ...]:
     if field.message_type is not None:
         if field.message_type.GetOptions().map_entry:
             values = _values(field.message_type.fields_by_name["value"])
-            return (*({text: values[0]} for text in TEXTS), *({"key": value} for value in values))
+            return (*({text: values[0]} for text in STRINGS), *({"key": value} for value in values))
         return ()
     return BY_TYPE.get(field.type, ())
 
@@ -123,21 +123,26 @@ def _set(message: Message, field: FieldDescriptor, value: Any) -> None:
         setattr(message, field.name, value)
 
 
-def sensible(kind: type[Message]) -> Message:
-    """Return a request whose fields name what is there."""
-    request = kind()
-    for field in kind.DESCRIPTOR.fields:
-        if field.type == _F.TYPE_STRING and not field.is_repeated and field.name in KNOWN:
-            setattr(request, field.name, KNOWN[field.name])
+def valid_request(request_type: type[Message]) -> Message:
+    """Return a request that refers to existing resources."""
+    request = request_type()
+    for field in request_type.DESCRIPTOR.fields:
+        if field.type == _F.TYPE_STRING and not field.is_repeated and field.name in VALID_VALUES:
+            setattr(request, field.name, VALID_VALUES[field.name])
     return request
 
 
 @pytest.mark.parametrize(("service", "rpc"), UNARY)
-def test_no_request_gets_an_unclear_answer(world: LiveServer, service: str, rpc: str) -> None:
+def test_hostile_field_values_get_a_clear_response(
+    live: LiveServer, service: str, rpc: str
+) -> None:
     method = DESCRIPTORS[service].methods_by_name[rpc]
-    kind = message_factory.GetMessageClass(method.input_type)
-    stub: Any = world.channel.unary_unary(f"/{DESCRIPTORS[service].full_name}/{rpc}")
-    for field, request in [("", sensible(kind)), *hostile(sensible(kind))]:
+    request_type = message_factory.GetMessageClass(method.input_type)
+    stub: Any = live.channel.unary_unary(f"/{DESCRIPTORS[service].full_name}/{rpc}")
+    for field, request in [
+        ("", valid_request(request_type)),
+        *hostile_variants(valid_request(request_type)),
+    ]:
         code, message, name = "OK", "", ""
         try:
             stub(request.SerializeToString(), timeout=30)
@@ -145,7 +150,7 @@ def test_no_request_gets_an_unclear_answer(world: LiveServer, service: str, rpc:
             code, message = error.code().name, error.details() or ""
             trailing: Any = error.trailing_metadata()
             name = dict(trailing).get("mockdriver-error", "")
-        assert code in ALLOWED, f"{field}: {code}: {message}"
+        assert code in ALLOWED_CODES, f"{field}: {code}: {message}"
         if code == "OK":
             continue
         assert message.startswith(f"{name}: "), field
@@ -153,26 +158,28 @@ def test_no_request_gets_an_unclear_answer(world: LiveServer, service: str, rpc:
         assert len(message) < MAX_MESSAGE_CHARACTERS + 50
         assert message.isprintable() or "\n" in message, field
         if code == "INVALID_ARGUMENT" and name == "InvalidInput":
-            shown = message.partition(": ")[2]
+            detail = message.partition(": ")[2]
             assert (
-                shown.startswith(field.split(".", maxsplit=1)[0])
-                or "is required" in shown
-                or ("exactly one of" in shown)
+                detail.startswith(field.split(".", maxsplit=1)[0])
+                or "is required" in detail
+                or ("exactly one of" in detail)
             ), f"{field}: {message}"
-    assert world.call("Clock.GetClock").seconds > 0
+    assert live.call("Clock.GetClock").seconds > 0
 
 
 @pytest.mark.parametrize(("service", "rpc"), UNARY)
-def test_what_is_no_message_at_all_is_told(world: LiveServer, service: str, rpc: str) -> None:
-    stub: Any = world.channel.unary_unary(f"/{DESCRIPTORS[service].full_name}/{rpc}")
-    with pytest.raises(grpc.RpcError) as refusal:
+def test_malformed_request_bytes_are_invalid_argument(
+    live: LiveServer, service: str, rpc: str
+) -> None:
+    stub: Any = live.channel.unary_unary(f"/{DESCRIPTORS[service].full_name}/{rpc}")
+    with pytest.raises(grpc.RpcError) as error:
         stub(b"\xff\xff\xff", timeout=30)
-    assert refusal.value.code() is grpc.StatusCode.INVALID_ARGUMENT
-    assert "is not a valid mockdriver.control.v1." in (refusal.value.details() or "")
+    assert error.value.code() is grpc.StatusCode.INVALID_ARGUMENT
+    assert "is not a valid mockdriver.control.v1." in (error.value.details() or "")
 
 
-def test_an_rpc_that_is_none_is_unimplemented(world: LiveServer) -> None:
-    stub: Any = world.channel.unary_unary("/mockdriver.control.v1.Cloud/None")
-    with pytest.raises(grpc.RpcError) as refusal:
+def test_unknown_rpc_is_unimplemented(live: LiveServer) -> None:
+    stub: Any = live.channel.unary_unary("/mockdriver.control.v1.Cloud/None")
+    with pytest.raises(grpc.RpcError) as error:
         stub(b"", timeout=30)
-    assert refusal.value.code() is grpc.StatusCode.UNIMPLEMENTED
+    assert error.value.code() is grpc.StatusCode.UNIMPLEMENTED

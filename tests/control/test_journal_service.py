@@ -1,4 +1,4 @@
-"""The journal over the control API, without sockets."""
+"""The control API's Journal service, called without a socket."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ Filter = journal_pb2.CallFilter
 
 
 class Service:
-    """A journal, its service, and somebody who calls it."""
+    """A journal and a client that calls its service directly."""
 
     def __init__(self, capacity: int = 100) -> None:
-        self.small = SmallJournal(capacity)
-        self.service = JournalService(self.small.journal, self.small.runtime)
-        self.caller = CallContext(self.small.runtime)
+        self.recorder = SmallJournal(capacity)
+        self.service = JournalService(self.recorder.journal, self.recorder.runtime)
+        self.caller = CallContext(self.recorder.runtime)
 
     def list(self, filter: Filter | None = None, limit: int = 0) -> Any:
         request = journal_pb2.ListCallsRequest(filter=filter, limit=limit)
@@ -39,7 +39,7 @@ class Service:
 
     def wait(self, filter: Filter | None = None, **fields: Any) -> Any:
         request = journal_pb2.WaitForCallsRequest(filter=filter, **fields)
-        with self.small.runtime.working():
+        with self.recorder.runtime.working():
             return self.service.WaitForCalls(request, self.caller)
 
 
@@ -48,31 +48,33 @@ def sequences(calls: Any) -> list[int]:
 
 
 def with_calls(*rpcs: str) -> Service:
-    """Return a service that tells of calls that were OK."""
+    """Return a service whose journal has one successful call for each RPC."""
     service = Service()
     for rpc in rpcs:
-        service.small.call(b"", rpc)
+        service.recorder.call(b"", rpc)
     return service
 
 
 # ------------------------------------------------------------------------------------------- lists
 
 
-def test_a_call_has_all_its_fields() -> None:
+def test_listed_call_contains_all_fields() -> None:
     service = Service()
-    small = service.small
-    small.begin()
-    small.runtime.advance(1.5)
-    entry = small.begin(
+    recorder = service.recorder
+    recorder.begin()
+    recorder.runtime.advance(1.5)
+    entry = recorder.begin(
         csi_pb2.NodeGetInfoRequest(controller_get_node_info=True),
         "NodeGetInfo",
         service="Node",
         node_id="i-1",
     )
     entry.faults = ("slow",)
-    small.runtime.advance(0.25)
+    recorder.runtime.advance(0.25)
     entry.cloud_calls.append(CloudCall("describe_instances", ("i-1",), 0.25, ""))
-    small.end(entry, response=csi_pb2.NodeGetInfoResponse(node_id="i-1", max_volumes_per_node=23))
+    recorder.end(
+        entry, response=csi_pb2.NodeGetInfoResponse(node_id="i-1", max_volumes_per_node=23)
+    )
 
     call = service.list(Filter(service="Node")).calls[0]
 
@@ -91,24 +93,24 @@ def test_a_call_has_all_its_fields() -> None:
     ]
 
 
-def test_an_integer_that_a_double_cannot_hold_is_text() -> None:
+def test_integer_too_large_for_a_double_becomes_a_string() -> None:
     service = Service()
     limits = csi_pb2.CapacityRange(required_bytes=2**53, limit_bytes=2**53 + 1)
-    service.small.call(csi_pb2.CreateVolumeRequest(capacity_range=limits), "CreateVolume")
-    found = service.list().calls[0].request["capacity_range"]
-    assert dict(found) == {"required_bytes": 2.0**53, "limit_bytes": str(2**53 + 1)}
+    service.recorder.call(csi_pb2.CreateVolumeRequest(capacity_range=limits), "CreateVolume")
+    actual = service.list().calls[0].request["capacity_range"]
+    assert dict(actual) == {"required_bytes": 2.0**53, "limit_bytes": str(2**53 + 1)}
 
 
-def test_an_answer_is_no_larger_than_what_clients_take() -> None:
+def test_responses_stay_within_the_grpc_message_limit() -> None:
     service = Service()
     for _ in range(10):
-        entry = service.small.begin(b"", "GetPluginInfo")
-        response = csi_pb2.GetPluginInfoResponse(name="n" * 1_000_000)
-        service.small.end(entry, response=response)
-    answer = service.list()
-    assert sequences(answer.calls) == [8, 9, 10]
-    assert answer.ByteSize() < 4 * 1024 * 1024
-    assert answer.total == 10
+        entry = service.recorder.begin(b"", "GetPluginInfo")
+        large = csi_pb2.GetPluginInfoResponse(name="n" * 1_000_000)
+        service.recorder.end(entry, response=large)
+    response = service.list()
+    assert sequences(response.calls) == [8, 9, 10]
+    assert response.ByteSize() < 4 * 1024 * 1024
+    assert response.total == 10
     assert sequences(service.wait(count=10).calls) == [8, 9, 10]
     assert len(service.expect(never=True).nearest) == 3
 
@@ -117,7 +119,7 @@ def test_an_answer_is_no_larger_than_what_clients_take() -> None:
     ("rpcs", "number", "text"),
     [((), 1, "retained calls: none"), (("Probe", "Probe"), 3, "retained calls: 1 to 2")],
 )
-def test_a_call_that_is_not_remembered_is_not_found(
+def test_get_call_error_names_the_retained_range(
     rpcs: tuple[str, ...], number: int, text: str
 ) -> None:
     service = with_calls(*rpcs)
@@ -128,7 +130,7 @@ def test_a_call_that_is_not_remembered_is_not_found(
 
 # ------------------------------------------------------------------------------------ expectations
 
-EXPECTED: list[tuple[dict[str, Any], bool]] = [
+EXPECTATIONS: list[tuple[dict[str, Any], bool]] = [
     ({"exactly": 2}, True),
     ({"exactly": 0}, False),
     ({"at_least": 2}, True),
@@ -141,16 +143,18 @@ EXPECTED: list[tuple[dict[str, Any], bool]] = [
 ]
 
 
-@pytest.mark.parametrize(("fields", "met"), EXPECTED, ids=[str(item[0]) for item in EXPECTED])
-def test_an_expectation_is_met_or_has_a_problem_and_the_nearest_calls(
+@pytest.mark.parametrize(
+    ("fields", "met"), EXPECTATIONS, ids=[str(item[0]) for item in EXPECTATIONS]
+)
+def test_only_a_failed_expectation_has_a_problem_and_nearest_calls(
     fields: dict[str, Any], met: bool
 ) -> None:
-    answer = with_calls("Probe", "DeleteVolume", "Probe").expect(Filter(rpc="Probe"), **fields)
-    assert (answer.met, answer.count) == (met, 2)
-    assert bool(answer.problem) is bool(answer.nearest) is not met
+    response = with_calls("Probe", "DeleteVolume", "Probe").expect(Filter(rpc="Probe"), **fields)
+    assert (response.met, response.count) == (met, 2)
+    assert bool(response.problem) is bool(response.nearest) is not met
 
 
-MISTAKES: list[tuple[dict[str, Any], str]] = [
+INVALID_EXPECTATIONS: list[tuple[dict[str, Any], str]] = [
     ({}, "expectation: exactly one of exactly, at_least, at_most, never, in_this"),
     ({"exactly": 1, "never": True}, "expectation: .* is required, got exactly and never"),
     ({"at_least": 0, "at_most": 0}, "expectation: .* is required, got at_least and at_most"),
@@ -164,8 +168,10 @@ MISTAKES: list[tuple[dict[str, Any], str]] = [
 ]
 
 
-@pytest.mark.parametrize(("fields", "text"), MISTAKES, ids=[item[1][:30] for item in MISTAKES])
-def test_an_expectation_that_makes_no_sense_is_a_mistake(fields: dict[str, Any], text: str) -> None:
+@pytest.mark.parametrize(
+    ("fields", "text"), INVALID_EXPECTATIONS, ids=[item[1][:30] for item in INVALID_EXPECTATIONS]
+)
+def test_invalid_expectation_is_rejected_with_a_reason(fields: dict[str, Any], text: str) -> None:
     with pytest.raises(InvalidInput, match=f"^{text}"):
         with_calls("Probe").expect(**fields)
 
@@ -173,18 +179,18 @@ def test_an_expectation_that_makes_no_sense_is_a_mistake(fields: dict[str, Any],
 # --------------------------------------------------------------------------------- waits, watches
 
 
-def test_one_call_within_ten_seconds_is_waited_for_by_default() -> None:
+def test_wait_defaults_to_one_call_and_ten_seconds() -> None:
     service = Service()
     with pytest.raises(CallsNotSeen, match=r"^timed out after 10 s: found 0 of 1 call"):
         service.wait()
-    assert service.small.runtime.now() == 10
-    service.small.call()
+    assert service.recorder.runtime.now() == 10
+    service.recorder.call()
     assert sequences(service.wait().calls) == [1]
 
 
-def test_a_wait_takes_count_timeout_and_arrived() -> None:
+def test_wait_honors_count_timeout_and_arrived() -> None:
     service = Service()
-    service.small.begin()
+    service.recorder.begin()
     assert sequences(service.wait(arrived=True).calls) == [1]
     with pytest.raises(CallsNotSeen, match=re.escape("timed out after 1.5 s: found 1 of 2 calls")):
         service.wait(arrived=True, count=2, timeout="1500ms")
@@ -197,23 +203,23 @@ def watch(service: Service, **fields: Any) -> Any:
     return service.service.WatchCalls(request, service.caller)
 
 
-def test_calls_are_watched_as_they_arrive_and_end() -> None:
+def test_watch_streams_call_arrivals_and_completions() -> None:
     service = with_calls("Probe")
-    service.small.begin()
+    service.recorder.begin()
     stream = watch(service, from_start=True)
     first, second = next(stream), next(stream)
-    service.small.end(service.small.journal.entries()[-1])
+    service.recorder.end(service.recorder.journal.entries()[-1])
     third = next(stream)
     service.caller.cancel()
     with pytest.raises(CallerGone):
         next(stream)
-    found = [(call.sequence, call.code) for call in (first, second, third)]
-    assert found == [(1, "OK"), (2, "RUNNING"), (2, "OK")]
+    actual = [(call.sequence, call.code) for call in (first, second, third)]
+    assert actual == [(1, "OK"), (2, "RUNNING"), (2, "OK")]
 
 
-def test_clearing_tells_how_many_calls_were_forgotten() -> None:
+def test_clear_returns_the_number_of_removed_calls() -> None:
     service = with_calls("Probe", "Probe")
-    service.small.begin()
-    answer = service.service.ClearCalls(journal_pb2.ClearCallsRequest(), service.caller)
-    assert answer.forgotten == 2
+    service.recorder.begin()
+    response = service.service.ClearCalls(journal_pb2.ClearCallsRequest(), service.caller)
+    assert response.forgotten == 2
     assert sequences(service.list().calls) == [3]

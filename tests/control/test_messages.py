@@ -1,4 +1,4 @@
-"""One codec: records, plain data and messages have the same words."""
+"""Cloud records, scenario models and control API messages share their field names."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from mockdriver.scenario.cloud_model import (
 from mockdriver.scenario.codec import data, record, short_data
 from mockdriver.validation.models import Model
 
-PLACES: list[tuple[type, type[Model], type[Message], set[str]]] = [
+RESOURCES: list[tuple[type, type[Model], type[Message], set[str]]] = [
     (InstanceType, InstanceTypeModel, cloud_pb2.InstanceType, {"name"}),
     (Instance, NewInstance, cloud_pb2.Instance, set()),
     (Disk, DiskModel, cloud_pb2.Disk, set()),
@@ -37,38 +37,38 @@ PLACES: list[tuple[type, type[Model], type[Message], set[str]]] = [
     (Attachment, AttachmentModel, cloud_pb2.Attachment, {"number", "pending", "boot"}),
     (Quota, QuotaModel, cloud_pb2.Quota, {"delay_seconds"}),
 ]
-"""Each resource in its three places, and the fields that not all of them have."""
+"""Each resource's record, model and message, and the record fields that they do not share."""
 
 
-@pytest.mark.parametrize(("kind", "model", "proto", "own"), PLACES)
-def test_a_field_of_a_record_is_in_the_model_and_in_the_message(
-    kind: type, model: type[Model], proto: type[Message], own: set[str]
+@pytest.mark.parametrize(("kind", "model", "proto", "unshared"), RESOURCES)
+def test_record_fields_exist_in_the_model_and_the_message(
+    kind: type, model: type[Model], proto: type[Message], unshared: set[str]
 ) -> None:
-    names = {field.name for field in fields(kind)} - own
+    names = {field.name for field in fields(kind)} - unshared
     assert names <= model.model_fields.keys()
     assert names <= set(proto.DESCRIPTOR.fields_by_name)
 
 
-def test_a_disk_goes_through_all_places_and_comes_back() -> None:
+def test_disk_round_trips_through_message_and_model() -> None:
     disk = Disk("vol", "zone-a", size_gib=7, max_attachments=2, boot=True, tags={"a": "b"})
-    shown = message(cloud_pb2.Disk, disk, instances=[])
-    assert record(Disk, DiskModel.model_validate(to_dict(shown))) == disk
+    converted = message(cloud_pb2.Disk, disk, instances=[])
+    assert record(Disk, DiskModel.model_validate(to_dict(converted))) == disk
     assert record(Disk, DiskModel.model_validate(data(disk, DiskModel))) == disk
     assert record(Disk, DiskModel.model_validate(short_data(disk, DiskModel))) == disk
 
 
-def test_none_leaves_a_field_unset() -> None:
-    shown = message(cloud_pb2.InstanceType, InstanceType("t"))
-    assert not shown.HasField("slots")
-    assert shown.HasField("boot_disk_uses_slot")
+def test_none_leaves_a_message_field_unset() -> None:
+    converted = message(cloud_pb2.InstanceType, InstanceType("t"))
+    assert not converted.HasField("slots")
+    assert converted.HasField("boot_disk_uses_slot")
 
 
-def test_a_field_that_has_no_source_is_found() -> None:
+def test_message_field_missing_from_the_record_raises() -> None:
     with pytest.raises(AttributeError):
         message(cloud_pb2.Instance, NetworkInterface("eni", "i-1"))
 
 
-def test_plain_data_has_what_is_set() -> None:
+def test_to_dict_includes_only_fields_that_are_set() -> None:
     type_ = cloud_pb2.InstanceType(name="t", slots=0)
     request = cloud_pb2.AddInstanceTypeRequest(instance_type=type_)
     assert to_dict(request) == {"instance_type": {"name": "t", "slots": 0}}

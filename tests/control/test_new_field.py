@@ -1,7 +1,7 @@
-"""A new field of a resource is written in three places, and everything has it.
+"""Adding a resource field takes three edits: the record, the proto and the scenario model.
 
-The sources are copied, the field `fans` is added to an instance there, and a program in the copy
-looks for it in a file, in the control API, in the export, and in a story.
+The test copies the source tree and adds a `fans` field to instances. It then checks that the field
+works in a scenario file, the control API, an export and a story.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 
-PLACES = {
+EDITS = {
     "mockdriver/cloud/resources.py": (
         "    zone: str\n    type: str | None = None\n",
         "    fans: int = 0\n",
@@ -42,14 +42,14 @@ story:
   - add_instance: {id: i-2, fans: 2}
 '''
 Path("story.yaml").write_text(STORY)
-with live_world(Path(sys.argv[1])) as world:
+with live_world(Path(sys.argv[1])) as live:
     play = [sys.executable, "-m", "mockdriver", "play", "story.yaml"]
-    subprocess.run([*play, "--endpoint", str(world.path)], check=True)
-    world.call("Cloud.AddInstance", id="i-3", fans=3)
-    world.call("Cloud.ChangeInstance", id="i-3", fans=0)
-    exported = world.call("State.ExportScenario").yaml
-    world.call("State.LoadScenario", yaml=exported)
-    fans = {item.id: item.fans for item in world.call("Cloud.ListInstances").instances}
+    subprocess.run([*play, "--endpoint", str(live.path)], check=True)
+    live.call("Cloud.AddInstance", id="i-3", fans=3)
+    live.call("Cloud.ChangeInstance", id="i-3", fans=0)
+    exported = live.call("State.ExportScenario").yaml
+    live.call("State.LoadScenario", yaml=exported)
+    fans = {item.id: item.fans for item in live.call("Cloud.ListInstances").instances}
     assert fans == {"i-1": 1, "i-2": 2, "i-3": 0}, exported
 """
 
@@ -63,12 +63,12 @@ for protos in PROTOS:
 
 
 @pytest.mark.slow
-def test_a_new_field_is_everywhere(tmp_path: Path) -> None:
+def test_new_resource_field_works_in_every_interface(tmp_path: Path) -> None:
     ignored = shutil.ignore_patterns("__pycache__", "*_pb2*")
-    for folder in ("csi_spec", "kubelet_spec", "mockdriver", "scenarios", "tests"):
-        shutil.copytree(ROOT / folder, tmp_path / folder, ignore=ignored)
+    for directory in ("csi_spec", "kubelet_spec", "mockdriver", "scenarios", "tests"):
+        shutil.copytree(ROOT / directory, tmp_path / directory, ignore=ignored)
     shutil.copy(ROOT / "hatch_build.py", tmp_path)
-    for name, (after, line) in PLACES.items():
+    for name, (after, line) in EDITS.items():
         path = tmp_path / name
         text = path.read_text()
         assert after in text, name

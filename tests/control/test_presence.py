@@ -31,7 +31,7 @@ def test_changeable_numbers_and_booleans_are_optional(method):
 
 
 def test_a_boolean_can_be_changed_to_false(tmp_path):
-    with live_world(tmp_path) as world:
-        world.call("Cloud.AddDisk", id="d", boot=True)
-        assert world.call("Cloud.ChangeDisk", id="d", size_gib=20).boot
-        assert not world.call("Cloud.ChangeDisk", id="d", boot=False).boot
+    with live_world(tmp_path) as live:
+        live.call("Cloud.AddDisk", id="d", boot=True)
+        assert live.call("Cloud.ChangeDisk", id="d", size_gib=20).boot
+        assert not live.call("Cloud.ChangeDisk", id="d", boot=False).boot

@@ -2,10 +2,10 @@ from tests.control.live_server import live_world
 
 
 def test_faults_and_expectations_log_a_warning_for_an_unknown_node(tmp_path, caplog):
-    with live_world(tmp_path) as world:
+    with live_world(tmp_path) as live:
         for node in ("i-1", "i-*", "typo"):
-            world.call("Faults.CreateFault", fault={"rpc": "*", "node_id": node, "delay": "1s"})
-            world.call("Journal.ExpectCalls", filter={"node_id": node}, never=True)
+            live.call("Faults.CreateFault", fault={"rpc": "*", "node_id": node, "delay": "1s"})
+            live.call("Journal.ExpectCalls", filter={"node_id": node}, never=True)
 
     assert [text.partition(";")[0] for text in caplog.messages if "unknown node" in text] == [
         'CreateFault: fault.node_id: unknown node "typo"',

@@ -1,4 +1,4 @@
-"""The services as a whole: every RPC of the protos is there, and every error has its code."""
+"""Every control API RPC has a handler, and every error has a status code."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from mockdriver.control.status import CODES, status_of
 from mockdriver.driver import status as driver_status
 from mockdriver.faults.errors import FaultsError
 from mockdriver.validation.errors import InvalidInput, raise_if_any
-from tests.control.small_server import SmallServer, request_of
+from tests.control.small_server import SmallServer, make_request
 
 RPCS = [
     f"{service}.{method.name}"
@@ -26,18 +26,18 @@ RPCS = [
 
 
 @pytest.mark.parametrize("rpc", RPCS)
-def test_every_rpc_of_the_protos_is_served(rpc: str) -> None:
+def test_every_declared_rpc_has_a_handler(rpc: str) -> None:
     service, _, name = rpc.partition(".")
     served = SmallServer().control._services[service]
     assert inspect.ismethod(getattr(served, name)), rpc
 
 
-def test_nothing_else_is_called() -> None:
-    world = SmallServer()
-    request = request_of("Cloud.GetCloud")
+def test_private_methods_and_unknown_rpcs_cannot_be_called() -> None:
+    server = SmallServer()
+    request = make_request("Cloud.GetCloud")
     for service, rpc in (("Cloud", "_instance"), ("None", "GetCloud"), ("Cloud", "GetClock")):
         with pytest.raises(NoSuchRpc):
-            world.control.call(service, rpc, request, None)  # type: ignore[arg-type]
+            server.control.call(service, rpc, request, None)  # type: ignore[arg-type]
 
 
 def all_errors(base: type[Exception]) -> Iterator[type[Exception]]:
@@ -52,31 +52,33 @@ def all_errors(base: type[Exception]) -> Iterator[type[Exception]]:
     [kind for base in (ControlError, CloudError, FaultsError) for kind in all_errors(base)],
     ids=lambda kind: kind.__name__,
 )
-def test_every_error_has_a_code(error: type[Exception]) -> None:
+def test_every_error_has_a_status_code(error: type[Exception]) -> None:
     assert error in CODES
     assert CODES[error] not in (grpc.StatusCode.OK, grpc.StatusCode.UNKNOWN)
 
 
-def test_the_cloud_is_answered_for_as_the_driver_answers_for_it() -> None:
+def test_cloud_errors_have_the_same_codes_as_in_the_driver() -> None:
     for error, code in driver_status.CODES.items():
         assert CODES[error] is code
 
 
-def test_a_message_begins_with_the_name_of_the_error() -> None:
+def test_status_message_starts_with_the_error_name() -> None:
     code, name, message = status_of(InstanceNotFound(["i-9"]), "GetInstance")
     assert (code, name) == (grpc.StatusCode.NOT_FOUND, "InstanceNotFound")
     assert message == "InstanceNotFound: instance 'i-9' does not exist"
 
 
-def test_an_error_that_has_no_code_stays_in_the_log(caplog: pytest.LogCaptureFixture) -> None:
+def test_unexpected_error_is_logged_but_not_sent_to_the_client(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
     with caplog.at_level(logging.ERROR):
-        code, name, message = status_of(KeyError("a detail of ours"), "GetInstance")
+        code, name, message = status_of(KeyError("an internal detail"), "GetInstance")
     assert (code, name) == (grpc.StatusCode.INTERNAL, "InternalError")
-    assert "a detail of ours" not in message
+    assert "an internal detail" not in message
     assert "GetInstance" in caplog.records[0].getMessage()
 
 
-def test_many_problems_are_told_in_few_words() -> None:
+def test_long_list_of_validation_errors_is_abbreviated() -> None:
     with pytest.raises(InvalidInput) as caught:
         raise_if_any(((f"field_{n}",), "is required") for n in range(9))
     error = caught.value

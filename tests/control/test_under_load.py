@@ -1,4 +1,4 @@
-"""Everything at once: COs, operators and suites that set the state back, on one server."""
+"""Runs CSI calls, out-of-band cloud changes and state resets concurrently on one server."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ cloud:
   transitions: {attach: after 2ms, detach: after 3ms}
 """
 
-ALLOWED = {
+ALLOWED_CODES = {
     "OK",
     "ABORTED",
     "ALREADY_EXISTS",
@@ -39,15 +39,15 @@ ALLOWED = {
     "RESOURCE_EXHAUSTED",
     "UNAVAILABLE",
 }
-"""What a call may be answered with, whatever happens beside it."""
+"""The status codes that are acceptable under any interleaving."""
 
 Action = Callable[[LiveServer, Random], object]
 
 
-def co(world: LiveServer, chance: Random) -> object:
-    volume = chance.choice(["a", "b", "c", "i-1-published-1", "none"])
-    node = f"i-{chance.randint(1, 5)}"
-    controller: Any = world.csi.controller
+def random_csi_call(live: LiveServer, random: Random) -> object:
+    volume = random.choice(["a", "b", "c", "i-1-published-1", "none"])
+    node = f"i-{random.randint(1, 5)}"
+    controller: Any = live.csi.controller
     requests = [
         (controller.ControllerPublishVolume, publish(volume, node)),
         (
@@ -58,7 +58,7 @@ def co(world: LiveServer, chance: Random) -> object:
             controller.ControllerGetNodeInfo,
             csi_pb2.ControllerGetNodeInfoRequest(node_id=node),
         ),
-        (controller.CreateVolume, create(f"pvc-{chance.randint(1, 3)}")),
+        (controller.CreateVolume, create(f"pvc-{random.randint(1, 3)}")),
         (controller.DeleteVolume, csi_pb2.DeleteVolumeRequest(volume_id="vol-00000001")),
         (controller.ListVolumes, csi_pb2.ListVolumesRequest()),
         (
@@ -68,18 +68,18 @@ def co(world: LiveServer, chance: Random) -> object:
             ),
         ),
     ]
-    method, request = chance.choice(requests)
+    method, request = random.choice(requests)
     return method(request, timeout=60)
 
 
-def operator(world: LiveServer, chance: Random) -> object:
-    disk, instance = chance.choice(["a", "b", "x"]), f"i-{chance.randint(1, 5)}"
-    place = {"disk": disk, "instance": instance}
-    force = chance.random() < 0.5
+def random_cloud_call(live: LiveServer, random: Random) -> object:
+    disk, instance = random.choice(["a", "b", "x"]), f"i-{random.randint(1, 5)}"
+    attachment = {"disk": disk, "instance": instance}
+    force = random.random() < 0.5
     calls: list[tuple[str, dict[str, Any]]] = [
-        ("Attach", {**place, "force": force, "wait": True}),
-        ("Detach", {**place, "force": force, "wait": True}),
-        ("ChangeAttachment", {**place, "state": chance.choice(["busy", "detaching"])}),
+        ("Attach", {**attachment, "force": force, "wait": True}),
+        ("Detach", {**attachment, "force": force, "wait": True}),
+        ("ChangeAttachment", {**attachment, "state": random.choice(["busy", "detaching"])}),
         ("Release", {}),
         ("RemoveDisk", {"id": disk, "force": force}),
         ("AddInstance", {"id": instance, "boot_disk": f"boot-{instance}", "published": ["b"]}),
@@ -90,11 +90,11 @@ def operator(world: LiveServer, chance: Random) -> object:
         ("ListAttachments", {}),
         ("GetNodeInfo", {"node_id": instance}),
     ]
-    rpc, fields = chance.choice(calls)
-    return world.call(f"Cloud.{rpc}", **fields)
+    rpc, fields = random.choice(calls)
+    return live.call(f"Cloud.{rpc}", **fields)
 
 
-def suite(world: LiveServer, chance: Random) -> object:
+def random_state_call(live: LiveServer, random: Random) -> object:
     calls: list[tuple[str, dict[str, Any]]] = [
         ("SaveSnapshot", {"name": "s"}),
         ("RestoreSnapshot", {"name": "s"}),
@@ -104,33 +104,37 @@ def suite(world: LiveServer, chance: Random) -> object:
         ("LoadScenario", {"yaml": SCENARIO}),
         ("ExportScenario", {}),
     ]
-    rpc, fields = chance.choice(calls)
-    return world.call(f"State.{rpc}", **fields)
+    rpc, fields = random.choice(calls)
+    return live.call(f"State.{rpc}", **fields)
 
 
-def repeated(world: LiveServer, seed: int, action: Action) -> Counter[str]:
-    """Do something again and again; return the codes that it was answered with."""
-    chance, codes = Random(seed), Counter[str]()
+def run_rounds(live: LiveServer, seed: int, action: Action) -> Counter[str]:
+    """Run an action ROUNDS times, and count the resulting status codes."""
+    random, codes = Random(seed), Counter[str]()
     for _ in range(ROUNDS):
         try:
-            action(world, chance)
-            code, why = "OK", ""
+            action(live, random)
+            code, details = "OK", ""
         except grpc.RpcError as error:
-            code, why = error.code().name, error.details() or ""
-        assert code in ALLOWED, f"{action.__name__}: {why}"
+            code, details = error.code().name, error.details() or ""
+        assert code in ALLOWED_CODES, f"{action.__name__}: {details}"
         codes[code] += 1
     return codes
 
 
-def test_no_call_hangs_nor_fails_for_a_reason_of_ours(tmp_path: Path) -> None:
-    actions: Sequence[Action] = (*[co] * 6, *[operator] * 3, suite)
-    with live_world(tmp_path, SCENARIO) as world, ThreadPoolExecutor(len(actions)) as threads:
+def test_concurrent_calls_never_hang_or_fail_internally(tmp_path: Path) -> None:
+    actions: Sequence[Action] = (
+        *[random_csi_call] * 6,
+        *[random_cloud_call] * 3,
+        random_state_call,
+    )
+    with live_world(tmp_path, SCENARIO) as live, ThreadPoolExecutor(len(actions)) as threads:
         futures = [
-            threads.submit(repeated, world, seed, action) for seed, action in enumerate(actions)
+            threads.submit(run_rounds, live, seed, action) for seed, action in enumerate(actions)
         ]
 
         def all_are_done() -> bool:
-            world.call("Cloud.Release")  # or somebody waits for what was made busy at the last
+            live.call("Cloud.Release")  # unblocks calls that wait on a held attachment
             return all(future.done() for future in futures)
 
         wait_until(all_are_done, "the end of all calls")
@@ -138,8 +142,8 @@ def test_no_call_hangs_nor_fails_for_a_reason_of_ours(tmp_path: Path) -> None:
         for future in futures:
             codes += future.result()
         assert codes["OK"] > ROUNDS
-        world.call("State.Reset")
-        check(world.server.cloud.core.store)
-        assert world.server.cloud.core._watchers == {}
-        assert world.server.journal.in_flight() == 0
-        assert len(world.call("Cloud.ListInstances").instances) == 4
+        live.call("State.Reset")
+        check(live.server.cloud.core.store)
+        assert live.server.cloud.core._watchers == {}
+        assert live.server.journal.in_flight() == 0
+        assert len(live.call("Cloud.ListInstances").instances) == 4

@@ -1,11 +1,11 @@
-"""The messages of the control API, compiled from the .proto files beside this one.
+"""The control API messages, compiled from the .proto files in this directory.
 
-A resource is one message in requests and answers. Some of its fields are for one of both.
+Requests and responses share one message per resource, but some fields apply to only one of them.
 """
 
 from typing import Any
 
-_ONLY_IN_REQUESTS = frozenset(
+_REQUEST_ONLY = frozenset(
     {
         "CloudSettings.no_regional_parameters",
         "Disk.force",
@@ -23,7 +23,7 @@ _ONLY_IN_REQUESTS = frozenset(
         "InstanceType.no_topology",
     }
 )
-_ONLY_IN_ANSWERS = frozenset(
+_RESPONSE_ONLY = frozenset(
     {
         "Disk.instances",
         "Instance.attachments",
@@ -36,10 +36,10 @@ _ONLY_IN_ANSWERS = frozenset(
 
 
 def is_response_field(field: Any) -> bool:
-    """Tell whether an answer can have a field, which is given by its descriptor."""
-    return f"{field.containing_type.name}.{field.name}" not in _ONLY_IN_REQUESTS
+    """Return whether a field, given by its descriptor, can appear in a response."""
+    return f"{field.containing_type.name}.{field.name}" not in _REQUEST_ONLY
 
 
 def is_request_field(field: Any) -> bool:
-    """Tell whether a request can have a field."""
-    return f"{field.containing_type.name}.{field.name}" not in _ONLY_IN_ANSWERS
+    """Return whether a field, given by its descriptor, can appear in a request."""
+    return f"{field.containing_type.name}.{field.name}" not in _RESPONSE_ONLY
