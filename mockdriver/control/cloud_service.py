@@ -27,13 +27,9 @@ from mockdriver.cloud.errors import InstanceNotRunning, quoted
 from mockdriver.cloud.resources import GIB, NO_TAGS
 from mockdriver.cloud.store import Store
 from mockdriver.control.errors import AttachmentGone
-from mockdriver.control.messages import (
-    apply_changes,
-    build_page,
-    message,
-    required,
-    to_dict,
-)
+from mockdriver.control.messages import message, required, to_dict
+from mockdriver.control.paging import build_page
+from mockdriver.control.updates import apply_changes
 from mockdriver.control.v1 import cloud_pb2 as pb
 from mockdriver.driver import volume_limits
 from mockdriver.driver.access import is_out_of_band

@@ -8,7 +8,8 @@ from typing import Any
 
 from mockdriver.cloud import CallContext
 from mockdriver.control.errors import CallNotFound
-from mockdriver.control.messages import DEFAULT_TIMEOUT, MAX_RESPONSE_BYTES, message, to_dict
+from mockdriver.control.messages import DEFAULT_TIMEOUT, message, to_dict
+from mockdriver.control.truncation import MAX_RESPONSE_BYTES
 from mockdriver.control.v1 import journal_pb2 as pb
 from mockdriver.journal import Journal
 from mockdriver.journal.entry import Entry

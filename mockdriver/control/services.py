@@ -17,10 +17,10 @@ from mockdriver.control.decoding import decode
 from mockdriver.control.errors import NoSuchRpc, TooManyWaiting
 from mockdriver.control.faults_service import FaultsService
 from mockdriver.control.journal_service import JournalService
-from mockdriver.control.messages import truncate_to_fit
 from mockdriver.control.selectors import warn_of_unknown_nodes
 from mockdriver.control.state_service import ClockService, StateService
 from mockdriver.control.status import ERROR_KEY, status_of
+from mockdriver.control.truncation import truncate_to_fit
 from mockdriver.control.v1 import cloud_pb2, faults_pb2, journal_pb2, state_pb2
 from mockdriver.state.server_state import ServerState
 

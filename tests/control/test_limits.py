@@ -10,8 +10,8 @@ import pytest
 from google.protobuf import message_factory
 
 from mockdriver.cloud import Disk, InstanceType, NetworkInterface, Zone
-from mockdriver.control.messages import MAX_RESPONSE_BYTES, truncate_to_fit
 from mockdriver.control.services import CONCURRENCY_LIMITS, DESCRIPTORS
+from mockdriver.control.truncation import MAX_RESPONSE_BYTES, truncate_to_fit
 from mockdriver.control.v1 import faults_pb2, journal_pb2
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.runtime.utc import timestamp

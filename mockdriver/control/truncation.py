@@ -1,0 +1,52 @@
+"""Truncates responses that would exceed the gRPC message size limit."""
+
+from __future__ import annotations
+
+from typing import Any, TypeVar
+
+from google.protobuf.message import Message
+
+from mockdriver.control.v1 import state_pb2
+from mockdriver.descriptors import is_repeated
+
+MAX_RESPONSE_BYTES = 3 * 1024 * 1024
+"""Stays below the 4 MiB that gRPC clients accept by default."""
+
+_Message = TypeVar("_Message", bound=Message)
+
+
+def truncate_to_fit(message: _Message) -> _Message:
+    """Truncate a message's largest fields until it fits into a response."""
+    if message.DESCRIPTOR is state_pb2.Scenario.DESCRIPTOR:
+        return message  # a truncated scenario could still load, with resources missing
+    while message.ByteSize() > MAX_RESPONSE_BYTES:
+        _halve(message)
+    return message
+
+
+def _halve(message: Any) -> None:
+    field, value = max(message.ListFields(), key=lambda item: _size(item[1]))
+    if field.message_type is not None and not is_repeated(field):
+        _halve(value)
+    elif not is_repeated(field):
+        setattr(message, field.name, value[: len(value) // 2])
+    else:
+        keys = sorted(value) if hasattr(value, "items") else range(len(value))
+        largest = max(keys, key=lambda key: _size(value[key]))
+        if 2 * _size(value[largest]) < _size(value):
+            for key in reversed(keys[len(keys) // 2 :]):
+                del value[key]
+        elif hasattr(value[largest], "ListFields"):
+            _halve(value[largest])
+        else:
+            del value[largest]
+
+
+def _size(value: Any) -> int:
+    if hasattr(value, "ByteSize"):
+        return int(value.ByteSize())
+    if isinstance(value, str | bytes):
+        return len(value)
+    if hasattr(value, "items"):
+        return sum(_size(key) + _size(item) for key, item in value.items())
+    return sum(map(_size, value)) if hasattr(value, "__len__") else 8

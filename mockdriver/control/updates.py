@@ -1,0 +1,38 @@
+"""Applies the partial updates in Change requests to cloud records."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any, TypeVar
+
+from mockdriver.scenario.codec import data, record_values
+from mockdriver.validation.errors import InvalidInput, raise_if_any
+from mockdriver.validation.models import Model, validate
+
+_SIZES = ("size_gib", "size_bytes")
+
+_Record = TypeVar("_Record")
+
+
+def apply_changes(record: _Record, model: type[Model], changes: Mapping[str, Any]) -> _Record:
+    """Apply the fields of a change request to a record; raises InvalidInput.
+
+    `no_<field>` resets a field for which protobuf cannot tell empty from unset.
+    """
+    changes, fields = (
+        dict(changes),
+        {item.alias or name: name for name, item in model.model_fields.items()},
+    )
+    for key in fields:
+        if changes.pop(f"no_{key}", False) and changes.setdefault(key, None) is not None:
+            raise InvalidInput((f"no_{key}",), f"cannot be combined with {key}")
+    immutable = [key for key in changes if not hasattr(record, fields.get(key, ""))]
+    raise_if_any(((key,), "cannot be changed") for key in immutable)
+    current = data(record, model)
+    if "health" in changes:  # conditions that the request omits are kept
+        changes["health"] = {**current["health"], **changes["health"]}
+    if changes.keys() & _SIZES:
+        changes = dict.fromkeys(_SIZES) | changes
+    new, names = record_values(validate(model, current | changes)), {fields[key] for key in changes}
+    return replace(record, **{name: new[name] for name in names & new.keys()})  # type: ignore[type-var]
