@@ -14,16 +14,15 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Mapping
-from copy import deepcopy
-from typing import Any, NamedTuple, TypeVar, cast
+from typing import Any, NamedTuple, cast
 
-from google.protobuf import json_format, message_factory
+from google.protobuf import json_format
 from google.protobuf.descriptor import Descriptor, FieldDescriptor, OneofDescriptor
 from google.protobuf.message import Message
 
-from csi_spec import csi_pb2
 from mockdriver.descriptors import is_repeated
 from mockdriver.faults.pattern import Pattern
+from mockdriver.faults.secret_fields import SERVICE_ACCOUNT_TOKENS, is_secret
 from mockdriver.validation import proto_json
 from mockdriver.validation.errors import (
     InvalidInput,
@@ -39,12 +38,6 @@ MAX_PATH_CHARACTERS = 1_000
 ANY = -1
 """The index `[*]`."""
 
-SERVICE_ACCOUNT_TOKENS = "csi.storage.k8s.io/serviceAccount.tokens"
-"""A volume_context key whose value is secret, although the field is not marked as secret."""
-
-STRIPPED = "***stripped***"
-"""Replaces a secret value in logs and messages."""
-
 ProblemText = str | UnknownName
 """The description of a validation error."""
 
@@ -53,8 +46,6 @@ _NAME = re.compile(r"\w*")
 _INDEX = re.compile(r"\[(\d{1,3}|\*)\]|\.(\d{1,3}|\*)(?=[.\[]|$)")
 _KEY = re.compile(r"""\.(.+)|\[(["'])(.*)\2\]""", re.DOTALL)
 _KEP_FIELD = re.compile(r"published_?volume_?ids(.*)", re.IGNORECASE)
-
-_Message = TypeVar("_Message", bound=Message)
 
 
 class FieldPath(NamedTuple):
@@ -126,18 +117,18 @@ def parse(text: str, schema: Schema) -> FieldPath:
             unknown = unknown_name_error(f"{type_.name} field", name, type_.fields_by_name)
             return path._replace(problem=unknown)
         steps, fields = (*path.steps, name), (*path.fields, field)
-        is_map, is_composite = proto_json.is_map(field), is_repeated(field) or _is_object(field)
+        is_map, is_composite = proto_json.is_map(field), is_repeated(field) or is_json_object(field)
         subscript = (_KEY if is_map else _INDEX).match(text, offset) if is_repeated(field) else None
         if subscript is not None:
             key, offset = subscript[1] or subscript[subscript.lastindex or 0], subscript.end()
             steps = (*steps, key if is_map else ANY if key == "*" else int(key))
-            fields, is_composite = (*fields, field), not is_map and _is_object(field)
+            fields, is_composite = (*fields, field), not is_map and is_json_object(field)
         path = FieldPath(steps, fields, is_composite=is_composite)
         if offset == len(text):
             return path
         if (
             text[offset] != "."
-            or not _is_object(field)
+            or not is_json_object(field)
             or is_map
             or is_repeated(field) != bool(subscript)
         ):
@@ -154,7 +145,7 @@ def _from_kep_name(text: str) -> str:
     return f"published_volumes{match[1]}.volume_id" if match[1] else "published_volumes"
 
 
-def _is_object(field: FieldDescriptor) -> bool:
+def is_json_object(field: FieldDescriptor) -> bool:
     """Return whether the field's JSON form is an object, which excludes well-known types."""
     type_ = field.message_type
     return type_ is not None and not type_.full_name.startswith("google.protobuf.")
@@ -240,71 +231,11 @@ def _pattern_problem(path: FieldPath, pattern: Pattern) -> ProblemText | None:
     return None
 
 
-def is_secret(field: FieldDescriptor) -> bool:
-    """Return whether the field has the `csi_secret` option, which forbids logging its value."""
-    return bool(field.GetOptions().Extensions[csi_pb2.csi_secret])
+# Former locations, until their importers are updated.
+__all__ = ["SERVICE_ACCOUNT_TOKENS", "is_secret", "overridden"]
 
 
-def redact_mount_flag(flag: str) -> str:
-    """Strip everything after the first `=`. CSI allows credentials in mount flags."""
-    name, equals, _ = flag.partition("=")
-    return f"{name}={STRIPPED}" if equals else flag
+def overridden(response: Any, values: Mapping[str, Any]) -> Any:
+    from mockdriver.faults.overrides import apply_overrides  # noqa: PLC0415 - it imports this module
 
-
-# ----------------------------------------------------------------------------------- overrides
-
-
-def overridden(response: _Message, values: Mapping[str, Any]) -> _Message:
-    """Return a copy of a response with new values at paths that `override_problem` accepts."""
-    data = to_json_dict(response)
-    for text, value in values.items():
-        path = parse(text, cast(Descriptor, response.DESCRIPTOR))
-        _set_value(data, path.steps, path.fields, _override_json(path, value))
-    return json_format.ParseDict(data, type(response)())
-
-
-def override_problem(path: FieldPath, value: Any) -> ProblemText | None:
-    """Return why the value cannot be assigned at the path, or None if it can."""
-    if path.oneof is not None:
-        known = [field.name for field in path.oneof.fields]
-        return unknown_name_error("field", path.oneof.name, known)
-    if ANY in path.steps:
-        return "[*] is not allowed; expected an index such as [0]"
-    data: dict[str, Any] = {}
-    type_ = path.fields[0].containing_type
-    assert type_ is not None
-    try:
-        _set_value(data, path.steps, path.fields, _override_json(path, value))
-        proto_json.fill(message_factory.GetMessageClass(type_)(), data)
-    except InvalidInput as invalid:
-        return str(invalid)
-    return None
-
-
-def _override_json(path: FieldPath, value: Any) -> Any:
-    if value is None:
-        return None
-    field = path.fields[-1]
-    is_item = path.fields[-2:] == (field, field)  # the last step is an index or a map key
-    return (proto_json.item_json if is_item else proto_json.field_json)(field, value)
-
-
-def _set_value(
-    container: Any, steps: tuple[str | int, ...], fields: tuple[FieldDescriptor, ...], value: Any
-) -> None:
-    """Set a value in JSON data, creating missing parents. None clears the value."""
-    step, field = steps[0], fields[0]
-    empty: Any = {} if _is_object(field) else "" if field.type == field.TYPE_STRING else 0
-    if isinstance(container, list):
-        container.extend(deepcopy(empty) for _ in range(len(container), int(step) + 1))
-    elif field.containing_oneof is not None:
-        for other in field.containing_oneof.fields:
-            container.pop(other.name if other is not field else None, None)
-    if steps[1:]:
-        if isinstance(container, dict):
-            container.setdefault(step, [] if isinstance(steps[1], int) else {})
-        _set_value(container[step], steps[1:], fields[1:], value)
-    elif value is None and isinstance(container, dict):
-        container.pop(step, None)
-    else:
-        container[step] = empty if value is None else value
+    return apply_overrides(response, values)

@@ -19,7 +19,9 @@ from mockdriver.faults import error_details, field_paths
 from mockdriver.faults.errors import InjectedFailure
 from mockdriver.faults.fault_model import ActionKind, FaultModel
 from mockdriver.faults.field_paths import FieldPath, ProblemText
+from mockdriver.faults.overrides import override_problem
 from mockdriver.faults.pattern import Pattern
+from mockdriver.faults.secret_fields import redact_mount_flag
 from mockdriver.faults.targets import CLOUD_ERRORS, CLOUD_FIELDS, rpc_matcher, rpcs
 from mockdriver.validation.errors import (
     Path,
@@ -90,7 +92,7 @@ class Condition(NamedTuple):
     def redacted_values(self, call: Any) -> list[str | None]:
         """Return the call's values for use in a message, with mount flags redacted."""
         if ".mount_flags" in self.name:
-            return [flag and field_paths.redact_mount_flag(flag) for flag in self.values(call)]
+            return [flag and redact_mount_flag(flag) for flag in self.values(call)]
         return list(self.values(call))
 
 
@@ -204,7 +206,7 @@ def _requirements(
         yield ("request", path), paths, problem
     for path, value in fault.reply.items() if fault.rpc else ():
         responses = {name: item.output_type for name, item in targets.items()}
-        check = partial(field_paths.override_problem, value=value)
+        check = partial(override_problem, value=value)
         yield ("reply", path), *field_paths.parse_in_schemas(path, responses, check)
     if fault.error and fault.cloud_api:
         supported = [name for name in targets if fault.error in CLOUD_ERRORS[name]]

@@ -11,7 +11,7 @@ from google.protobuf.descriptor import FieldDescriptor
 from google.protobuf.message import Message
 
 from mockdriver.descriptors import is_repeated
-from mockdriver.faults.field_paths import (
+from mockdriver.faults.secret_fields import (
     SERVICE_ACCOUNT_TOKENS,
     STRIPPED,
     is_secret,

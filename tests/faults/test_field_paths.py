@@ -11,14 +11,13 @@ from google.protobuf import wrappers_pb2
 from csi_spec import csi_pb2
 from mockdriver.faults.field_paths import (
     MAX_PATH_CHARACTERS,
-    SERVICE_ACCOUNT_TOKENS,
-    overridden,
-    override_problem,
     parse,
     parse_condition,
     parse_in_schemas,
     to_json_dict,
 )
+from mockdriver.faults.overrides import apply_overrides, override_problem
+from mockdriver.faults.secret_fields import SERVICE_ACCOUNT_TOKENS
 
 Mode = csi_pb2.VolumeCapability.AccessMode
 
@@ -214,13 +213,13 @@ def test_override_changes_only_the_addressed_field(
     values: dict[str, Any], expected: dict[str, Any]
 ) -> None:
     merged = {**to_json_dict(NODE), **expected}
-    assert to_json_dict(overridden(NODE, values)) == {
+    assert to_json_dict(apply_overrides(NODE, values)) == {
         name: value for name, value in merged.items() if value is not None
     }
 
 
 def test_override_creates_missing_parents_and_list_items() -> None:
-    actual = overridden(
+    actual = apply_overrides(
         csi_pb2.ListVolumesResponse(),
         {
             "entries[1].volume.accessible_topology[0].segments.zone": "z",
@@ -236,7 +235,7 @@ def test_override_creates_missing_parents_and_list_items() -> None:
 def test_overriding_a_oneof_member_clears_the_other() -> None:
     source = csi_pb2.VolumeContentSource
     volume = csi_pb2.Volume(content_source=source(volume=source.VolumeSource(volume_id="v")))
-    actual = overridden(volume, {"content_source.snapshot.snapshot_id": "s"})
+    actual = apply_overrides(volume, {"content_source.snapshot.snapshot_id": "s"})
     assert to_json_dict(actual) == {"content_source": {"snapshot": {"snapshot_id": "s"}}}
 
 

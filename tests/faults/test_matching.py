@@ -10,13 +10,13 @@ import pytest
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import API_NAMES, errors
-from mockdriver.faults.field_paths import SERVICE_ACCOUNT_TOKENS
 from mockdriver.faults.matching import (
     MAX_FIELDS,
     MAX_HEADER_BYTES,
     MAX_PATTERN_CHARACTERS,
     examine,
 )
+from mockdriver.faults.secret_fields import SERVICE_ACCOUNT_TOKENS
 from mockdriver.faults.targets import CLOUD_ERRORS, CLOUD_FIELDS, ERROR_NAMES, rpcs
 from mockdriver.journal.filters import CallFilter
 from mockdriver.validation.errors import InvalidInput, path_text

@@ -10,7 +10,7 @@ from google.protobuf import descriptor_pb2, descriptor_pool, wrappers_pb2
 from google.protobuf.message_factory import GetMessageClass
 
 from csi_spec import csi_pb2
-from mockdriver.faults.field_paths import SERVICE_ACCOUNT_TOKENS
+from mockdriver.faults.secret_fields import SERVICE_ACCOUNT_TOKENS
 from mockdriver.journal.redaction import STRIPPED, go_json, to_redacted_dict
 from tests.requests import CAPABILITY
 
