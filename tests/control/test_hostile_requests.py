@@ -156,7 +156,7 @@ def test_hostile_field_values_get_a_clear_response(
         assert message.startswith(f"{name}: "), field
         assert name not in ("", "InternalError"), field
         assert len(message) < MAX_MESSAGE_CHARACTERS + 50
-        assert message.isprintable() or "\n" in message, field
+        assert message.replace("\n", "").isprintable(), field
         if code == "INVALID_ARGUMENT" and name == "InvalidInput":
             detail = message.partition(": ")[2]
             assert (

@@ -102,7 +102,7 @@ def test_partial_release_frees_the_oldest_calls_first(seed: int) -> None:
         (barrier,) = race.faults.barriers()
         assert barrier.calls == (1, 2, 3, 4)
         assert race.faults.release("b", 3) == 3
-        assert race.held() == 1
+        assert race.faults.barriers()[0].calls == (4,)
         assert race.faults.release("b", 3) == 1
         assert race.faults.release("b", 3) == 0
 

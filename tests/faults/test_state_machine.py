@@ -51,7 +51,7 @@ class FaultMachine(RuleBasedStateMachine):
         is_duplicate = bool(fault.name) and self.naive.position(fault.name or "") is not None
         position = self.naive.position(before) if before else len(self.naive.items)
         if is_duplicate or position is None:
-            with pytest.raises((FaultExists, FaultNotFound)):
+            with pytest.raises(FaultNotFound if position is None else FaultExists):
                 self.real.create(fault, before=before)
             return
         item = self.naive.prepare(fault)

@@ -52,7 +52,7 @@ def test_count_outside_its_bounds_reports_the_actual_count(
         verdict = check_count(recorder.journal, PROBE, *bounds)
         assert (verdict.met, verdict.count) == (met, number)
         problem = f'expected {description} with rpc="Probe", found {number}; '
-        assert verdict.problem.startswith("" if met else problem)
+        assert verdict.problem == "" if met else verdict.problem.startswith(problem)
 
 
 # ----------------------------------------------------------------------------------------- nearest

@@ -126,6 +126,8 @@ def test_broken_pipe_does_not_crash_the_writer() -> None:
     with os.fdopen(writer_end, "wb", buffering=0) as pipe, writer_to(pipe) as writer:
         writer.call(delete_call("vol-1"))
         writer.handle(record("remark"))
+        wait_until(lambda: writer.lost == 2, "both lines to be counted as lost")
+    assert writer.reason == os.strerror(errno.EPIPE)
 
 
 class StalledPipe(io.BytesIO):

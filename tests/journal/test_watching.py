@@ -180,11 +180,12 @@ def test_idle_watchers_do_not_copy_the_journal() -> None:
     recorder, caller = SmallJournal(), CallContext(VirtualRuntime())
     for _ in range(100):
         recorder.call()
+    before = sum(isinstance(item, Entry) for item in gc.get_objects())
     readers = [
         watch_calls(recorder.journal, EVERY_CALL, caller, recorder.runtime, from_start=from_start)
         for from_start in (True, False) * 20
     ]
-    assert sum(isinstance(item, Entry) for item in gc.get_objects()) < 300, len(readers)
+    assert sum(isinstance(item, Entry) for item in gc.get_objects()) <= before, len(readers)
 
 
 # ---------------------------------------------------------------------------------- virtual clock
