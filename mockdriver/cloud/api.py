@@ -178,22 +178,22 @@ class CloudApi:
             ]
 
     def list_disks(
-        self, after: int, limit: int, caller: CallContext, *, ailing: bool = False
+        self, after: int, limit: int, caller: CallContext, *, unhealthy: bool = False
     ) -> Page[DiskDescription]:
         """Describe up to `limit` disks that were made after the one in place `after`.
 
-        With `ailing` only those whose health is not good.
+        With `unhealthy` only those whose health is not good.
 
         Boot disks belong to their instances and are not among them. A call of describe_disks
         without ids. While nothing of any disk changes, a page is the same object.
         """
         with self._call("describe_disks", caller) as store:
-            page = store.disk_pages.get((after, limit, ailing))
+            page = store.disk_pages.get((after, limit, unhealthy))
             if page is None:
                 later = (
                     item
                     for item in store.disks.after(after)
-                    if not item[1].boot and (item[1].health or not ailing)
+                    if not item[1].boot and (item[1].health or not unhealthy)
                 )
                 found = _page(later, limit)
                 disks = [(item, self._describe_disk(store, disk.id)) for item, disk in found.items]
@@ -201,7 +201,7 @@ class CloudApi:
                 if not any(item.pending for _, disk in disks for item in disk.attachments):
                     if len(store.disk_pages) >= MAX_KEPT_PAGES:
                         store.disk_pages.clear()
-                    store.disk_pages[after, limit, ailing] = page
+                    store.disk_pages[after, limit, unhealthy] = page
             return page
 
     def attach(

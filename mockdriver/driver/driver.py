@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import suppress
 from enum import StrEnum
+from functools import partial
 
-from mockdriver.cloud import CallContext, Cloud
+from csi_spec import csi_pb2
+from mockdriver.cloud import CallContext, Cloud, Instance, InstanceType
 from mockdriver.cloud.errors import CallerGone
 from mockdriver.driver.co_rules.checker import RuleChecker
 from mockdriver.driver.context import DriverConfig, DriverContext
@@ -16,6 +18,7 @@ from mockdriver.driver.identity import IdentityService
 from mockdriver.driver.mounts.mount_table import MountTables
 from mockdriver.driver.new_volumes import NAME_TAG
 from mockdriver.driver.node import NodeService
+from mockdriver.driver.node_metadata import NodeMetadata, require_running
 from mockdriver.driver.pipeline import EndProcess, Handlers, RpcPipeline
 from mockdriver.driver.snapshot_metadata import SnapshotMetadataService
 from mockdriver.faults.engine import FaultEngine
@@ -57,7 +60,13 @@ class Driver(DriverContext):
         super().__init__(config, cloud, runtime, self.faults, mounts or MountTables(runtime))
         self.rules = RuleChecker(self, runtime, journal)
         self._calls = RpcPipeline(
-            runtime, journal, config, self.faults, end_process, self.rules, self.require_running
+            runtime,
+            journal,
+            config,
+            self.faults,
+            end_process,
+            self.rules,
+            partial(require_running, cloud),
         )
         self._identity = self._calls.handlers("Identity", IdentityService(self), None)
         self._controller = self._calls.handlers("Controller", ControllerService(self), None)
@@ -80,7 +89,14 @@ class Driver(DriverContext):
         return self.topology_of_zone(instance.zone)
 
     def topology_of_zone(self, zone: str) -> Mapping[str, str]:
-        return dict(self.topology(zone).segments)
+        return dict(self.topology.of_zone(zone).segments)
+
+    def node_topology(self, instance: Instance, type_: InstanceType) -> csi_pb2.Topology | None:
+        return self.topology.of_node(instance, type_)
+
+    def size_of(self, disk_id: str) -> int:
+        """Return a disk's size in bytes, without a cloud API call."""
+        return self.cloud.inspect(lambda store: store.disks[disk_id].size_bytes)
 
     def id_of_volume(self, name: str, node_id: str | None = None) -> str:
         """Return the id of the volume that CreateVolume made, or would make next, for a name."""
@@ -106,8 +122,16 @@ class Driver(DriverContext):
         """Return the handlers of any node. Only those of an instance that is there are kept."""
         handlers = self._nodes.get(node_id)
         if handlers is None:
-            handlers = self._calls.handlers("Node", NodeService(self, node_id), node_id)
+            handlers = self._calls.handlers("Node", self._node_service(node_id), node_id)
             if node_id is not None and self.cloud.inspect(lambda store: node_id in store.instances):
                 # Of two calls that come first at the same time, both have the same handlers.
                 handlers = self._nodes.setdefault(node_id, handlers)
         return handlers
+
+    def _node_service(self, node_id: str | None) -> NodeService:
+        return NodeService(
+            metadata=NodeMetadata(self.cloud, self.topology, node_id),
+            mounts=None if node_id is None else self.mounts.of_node(node_id),
+            config=self.config,
+            cloud=self.client if self.config.node_credentials else None,
+        )

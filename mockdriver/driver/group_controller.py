@@ -18,7 +18,7 @@ from mockdriver.driver.snapshots import GROUP_NAME_TAG, GROUP_TAG
 class GroupControllerService:
     def __init__(self, context: DriverContext) -> None:
         self._context = context
-        self._ask, self._api = context.client.call, context.cloud.api
+        self._cloud = context.client
 
     def GroupControllerGetCapabilities(
         self, request: csi_pb2.GroupControllerGetCapabilitiesRequest, caller: RpcContext
@@ -34,10 +34,10 @@ class GroupControllerService:
         volume_ids, parameters = list(request.source_volume_ids), text_of(request.parameters)
         if len(set(volume_ids)) < len(volume_ids):
             raise InvalidField("source_volume_ids", "must not contain duplicates")
-        found = self._ask(self._api.find_snapshots, GROUP_NAME_TAG, request.name, caller=caller)
+        found = self._cloud.find_snapshots(GROUP_NAME_TAG, request.name, caller)
         if not found:
             tags = {
-                GROUP_TAG: self._context.cloud.fresh_id("group"),
+                GROUP_TAG: self._cloud.new_id("group"),
                 GROUP_NAME_TAG: request.name,
                 PARAMETERS_TAG: parameters,
             }
@@ -72,7 +72,7 @@ class GroupControllerService:
     ) -> list[DiskSnapshot]:
         """Return the snapshots of a group; raises InvalidField if the request names others."""
         group = request.group_snapshot_id
-        found = self._ask(self._api.find_snapshots, GROUP_TAG, group, caller=caller)
+        found = self._cloud.find_snapshots(GROUP_TAG, group, caller)
         ids = {snapshot.id for snapshot in found}
         if found and ids != set(request.snapshot_ids):
             raise InvalidField(

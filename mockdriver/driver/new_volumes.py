@@ -132,8 +132,10 @@ def expanded_gib(size_gib: Gib, wanted: csi_pb2.CapacityRange, unit_bytes: int =
 
 def check_range(wanted: csi_pb2.CapacityRange) -> None:
     """Raise InvalidField for a range that no size can satisfy."""
-    for field in ("required_bytes", "limit_bytes"):
-        value = getattr(wanted, field)
+    for field, value in (
+        ("required_bytes", wanted.required_bytes),
+        ("limit_bytes", wanted.limit_bytes),
+    ):
         if value < 0:
             raise InvalidField(
                 f"capacity_range.{field}", f"must not be negative, got {value}", Rule.FIELD_VALUE

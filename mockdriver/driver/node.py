@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any
 
 from csi_spec import csi_pb2
-from mockdriver.cloud import Attachment, AttachmentState, Disk
+from mockdriver.cloud import AttachmentState, Disk
 from mockdriver.cloud.errors import DiskNotFound, quoted
 from mockdriver.cloud.resources import size_text
 from mockdriver.driver import access, health, inline_volumes, new_volumes, volume_limits
@@ -17,8 +16,8 @@ from mockdriver.driver.capabilities import (
     PUBLISH_UNPUBLISH_VOLUME,
     STAGE_UNSTAGE_VOLUME,
 )
-from mockdriver.driver.cloud_client import recent_writes
-from mockdriver.driver.context import DriverContext, NodeInfoReply
+from mockdriver.driver.cloud_client import CloudClient, recent_writes
+from mockdriver.driver.context import DriverConfig, NodeInfoReply
 from mockdriver.driver.errors import (
     CapacityOutOfRange,
     IncompatibleRepeat,
@@ -30,6 +29,7 @@ from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.mounts import safe_path
 from mockdriver.driver.mounts.mount_table import MountTable, Published
 from mockdriver.driver.mounts.targets import Target, Targets, VolumeAccess
+from mockdriver.driver.node_metadata import NO_INSTANCE, NodeMetadata
 
 MISLEADING_ZONE = "misleading-zone"
 MISLEADING_LIMIT = 1
@@ -41,15 +41,24 @@ _READER_MODES = {_Mode.SINGLE_NODE_READER_ONLY, _Mode.MULTI_NODE_READER_ONLY}
 
 
 class NodeService:
-    """The node plugin on the instance `node_id`; None is a machine without an identity."""
+    """The node plugin of one instance.
 
-    def __init__(self, context: DriverContext, node_id: str | None) -> None:
-        self._context = context
-        self._capabilities = context.config.capabilities
-        self._node_id = node_id
-        self._table: MountTable | None = None
-        if node_id is not None:
-            self._table = context.mounts.of_node(node_id)
+    `cloud` is None on a node without cloud credentials, which KEP-6011 makes possible. `mounts` is
+    None if the scenario has no instance.
+    """
+
+    def __init__(
+        self,
+        metadata: NodeMetadata,
+        mounts: MountTable | None,
+        config: DriverConfig,
+        cloud: CloudClient | None,
+    ) -> None:
+        self._metadata = metadata
+        self._table = mounts
+        self._config = config
+        self._capabilities = config.capabilities
+        self._cloud = cloud
 
     def NodeGetCapabilities(
         self, request: csi_pb2.NodeGetCapabilitiesRequest, caller: RpcContext
@@ -64,35 +73,32 @@ class NodeService:
         With the flag the node asks no cloud: its id is local metadata (KEP-6011, NodeGetInfo
         Request Flag). Without the capability NODE_INFO_FROM_CONTROLLER the flag is not known.
         """
-        if self._node_id is None:
-            raise NotUsable(_NO_INSTANCE)
+        node_id = self._metadata.node_id()
         reply = NodeInfoReply.FULL
         if request.controller_get_node_info and NODE_INFO_FROM_CONTROLLER in self._capabilities:
-            reply = self._context.config.node_info_reply
+            reply = self._config.node_info_reply
         if reply is NodeInfoReply.OMIT:
-            return csi_pb2.NodeGetInfoResponse(node_id=self._node_id)
+            return csi_pb2.NodeGetInfoResponse(node_id=node_id)
         if reply is NodeInfoReply.MISLEADING:
             return csi_pb2.NodeGetInfoResponse(
-                node_id=self._node_id,
+                node_id=node_id,
                 max_volumes_per_node=MISLEADING_LIMIT,
-                accessible_topology=self._context.topology(MISLEADING_ZONE),
+                accessible_topology=self._metadata.zone_topology(MISLEADING_ZONE),
             )
-        node_id, client, cloud = self._node_id, self._context.client, self._context.cloud
-        if self._context.config.node_credentials:
-            writes = recent_writes.of_node(cloud, node_id)
-            description = client.describe_instance(node_id, caller)
-            instance = description.instance
-            type_ = client.type_of(instance, caller)
-            limit = volume_limits.node_side_limit(recent_writes.apply(writes, description), type_)
-        else:
-            # Instance metadata gives the zone and type, and the driver ships a table of types.
-            instance = cloud.inspect(lambda store: store.instances[node_id])
-            type_ = cloud.inspect(lambda store: store.type_of(instance))
+        if self._cloud is None:
+            instance = self._metadata.instance()
+            type_ = self._metadata.instance_type(instance)
             limit = volume_limits.guessed_limit(type_)
+        else:
+            writes = self._cloud.recent_writes_on(node_id)
+            description = self._cloud.describe_instance(node_id, caller)
+            instance = description.instance
+            type_ = self._cloud.instance_type(instance, caller)
+            limit = volume_limits.node_side_limit(recent_writes.apply(writes, description), type_)
         return csi_pb2.NodeGetInfoResponse(
-            node_id=self._node_id,
+            node_id=node_id,
             max_volumes_per_node=limit,
-            accessible_topology=self._context.node_topology(instance, type_),
+            accessible_topology=self._metadata.node_topology(instance, type_),
         )
 
     def NodeStageVolume(
@@ -199,7 +205,7 @@ class NodeService:
         disk, path, use = self._at_path(request, caller)
         _require_expandable(request, disk, use)
         size_gib = new_volumes.expanded_gib(
-            disk.size_gib, request.capacity_range, self._context.config.size_unit_bytes
+            disk.size_gib, request.capacity_range, self._config.size_unit_bytes
         )
         if size_gib > disk.size_gib:
             if EXPAND_VOLUME in self._capabilities:
@@ -207,13 +213,12 @@ class NodeService:
                     f"capacity_range: the volume has {size_text(disk.size_gib)}; "
                     "call ControllerExpandVolume first"
                 )
-            if not self._context.config.node_credentials:
+            if self._cloud is None:
                 raise NotUsable(
                     "the node cannot resize the disk because driver.node_credentials is false; "
                     f"enable {EXPAND_VOLUME}"
                 )
-            modify = self._context.cloud.api.modify_disk
-            disk = self._context.client.call(modify, disk.id, caller=caller, size_gib=size_gib)
+            disk = self._cloud.modify_disk(disk.id, caller, size_gib=size_gib)
         self._targets(caller).grow(self._target(path, disk, use))
         return csi_pb2.NodeExpandVolumeResponse(capacity_bytes=disk.size_bytes)
 
@@ -221,38 +226,42 @@ class NodeService:
         self, request: csi_pb2.NodeGetVolumeHealthRequest, caller: RpcContext
     ) -> csi_pb2.NodeGetVolumeHealthResponse:
         """Report the health of a volume that is attached to the node, staged or not."""
-        for field in ("volume_publish_path", "staging_target_path"):
-            if path := getattr(request, field):
+        for field, path in (
+            ("volume_publish_path", request.volume_publish_path),
+            ("staging_target_path", request.staging_target_path),
+        ):
+            if path:
                 safe_path.validate(field, path)
         if self._is_inline(request.volume_id):
             disk = inline_volumes.as_disk(request.volume_id)
         else:
             disk = self._disk(request.volume_id)
-            if self._attachment(disk) is None and PUBLISH_UNPUBLISH_VOLUME in self._capabilities:
+            if (
+                self._metadata.attachment(disk.id) is None
+                and PUBLISH_UNPUBLISH_VOLUME in self._capabilities
+            ):
                 raise NotAtPath(f"volume {quoted(disk.id)} is not attached to this node")
-        volume_health = health.of_volume(disk, self._storage_health())
+        volume_health = health.of_volume(disk, self._metadata.instance().health)
         return csi_pb2.NodeGetVolumeHealthResponse(volume_health=volume_health)
 
     def NodeGetStorageHealth(
         self, request: csi_pb2.NodeGetStorageHealthRequest, caller: RpcContext
     ) -> csi_pb2.NodeGetStorageHealthResponse:
-        self._mounts()
-        return health.of_storage(self._storage_health())
+        return health.of_storage(self._metadata.instance().health)
 
     def _targets(self, caller: RpcContext) -> Targets:
-        return caller.targets or self._context.targets
+        return caller.targets or self._config.targets
 
     def _target(self, path: str, disk: Disk, use: VolumeAccess) -> Target:
         return self._unlisted(path, disk.id)._replace(use=use, size_bytes=disk.size_bytes)
 
     def _unlisted(self, path: str, volume_id: str) -> Target:
         """Describe a target that is not in the mount table, so that its use is unknown."""
-        config = self._context.config
         return Target(
             path,
             volume_id,
-            follow_symlinks=config.follow_symlinks,
-            create_missing_directories=config.create_missing_directories,
+            follow_symlinks=self._config.follow_symlinks,
+            create_missing_directories=self._config.create_missing_directories,
         )
 
     def _requested(self, request: csi_pb2.NodePublishVolumeRequest) -> tuple[Disk, VolumeAccess]:
@@ -274,15 +283,6 @@ class NodeService:
                 "staging_target_path: is required because the node advertises STAGE_UNSTAGE_VOLUME"
             )
         return disk, use._replace(readonly=request.readonly, ephemeral=inline)
-
-    def _storage_health(self) -> Mapping[str, str]:
-        assert self._node_id is not None
-        node_id = self._node_id
-        return self._context.cloud.inspect(lambda store: store.instances[node_id].health)
-
-    def _attachment(self, disk: Disk) -> Attachment | None:
-        place = disk.id, self._node_id or ""
-        return self._context.cloud.inspect(lambda store: store.attachments.get(place))
 
     def _at_path(self, request: Any, caller: RpcContext) -> tuple[Disk, str, VolumeAccess]:
         """Return the disk of a volume, and its use at the volume_path; raises NotAtPath."""
@@ -313,14 +313,15 @@ class NodeService:
 
         The volume's device has to be there, and no mode asks for more nodes than it can be on.
         """
-        self._context.require_running(self._node_id)  # again, now that the mount table is locked
+        self._metadata.require_running()  # again, now that the mount table is locked
         access.refuse_past_volume(disk, capability)
         if PUBLISH_UNPUBLISH_VOLUME not in self._capabilities:
             return
-        attachment = self._attachment(disk)
+        attachment = self._metadata.attachment(disk.id)
         if attachment is None or attachment.state is not AttachmentState.ATTACHED:
+            node_id = self._metadata.node_id()
             raise NotUsable(
-                f"volume {quoted(disk.id)} is not attached to node {quoted(self._node_id or '')}; "
+                f"volume {quoted(disk.id)} is not attached to node {quoted(node_id)}; "
                 "call ControllerPublishVolume first"
             )
 
@@ -332,11 +333,8 @@ class NodeService:
             )
 
     def _disk(self, volume_id: str) -> Disk:
-        self._mounts()
-        disk = self._context.cloud.inspect(lambda store: store.disks[volume_id])
-        if disk.boot:
-            raise DiskNotFound([volume_id])
-        return disk
+        self._mounts()  # A missing instance is reported before a missing disk.
+        return self._metadata.disk(volume_id)
 
     def _disk_or_inline(self, volume_id: str) -> Disk:
         """Also accept the ID of an inline volume that is gone: the kubelet retries on NOT_FOUND."""
@@ -357,7 +355,7 @@ class NodeService:
         )
 
     def _use(self, disk: Disk, capability: csi_pb2.VolumeCapability) -> VolumeAccess:
-        attachment = self._attachment(disk)
+        attachment = self._metadata.attachment(disk.id)
         attached_readonly = (
             attachment is not None and attachment.tags.get(access.READONLY) == "true"
         )
@@ -372,11 +370,8 @@ class NodeService:
 
     def _mounts(self) -> MountTable:
         if self._table is None:
-            raise NotUsable(_NO_INSTANCE)
+            raise NotUsable(NO_INSTANCE)
         return self._table
-
-
-_NO_INSTANCE = "the scenario has no instance for this Node service to run on"
 
 
 def _staged_capability(use: VolumeAccess) -> csi_pb2.VolumeCapability:

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from functools import partial
 
 from csi_spec import csi_pb2
-from mockdriver.cloud.store import Store
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.disk_types import MIN_REGIONAL_ZONES
 from mockdriver.driver.errors import NoAccessibleZone
@@ -14,16 +12,14 @@ from mockdriver.driver.errors import NoAccessibleZone
 
 def check(context: DriverContext, requirement: csi_pb2.TopologyRequirement) -> None:
     """Raise InvalidField for a requirement that is invalid or has a key that nothing reports."""
-    context.topology_keys.check(
-        requirement, lambda key: context.cloud.inspect(lambda store: store.has_topology_key(key))
-    )
+    context.topology.keys.check(requirement, lambda key: context.region.has_topology_keys([key]))
 
 
 def zones_to_try(context: DriverContext, requirement: csi_pb2.TopologyRequirement) -> list[str]:
     """Return the zones that satisfy a requirement, best first; raises NoAccessibleZone."""
     wanted = _zonal(context, [*requirement.preferred, *requirement.requisite])
-    return context.topology_keys.zones_to_try(
-        csi_pb2.TopologyRequirement(preferred=wanted), context.cloud.zones(), context.cloud.region
+    return context.topology.keys.zones_to_try(
+        csi_pb2.TopologyRequirement(preferred=wanted), context.region.zones(), context.region.name
     )
 
 
@@ -31,8 +27,8 @@ def accessible(
     context: DriverContext, zones: Iterable[str], topologies: Iterable[csi_pb2.Topology]
 ) -> list[str]:
     """Return those of `zones` that are accessible from at least one of the topologies."""
-    wanted, keys = _zonal(context, topologies), context.topology_keys
-    return [zone for zone in zones if keys.meets(wanted, zone, context.cloud.region)]
+    wanted, keys = _zonal(context, topologies), context.topology.keys
+    return [zone for zone in zones if keys.meets(wanted, zone, context.region.name)]
 
 
 def with_replicas(
@@ -42,8 +38,7 @@ def with_replicas(
 
     CSI lets the plugin add zones of its own only if fewer are requisite than the disk needs.
     """
-    with context.cloud.core as store:  # prefer zones that are in use
-        zones = sorted((zone.name for zone in store.zones), key=lambda z: not store.zone_users(z))
+    zones = context.region.zones_in_use_first()
     if len(zones) < MIN_REGIONAL_ZONES:
         raise NoAccessibleZone("a regional disk needs at least two zones; add one to cloud.zones")
     count = min(replicas, len(zones))
@@ -57,7 +52,7 @@ def _zonal(
 
     A topology that names no zone stands for the zones of the nodes that have its extra segments.
     """
-    keys, result = context.topology_keys, []
+    keys, result = context.topology.keys, []
     zone_keys = {key.lower() for key in (keys.zone, *keys.zone_aliases)}
     own_keys = {key.lower() for key in keys.names}
     nodes = None
@@ -67,23 +62,10 @@ def _zonal(
         if not extra:
             result.append(topology)
         elif zone_keys & segments.keys():
-            if context.cloud.inspect(partial(_are_reported, extra)):
+            if context.region.has_topology_keys(key for key, _ in extra):
                 result.append(csi_pb2.Topology(segments=segments))
         else:
-            nodes = nodes or context.cloud.inspect(_node_segments)
+            nodes = nodes or context.region.node_segments()
             zones = dict.fromkeys(zone for zone, reported in nodes if extra <= reported)
             result += [csi_pb2.Topology(segments={**segments, keys.zone: zone}) for zone in zones]
     return result
-
-
-def _are_reported(segments: Iterable[tuple[str, str]], store: Store) -> bool:
-    return all(store.has_topology_key(key) for key, _ in segments)
-
-
-def _node_segments(store: Store) -> list[tuple[str, frozenset[tuple[str, str]]]]:
-    """Return each distinct pair of a zone and the extra segments of a node in it."""
-    pairs = []
-    for instance in store.instances:
-        extra = {**store.type_of(instance).topology, **instance.topology}
-        pairs.append((instance.zone, frozenset((k.lower(), v) for k, v in extra.items())))
-    return list(dict.fromkeys(pairs))

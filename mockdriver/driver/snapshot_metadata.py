@@ -61,8 +61,7 @@ class SnapshotMetadataService:
         return _filled(csi_pb2.GetMetadataDeltaResponse(), target, found, request.starting_offset)
 
     def _snapshot(self, snapshot_id: str, caller: RpcContext) -> csi_pb2.Snapshot:
-        describe = self._context.cloud.api.describe_snapshot
-        snapshot = self._context.client.call(describe, snapshot_id, caller=caller)
+        snapshot = self._context.client.describe_snapshot(snapshot_id, caller)
         return snapshots.message_of(self._context, snapshot)
 
 

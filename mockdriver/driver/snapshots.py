@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from collections.abc import Mapping, Sequence
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import DiskSnapshot
@@ -18,24 +18,27 @@ GROUP_NAME_TAG = "csi-group-snapshot-name"
 
 
 def take(
-    context: DriverContext, volume_ids: list[str], caller: RpcContext, **options: Any
+    context: DriverContext,
+    volume_ids: list[str],
+    caller: RpcContext,
+    *,
+    tags: Mapping[str, str],
+    zones: Sequence[str] = (),
 ) -> list[DiskSnapshot]:
     """Take snapshots of volumes at one moment; raises DiskNotFound."""
     for volume_id in volume_ids:
         context.describe_volume(volume_id, caller)
-    create, token = context.cloud.api.create_snapshots, ClientToken()
+    token = ClientToken()
     with context.copies("snap", volume_ids, token) as ids:
-        return context.client.call_with_token(
-            token, create, volume_ids, caller=caller, ids=ids, **options
+        return context.client.create_snapshots(
+            volume_ids, caller, token=token, ids=ids, zones=zones, tags=tags
         )
 
 
 def delete(context: DriverContext, ids: list[str], caller: RpcContext) -> None:
     """Delete snapshots and their contents; raises DiskSnapshotNotFound."""
     with context.deleting(ids) as token:
-        context.client.call_with_token(
-            token, context.cloud.api.delete_snapshots, ids, caller=caller
-        )
+        context.client.delete_snapshots(ids, caller, token=token)
 
 
 def message_of(context: DriverContext, snapshot: DiskSnapshot) -> csi_pb2.Snapshot:
@@ -48,5 +51,5 @@ def message_of(context: DriverContext, snapshot: DiskSnapshot) -> csi_pb2.Snapsh
     )
     message.creation_time.FromJsonString(snapshot.created)
     if SNAPSHOT_ACCESSIBILITY_CONSTRAINTS in context.config.capabilities:
-        message.accessible_topology.extend(map(context.topology, snapshot.zones))
+        message.accessible_topology.extend(map(context.topology.of_zone, snapshot.zones))
     return message

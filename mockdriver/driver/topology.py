@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
+from functools import cache, lru_cache
 
 from csi_spec import csi_pb2
+from mockdriver.cloud import Cloud, Instance, InstanceType
 from mockdriver.cloud.errors import quoted
+from mockdriver.cloud.resources import NO_TAGS
 from mockdriver.driver.errors import InvalidField, NoAccessibleZone
 from mockdriver.journal.violations import Rule
+from mockdriver.scenario.codec import record
+from mockdriver.scenario.provider_model import provider
 
 _MAX_PREFIX_LENGTH = 63
 _Segments = frozenset[tuple[str, str]]
@@ -101,6 +106,47 @@ class TopologyKeys:
 
     def _offered(self, zone: str, region: str) -> _Segments:
         return _segments(self.of_zone(zone, region))
+
+
+_zone_topology = lru_cache(maxsize=256)(TopologyKeys.of_zone)
+"""Protobuf maps are slow to build and zones are few. Callers must not modify the result."""
+
+
+class TopologyBuilder:
+    """Builds the topologies that the Controller and Node services report.
+
+    `keys` overrides the provider's keys. `enabled` is whether the topology capability is on.
+    """
+
+    def __init__(
+        self, cloud: Cloud, driver_name: str, keys: TopologyKeys | None, *, enabled: bool
+    ) -> None:
+        self._cloud = cloud
+        self._driver_name = driver_name
+        self._keys = keys
+        self._enabled = enabled
+
+    @property
+    def keys(self) -> TopologyKeys:
+        # Not fixed at start-up: a state file can replace the cloud, and with it the provider.
+        return self._keys or _default_keys(self._cloud.settings.provider, self._driver_name)
+
+    def of_zone(self, zone: str, extra: Mapping[str, str] = NO_TAGS) -> csi_pb2.Topology:
+        """Return a zone's topology with extra segments, which never replace zone or region."""
+        topology = _zone_topology(self.keys, zone, self._cloud.region)
+        return csi_pb2.Topology(segments={**extra, **topology.segments}) if extra else topology
+
+    def of_node(self, instance: Instance, type_: InstanceType) -> csi_pb2.Topology | None:
+        """Return a node's topology. CSI forbids reporting one without the topology capability."""
+        if not self._enabled:
+            return None
+        return self.of_zone(instance.zone, {**type_.topology, **instance.topology})
+
+
+@cache
+def _default_keys(provider_name: str, driver_name: str) -> TopologyKeys:
+    keys = provider(provider_name).topology_keys
+    return TopologyKeys.generic(driver_name) if keys is None else record(TopologyKeys, keys)
 
 
 def _distinct(topologies: Iterable[csi_pb2.Topology]) -> list[_Segments]:

@@ -26,7 +26,8 @@ def fleet(request):
     yield make
     for driver in drivers:
         driver.assert_at_rest()
-        for batcher in driver.driver.client._batchers.values():
+        client = driver.driver.client
+        for batcher in (client._instance_batcher, client._type_batcher):
             assert (len(batcher._queue), batcher._calls_in_flight) == (0, 0)
 
 

@@ -1,23 +1,34 @@
-"""The driver's client of the cloud's API: it records, retries and waits."""
+"""The driver's client for the cloud API, with one method for each operation.
+
+Every call is subject to cloud API faults, is recorded in the journal entry of its RPC, and is
+retried with backoff while the cloud throttles it.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import Any, ParamSpec, TypeVar
+from typing import Any, TypeVar
 
 from mockdriver.cloud import (
     Attachment,
     AttachmentState,
     Cloud,
+    Disk,
+    DiskDescription,
+    DiskSnapshot,
     Instance,
     InstanceDescription,
     InstanceType,
+    Page,
     slots,
 )
-from mockdriver.cloud.api import MUTATING_APIS, ClientToken
+from mockdriver.cloud.api import ClientToken
+from mockdriver.cloud.attaching import Judge
 from mockdriver.cloud.errors import ChangeNotKept, DiskNotFound, Throttled, quoted
+from mockdriver.cloud.resources import NO_TAGS, Gib
 from mockdriver.driver import fault_layer
+from mockdriver.driver.cloud_client import recent_writes
 from mockdriver.driver.cloud_client.backoff import (
     LONGEST_PAUSE_SECONDS,
     RETRY_TIMEOUT_SECONDS,
@@ -36,37 +47,17 @@ from mockdriver.runtime import Runtime
 DEFAULT_BATCH_SIZE = 1_000
 """The most ids in one batch if the cloud API sets no `max_ids`."""
 
-_BETWEEN_READS_SECONDS = 0.1
-"""The pause between two looks at a transition that ends after a number of looks."""
+_POLL_INTERVAL_SECONDS = 0.1
+"""How often to poll a transition that ends after a number of reads."""
 
-_CALLS = {
-    "describe_instance": ("describe_instances", ("instance",)),
-    "describe_type": ("describe_types", ("type",)),
-    "describe_disk": ("describe_disks", ("disk",)),
-    "find_disks": ("describe_disks", ()),
-    "list_disks": ("describe_disks", ()),
-    "create_disk": ("create_disk", ("zone",)),
-    "delete_disk": ("delete_disk", ("disk",)),
-    "modify_disk": ("modify_disk", ("disk",)),
-    "create_snapshots": ("create_snapshot", ("disk",)),
-    "delete_snapshots": ("delete_snapshot", ("snapshot",)),
-    "describe_snapshot": ("describe_snapshots", ("snapshot",)),
-    "find_snapshots": ("describe_snapshots", ()),
-    "list_snapshots": ("describe_snapshots", ()),
-    "attach": ("attach", ("disk", "instance")),
-    "detach": ("detach", ("disk", "instance")),
-}
-"""By the methods of `CloudApi`: the name of the API, and what the first arguments name."""
-
-_Given = ParamSpec("_Given")
-_Answer = TypeVar("_Answer")
+_Result = TypeVar("_Result")
 
 
 class CloudClient:
-    """What the services ask the cloud for.
+    """The cloud operations that the driver's credentials allow.
 
-    Each method raises the cloud's own errors, PatienceExhausted when it was throttled too long, and
-    CallerGone when the caller leaves while it waits.
+    Methods raise the cloud's errors, PatienceExhausted if the cloud throttles a call for too long,
+    and CallerGone if the RPC is canceled while it waits.
     """
 
     def __init__(self, cloud: Cloud, runtime: Runtime, faults: FaultEngine) -> None:
@@ -75,62 +66,262 @@ class CloudClient:
         self._faults = faults
         self._runtime = runtime
         self._jitter = runtime.random("cloud client")
-        self._types: dict[str, InstanceType] = {}
-        self._batchers: dict[str, Batcher[Any]] = {
-            api: Batcher(
-                runtime,
-                api,
-                getattr(self._api, api),
-                partial(self._max_ids, api),
-                Backoff(self._jitter.uniform),
-            )
-            for api in ("describe_instances", "describe_types")
-        }
+        self._type_cache: dict[str, InstanceType] = {}
+        self._instance_batcher = self._new_batcher(
+            "describe_instances", self._api.describe_instances
+        )
+        self._type_batcher = self._new_batcher("describe_types", self._api.describe_types)
 
-    def call(
-        self,
-        method: Callable[_Given, _Answer],
-        *arguments: _Given.args,
-        **options: _Given.kwargs,
-    ) -> _Answer:
-        """Call the cloud API, retrying with backoff while it is throttled.
+    # Instances
 
-        Each attempt is recorded in the journal entry of the `caller` in `options`. All attempts
-        share one client token, so a mutation takes effect at most once.
+    def describe_instance(
+        self, id: str, caller: RpcContext, *, batch: bool = False
+    ) -> InstanceDescription:
+        """Describe an instance. With `batch`, concurrent lookups may share a cloud call."""
+        attempt = partial(self._api.describe_instance, id, caller)
+        if batch and self._is_limited("describe_instances"):
+            attempt = partial(self._instance_batcher.get, id, caller)
+        return self._call("describe_instances", {"instance": id}, attempt, caller)
+
+    def instance_type(
+        self, instance: Instance, caller: RpcContext, *, batch: bool = False
+    ) -> InstanceType:
+        """Return an instance's type, or a type without a limit if the instance has none.
+
+        Types are cached, as in real drivers. Unlike a real cloud, this one lets a test modify a
+        type, so a cache entry that no longer matches the cloud is fetched again.
         """
-        return self.call_with_token(ClientToken(), method, *arguments, **options)
+        name = instance.type
+        if name is None:
+            return slots.UNTYPED
+        type_ = self._type_cache.get(name)
+        if type_ is None or self._is_outdated(type_):
+            attempt = partial(self._api.describe_type, name, caller)
+            if batch and self._is_limited("describe_types"):
+                attempt = partial(self._type_batcher.get, name, caller)
+            type_ = self._call("describe_types", {"type": name}, attempt, caller)
+            self._type_cache[name] = type_
+        return type_
 
-    def call_with_token(
+    def _is_outdated(self, type_: InstanceType) -> bool:
+        return type_ != self._cloud.inspect(lambda store: store.instance_types.get(type_.name))
+
+    # Disks
+
+    def new_id(self, kind: str, zones: Sequence[str] = ()) -> str:
+        """Allocate an ID for a "vol", a "snap" or a "group". This is not a cloud API call."""
+        return self._cloud.fresh_id(kind, zones)
+
+    def describe_disk(self, id: str, caller: RpcContext) -> DiskDescription:
+        attempt = partial(self._api.describe_disk, id, caller)
+        return self._call("describe_disks", {"disk": id}, attempt, caller)
+
+    def find_disks(self, tag: str, value: str, caller: RpcContext) -> list[DiskDescription]:
+        attempt = partial(self._api.find_disks, tag, value, caller)
+        return self._call("describe_disks", {}, attempt, caller)
+
+    def list_disks(
+        self, after: int, limit: int, caller: RpcContext, *, unhealthy: bool = False
+    ) -> Page[DiskDescription]:
+        attempt = partial(self._api.list_disks, after, limit, caller, unhealthy=unhealthy)
+        return self._call("describe_disks", {}, attempt, caller)
+
+    def create_disk(
         self,
+        zones: Sequence[str],
+        size_gib: Gib,
+        caller: RpcContext,
+        *,
         token: ClientToken,
-        method: Callable[_Given, _Answer],
-        *arguments: _Given.args,
-        **options: _Given.kwargs,
-    ) -> _Answer:
-        """Like `call`, with a token that the caller can inspect or reuse."""
-        caller: Any = options["caller"]
-        api, kinds = _CALLS.get(method.__name__, (method.__name__, ()))
-        named: Any = arguments[: len(kinds)]
-        if arguments and type(arguments[0]) is list:
-            named = (",".join(arguments[0]),)
-        ids = named if api != "create_disk" else ()  # a zone has none
-        attempt = partial(method, *arguments, **options)
-        if api in MUTATING_APIS:
-            attempt = partial(self._api.once, token, api, attempt, caller)
-        return self._retry(api, ids, dict(zip(kinds, named, strict=True)), attempt, caller)
+        id: str | None,
+        type: str | None,
+        source: Disk | DiskSnapshot | None,
+        max_attachments: int,
+        tags: Mapping[str, str],
+        any_zone: bool,
+    ) -> Disk:
+        """Create a disk in the first of `zones`, with replicas in the others."""
+        attempt = partial(
+            self._api.create_disk,
+            zones[0],
+            size_gib,
+            caller,
+            id=id,
+            type=type,
+            source=source,
+            max_attachments=max_attachments,
+            tags=tags,
+            replica_zones=zones[1:],
+            any_zone=any_zone,
+        )
+        return self._mutate("create_disk", {"zone": zones[0]}, attempt, caller, token)
 
-    def _retry(
+    def modify_disk(
+        self, id: str, caller: RpcContext, *, size_gib: Gib = 0, tags: Mapping[str, str] = NO_TAGS
+    ) -> Disk:
+        attempt = partial(self._api.modify_disk, id, caller, size_gib=size_gib, tags=tags)
+        return self._mutate("modify_disk", {"disk": id}, attempt, caller)
+
+    def delete_disk(self, id: str, caller: RpcContext, *, token: ClientToken) -> None:
+        attempt = partial(self._api.delete_disk, id, caller)
+        self._mutate("delete_disk", {"disk": id}, attempt, caller, token)
+
+    # Snapshots
+
+    def describe_snapshot(self, id: str, caller: RpcContext) -> DiskSnapshot:
+        attempt = partial(self._api.describe_snapshot, id, caller)
+        return self._call("describe_snapshots", {"snapshot": id}, attempt, caller)
+
+    def find_snapshots(self, tag: str, value: str, caller: RpcContext) -> list[DiskSnapshot]:
+        attempt = partial(self._api.find_snapshots, tag, value, caller)
+        return self._call("describe_snapshots", {}, attempt, caller)
+
+    def list_snapshots(
+        self, after: int, limit: int, caller: RpcContext, *, id: str = "", disk: str = ""
+    ) -> Page[DiskSnapshot]:
+        attempt = partial(self._api.list_snapshots, after, limit, caller, id=id, disk=disk)
+        return self._call("describe_snapshots", {}, attempt, caller)
+
+    def create_snapshots(
+        self,
+        disks: list[str],
+        caller: RpcContext,
+        *,
+        token: ClientToken,
+        ids: Sequence[str],
+        zones: Sequence[str],
+        tags: Mapping[str, str],
+    ) -> list[DiskSnapshot]:
+        attempt = partial(
+            self._api.create_snapshots, disks, caller, ids=ids, zones=zones, tags=tags
+        )
+        return self._mutate("create_snapshot", {"disk": ",".join(disks)}, attempt, caller, token)
+
+    def delete_snapshots(self, ids: list[str], caller: RpcContext, *, token: ClientToken) -> None:
+        attempt = partial(self._api.delete_snapshots, ids, caller)
+        self._mutate("delete_snapshot", {"snapshot": ",".join(ids)}, attempt, caller, token)
+
+    # Attachments
+
+    def attach(
+        self,
+        disk: str,
+        instance: str,
+        caller: RpcContext,
+        *,
+        precondition: Judge,
+        tags: Mapping[str, str],
+        any_zone: bool,
+    ) -> Attachment:
+        """Start attaching a disk. The cloud checks `precondition` atomically with the change."""
+        attempt = partial(
+            self._api.attach,
+            disk,
+            instance,
+            caller,
+            judge=precondition,
+            tags=tags,
+            any_zone=any_zone,
+        )
+        return self._mutate("attach", {"disk": disk, "instance": instance}, attempt, caller)
+
+    def detach(self, disk: str, instance: str, caller: RpcContext) -> Attachment | None:
+        """Start detaching a disk. Returns the attachment, or None if the detach has finished."""
+        attempt = partial(self._api.detach, disk, instance, caller)
+        return self._mutate("detach", {"disk": disk, "instance": instance}, attempt, caller)
+
+    def wait_until_attached(self, attachment: Attachment, caller: RpcContext) -> None:
+        """Wait for an attach to finish. Raises AttachmentChanged if the disk is detached first."""
+        if attachment.pending is not None:
+            current = self._wait_for_transition(attachment, AttachmentState.DETACHING, caller)
+            if current is None or current.state is AttachmentState.DETACHING:
+                raise AttachmentChanged(
+                    f"disk {quoted(attachment.disk)} was detached from instance "
+                    f"{quoted(attachment.instance)} while this call waited for it"
+                )
+
+    def wait_until_detached(self, attachment: Attachment | None, caller: RpcContext) -> None:
+        """Wait for a detach to finish. Raises AttachmentChanged if the detach is reverted."""
+        if attachment is not None:
+            current = self._wait_for_transition(attachment, AttachmentState.ATTACHED, caller)
+            if current is not None and current.state is AttachmentState.ATTACHED:
+                raise AttachmentChanged(
+                    f"disk {quoted(current.disk)} was kept attached to instance "
+                    f"{quoted(current.instance)} while this call waited for the detach"
+                )
+
+    def _wait_for_transition(
+        self, attachment: Attachment, stop_state: AttachmentState, caller: RpcContext
+    ) -> Attachment | None:
+        """Poll an attachment until its transition ends or it reaches `stop_state`.
+
+        Returns the last state read, or None if the attachment no longer exists. A real client polls
+        at intervals. This one polls only when the attachment may have changed, so it makes fewer
+        calls, adds no latency, and does not poll while a transition is held.
+        """
+        with self._cloud.core.watching(attachment, caller):
+            while True:
+                caller.prepare()
+                try:
+                    current = self._poll(attachment, caller)
+                except ChangeNotKept:
+                    # The transition is committed, so a full state file can only delay its end.
+                    caller.wait(self._runtime.now() + LONGEST_PAUSE_SECONDS)
+                    continue
+                if current is None or current.pending is None or current.state is stop_state:
+                    return current
+                next_poll_at = current.pending.due_seconds
+                if current.pending.reads_left is not None:
+                    next_poll_at = self._runtime.now() + _POLL_INTERVAL_SECONDS
+                caller.wait(next_poll_at)
+
+    def _poll(self, attachment: Attachment, caller: RpcContext) -> Attachment | None:
+        try:
+            description = self.describe_disk(attachment.disk, caller)
+        except DiskNotFound:
+            return None
+        current = description.attachment_to(attachment.instance)
+        return current if current is not None and current.number == attachment.number else None
+
+    # Read-your-writes. These methods make no cloud API call.
+
+    def record_write(self, node_id: str, volume_id: str, attachment: Attachment | None) -> None:
+        """Remember a completed publish, or an unpublish if `attachment` is None."""
+        recent_writes.record(self._cloud, node_id, volume_id, attachment)
+
+    def recent_writes_on(self, node_id: str) -> recent_writes.Writes:
+        """Return the writes that `describe_instance` may not show yet. Call this one first."""
+        return recent_writes.of_node(self._cloud, node_id)
+
+    # Retries, faults and batching
+
+    def _mutate(
         self,
         api: str,
-        ids: tuple[str, ...],
         fields: Mapping[str, str],
-        attempt: Callable[[], _Answer],
+        attempt: Callable[[], _Result],
         caller: RpcContext,
-    ) -> _Answer:
-        """Repeat `attempt` while it is throttled. Faults match on `api` and `fields`."""
+        token: ClientToken | None = None,
+    ) -> _Result:
+        """Like `_call`. All attempts share a client token, so the change happens at most once."""
+        once = partial(self._api.once, token or ClientToken(), api, attempt, caller)
+        return self._call(api, fields, once, caller)
+
+    def _call(
+        self,
+        api: str,
+        fields: Mapping[str, str],
+        attempt: Callable[[], _Result],
+        caller: RpcContext,
+    ) -> _Result:
+        """Repeat `attempt` while it is throttled.
+
+        `api` and `fields` describe the call to fault matching and to the journal.
+        """
+        ids = () if "zone" in fields else tuple(fields.values())  # A zone is not a resource ID.
         give_up_at, backoff, records = None, None, caller.entry.cloud_calls
         while True:
-            began_at, error_name, recorded = self._runtime.now(), "", len(records)
+            began_at, error_name, record_count = self._runtime.now(), "", len(records)
             try:
                 if self._faults.may_match(api):
                     return self._with_faults(api, fields, attempt, caller)
@@ -144,7 +335,7 @@ class CloudClient:
                 raise
             finally:
                 now = self._runtime.now()
-                if len(records) == recorded:  # A batcher records its own attempts.
+                if len(records) == record_count:  # A batcher records its own attempts.
                     records.append(CloudCall(api, ids, now - began_at, error_name))
             if give_up_at is None:
                 give_up_at = now + RETRY_TIMEOUT_SECONDS
@@ -154,125 +345,43 @@ class CloudClient:
                 raise gave_up(api)
             caller.sleep_until(resume_at)
 
-    def describe_instance(
-        self, id: str, caller: RpcContext, *, batch: bool = False
-    ) -> InstanceDescription:
-        """Describe an instance. With `batch`, concurrent lookups may share a cloud call."""
-        return self._describe(self._api.describe_instance, id, caller, batch=batch)
-
-    def _describe(
+    def _with_faults(
         self,
-        method: Callable[[str, RpcContext], _Answer],
-        id: str,
+        api: str,
+        fields: Mapping[str, str],
+        attempt: Callable[[], _Result],
         caller: RpcContext,
-        *,
-        batch: bool,
-    ) -> _Answer:
-        api, (kind,) = _CALLS[method.__name__]
+    ) -> _Result:
+        """Run `attempt` under any matching fault. An intercepted call still counts as a call."""
+        acting = self._faults.choose(cloud_call(api, fields))
+        if acting is None:
+            return attempt()
+        reached_cloud = False
+
+        def send() -> _Result:
+            nonlocal reached_cloud
+            reached_cloud = True
+            return attempt()
+
+        no_response: Any = None  # A cloud API fault never fabricates a response.
+        try:
+            result: _Result = fault_layer.act(acting, send, no_response, caller)
+            return result
+        finally:
+            if not reached_cloud:
+                self._api.count_call(api)
+
+    def _is_limited(self, api: str) -> bool:
+        """Return whether an API has latency or a rate limit. If not, batching gains nothing."""
         quota = self._api.quota(api)
-        # A cloud without latency or a rate limit makes nobody wait, so there is nothing to batch.
-        if batch and (quota.delay_seconds or quota.burst is not None):
-            method = self._batchers[api].get
-        return self._retry(api, (id,), {kind: id}, partial(method, id, caller), caller)
+        return bool(quota.delay_seconds) or quota.burst is not None
+
+    def _new_batcher(
+        self, api: str, describe: Callable[[Sequence[str], RpcContext], Sequence[_Result]]
+    ) -> Batcher[_Result]:
+        max_ids = partial(self._max_ids, api)
+        return Batcher(self._runtime, api, describe, max_ids, Backoff(self._jitter.uniform))
 
     def _max_ids(self, api: str) -> int:
         max_ids = self._api.quota(api).max_ids
         return DEFAULT_BATCH_SIZE if max_ids is None else max(1, max_ids)
-
-    def _with_faults(
-        self, api: str, fields: Mapping[str, str], call: Callable[[], _Answer], caller: RpcContext
-    ) -> _Answer:
-        """Make a call unless a fault acts on it: then it counts as one that the cloud got."""
-        acting = self._faults.choose(cloud_call(api, fields))
-        if acting is None:
-            return call()
-        is_made = False
-
-        def make() -> _Answer:
-            nonlocal is_made
-            is_made = True
-            return call()
-
-        nothing: Any = None  # no fault gives an answer of the cloud's
-        try:
-            answer: _Answer = fault_layer.act(acting, make, nothing, caller)
-            return answer
-        finally:
-            if not is_made:
-                self._api.count_call(api)
-
-    def type_of(
-        self, instance: Instance, caller: RpcContext, *, batch: bool = False
-    ) -> InstanceType:
-        """Return an instance's type; one without limit where it has none.
-
-        A type is asked for once, as drivers of real clouds do. There it never changes; here an
-        operator can change it, and then it is asked for again.
-        """
-        name = instance.type
-        if name is None:
-            return slots.UNTYPED
-        kept = self._types.get(name)
-        if kept is None or kept != self._cloud.inspect(
-            lambda store: store.instance_types.get(name)
-        ):
-            kept = self._types[name] = self._describe(
-                self._api.describe_type, name, caller, batch=batch
-            )
-        return kept
-
-    def wait_until_attached(self, attachment: Attachment, caller: RpcContext) -> None:
-        """Wait for the end of attaching; raises AttachmentChanged if somebody detaches it."""
-        if attachment.pending is not None:
-            present = self._wait_until_settled(attachment, AttachmentState.DETACHING, caller)
-            if present is None or present.state is AttachmentState.DETACHING:
-                raise AttachmentChanged(
-                    f"disk {quoted(attachment.disk)} was detached from instance "
-                    f"{quoted(attachment.instance)} while this call waited for it"
-                )
-
-    def wait_until_detached(self, attachment: Attachment | None, caller: RpcContext) -> None:
-        """Wait until an attachment that is leaving is gone; None is gone already.
-
-        Raises AttachmentChanged if somebody keeps it from leaving.
-        """
-        if attachment is not None:
-            present = self._wait_until_settled(attachment, AttachmentState.ATTACHED, caller)
-            if present is not None and present.state is AttachmentState.ATTACHED:
-                raise AttachmentChanged(
-                    f"disk {quoted(present.disk)} was kept attached to instance "
-                    f"{quoted(present.instance)} while this call waited for the detach"
-                )
-
-    def _wait_until_settled(
-        self, attachment: Attachment, end_at: AttachmentState, caller: RpcContext
-    ) -> Attachment | None:
-        """Look at the attachment until its transition is over, or it is in the state `end_at`.
-
-        Returns it as it is then, None if it is gone. A client of a real cloud polls. This one looks
-        when there is something new to see, so it makes fewer calls, is never late, and does not
-        look at all while a transition is held.
-        """
-        with self._cloud.core.watching(attachment, caller):
-            while True:
-                caller.prepare()
-                try:
-                    present = self._look(attachment, caller)
-                except ChangeNotKept:
-                    # The transition is committed, so a full state file can only delay its end.
-                    caller.wait(self._runtime.now() + LONGEST_PAUSE_SECONDS)
-                    continue
-                if present is None or present.pending is None or present.state is end_at:
-                    return present
-                next_look_at = present.pending.due_seconds
-                if present.pending.reads_left is not None:
-                    next_look_at = self._runtime.now() + _BETWEEN_READS_SECONDS
-                caller.wait(next_look_at)
-
-    def _look(self, attachment: Attachment, caller: RpcContext) -> Attachment | None:
-        try:
-            description = self.call(self._api.describe_disk, attachment.disk, caller=caller)
-        except DiskNotFound:
-            return None
-        present = description.attachment_to(attachment.instance)
-        return present if present is not None and present.number == attachment.number else None

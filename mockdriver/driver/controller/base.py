@@ -18,8 +18,8 @@ from mockdriver.driver.context import DriverContext
 class ControllerBase:
     def __init__(self, context: DriverContext) -> None:
         self._context = context
-        self._client = context.client
-        self._ask, self._api = context.client.call, context.cloud.api
+        self._cloud = context.client
+        self._region = context.region
         self._capabilities = context.config.capabilities
 
     def _volume_of(self, disk: Disk) -> csi_pb2.Volume:
@@ -29,15 +29,10 @@ class ControllerBase:
         if source.WhichOneof("type") is not None:
             volume.content_source.CopyFrom(source)
         if self._context.has_topology:
-            name = disk.type
-            type_ = (
-                self._context.cloud.inspect(lambda store: store.disk_types.get(name))
-                if name
-                else None
-            )
+            type_ = self._region.disk_type(disk.type) if disk.type else None
             for zone in disk.zones:
                 volume.accessible_topology.append(
-                    self._context.topology(zone, type_.topology if type_ else {})
+                    self._context.topology.of_zone(zone, type_.topology if type_ else {})
                 )
         return volume
 

@@ -6,7 +6,6 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 from mockdriver.cloud import (
-    Cloud,
     Page,
 )
 from mockdriver.cloud.errors import (
@@ -31,7 +30,7 @@ _Response = TypeVar("_Response", bound=Any)
 _Item = TypeVar("_Item")
 
 
-def requested(cloud: Cloud, request: Any, table: str) -> tuple[int, int]:
+def requested(request: Any, last_position: Callable[[], int]) -> tuple[int, int]:
     """Return the place after which the page begins that is asked for, and its length."""
     if request.max_entries < 0:
         raise InvalidField(
@@ -43,8 +42,7 @@ def requested(cloud: Cloud, request: Any, table: str) -> tuple[int, int]:
         return 0, limit
     if token.isascii() and token.isdecimal() and len(token) <= _MOST_DIGITS:
         place = int(token)
-        last_place = cloud.inspect(lambda store: getattr(store, table).last_place)
-        if 0 < place <= last_place and str(place) == token:
+        if 0 < place <= last_position() and str(place) == token:
             return place, limit
     raise InvalidToken(f"starting_token: {quoted(token)} was not issued by this driver")
 

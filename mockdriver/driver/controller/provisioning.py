@@ -18,7 +18,7 @@ from mockdriver.cloud.errors import (
     quoted,
 )
 from mockdriver.cloud.resources import size_text
-from mockdriver.driver import access, disk_types, new_volumes, placement, topology
+from mockdriver.driver import access, new_volumes, placement, topology
 from mockdriver.driver.capabilities import (
     CLONE_VOLUME,
     CREATE_DELETE_SNAPSHOT,
@@ -53,8 +53,7 @@ class ProvisioningRpcs(ControllerBase):
         max_attachments = new_volumes.read_max_attachments(
             request.parameters, access.wants_many_nodes(request.volume_capabilities)
         )
-        name = new_volumes.NAME_TAG, request.name
-        found = self._ask(self._api.find_disks, *name, caller=caller)
+        found = self._cloud.find_disks(new_volumes.NAME_TAG, request.name, caller)
         if found:
             disk = found[0].disk
             self._refuse_other(disk, request)
@@ -67,17 +66,13 @@ class ProvisioningRpcs(ControllerBase):
     ) -> csi_pb2.DeleteVolumeResponse:
         """Delete a disk unless it is in use. A missing disk counts as deleted."""
         nodes = self._mounted_on(request.volume_id)
-        if len(nodes) > 0 and self._context.cloud.inspect(
-            lambda store: request.volume_id in store.disks
-        ):
+        if len(nodes) > 0 and self._region.has_disk(request.volume_id):
             raise NotUsable(
                 f"volume {quoted(request.volume_id)} is still staged or published on node "
                 f"{quoted(nodes[0])}"
             )
         with suppress(DiskNotFound), self._context.deleting([request.volume_id]) as token:
-            self._client.call_with_token(
-                token, self._api.delete_disk, request.volume_id, caller=caller
-            )
+            self._cloud.delete_disk(request.volume_id, caller, token=token)
         return csi_pb2.DeleteVolumeResponse()
 
     def _mounted_on(self, volume_id: str) -> list[str]:
@@ -119,9 +114,7 @@ class ProvisioningRpcs(ControllerBase):
         if source is not None:
             self._context.contents.check(request.volume_capabilities, source.id)
         context = self._context
-        type_, count = context.cloud.inspect(
-            lambda store: disk_types.choose(store, request.parameters)
-        )
+        type_, count = self._region.choose_disk_type(request.parameters)
         candidates = list(self._zones_for(request, source))
         if count > 1:
             candidates, count = placement.with_replicas(context, candidates, count)
@@ -135,18 +128,16 @@ class ProvisioningRpcs(ControllerBase):
             to_copy = [] if source is None or token.committed else [source.id]
             try:
                 with context.copies("vol", to_copy, token, zones) as ids:
-                    return self._client.call_with_token(
-                        token,
-                        self._api.create_disk,
-                        zones[0],
+                    return self._cloud.create_disk(
+                        zones,
                         size_gib,
-                        caller=caller,
+                        caller,
+                        token=token,
                         max_attachments=max_attachments,
                         tags=new_volumes.tags_of(request),
                         source=source,
                         id=next(iter(ids), None),
                         type=type_,
-                        replica_zones=zones[1:],
                         any_zone=not context.has_topology,
                     )
             except (ZoneFull, DiskSnapshotElsewhere) as error:
@@ -161,7 +152,7 @@ class ProvisioningRpcs(ControllerBase):
         match source.WhichOneof("type"):
             case "snapshot":
                 id = source.snapshot.snapshot_id
-                return self._ask(self._api.describe_snapshot, id, caller=caller)
+                return self._cloud.describe_snapshot(id, caller)
             case "volume":
                 return self._context.describe_volume(source.volume.volume_id, caller).disk
         return None
@@ -179,9 +170,9 @@ class ProvisioningRpcs(ControllerBase):
             return placement.zones_to_try(self._context, request.accessibility_requirements)
         if isinstance(source, DiskSnapshot) and source.zones and self._context.has_topology:
             return source.zones
-        cloud = self._context.cloud
-        first = cloud.inspect(lambda store: next(store.instances.after(0), None))
-        zones = list(dict.fromkeys([*([first[1].zone] if first else []), *cloud.zones()]))
+        zones = self._region.zones()
+        if (first := self._region.zone_of_first_instance()) is not None:
+            zones = list(dict.fromkeys([first, *zones]))
         if not zones:
             raise NoAccessibleZone("the cloud has no zone to create a volume in")
         return zones[:1] if self._context.has_topology else zones
@@ -235,7 +226,7 @@ class ProvisioningRpcs(ControllerBase):
                     f"volume {quoted(disk.id)} is in use, and the capability {ONLINE} is off",
                     Rule.OFFLINE_EXPANSION,
                 )
-            disk = self._ask(self._api.modify_disk, disk.id, caller=caller, size_gib=size_gib)
+            disk = self._cloud.modify_disk(disk.id, caller, size_gib=size_gib)
         return csi_pb2.ControllerExpandVolumeResponse(
             capacity_bytes=disk.size_bytes,
             node_expansion_required=NODE_EXPAND_VOLUME in self._capabilities,
@@ -248,7 +239,7 @@ class ProvisioningRpcs(ControllerBase):
         self._check_mutable(request.mutable_parameters)
         self._context.describe_volume(request.volume_id, caller)
         tags = new_volumes.mutable_tags(request.mutable_parameters)
-        self._ask(self._api.modify_disk, request.volume_id, caller=caller, tags=tags)
+        self._cloud.modify_disk(request.volume_id, caller, tags=tags)
         return csi_pb2.ControllerModifyVolumeResponse()
 
     def _check_mutable(self, mutable_parameters: Mapping[str, str]) -> None:

@@ -1,4 +1,4 @@
-"""Controller RPCs for attachments: publish, unpublish and node lookups."""
+"""Controller RPCs that attach and detach volumes."""
 
 from __future__ import annotations
 
@@ -17,11 +17,10 @@ from mockdriver.cloud.errors import (
     NotAttached,
     quoted,
 )
-from mockdriver.driver import access, volume_limits
+from mockdriver.driver import access
 from mockdriver.driver.capabilities import (
     PUBLISH_READONLY,
 )
-from mockdriver.driver.cloud_client import recent_writes
 from mockdriver.driver.controller.base import ControllerBase
 from mockdriver.driver.errors import (
     IncompatibleRepeat,
@@ -30,23 +29,6 @@ from mockdriver.driver.in_flight import RpcContext
 
 
 class PublishingRpcs(ControllerBase):
-    def ControllerGetNodeInfo(
-        self, request: csi_pb2.ControllerGetNodeInfoRequest, caller: RpcContext
-    ) -> csi_pb2.ControllerGetNodeInfoResponse:
-        batch = self._context.config.batch_lookups
-        writes = recent_writes.of_node(self._context.cloud, request.node_id)
-        description = self._client.describe_instance(request.node_id, caller, batch=batch)
-        type_ = self._client.type_of(description.instance, caller, batch=batch)
-        info = volume_limits.controller_side_limit(recent_writes.apply(writes, description), type_)
-        response = csi_pb2.ControllerGetNodeInfoResponse(
-            max_volumes_per_node=info.max_volumes_per_node,
-            accessible_topology=self._context.node_topology(description.instance, type_),
-        )
-        published = response.published_volumes
-        for volume_id in info.published_volumes:
-            published.add(volume_id=volume_id)
-        return response
-
     def ControllerPublishVolume(
         self, request: csi_pb2.ControllerPublishVolumeRequest, caller: RpcContext
     ) -> csi_pb2.ControllerPublishVolumeResponse:
@@ -63,7 +45,7 @@ class PublishingRpcs(ControllerBase):
         )
         access_type = "block" if request.volume_capability.HasField("block") else "mount"
 
-        def judge(disk: Disk, others: Sequence[Attachment]) -> None:
+        def precondition(disk: Disk, others: Sequence[Attachment]) -> None:
             if disk.boot:  # which is no volume
                 raise DiskNotFound([disk.id])
             # Where `readonly` is not known, nobody can say here which node writes.
@@ -75,12 +57,11 @@ class PublishingRpcs(ControllerBase):
                 raise AttachedElsewhere(disk.id, in_the_way)
             access.refuse_past_volume(disk, request.volume_capability)
 
-        attachment = self._ask(
-            self._api.attach,
+        attachment = self._cloud.attach(
             request.volume_id,
             request.node_id,
-            caller=caller,
-            judge=judge,
+            caller,
+            precondition=precondition,
             any_zone=not self._context.has_topology,
             tags={**tags, access.ACCESS_TYPE: access_type},
         )
@@ -96,8 +77,8 @@ class PublishingRpcs(ControllerBase):
                 f"{quoted(request.node_id)} with {_readable(attachment.tags)}, "
                 f"but the request has {_readable(tags)}"
             )
-        self._client.wait_until_attached(attachment, caller)
-        recent_writes.record(self._context.cloud, request.node_id, request.volume_id, attachment)
+        self._cloud.wait_until_attached(attachment, caller)
+        self._cloud.record_write(request.node_id, request.volume_id, attachment)
         return csi_pb2.ControllerPublishVolumeResponse()
 
     def ControllerUnpublishVolume(
@@ -113,11 +94,11 @@ class PublishingRpcs(ControllerBase):
             caller.reserve()  # Overload must not reject the call between two detaches.
         for node_id in node_ids:
             try:
-                leaving = self._ask(self._api.detach, request.volume_id, node_id, caller=caller)
+                leaving = self._cloud.detach(request.volume_id, node_id, caller)
             except (DiskNotFound, InstanceNotFound, NotAttached, BootDiskInUse):
                 continue
-            self._client.wait_until_detached(leaving, caller)
-        recent_writes.record(self._context.cloud, request.node_id, request.volume_id, None)
+            self._cloud.wait_until_detached(leaving, caller)
+        self._cloud.record_write(request.node_id, request.volume_id, None)
         return csi_pb2.ControllerUnpublishVolumeResponse()
 
     def _nodes_to_leave(
@@ -126,7 +107,7 @@ class PublishingRpcs(ControllerBase):
         if request.node_id:
             return [request.node_id]
         try:
-            description = self._ask(self._api.describe_disk, request.volume_id, caller=caller)
+            description = self._cloud.describe_disk(request.volume_id, caller)
         except DiskNotFound:
             return []
         return [attachment.instance for attachment in description.attachments]

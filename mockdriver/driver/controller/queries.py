@@ -11,7 +11,7 @@ from mockdriver.cloud import (
 )
 from mockdriver.cloud.api import MAX_DISK_GIB, MAX_KEPT_PAGES
 from mockdriver.cloud.resources import GIB
-from mockdriver.driver import access, disk_types, health, new_volumes, placement
+from mockdriver.driver import access, health, new_volumes, placement
 from mockdriver.driver.capabilities import (
     LIST_VOLUMES_PUBLISHED_NODES,
 )
@@ -97,8 +97,8 @@ class QueryRpcs(ControllerBase):
         A token is the place in the order of creation after which the next page begins, so it
         stays good when volumes come and go between two pages.
         """
-        after, limit = paging.requested(self._context.cloud, request, "disks")
-        page = self._ask(self._api.list_disks, after, limit, caller=caller)
+        after, limit = paging.requested(request, self._region.last_disk_position)
+        page = self._cloud.list_disks(after, limit, caller)
         kept = self._pages.get((after, limit))
         if kept is None or kept[0] is not page:
             if len(self._pages) >= MAX_KEPT_PAGES:
@@ -130,8 +130,8 @@ class QueryRpcs(ControllerBase):
         self, request: csi_pb2.ControllerListVolumeHealthRequest, caller: RpcContext
     ) -> csi_pb2.ControllerListVolumeHealthResponse:
         """Answer with a page of the volumes that something ails."""
-        after, limit = paging.requested(self._context.cloud, request, "disks")
-        page = self._ask(self._api.list_disks, after, limit, caller=caller, ailing=True)
+        after, limit = paging.requested(request, self._region.last_disk_position)
+        page = self._cloud.list_disks(after, limit, caller, unhealthy=True)
         return paging.fill(
             csi_pb2.ControllerListVolumeHealthResponse(),
             page,
@@ -151,12 +151,11 @@ class QueryRpcs(ControllerBase):
         new_volumes.read_max_attachments(
             request.parameters, access.wants_many_nodes(request.volume_capabilities)
         )
-        cloud = self._context.cloud
-        cloud.inspect(lambda store: disk_types.choose(store, request.parameters))
-        zones = cloud.zones()
+        self._region.choose_disk_type(request.parameters)
+        zones = self._region.zones()
         if request.HasField("accessible_topology") and self._context.has_topology:
             zones = placement.accessible(self._context, zones, [request.accessible_topology])
-        free = cloud.inspect(lambda store: list(map(store.available_bytes, zones)))
+        free = self._region.available_bytes(zones)
         response = csi_pb2.GetCapacityResponse(
             available_capacity=min(sum(free), _INT64_MAX // GIB * GIB)
         )

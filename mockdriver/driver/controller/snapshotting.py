@@ -33,10 +33,10 @@ class SnapshotRpcs(ControllerBase):
         It is cut then, and ready once the cloud's transition has ended.
         """
         zones = self._snapshot_zones(request)
-        volume_id, name = request.source_volume_id, (snapshots.NAME_TAG, request.name)
-        found = self._ask(self._api.find_snapshots, *name, caller=caller)
+        volume_id = request.source_volume_id
+        found = self._cloud.find_snapshots(snapshots.NAME_TAG, request.name, caller)
         if not found:
-            tags = dict([name])
+            tags = {snapshots.NAME_TAG: request.name}
             found = snapshots.take(self._context, [volume_id], caller, zones=zones, tags=tags)
         snapshot = found[0]
         if snapshot.disk != volume_id:
@@ -62,14 +62,14 @@ class SnapshotRpcs(ControllerBase):
             return ()
         placement.check(self._context, request.accessibility_requirements)
         zones = placement.zones_to_try(self._context, request.accessibility_requirements)
-        return zones if len(zones) < len(self._context.cloud.zones()) else ()
+        return zones if len(zones) < len(self._region.zones()) else ()
 
     def DeleteSnapshot(
         self, request: csi_pb2.DeleteSnapshotRequest, caller: RpcContext
     ) -> csi_pb2.DeleteSnapshotResponse:
         """Delete a snapshot; one that is gone is deleted, one of a group goes with that only."""
         with suppress(DiskSnapshotNotFound):
-            snapshot = self._ask(self._api.describe_snapshot, request.snapshot_id, caller=caller)
+            snapshot = self._cloud.describe_snapshot(request.snapshot_id, caller)
             if group := snapshot.tags.get(snapshots.GROUP_TAG):
                 raise InvalidField(
                     "snapshot_id",
@@ -82,19 +82,18 @@ class SnapshotRpcs(ControllerBase):
     def GetSnapshot(
         self, request: csi_pb2.GetSnapshotRequest, caller: RpcContext
     ) -> csi_pb2.GetSnapshotResponse:
-        snapshot = self._ask(self._api.describe_snapshot, request.snapshot_id, caller=caller)
+        snapshot = self._cloud.describe_snapshot(request.snapshot_id, caller)
         return csi_pb2.GetSnapshotResponse(snapshot=snapshots.message_of(self._context, snapshot))
 
     def ListSnapshots(
         self, request: csi_pb2.ListSnapshotsRequest, caller: RpcContext
     ) -> csi_pb2.ListSnapshotsResponse:
         """Answer with a page of all snapshots, of those of one volume, or with one."""
-        after, limit = paging.requested(self._context.cloud, request, "snapshots")
-        page = self._ask(
-            self._api.list_snapshots,
+        after, limit = paging.requested(request, self._region.last_snapshot_position)
+        page = self._cloud.list_snapshots(
             after,
             limit,
-            caller=caller,
+            caller,
             id=request.snapshot_id,
             disk=request.source_volume_id,
         )
