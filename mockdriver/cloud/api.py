@@ -1,7 +1,7 @@
-"""The cloud's API as a storage provider sees it: quota, delay, and then a change at one moment.
+"""The cloud API that a storage driver calls.
 
-Each method is one API call. It may be Throttled, it takes its delay, and then it happens. Describe
-calls count as reads of the attachments in their answer.
+Each operation applies the API's rate limit, which may raise Throttled, then waits for its latency,
+and then runs atomically. A describe call counts as a read of every attachment that it returns.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ API_NAMES = (
 
 MUTATING_APIS = frozenset(name for name in API_NAMES if not name.startswith("describe_"))
 
-MAX_KEPT_PAGES = 100
+MAX_CACHED_PAGES = 100
 
 MIN_DISK_GIB = 1
 MAX_DISK_GIB = 65_536
@@ -84,7 +84,7 @@ class CloudApi:
         self._instance_buckets: dict[str, dict[str, Meter]] = {name: {} for name in API_NAMES}
 
     def set_quota(self, name: str, quota: Quota) -> None:
-        """Give an API a new quota, with a full bucket."""
+        """Replace an API's quota and refill its token bucket."""
         with self._core as store:
             quotas = {**store.region.quotas, name: quota}
             if quota == UNLIMITED:
@@ -97,20 +97,20 @@ class CloudApi:
         return self._core.store.quotas.get(name, UNLIMITED)
 
     def meters(self) -> list[Meter]:
-        """Return the counters of each API, as they are now."""
+        """Return a copy of each API's counters."""
         with self._core.lock:
             return self.state()
 
     def state(self) -> list[Meter]:
-        """Return the same. Whoever calls holds the lock."""
+        """Like `meters`, for a caller that already holds the lock."""
         return [copy(meter) for meter in self._meters.values()]
 
     def restore(self, state: list[Meter], later_seconds: float) -> None:
-        """Be again as `state` says, which was so much earlier. Whoever calls holds the lock."""
-        for kept in state:
-            meter = self._meters[kept.name] = copy(kept)
+        """Restore counters that were saved `later_seconds` ago. The caller holds the lock."""
+        for saved in state:
+            meter = self._meters[saved.name] = copy(saved)
             meter.filled_seconds += later_seconds
-            self._instance_buckets[kept.name].clear()
+            self._instance_buckets[saved.name].clear()
 
     def once(
         self, token: ClientToken, name: str, mutate: Callable[[], _Item], caller: CallContext
@@ -120,14 +120,14 @@ class CloudApi:
         A replay is still subject to the API's rate limit and delay.
         """
         if token.committed:
-            self._call(name, caller)
+            self._begin_call(name, caller)
         else:
             token.response, token.committed = mutate(), True
         response: _Item = token.response
         return response
 
     def count_call(self, name: str) -> None:
-        """Count a call of an API that comes to an end before the cloud looks at it."""
+        """Count a call that a fault intercepted before it reached the cloud."""
         with self._core.lock:
             self._meters[name].calls += 1
 
@@ -137,27 +137,27 @@ class CloudApi:
     def describe_instances(
         self, ids: Sequence[str], caller: CallContext
     ) -> list[InstanceDescription]:
-        """Describe instances, in the order asked for.
+        """Describe instances, in the order of `ids`.
 
-        One unknown id fails the whole batch with InstanceNotFound, as EC2 does. An instance of
-        which nothing has changed is described by the same object as before.
+        One unknown id fails the whole batch with InstanceNotFound, as in EC2. The description of an
+        unchanged instance is cached, so the same object is returned.
         """
-        with self._call("describe_instances", caller, len(ids)) as store:
+        with self._begin_call("describe_instances", caller, len(ids)) as store:
             unknown = [id for id in ids if id not in store.instances]
             if unknown:
                 raise InstanceNotFound(unknown)
-            # Once per id: one call is one read, however often it names the same instance.
+            # A call counts as one read of an instance, even if it repeats the id.
             described = {id: self._describe_instance(store, id) for id in dict.fromkeys(ids)}
             return [described[id] for id in ids]
 
     def describe_types(self, names: Sequence[str], caller: CallContext) -> list[InstanceType]:
-        """Describe instance types, in the order asked for; raises InstanceTypeNotFound."""
-        with self._call("describe_types", caller, len(names)) as store:
+        """Describe instance types, in the order of `names`. Raises InstanceTypeNotFound."""
+        with self._begin_call("describe_types", caller, len(names)) as store:
             return [store.instance_types[name] for name in names]
 
     def describe_disks(self, ids: Sequence[str], caller: CallContext) -> list[DiskDescription]:
-        """Describe disks, in the order asked for; one unknown id fails all with DiskNotFound."""
-        with self._call("describe_disks", caller, len(ids)) as store:
+        """Describe disks, in the order of `ids`. Raises DiskNotFound if any id is unknown."""
+        with self._begin_call("describe_disks", caller, len(ids)) as store:
             unknown = [id for id in ids if id not in store.disks]
             if unknown:
                 raise DiskNotFound(unknown)
@@ -171,8 +171,8 @@ class CloudApi:
         return self.describe_disks([id], caller)[0]
 
     def find_disks(self, tag: str, value: str, caller: CallContext) -> list[DiskDescription]:
-        """Describe the disks that carry a tag; a call of describe_disks with a filter."""
-        with self._call("describe_disks", caller) as store:
+        """Describe the disks that have a tag. This counts as a describe_disks call."""
+        with self._begin_call("describe_disks", caller) as store:
             return [
                 self._describe_disk(store, disk.id) for disk in store.disks_tagged((tag, value))
             ]
@@ -180,26 +180,24 @@ class CloudApi:
     def list_disks(
         self, after: int, limit: int, caller: CallContext, *, unhealthy: bool = False
     ) -> Page[DiskDescription]:
-        """Describe up to `limit` disks that were made after the one in place `after`.
+        """Describe up to `limit` disks after position `after`, in creation order.
 
-        With `unhealthy` only those whose health is not good.
-
-        Boot disks belong to their instances and are not among them. A call of describe_disks
-        without ids. While nothing of any disk changes, a page is the same object.
+        Boot disks are omitted. With `unhealthy`, so are disks without a health condition. This
+        counts as a describe_disks call. Pages are cached until a disk or an attachment changes.
         """
-        with self._call("describe_disks", caller) as store:
+        with self._begin_call("describe_disks", caller) as store:
             page = store.disk_pages.get((after, limit, unhealthy))
             if page is None:
-                later = (
+                remaining = (
                     item
                     for item in store.disks.after(after)
                     if not item[1].boot and (item[1].health or not unhealthy)
                 )
-                found = _page(later, limit)
+                found = _page(remaining, limit)
                 disks = [(item, self._describe_disk(store, disk.id)) for item, disk in found.items]
                 page = Page(tuple(disks), found.more)
                 if not any(item.pending for _, disk in disks for item in disk.attachments):
-                    if len(store.disk_pages) >= MAX_KEPT_PAGES:
+                    if len(store.disk_pages) >= MAX_CACHED_PAGES:
                         store.disk_pages.clear()
                     store.disk_pages[after, limit, unhealthy] = page
             return page
@@ -214,13 +212,13 @@ class CloudApi:
         tags: Mapping[str, str] = NO_TAGS,
         any_zone: bool = False,
     ) -> Attachment:
-        """Attach a disk, or answer with the attachment to this instance that is there already.
+        """Attach a disk, or return its existing attachment to this instance.
 
-        One that carries none of the given tags was made by somebody else: it takes them, and with
-        them this caller's ownership, unless `judge` refuses. Otherwise refuses as
-        `attaching.attach` does.
+        An existing attachment with none of the keys of `tags` belongs to another actor. The caller
+        adopts it by adding the tags, unless the precondition raises. `attaching.attach` lists the
+        other errors.
         """
-        with self._call("attach", caller, instance=instance) as store:
+        with self._begin_call("attach", caller, instance=instance) as store:
             transition = store.region.transitions.attach
             try:
                 attachment = attaching.attach(
@@ -232,21 +230,21 @@ class CloudApi:
                     transition=transition,
                     any_zone=any_zone,
                 )
-            except AlreadyAttached as present:
-                attachment = present.attachment
+            except AlreadyAttached as existing:
+                attachment = existing.attachment
                 if tags and not attachment.tags.keys() & tags.keys():
                     attachment = attaching.adopt(store, attachment, tags, judge)
             if attachment.pending is not None:
-                caller.reserve()  # A refusal rolls the attachment back.
+                caller.reserve()  # If this raises, the attach is rolled back.
             return attachment
 
     def detach(self, disk: str, instance: str, caller: CallContext) -> Attachment | None:
-        """Begin to detach; the attachment while it is leaving, None once it is gone."""
-        with self._call("detach", caller, instance=instance):
-            leaving = self._core.detach(disk, instance)
-            if leaving is not None:
-                caller.reserve()  # A refusal rolls the detachment back.
-            return leaving
+        """Start detaching a disk. Returns the attachment, or None if the detach has finished."""
+        with self._begin_call("detach", caller, instance=instance):
+            detaching = self._core.detach(disk, instance)
+            if detaching is not None:
+                caller.reserve()  # If this raises, the detach is rolled back.
+            return detaching
 
     def create_disk(
         self,
@@ -262,15 +260,17 @@ class CloudApi:
         replica_zones: Sequence[str] = (),
         any_zone: bool = False,
     ) -> Disk:
-        """Create a disk, empty or with what is on a `source`; without an `id` it gets a new one.
+        """Create a disk, either empty or as a copy of `source`. `id` defaults to a new id.
 
         Raises ZoneNotFound, ZoneFull, DiskSizeNotAllowed; for a source also DiskNotFound,
         DiskSnapshotNotFound, DiskSnapshotNotReady and, unless `any_zone`, DiskSnapshotElsewhere.
         """
-        with self._call("create_disk", caller) as store:
+        with self._begin_call("create_disk", caller) as store:
             smallest_gib = to_gib(1)
             if source is not None:
-                smallest_gib = _usable(store, source, None if any_zone else zone).size_gib
+                smallest_gib = _require_usable_source(
+                    store, source, None if any_zone else zone
+                ).size_gib
             if not smallest_gib <= size_gib <= MAX_DISK_GIB:
                 raise DiskSizeNotAllowed(size_gib, smallest_gib, MAX_DISK_GIB)
             zones = (zone, *replica_zones)
@@ -290,7 +290,7 @@ class CloudApi:
 
     def delete_disk(self, id: str, caller: CallContext) -> None:
         """Delete a disk; raises DiskNotFound, and DiskInUse while it is attached."""
-        with self._call("delete_disk", caller) as store:
+        with self._begin_call("delete_disk", caller) as store:
             disk = store.disks[id]
             instances = [item.instance for item in store.attachments_of(id)]
             if instances:
@@ -300,11 +300,11 @@ class CloudApi:
     def modify_disk(
         self, id: str, caller: CallContext, *, size_gib: Gib = 0, tags: Mapping[str, str] = NO_TAGS
     ) -> Disk:
-        """Let a disk grow to a size, if it is smaller, and add tags; while it is attached, too.
+        """Grow a disk to at least `size_gib` and add tags. The disk may be attached.
 
         Raises DiskNotFound, DiskSizeNotAllowed, ZoneFull.
         """
-        with self._call("modify_disk", caller) as store:
+        with self._begin_call("modify_disk", caller) as store:
             disk = store.disks[id]
             size_gib = max(size_gib, disk.size_gib)
             if size_gib > max(disk.size_gib, MAX_DISK_GIB):
@@ -326,8 +326,8 @@ class CloudApi:
         zones: Sequence[str] = (),
         tags: Mapping[str, str] = NO_TAGS,
     ) -> list[DiskSnapshot]:
-        """Take snapshots of disks at one moment, with these ids; raises DiskNotFound."""
-        with self._call("create_snapshot", caller):
+        """Snapshot `disks` atomically, and give the snapshots `ids`. Raises DiskNotFound."""
+        with self._begin_call("create_snapshot", caller):
             return [
                 self._core.take_snapshot(id, disk, zones=tuple(zones), tags=dict(tags))
                 for id, disk in zip(ids, disks, strict=True)
@@ -335,34 +335,36 @@ class CloudApi:
 
     def delete_snapshots(self, ids: list[str], caller: CallContext) -> None:
         """Delete snapshots, all or none; raises DiskSnapshotNotFound."""
-        with self._call("delete_snapshot", caller) as store:
+        with self._begin_call("delete_snapshot", caller) as store:
             for id in ids:
                 store.snapshots.remove(id)
 
     def describe_snapshot(self, id: str, caller: CallContext) -> DiskSnapshot:
-        with self._call("describe_snapshots", caller) as store:
-            return _read(store, [store.snapshots[id]])[0]
+        with self._begin_call("describe_snapshots", caller) as store:
+            return _count_reads(store, [store.snapshots[id]])[0]
 
     def find_snapshots(self, tag: str, value: str, caller: CallContext) -> list[DiskSnapshot]:
         """Describe the snapshots that carry a tag, oldest first."""
-        with self._call("describe_snapshots", caller) as store:
-            return _read(store, store.snapshots_tagged((tag, value)))
+        with self._begin_call("describe_snapshots", caller) as store:
+            return _count_reads(store, store.snapshots_tagged((tag, value)))
 
     def list_snapshots(
         self, after: int, limit: int, caller: CallContext, *, id: str = "", disk: str = ""
     ) -> Page[DiskSnapshot]:
-        """Describe up to `limit` snapshots after a place: all, or the one, or those of one disk."""
-        with self._call("describe_snapshots", caller) as store:
+        """Describe up to `limit` snapshots after position `after`, filtered by `id` and `disk`."""
+        with self._begin_call("describe_snapshots", caller) as store:
             table = store.snapshots
-            later = table.after(after)
+            remaining = table.after(after)
             if id:
-                later = iter([(table.place(id), table[id])] if id in table else [])
-            page = _page((item for item in later if disk in ("", item[1].disk)), limit)
-            _read(store, [snapshot for _, snapshot in page.items])
+                remaining = iter([(table.place(id), table[id])] if id in table else [])
+            page = _page((item for item in remaining if disk in ("", item[1].disk)), limit)
+            _count_reads(store, [snapshot for _, snapshot in page.items])
             return page
 
-    def _call(self, name: str, caller: CallContext, ids: int = 0, instance: str = "") -> CloudCore:
-        """Pass an API's quota and delay; return what the change is then made with.
+    def _begin_call(
+        self, name: str, caller: CallContext, ids: int = 0, instance: str = ""
+    ) -> CloudCore:
+        """Apply an API's rate limit and latency, and return the core for the caller to lock.
 
         Raises Throttled, TooManyIds, CallerGone.
         """
@@ -385,8 +387,8 @@ class CloudApi:
         return core
 
     def _describe_instance(self, store: Store, id: str) -> InstanceDescription:
-        lags = store.region.read_lag_seconds > 0
-        description = store.describe_stale(id) if lags else store.describe(id)
+        has_read_lag = store.region.read_lag_seconds > 0
+        description = store.describe_stale(id) if has_read_lag else store.describe(id)
         for attachment in store.under_way(id):
             self._core.read(attachment)
         return description
@@ -398,19 +400,21 @@ class CloudApi:
         return description
 
 
-def _page(later: Iterator[tuple[int, _Item]], limit: int) -> Page[_Item]:
-    found = tuple(islice(later, limit + 1))  # one more, to know whether there is one
+def _page(remaining: Iterator[tuple[int, _Item]], limit: int) -> Page[_Item]:
+    found = tuple(islice(remaining, limit + 1))  # The extra item shows whether a next page exists.
     return Page(found[:limit], more=len(found) > limit)
 
 
-def _read(store: Store, snapshots: list[DiskSnapshot]) -> list[DiskSnapshot]:
+def _count_reads(store: Store, snapshots: list[DiskSnapshot]) -> list[DiskSnapshot]:
     for snapshot in snapshots:
         attaching.read(store, snapshot)
     return snapshots
 
 
-def _usable(store: Store, source: Disk | DiskSnapshot, zone: str | None) -> Disk | DiskSnapshot:
-    """Return what a disk in a zone is to be made of, as it is now, or refuse."""
+def _require_usable_source(
+    store: Store, source: Disk | DiskSnapshot, zone: str | None
+) -> Disk | DiskSnapshot:
+    """Return the current state of `source`, or raise if a disk in `zone` cannot use it."""
     if isinstance(source, Disk):
         return store.disks[source.id]
     snapshot = store.snapshots[source.id]

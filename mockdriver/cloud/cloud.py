@@ -1,4 +1,4 @@
-"""The simulated cloud: one store, one lock, its API and its operator's console."""
+"""The entry point to the simulated cloud: its API, its administrator and its snapshots."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from mockdriver.cloud.store import Store
 from mockdriver.cloud.transitions import NO_WAITING, Transitions
 from mockdriver.runtime import Runtime
 
-_Seen = TypeVar("_Seen")
+_Result = TypeVar("_Result")
 
 
 @dataclass(frozen=True, slots=True)
 class CloudSnapshot:
-    """A cloud at one moment. Nobody changes what is in it."""
+    """A point-in-time copy of the cloud's state. It must not be modified."""
 
     taken_seconds: float
     store: Store
@@ -28,11 +28,11 @@ class CloudSnapshot:
 
 
 class Cloud:
-    """A region of a cloud.
+    """One region of a simulated cloud.
 
-    `api` is what a storage provider's credentials reach: quotas, delays, reads that count.
-    `operator` is the hand of whoever owns the cloud: it changes things out of band, free of
-    quotas. Every change of either passes `core`.
+    `api` is the interface that a driver uses, with rate limits, latency and counted reads.
+    `operator` is the cloud administrator, which makes out-of-band changes without those limits.
+    Both change state through `core`.
     """
 
     def __init__(
@@ -46,7 +46,7 @@ class Cloud:
         quotas: Mapping[str, Quota] | None = None,
         capacity_gib: int = DEFAULT_CAPACITY_GIB,
     ) -> None:
-        """Make an empty region; the words are those of `Region`, quotas are by API name."""
+        """Create an empty region. `Region` documents the arguments. `quotas` is by API name."""
         zone = f"{region}a" if default_zone is None else default_zone
         self.core = CloudCore(
             runtime, Region(region, zone, zones_are_fixed, capacity_gib, transitions)
@@ -65,7 +65,7 @@ class Cloud:
         return self.core.store.region.region
 
     def fresh_id(self, kind: str, zones: Sequence[str] = ()) -> str:
-        """Return an id that a new disk ("vol") or snapshot ("snap") can be given."""
+        """Allocate an id for a new disk ("vol") or snapshot ("snap")."""
         with self.core:
             return self.core.fresh_id(kind, zones)
 
@@ -73,41 +73,41 @@ class Cloud:
         """Return the names of the zones, in the order in which they were added."""
         return self.inspect(lambda store: [zone.name for zone in store.zones])
 
-    def inspect(self, see: Callable[[Store], _Seen]) -> _Seen:
-        """Return what is seen in the store at one moment. It is no call of an API, nor a read."""
+    def inspect(self, read: Callable[[Store], _Result]) -> _Result:
+        """Run a function on the locked store. This counts as neither an API call nor a read."""
         with self.core as store:
-            return see(store)
+            return read(store)
 
     def snapshot(self) -> CloudSnapshot:
-        """Return all of the state at one moment.
+        """Return a point-in-time copy of all state.
 
-        What it costs grows with the number of resources as a copy of a dict does: milliseconds
-        for thousands of instances.
+        The copy is shallow, so it takes milliseconds for thousands of instances.
         """
         with self.core as store:
             return CloudSnapshot(store.now_seconds, store.copy(), self.api.state())
 
     def restore(self, snapshot: CloudSnapshot) -> None:
-        """Put a snapshot in the place of all of the state, and wake whoever waits for some of it.
+        """Replace all state with a snapshot, and wake the calls that wait for an attachment.
 
-        Time goes on from it: a transition that had two seconds left has two seconds left. Numbers
-        of attachments, and places in lists, are not given again.
+        A transition that had two seconds left in the snapshot has two seconds left afterwards.
+        Attachment numbers and list positions are never reused.
         """
         with self.core as store:
-            kept = snapshot.store.copy()
-            kept.continue_numbering_from(store)
-            self._take(kept, snapshot)
+            restored = snapshot.store.copy()
+            restored.continue_numbering_from(store)
+            self._replace_store(restored, snapshot)
 
     def load(self, snapshot: CloudSnapshot) -> None:
-        """Do the same with the state of another cloud, whose numbers and places are its own."""
+        """Like `restore`, for a snapshot of another cloud, whose records are renumbered."""
         with self.core as store:
-            self._take(snapshot.store.renumbered_after(store), snapshot)
+            self._replace_store(snapshot.store.renumbered_after(store), snapshot)
 
-    def _take(self, store: Store, snapshot: CloudSnapshot) -> None:
-        former = self.core.store
-        if self.core.run_id or self.core.keep is not None:  # else it is to be the same each time
-            store.last_id = max(store.last_id, former.last_id)
-        store.now_seconds, self.core.store = former.now_seconds, store
+    def _replace_store(self, store: Store, snapshot: CloudSnapshot) -> None:
+        previous = self.core.store
+        # Never reuse ids, unless the run must be reproducible and is not persisted.
+        if self.core.run_id or self.core.keep is not None:
+            store.last_id = max(store.last_id, previous.last_id)
+        store.now_seconds, self.core.store = previous.now_seconds, store
         later_seconds = store.now_seconds - snapshot.taken_seconds
         for item in store.all_under_way():
             assert item.pending is not None

@@ -1,1 +1,1 @@
-"""The CSI services in front of the simulated cloud, and the layers around each call."""
+"""The CSI services on top of the simulated cloud, and the pipeline that every RPC passes."""

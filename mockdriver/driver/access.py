@@ -1,4 +1,4 @@
-"""Access modes and access types: which there are, which get along, and how they are remembered."""
+"""Access modes and access types: validation, compatibility, and the tags that record them."""
 
 from __future__ import annotations
 
@@ -19,8 +19,7 @@ NEEDS_SINGLE_NODE_MULTI_WRITER = frozenset(
     {_Mode.SINGLE_NODE_SINGLE_WRITER, _Mode.SINGLE_NODE_MULTI_WRITER}
 )
 SEVERAL_TARGETS = MULTI_NODE | {_Mode.SINGLE_NODE_MULTI_WRITER}
-"""Modes in which a volume can be published at several paths of one node (CSI spec,
-NodePublishVolume, second table)."""
+"""The modes that allow several target paths on one node (CSI spec, NodePublishVolume)."""
 
 
 def name_of(mode: int) -> str:
@@ -32,7 +31,7 @@ _MULTI_NODE_NAMES = frozenset(map(name_of, MULTI_NODE))
 ACCESS_MODE = "csi-access-mode"
 ACCESS_TYPE = "csi-access-type"
 READONLY = "csi-readonly"
-"""Tags of the attachments that ControllerPublishVolume makes: the driver keeps no state itself."""
+"""ControllerPublishVolume stores its request in these attachment tags, which survive a restart."""
 
 
 def publish_tags(access_mode: _Mode.Mode.ValueType, readonly: bool) -> Mapping[str, str]:
@@ -40,35 +39,35 @@ def publish_tags(access_mode: _Mode.Mode.ValueType, readonly: bool) -> Mapping[s
 
 
 def is_out_of_band(tags: Mapping[str, str]) -> bool:
-    """Tell whether an attachment was made, and not adopted, by somebody else than the driver."""
+    """Return whether the driver neither created nor adopted the attachment with these tags."""
     return ACCESS_MODE not in tags
 
 
-def refuse_unknown_modes(
+def check_modes_supported(
     field: str,
     volume_capabilities: Iterable[csi_pb2.VolumeCapability],
     capabilities: Capabilities,
-    needed: Capability,
+    required: Capability,
 ) -> None:
-    """Raise InvalidField for a mode that only drivers with the capability `needed` know.
+    """Raise InvalidField for an access mode that requires a capability that is off.
 
-    Without SINGLE_NODE_MULTI_WRITER a driver is one that was written before these modes were.
+    Without SINGLE_NODE_MULTI_WRITER, the driver behaves as if it predated these modes.
     """
-    if needed in capabilities:
+    if required in capabilities:
         return
     for capability in volume_capabilities:
         mode = capability.access_mode.mode
         if mode in NEEDS_SINGLE_NODE_MULTI_WRITER:
             raise InvalidField(
                 f"{field}.access_mode.mode",
-                f"{name_of(mode)} needs the capability {needed}, which is off",
+                f"{name_of(mode)} needs the capability {required}, which is off",
             )
 
 
-def known(
+def without_unknown_fields(
     volume_capability: csi_pb2.VolumeCapability, capabilities: Capabilities
 ) -> csi_pb2.VolumeCapability:
-    """Return a copy without the fields that this driver has never heard of."""
+    """Return a copy without unknown fields and without fields whose capability is off."""
     copy = csi_pb2.VolumeCapability()
     copy.CopyFrom(volume_capability)
     copy.DiscardUnknownFields()
@@ -77,8 +76,8 @@ def known(
     return copy
 
 
-def refuse_past_volume(disk: Disk, volume_capability: csi_pb2.VolumeCapability) -> None:
-    """Raise NotUsable for a mode of several nodes where the volume can be on one only."""
+def check_multi_node(disk: Disk, volume_capability: csi_pb2.VolumeCapability) -> None:
+    """Raise NotUsable for a multi-node access mode on a disk that allows only one attachment."""
     if wants_many_nodes([volume_capability]) and disk.max_attachments == 1:
         raise NotUsable(
             f"volume_capability.access_mode.mode: volume {quoted(disk.id)} can be attached to "
@@ -86,20 +85,20 @@ def refuse_past_volume(disk: Disk, volume_capability: csi_pb2.VolumeCapability) 
         )
 
 
-def exclude_each_other(*uses: Mapping[str, str]) -> bool:
-    """Tell whether a volume can only be on one of the nodes that it has, or gets, these tags on.
+def in_conflict(*attachment_tags: Mapping[str, str]) -> bool:
+    """Return whether attachments of one volume to different nodes conflict, given their tags.
 
-    The strictest mode decides, whichever came first. What was attached out of band has none, so it
-    is in the way of the modes for a single node alone.
+    The strictest access mode decides, regardless of order. An out-of-band attachment has no access
+    mode, so it conflicts only with single-node modes.
     """
-    modes = {use[ACCESS_MODE] for use in uses if ACCESS_MODE in use}
+    modes = {tags[ACCESS_MODE] for tags in attachment_tags if ACCESS_MODE in tags}
     if not modes <= _MULTI_NODE_NAMES:
         return True
-    return "MULTI_NODE_SINGLE_WRITER" in modes and sum(map(_writes, uses)) > 1
+    return "MULTI_NODE_SINGLE_WRITER" in modes and sum(map(_is_writer, attachment_tags)) > 1
 
 
-def _writes(use: Mapping[str, str]) -> bool:
-    return use.get(READONLY) == "false" and use.get(ACCESS_MODE) != "MULTI_NODE_READER_ONLY"
+def _is_writer(tags: Mapping[str, str]) -> bool:
+    return tags.get(READONLY) == "false" and tags.get(ACCESS_MODE) != "MULTI_NODE_READER_ONLY"
 
 
 def wants_many_nodes(volume_capabilities: Iterable[csi_pb2.VolumeCapability]) -> bool:

@@ -1,4 +1,4 @@
-"""Which capabilities the driver has: all of CSI; what is switched on, and what that breaks."""
+"""The CSI capabilities, the switches that turn them on or off, and their dependencies."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from mockdriver.scenario.capability_names import NAMES
 _Response = TypeVar("_Response", bound=Any)
 
 _FIELDS = {"Service": "service", "VolumeExpansion": "volume_expansion", "RPC": "rpc"}
-"""The field of a capability that is for an enum, by the message that has the enum."""
+"""Maps the message that declares a capability enum to the response field that holds it."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class Capability:
-    """One capability: `service` and `name` are as in scenario files."""
+    """A CSI capability. `service` and `name` are spelled as in scenario files."""
 
     service: str
     name: str
@@ -64,13 +64,13 @@ ALL = (
         "group_controller", "CREATE_DELETE_GET_VOLUME_GROUP_SNAPSHOT"
     ),
 )
-"""In the order of their numbers. All are on unless they are switched off, but for `OFFLINE`."""
+"""Every capability, in enum order. All except `OFFLINE` are on by default."""
 
-_NO_INFO = ": nodes would register without topology and limit (KEP-6011, New Capabilities)"
+_NO_NODE_INFO = ": nodes would register without topology and limit (KEP-6011, New Capabilities)"
 
-_NEEDED = (
-    (NODE_INFO_FROM_CONTROLLER, GET_NODE_INFO, _NO_INFO),
-    (NODE_INFO_FROM_CONTROLLER, CONTROLLER_SERVICE, _NO_INFO),
+_DEPENDENCIES = (
+    (NODE_INFO_FROM_CONTROLLER, GET_NODE_INFO, _NO_NODE_INFO),
+    (NODE_INFO_FROM_CONTROLLER, CONTROLLER_SERVICE, _NO_NODE_INFO),
     (LIST_VOLUME_HEALTH, GET_VOLUME_HEALTH, " (CSI spec, ControllerListVolumeHealth)"),
     (GET_NODE_INFO, PUBLISH_UNPUBLISH_VOLUME, " (KEP-6011, New Capabilities)"),
     (
@@ -79,17 +79,17 @@ _NEEDED = (
         " (CSI spec, ControllerGetCapabilities)",
     ),
 )
-"""A capability, one that it needs, and what follows without that, or who says so."""
+"""Rows of a capability, the capability that it requires, and the ending of the warning."""
 
 
 class CapabilityError(ValueError):
-    """A capability was named that does not exist, is ambiguous, or cannot be had."""
+    """A capability switch is malformed, or names an unknown or ambiguous capability."""
 
 
 def parse_switch(text: str) -> tuple[Capability, bool]:
-    """Read `[service.]NAME=on|off`; raises CapabilityError.
+    """Parse `[service.]NAME=on|off`. Raises CapabilityError.
 
-    The service may be left out where the name is unique among all of CSI's capabilities.
+    The service is optional if the name is unique among all CSI capabilities.
     """
     name, _, value = text.partition("=")
     if value not in ("on", "off"):
@@ -107,7 +107,7 @@ def parse_switch(text: str) -> tuple[Capability, bool]:
 
 
 def is_on_by_default(capability: Capability) -> bool:
-    """Tell it; volumes grow while they are in use, so that they need not be taken out of it."""
+    """Only OFFLINE is off by default, because the driver can expand volumes that are in use."""
     return capability != OFFLINE
 
 
@@ -128,20 +128,20 @@ class Capabilities:
         return self._on.issuperset(capabilities)
 
     def advertised(self, service: str, response: _Response) -> _Response:
-        """Add those of a service to an empty response."""
+        """Add the enabled capabilities of `service` to an empty response."""
         for value in [NAMES[service][item.name] for item in self if item.service == service]:
             field = _FIELDS[value.type.full_name.split(".")[-2]]
             getattr(response.capabilities.add(), field).type = value.number
         return response
 
     def broken_invariants(self) -> Iterable[str]:
-        """Say in a sentence each which rules between capabilities do not hold.
+        """Yield a warning for each violated dependency between capabilities.
 
-        Tests of a CO need broken drivers, so nothing is refused.
+        Violations are not errors, because tests of a CO need misconfigured drivers.
         """
-        for one, needed, why in _NEEDED:
-            if one in self and needed not in self:
-                yield f"{one.name} is on without {needed.name}{why}"
+        for capability, required, reason in _DEPENDENCIES:
+            if capability in self and required not in self:
+                yield f"{capability.name} is on without {required.name}{reason}"
         can_expand = EXPAND_VOLUME in self or NODE_EXPAND_VOLUME in self
         if can_expand == self._on.isdisjoint((ONLINE, OFFLINE)):
             yield (

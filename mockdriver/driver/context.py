@@ -1,4 +1,4 @@
-"""What the services of one driver share."""
+"""The driver's configuration, and the dependencies that its services share."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from mockdriver.validation.field_types import MAX_CSI_BYTES
 
 
 class NodeInfoReply(StrEnum):
-    """What NodeGetInfo answers to a request with the flag controller_get_node_info."""
+    """How NodeGetInfo responds to a request that sets controller_get_node_info."""
 
     OMIT = "omit"
     FULL = "full"
@@ -36,10 +36,10 @@ class NodeInfoReply(StrEnum):
 
 @dataclass(frozen=True)
 class DriverConfig:
-    """How the driver behaves; `name` is the CSI plugin name.
+    """The driver's settings. `name` is the CSI plugin name.
 
-    `topology_keys` override those of the provider. `mutable_parameters` are the keys that
-    ControllerModifyVolume knows. `targets` and `contents` outlive the driver.
+    `topology_keys` overrides the provider's keys. `mutable_parameters` lists the keys that
+    ControllerModifyVolume accepts. `targets` and `contents` survive a driver restart.
     """
 
     name: str = DEFAULT_NAME
@@ -81,7 +81,7 @@ class DriverContext:
         self.contents = config.contents
 
     def describe_volume(self, volume_id: str, caller: RpcContext) -> DiskDescription:
-        """Describe a disk that is a volume; a boot disk is none. Raises DiskNotFound."""
+        """Describe a volume's disk. Raises DiskNotFound, also for a boot disk."""
         description = self.client.describe_disk(volume_id, caller)
         if description.disk.boot:
             raise DiskNotFound([volume_id])

@@ -16,10 +16,12 @@ def choose(store: Store, parameters: Mapping[str, str]) -> tuple[str | None, int
 
     Keys are case-insensitive, as in the real drivers. Without disk types they are opaque.
     """
-    region, given = store.region, {key.lower(): value for key, value in parameters.items()}
-    matches = [given.get(key.lower()) == value for key, value in region.regional_parameters.items()]
+    region, lowercased = store.region, {key.lower(): value for key, value in parameters.items()}
+    matches = [
+        lowercased.get(key.lower()) == value for key, value in region.regional_parameters.items()
+    ]
     replicas = MIN_REGIONAL_ZONES if matches and all(matches) else 1
-    name = given.get(region.disk_type_parameter.lower()) or region.default_disk_type
+    name = lowercased.get(region.disk_type_parameter.lower()) or region.default_disk_type
     if name is None or not store.disk_types:
         return None, replicas
     if name not in store.disk_types:

@@ -1,4 +1,4 @@
-"""The driver: its services in front of a cloud, as handlers that a server can register."""
+"""Assembles the CSI services into handlers that a gRPC server can register."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from mockdriver.runtime import Runtime
 
 
 class Role(StrEnum):
-    """Which plugin a socket is of; each has the Identity service besides."""
+    """The plugin that a socket serves. Every role includes the Identity service."""
 
     ALL = "all"
     CONTROLLER = "controller"
@@ -35,10 +35,10 @@ class Role(StrEnum):
 
 
 class Driver(DriverContext):
-    """One storage provider: a controller and the node plugins of as many nodes as are asked for.
+    """One CSI driver: a controller, and node plugins that are created on demand.
 
-    It keeps nothing that its cloud does not know, so a second one over the same cloud goes on
-    where the first one stopped.
+    Durable state is in the cloud and the mount tables, so a new driver on top of them continues
+    where the previous one stopped.
     """
 
     def __init__(
@@ -51,15 +51,15 @@ class Driver(DriverContext):
         end_process: EndProcess | None = None,
         mounts: MountTables | None = None,
     ) -> None:
-        """Make the driver. Without `faults` it has a list of its own, which is empty.
+        """Create a driver. By default it has no faults and no mounts.
 
-        `end_process` ends the process for a fault; without it only the call ends. `mounts` are what
-        is staged and published on the nodes, which outlives a driver; without it that is nothing.
+        `end_process` exits the process for an `exit` fault. Without it, only the call fails.
+        `mounts` holds the staged and published volumes of all nodes, and survives a driver restart.
         """
         self.faults = FaultEngine(runtime) if faults is None else faults
         super().__init__(config, cloud, runtime, self.faults, mounts or MountTables(runtime))
         self.rules = RuleChecker(self, runtime, journal)
-        self._calls = RpcPipeline(
+        self._pipeline = RpcPipeline(
             runtime,
             journal,
             config,
@@ -68,21 +68,23 @@ class Driver(DriverContext):
             self.rules,
             partial(require_running, cloud),
         )
-        self._identity = self._calls.handlers("Identity", IdentityService(self), None)
-        self._controller = self._calls.handlers("Controller", ControllerService(self), None)
-        self._groups = self._calls.handlers("GroupController", GroupControllerService(self), None)
-        self._metadata = self._calls.handlers(
+        self._identity = self._pipeline.handlers("Identity", IdentityService(self), None)
+        self._controller = self._pipeline.handlers("Controller", ControllerService(self), None)
+        self._group_controller = self._pipeline.handlers(
+            "GroupController", GroupControllerService(self), None
+        )
+        self._snapshot_metadata = self._pipeline.handlers(
             "SnapshotMetadata", SnapshotMetadataService(self), None
         )
         self._nodes: dict[str | None, Handlers] = {}
 
     def stop(self, caller: CallContext) -> None:
-        """Take no more calls, end those that wait with UNAVAILABLE, and wait until all have ended.
+        """Reject new calls, fail blocked calls with UNAVAILABLE, and wait for all calls to end.
 
-        If `caller` leaves meanwhile, that is not waited for.
+        Returns early if `caller` is canceled.
         """
         with suppress(CallerGone):
-            self._calls.stop(caller)
+            self._pipeline.stop(caller)
 
     def topology_of(self, instance_id: str) -> Mapping[str, str]:
         instance = self.cloud.inspect(lambda store: store.instances[instance_id])
@@ -99,10 +101,10 @@ class Driver(DriverContext):
         return self.cloud.inspect(lambda store: store.disks[disk_id].size_bytes)
 
     def id_of_volume(self, name: str, node_id: str | None = None) -> str:
-        """Return the id of the volume that CreateVolume made, or would make next, for a name."""
-        present = self.cloud.inspect(lambda store: store.disks_tagged((NAME_TAG, name)))
-        if present:
-            return present[0].id
+        """Return the ID of the volume with this name, or the ID that CreateVolume would assign."""
+        existing = self.cloud.inspect(lambda store: store.disks_tagged((NAME_TAG, name)))
+        if existing:
+            return existing[0].id
         with self.cloud.core as store:
             zones = [store.instances[node_id].zone] if node_id else []
             return store.next_id("vol", self.cloud.core.run_id, zones)[1]
@@ -112,19 +114,19 @@ class Driver(DriverContext):
         services = {"Identity": self._identity}
         if role is not Role.NODE:
             services["Controller"] = self._controller
-            services["GroupController"] = self._groups
-            services["SnapshotMetadata"] = self._metadata
+            services["GroupController"] = self._group_controller
+            services["SnapshotMetadata"] = self._snapshot_metadata
         if role is not Role.CONTROLLER:
             services["Node"] = self.node_handlers(node_id)
         return services
 
     def node_handlers(self, node_id: str | None) -> Handlers:
-        """Return the handlers of any node. Only those of an instance that is there are kept."""
+        """Return a node's handlers. They are cached only if the instance exists."""
         handlers = self._nodes.get(node_id)
         if handlers is None:
-            handlers = self._calls.handlers("Node", self._node_service(node_id), node_id)
+            handlers = self._pipeline.handlers("Node", self._node_service(node_id), node_id)
             if node_id is not None and self.cloud.inspect(lambda store: node_id in store.instances):
-                # Of two calls that come first at the same time, both have the same handlers.
+                # Concurrent first calls must share handlers, and so one in-flight guard.
                 handlers = self._nodes.setdefault(node_id, handlers)
         return handlers
 

@@ -1,4 +1,7 @@
-"""What the driver itself refuses, as typed errors; the cloud has its own."""
+"""Errors that the driver raises. Cloud errors are in `cloud/errors.py`.
+
+The class names appear in the journal and in the agent protocol, so they must not change.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,7 @@ class InvalidField(DriverError):
 
 
 class NotImplementedRpc(DriverError):
-    """The driver has no such RPC, or the capability that it needs is off."""
+    """The RPC is not implemented, or the capability that it requires is off."""
 
 
 class OperationPending(DriverError):
@@ -30,9 +33,9 @@ class OperationPending(DriverError):
 
 
 class PathInTheWay(DriverError):
-    """What is at a path, or is not there, stands in the way of the call.
+    """The state of the file system at a path prevents the operation.
 
-    `missing` says that a folder on the way is not there, so that nothing can be at its end.
+    `missing` is true if a parent directory does not exist, so the path itself cannot exist.
     """
 
     def __init__(self, field: str, problem: str, *, missing: bool = False) -> None:
@@ -41,7 +44,7 @@ class PathInTheWay(DriverError):
 
 
 class NotUsable(DriverError):
-    """The node cannot use the volume: not yet, not so, or not while it is used otherwise."""
+    """A precondition for using the volume is not met, or the volume is in conflicting use."""
 
 
 class OutOfSpace(DriverError):
@@ -53,23 +56,23 @@ class NodeUnavailable(DriverError):
 
 
 class NotAtPath(DriverError):
-    """The volume is not at the path that was named."""
+    """The volume is neither staged nor published at the requested path."""
 
 
 class InvalidToken(DriverError):
-    """A page token that no earlier page has given."""
+    """The driver did not issue this page token."""
 
 
 class IncompatibleRepeat(DriverError):
-    """The object exists already, but is not what this call asks for."""
+    """The object already exists, and is incompatible with the request."""
 
 
 class CapacityOutOfRange(DriverError):
-    """No disk size of the cloud lies in the capacity range."""
+    """No valid disk size is within the requested capacity range."""
 
 
 class OffsetOutOfRange(DriverError):
-    """An offset that the snapshot does not have."""
+    """The offset is outside the snapshot."""
 
 
 class NoAccessibleZone(DriverError):
@@ -77,7 +80,7 @@ class NoAccessibleZone(DriverError):
 
 
 class TooManyWaiting(DriverError):
-    """So many calls wait that one more could keep others from being answered."""
+    """Too many calls are blocked. One more could exhaust the thread pool."""
 
 
 class NodeStopped(DriverError):
@@ -85,17 +88,17 @@ class NodeStopped(DriverError):
 
 
 class PatienceExhausted(DriverError):
-    """The cloud throttled a call longer than the driver's client waits."""
+    """The cloud throttled a call for longer than the retry timeout."""
 
 
 class AttachmentChanged(DriverError):
-    """Somebody else detached a disk, or put it back, while this call waited for the opposite."""
+    """Another actor reverted the attach or detach that this call was waiting for."""
 
 
 class DriverStopped(CallerGone):
-    """The driver stopped, to be started again or set back, before the call could be answered.
+    """The driver stopped for a restart or a reset before the call finished.
 
-    It is a CallerGone to whatever waits: nobody is left to go on for.
+    It subclasses CallerGone so that waiting code handles it as a cancellation.
     """
 
     def __init__(self) -> None:

@@ -1,7 +1,7 @@
-"""What a fault does to a call, of a CSI RPC or of the cloud's API.
+"""Applies a fault to a CSI RPC or to a cloud API call.
 
-A call that fails its checks, or whose object is busy, never gets so far. One that a fault lets wait
-keeps its object meanwhile, as a slow driver would.
+Faults apply after request validation and the in-flight check. A call that a fault delays keeps its
+in-flight lock, as it would in a slow driver.
 """
 
 from __future__ import annotations
@@ -42,9 +42,11 @@ def _exit(acting: ActingFault, reply: Any, caller: RpcContext) -> Any:
 
 
 def _error(acting: ActingFault, reply: Any, caller: RpcContext) -> Any:
-    kind: type[CloudError] = getattr(errors, acting.fault.error or "")
-    # Made without its fields, which only the cloud knows; nobody who is refused looks at them.
-    raise kind.__new__(kind, f"{kind.__name__} injected by fault {acting.fault.name}")
+    error_type: type[CloudError] = getattr(errors, acting.fault.error or "")
+    # Skip __init__: only the cloud knows the error's fields, and handlers do not require them.
+    raise error_type.__new__(
+        error_type, f"{error_type.__name__} injected by fault {acting.fault.name}"
+    )
 
 
 ANSWERS: dict[str, Callable[[ActingFault, Any, RpcContext], Any]] = {
@@ -54,36 +56,38 @@ ANSWERS: dict[str, Callable[[ActingFault, Any, RpcContext], Any]] = {
     "exit": _exit,
     "error": _error,
 }
-"""What a fault answers with, by the key of the model that says so.
+"""Maps each fault key that determines the response to the function that implements it.
 
-A function gets the real reply, or an empty one, and returns what the call is answered, or raises.
+The function receives the real response, or an empty one if the operation has not run. It returns
+the response to send, or raises.
 """
 
 
 def act(
-    acting: ActingFault, work: Callable[[], _Reply], reply: _Reply, caller: RpcContext
+    acting: ActingFault, operation: Callable[[], _Reply], reply: _Reply, caller: RpcContext
 ) -> _Reply:
-    """Do what a fault says before the work, or after it and whether or not it was refused.
+    """Apply a fault before `operation`, instead of it, or after it, even if it failed.
 
-    `reply` is an empty one, for a fault that answers in the place of the work.
+    `reply` is an empty response, for a fault that responds instead of the operation.
     """
-    fault, entry, refusal = acting.fault, caller.entry, None
-    if fault.name not in entry.faults:  # one that acts twice stands there once
+    fault, entry, operation_error = acting.fault, caller.entry, None
+    if fault.name not in entry.faults:  # List a fault once, even if it fires twice.
         entry.faults = (*entry.faults, fault.name or "")
     if fault.acts_after:
         if fault.actions(ActionKind.WAIT) or fault.no_answer or fault.error == "Throttled":
             caller.reserve()
         try:
-            reply = work()
+            reply = operation()
         except (CallerGone, ProcessEnds):
             raise
         except (CloudError, DriverError, InjectedFailure) as error:
-            refusal = error
+            operation_error = error
     acting.wait(caller, entry.sequence)
     keys = fault.actions(ActionKind.ANSWER)
-    if refusal is not None and keys in ((), ("reply",)):  # a refusal has no fields
-        raise refusal
+    # A `reply` fault does not hide an error, which has no fields to override.
+    if operation_error is not None and keys in ((), ("reply",)):
+        raise operation_error
     if keys:
-        answer: _Reply = ANSWERS[keys[0]](acting, reply, caller)
-        return answer
-    return reply if fault.acts_after else work()
+        response: _Reply = ANSWERS[keys[0]](acting, reply, caller)
+        return response
+    return reply if fault.acts_after else operation()

@@ -1,7 +1,7 @@
-"""Checks of request fields that need no knowledge but the message's shape.
+"""Request validation that depends only on the message itself.
 
-Required fields come from the table of RPCs. Size limits are the CSI spec's ("Size Limits"), with
-the exceptions that it names.
+Required fields come from the table in `rpcs.py`. Size limits and their exceptions come from the CSI
+spec ("Size Limits").
 """
 
 from __future__ import annotations
@@ -25,26 +25,26 @@ STRING_BYTES = 128
 MAP_BYTES = 4096
 NODE_ID_BYTES = 256
 PATH_BYTES = 4096
-"""Paths have no limit in the spec; this is Linux' own."""
+"""The spec sets no limit on paths, so this is PATH_MAX on Linux."""
 
-_STRING_EXCEPTIONS = {
+_STRING_BYTES_BY_FIELD = {
     "node_id": NODE_ID_BYTES,
     "staging_target_path": PATH_BYTES,
     "target_path": PATH_BYTES,
     "volume_path": PATH_BYTES,
     "volume_publish_path": PATH_BYTES,
 }
-_VOLUME_IDS = ("volume_id", "volume_ids", "snapshot_id", "snapshot_ids")
-"""Endings of the names of fields whose limit is `driver.max_volume_id_bytes`."""
+_ID_SUFFIXES = ("volume_id", "volume_ids", "snapshot_id", "snapshot_ids")
+"""Fields with these suffixes are limited by `driver.max_volume_id_bytes`."""
 
-_LIMITED_TOGETHER = "mount_flags"
-"""The one list of strings that is limited as a map is."""
+_FIELD_WITH_TOTAL_LIMIT = "mount_flags"
+"""The only repeated string field whose total size is limited, like that of a map."""
 
 _SECRET_KEY = re.compile(r"[A-Za-z0-9._-]+")
 """CSI spec, "Secrets Requirements"."""
 
 _BANNED_IN_NAMES = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]")
-"""CSI spec, CreateVolumeRequest.name, and those of snapshots."""
+"""CSI spec, CreateVolumeRequest.name. Snapshot names follow the same rule."""
 
 _MODES = frozenset(csi_pb2.VolumeCapability.AccessMode.Mode.values())
 
@@ -70,12 +70,12 @@ class RequestParser:
         except DecodeError:
             problem = f"cannot parse {len(body)} bytes as {self._type.DESCRIPTOR.full_name}"
             raise InvalidField("request", problem, Rule.FIELD_VALUE) from None
-        given = {field.name: value for field, value in request.ListFields()}
+        fields = {field.name: value for field, value in request.ListFields()}
         for name in self._required:
-            if name not in given:
+            if name not in fields:
                 raise InvalidField(name, "is required", Rule.REQUIRED_FIELD)
         checks = _checks(request.DESCRIPTOR, self._id_bytes)
-        for name, value in given.items():
+        for name, value in fields.items():
             if check := checks[name]:
                 check(value, name)
         return request
@@ -89,8 +89,8 @@ def _checks(descriptor: Any, id_bytes: int) -> dict[str, _Check | None]:
 
 def _check_for(field: FieldDescriptor, id_bytes: int) -> _Check | None:
     check: _Check
-    if field.name == _LIMITED_TOGETHER:
-        return _limit_together
+    if field.name == _FIELD_WITH_TOTAL_LIMIT:
+        return _check_total_size
     if field.message_type is not None:
         if field.message_type.GetOptions().map_entry:
             return _check_secrets if is_secret(field) else _check_map
@@ -99,10 +99,14 @@ def _check_for(field: FieldDescriptor, id_bytes: int) -> _Check | None:
         return None
     elif field.name == "name":
         check = _check_name
-    elif field.name.endswith(_VOLUME_IDS):
-        check = partial(_limit_string, id_bytes, "; driver.max_volume_id_bytes raises the limit")
+    elif field.name.endswith(_ID_SUFFIXES):
+        check = partial(
+            _check_string_size, id_bytes, "; driver.max_volume_id_bytes raises the limit"
+        )
     else:
-        check = partial(_limit_string, _STRING_EXCEPTIONS.get(field.name, STRING_BYTES), "")
+        check = partial(
+            _check_string_size, _STRING_BYTES_BY_FIELD.get(field.name, STRING_BYTES), ""
+        )
     return partial(_check_items, check) if is_repeated(field) else check
 
 
@@ -140,12 +144,14 @@ def _check_name(name: str, path: str) -> None:
     if _BANNED_IN_NAMES.search(name):
         problem = f"must not contain control characters: {quoted(name)}"
         raise InvalidField(path, problem, Rule.FIELD_VALUE)
-    _limit_string(STRING_BYTES, "", name, path)
+    _check_string_size(STRING_BYTES, "", name, path)
 
 
 def _check_map(entries: Any, path: str) -> None:
     # The kubelet's tokens obey neither the size limit nor the key syntax of CSI.
-    _limit_together([key + entries[key] for key in entries if key != SERVICE_ACCOUNT_TOKENS], path)
+    _check_total_size(
+        [key + entries[key] for key in entries if key != SERVICE_ACCOUNT_TOKENS], path
+    )
 
 
 def _check_secrets(secrets: Any, path: str) -> None:
@@ -156,14 +162,14 @@ def _check_secrets(secrets: Any, path: str) -> None:
             raise InvalidField(path, problem, Rule.FIELD_VALUE)
 
 
-def _limit_together(texts: Sequence[str], path: str) -> None:
-    size = len("".join(texts).encode())
+def _check_total_size(strings: Sequence[str], path: str) -> None:
+    size = len("".join(strings).encode())
     if size > MAP_BYTES:
         problem = f"has {size} bytes in total, but the limit is {MAP_BYTES}"
         raise InvalidField(path, problem, Rule.SIZE_LIMIT)
 
 
-def _limit_string(limit: int, hint: str, value: str, path: str) -> None:
+def _check_string_size(limit: int, hint: str, value: str, path: str) -> None:
     size = len(value.encode())
     if size > limit:
         problem = f"has {size} bytes, but the limit is {limit}: {quoted(value)}{hint}"

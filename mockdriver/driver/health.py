@@ -9,8 +9,8 @@ from mockdriver.cloud import Disk
 
 _Backend = csi_pb2.NodeGetStorageHealthResponse.StorageBackendHealth
 
-_ON_NODE = {"STORAGE_DEGRADED": "DEGRADED", "STORAGE_UNREACHABLE": "INACCESSIBLE"}
-"""What volumes are on a node whose storage is so."""
+_VOLUME_STATUS = {"STORAGE_DEGRADED": "DEGRADED", "STORAGE_UNREACHABLE": "INACCESSIBLE"}
+"""Maps the status of a node's storage to the status of the volumes on that node."""
 
 
 def of_volume(disk: Disk, storage: Mapping[str, str] | None = None) -> csi_pb2.VolumeHealth:
@@ -18,11 +18,13 @@ def of_volume(disk: Disk, storage: Mapping[str, str] | None = None) -> csi_pb2.V
     messages = {(status, reason): message for reason, status, message in _conditions(disk.health)}
     for reason, status, message in _conditions(storage or {}):
         # CSI allows one entry per status and reason. The disk's message is the more specific.
-        key = _ON_NODE[status], reason
+        key = _VOLUME_STATUS[status], reason
         messages[key] = messages.get(key) or message
     health = csi_pb2.VolumeHealth(volume_id=disk.id)
     for (status, reason), message in messages.items():
-        health.health_statuses.add(status=_volume(status), reason=reason, message=message)
+        health.health_statuses.add(
+            status=_volume_status_number(status), reason=reason, message=message
+        )
     return health
 
 
@@ -38,10 +40,10 @@ def of_storage(storage: Mapping[str, str]) -> csi_pb2.NodeGetStorageHealthRespon
 
 
 def _conditions(health: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
-    """Yield reason, status and message of each."""
+    """Yield the reason, status and message of each condition."""
     for reason, text in health.items():
         status, _, message = text.partition(": ")
         yield reason, status, message
 
 
-_volume = csi_pb2.VolumeHealthErrorType.Value
+_volume_status_number = csi_pb2.VolumeHealthErrorType.Value

@@ -28,5 +28,5 @@ class IdentityService:
         )
 
     def Probe(self, request: csi_pb2.ProbeRequest, caller: RpcContext) -> csi_pb2.ProbeResponse:
-        """Answer that the plugin is ready: it serves nothing before it is (CSI spec, Probe)."""
+        """Report that the plugin is ready. The server accepts no calls until it is."""
         return csi_pb2.ProbeResponse(ready=wrappers_pb2.BoolValue(value=True))

@@ -1,4 +1,4 @@
-"""A call in flight: who waits for its answer, whether it may wait itself, and what it holds."""
+"""Tracks calls in flight: their context, the limit on blocked calls, and per-object locks."""
 
 from __future__ import annotations
 
@@ -15,30 +15,30 @@ from mockdriver.journal import Entry
 from mockdriver.runtime import Runtime
 
 MAX_WAITING = 800
-"""Each call that waits keeps a thread, of 1,000: the rest are for calls that are to be answered."""
+"""A blocked call occupies one of 1,000 threads. The rest stay free for calls that do not block."""
 
 _log = logging.getLogger("mockdriver.driver")
 
 
 class WaitingCalls:
-    """The calls that have begun to wait, whatever for: a fault, a transition, a slow cloud.
+    """The calls that have blocked on a fault, a transition or a slow cloud.
 
-    A call keeps its place until it ends, since it may have to wait again.
+    A call counts against MAX_WAITING until it ends, because it may block again.
     """
 
     def __init__(self, runtime: Runtime) -> None:
         self._lock = runtime.lock()
         self.callers: set[CallContext] = set()
-        self._refused = 0
+        self._rejected = 0
 
     def add(self, caller: CallContext) -> None:
-        """Give a caller a place; raises TooManyWaiting."""
+        """Count a call as blocked. Raises TooManyWaiting at the limit."""
         with self._lock:
             if len(self.callers) < MAX_WAITING:
                 self.callers.add(caller)
                 return
-            self._refused += 1
-            if self._refused == 1:
+            self._rejected += 1
+            if self._rejected == 1:
                 _log.warning("%d calls are blocked; rejecting further blocking calls", MAX_WAITING)
         raise TooManyWaiting(
             f"{MAX_WAITING} calls are already blocked on the cloud or on faults; try again later"
@@ -47,14 +47,14 @@ class WaitingCalls:
     def remove(self, caller: CallContext) -> None:
         with self._lock:
             self.callers.discard(caller)
-            # Not at the first free place, which the next one takes at once.
-            if self._refused and len(self.callers) <= MAX_WAITING // 2:
-                _log.warning("calls rejected because too many were blocked: %d", self._refused)
-                self._refused = 0
+            # Wait until half the capacity is free, or sustained overload would flood the log.
+            if self._rejected and len(self.callers) <= MAX_WAITING // 2:
+                _log.warning("calls rejected because too many were blocked: %d", self._rejected)
+                self._rejected = 0
 
 
 class RpcContext(CallContext):
-    """The caller of a CSI call. What the call causes is recorded in its `entry` of the journal."""
+    """The context of one CSI call. Its cloud calls and faults are recorded in `entry`."""
 
     entry: Entry
     waiting: WaitingCalls
@@ -69,7 +69,7 @@ class RpcContext(CallContext):
     is_batched = False
     """Batched lookups are exempt from MAX_WAITING. Their own thread pool bounds them."""
     serves_others = False
-    """Whether the current cloud call must finish even if the peer leaves."""
+    """Whether the current cloud call must finish even if this RPC is canceled."""
 
     def watch_peer(self) -> None:
         if not self.is_batched:
@@ -84,9 +84,9 @@ class RpcContext(CallContext):
 
 
 class InFlightKey(NamedTuple):
-    """What a call holds while it runs: a part of one object, or all of it if `part` is None.
+    """Identifies what a call locks: one part of an object, or the whole if `part` is None.
 
-    Two parts of one object get along; the whole gets along with none of its parts.
+    Different parts of an object can be locked concurrently. The whole conflicts with every part.
     """
 
     kind: str
@@ -95,7 +95,7 @@ class InFlightKey(NamedTuple):
 
 
 class InFlight:
-    """Lets one call at a time change an object; a second one is answered ABORTED."""
+    """Allows one mutating call per object at a time. A conflicting call fails with ABORTED."""
 
     def __init__(self, runtime: Runtime) -> None:
         self._lock = runtime.lock()
@@ -103,7 +103,7 @@ class InFlight:
 
     @contextmanager
     def holding(self, key: InFlightKey) -> Iterator[None]:
-        """Hold the key in the block; raises OperationPending if a call in flight is in the way."""
+        """Lock `key` during the block. Raises OperationPending if a conflicting key is locked."""
         kind, id, part = key
         with self._lock:
             parts = self._held.setdefault((kind, id), set())

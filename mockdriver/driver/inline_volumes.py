@@ -1,6 +1,6 @@
 """Kubernetes inline ephemeral volumes, which exist from NodePublish until NodeUnpublish.
 
-The kubelet makes up their IDs and never creates, attaches or stages them.
+The kubelet generates their IDs and never creates, attaches or stages them.
 """
 
 from __future__ import annotations

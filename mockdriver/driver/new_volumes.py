@@ -1,6 +1,6 @@
-"""What CreateVolume asks for: a size, the parameters, and what is on it first.
+"""Interprets the size, parameters and content source of a CreateVolume request.
 
-The driver understands one of the parameters and remembers all.
+The request is stored in the disk's tags, so that a repeated call can be compared with it.
 """
 
 from __future__ import annotations
@@ -18,49 +18,49 @@ from mockdriver.journal.violations import Rule
 DEFAULT_SIZE_GIB = 10
 
 MAX_ATTACHMENTS = "max_attachments"
-"""How many nodes the volume can be attached to at once, as the key of a disk in a scenario."""
+"""The parameter for how many nodes a volume can be attached to. Scenarios use the same key."""
 
 MANY_ATTACHMENTS = 16
-"""What a volume for several nodes gets unless it says otherwise: as many as an EBS volume has."""
+"""The default `max_attachments` of a multi-node volume. It is the limit of EBS Multi-Attach."""
 
-_MOST_ATTACHMENTS = 1_000_000
+_ATTACHMENTS_UPPER_BOUND = 1_000_000
 
 KUBERNETES_PREFIX = "csi.storage.k8s.io/"
 """Keys with this prefix are metadata that the kubelet and the sidecars add to requests."""
 
 NAME_TAG = "csi-volume-name"
 PARAMETERS_TAG = "csi-parameters"
-"""Tags of a disk: name, and parameters as JSON, that CreateVolume was called with."""
+"""Disk tags that hold the name and the JSON-encoded parameters of the CreateVolume request."""
 
 MUTABLE_TAG = "csi-mutable-parameter/"
-"""What stands before the name of each mutable parameter in the tag with its present value."""
+"""The prefix of the disk tags that hold the current values of mutable parameters."""
 
 SOURCE_SNAPSHOT_TAG = "csi-source-snapshot"
 SOURCE_VOLUME_TAG = "csi-source-volume"
-"""Tags of a disk: what it was made of."""
+"""Disk tags that hold the ID of the content source."""
 
 
 def tags_of(request: csi_pb2.CreateVolumeRequest) -> dict[str, str]:
-    """Return what is remembered of a request on the disk that it creates."""
+    """Return the tags that record a request on the disk that it creates."""
     source = request.volume_content_source
     return {
         NAME_TAG: request.name,
-        PARAMETERS_TAG: text_of(request.parameters),
+        PARAMETERS_TAG: parameters_json(request.parameters),
         **mutable_tags(request.mutable_parameters),
         **({SOURCE_SNAPSHOT_TAG: id} if (id := source.snapshot.snapshot_id) else {}),
         **({SOURCE_VOLUME_TAG: id} if (id := source.volume.volume_id) else {}),
     }
 
 
-def text_of(parameters: Mapping[str, str]) -> str:
+def parameters_json(parameters: Mapping[str, str]) -> str:
     return json.dumps(dict(parameters), sort_keys=True, ensure_ascii=False)
 
 
 def parameters_of(disk: Disk) -> object:
-    """Return the parameters that a disk was created with; something else for a broken tag."""
+    """Return a disk's creation parameters. A corrupt tag can yield None or any JSON value."""
     try:
         return json.loads(disk.tags.get(PARAMETERS_TAG, "{}"))
-    except (ValueError, RecursionError):  # what nests too deep
+    except (ValueError, RecursionError):  # RecursionError: the JSON is nested too deeply.
         return None
 
 
@@ -72,12 +72,12 @@ def mutable_tags(mutable_parameters: Mapping[str, str]) -> dict[str, str]:
     }
 
 
-def has_mutable(disk: Disk, mutable_parameters: Mapping[str, str]) -> bool:
+def has_mutable_parameters(disk: Disk, mutable_parameters: Mapping[str, str]) -> bool:
     return mutable_tags(mutable_parameters).items() <= disk.tags.items()
 
 
 def source_of(disk: Disk) -> csi_pb2.VolumeContentSource:
-    """Return what a disk was made of; an empty message for an empty disk."""
+    """Return a disk's content source, which is an empty message if it has none."""
     source = csi_pb2.VolumeContentSource()
     if id := disk.tags.get(SOURCE_SNAPSHOT_TAG):
         source.snapshot.snapshot_id = id
@@ -87,15 +87,17 @@ def source_of(disk: Disk) -> csi_pb2.VolumeContentSource:
 
 
 def choose_size_gib(
-    wanted: csi_pb2.CapacityRange, default_gib: Gib = DEFAULT_SIZE_GIB, unit_bytes: int = GIB
+    capacity_range: csi_pb2.CapacityRange,
+    default_gib: Gib = DEFAULT_SIZE_GIB,
+    unit_bytes: int = GIB,
 ) -> Gib:
     """Return the smallest multiple of the unit that holds `required_bytes`, or else the default.
 
     The result is within `limit_bytes` (CSI spec, CapacityRange). Raises InvalidField, and
     CapacityOutOfRange if no multiple fits.
     """
-    check_range(wanted)
-    required, limit = wanted.required_bytes, wanted.limit_bytes
+    check_range(capacity_range)
+    required, limit = capacity_range.required_bytes, capacity_range.limit_bytes
     size_bytes = required or int(default_gib * GIB)
     size_bytes += -size_bytes % unit_bytes
     if 0 < limit < size_bytes:
@@ -109,58 +111,64 @@ def choose_size_gib(
     return to_gib(size_bytes)
 
 
-def holds(size_gib: Gib, wanted: csi_pb2.CapacityRange) -> bool:
-    """Tell whether a disk of this size lies in the capacity range; raises InvalidField."""
-    check_range(wanted)
+def holds(size_gib: Gib, capacity_range: csi_pb2.CapacityRange) -> bool:
+    """Return whether a size is within the capacity range. Raises InvalidField."""
+    check_range(capacity_range)
     size_bytes = size_gib * GIB
-    return wanted.required_bytes <= size_bytes and not 0 < wanted.limit_bytes < size_bytes
+    return (
+        capacity_range.required_bytes <= size_bytes
+        and not 0 < capacity_range.limit_bytes < size_bytes
+    )
 
 
-def expanded_gib(size_gib: Gib, wanted: csi_pb2.CapacityRange, unit_bytes: int = GIB) -> Gib:
-    """Return the size that a disk has to have then: its own if that is in the range.
+def expanded_gib(
+    size_gib: Gib, capacity_range: csi_pb2.CapacityRange, unit_bytes: int = GIB
+) -> Gib:
+    """Return a disk's size after expansion, which is unchanged if it is already in the range.
 
-    Raises InvalidField, and CapacityOutOfRange, also where it would have to shrink.
+    Raises InvalidField, and CapacityOutOfRange if no size fits or the disk would have to shrink.
     """
-    if holds(size_gib, wanted):
+    if holds(size_gib, capacity_range):
         return size_gib
-    if wanted.required_bytes <= size_gib * GIB:
+    if capacity_range.required_bytes <= size_gib * GIB:
         raise CapacityOutOfRange(
             f"capacity_range.limit_bytes: the volume cannot shrink from {size_text(size_gib)}"
         )
-    return choose_size_gib(wanted, unit_bytes=unit_bytes)
+    return choose_size_gib(capacity_range, unit_bytes=unit_bytes)
 
 
-def check_range(wanted: csi_pb2.CapacityRange) -> None:
+def check_range(capacity_range: csi_pb2.CapacityRange) -> None:
     """Raise InvalidField for a range that no size can satisfy."""
     for field, value in (
-        ("required_bytes", wanted.required_bytes),
-        ("limit_bytes", wanted.limit_bytes),
+        ("required_bytes", capacity_range.required_bytes),
+        ("limit_bytes", capacity_range.limit_bytes),
     ):
         if value < 0:
             raise InvalidField(
                 f"capacity_range.{field}", f"must not be negative, got {value}", Rule.FIELD_VALUE
             )
-    if 0 < wanted.limit_bytes < wanted.required_bytes:
+    if 0 < capacity_range.limit_bytes < capacity_range.required_bytes:
         raise InvalidField(
             "capacity_range.limit_bytes",
-            f"is {wanted.limit_bytes}, less than required_bytes, {wanted.required_bytes}",
+            f"is {capacity_range.limit_bytes}, less than required_bytes, "
+            f"{capacity_range.required_bytes}",
         )
 
 
 def read_max_attachments(parameters: Mapping[str, str], many_nodes: bool) -> int:
-    """Return how many nodes a new volume can be attached to at once; raises InvalidField."""
+    """Return how many nodes a new volume can be attached to. Raises InvalidField."""
     max_attachments = MANY_ATTACHMENTS if many_nodes else 1
-    given = parameters.get(MAX_ATTACHMENTS)
-    if given is not None:
+    value = parameters.get(MAX_ATTACHMENTS)
+    if value is not None:
         field = f"parameters[{MAX_ATTACHMENTS}]"
-        lowest = 2 if many_nodes else 1
-        if not (given.isascii() and given.isdecimal() and len(given) <= 7):
-            raise InvalidField(field, f"must be an integer, got {quoted(given)}")
-        max_attachments = int(given)
-        if not lowest <= max_attachments <= _MOST_ATTACHMENTS:
+        minimum = 2 if many_nodes else 1
+        if not (value.isascii() and value.isdecimal() and len(value) <= 7):
+            raise InvalidField(field, f"must be an integer, got {quoted(value)}")
+        max_attachments = int(value)
+        if not minimum <= max_attachments <= _ATTACHMENTS_UPPER_BOUND:
             raise InvalidField(
                 field,
-                f"must be {lowest} to {_MOST_ATTACHMENTS} for these volume_capabilities, "
-                f"got {given}",
+                f"must be {minimum} to {_ATTACHMENTS_UPPER_BOUND} for these volume_capabilities, "
+                f"got {value}",
             )
     return max_attachments

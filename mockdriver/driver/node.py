@@ -33,7 +33,7 @@ from mockdriver.driver.node_metadata import NO_INSTANCE, NodeMetadata
 
 MISLEADING_ZONE = "misleading-zone"
 MISLEADING_LIMIT = 1
-"""What a flagged NodeGetInfo answers in place of the truth, to catch a CO that believes it."""
+"""NodeGetInfo reports these wrong values in `misleading` mode, to catch a CO that uses them."""
 
 _Unit = csi_pb2.VolumeUsage
 _Mode = csi_pb2.VolumeCapability.AccessMode
@@ -68,10 +68,11 @@ class NodeService:
     def NodeGetInfo(
         self, request: csi_pb2.NodeGetInfoRequest, caller: RpcContext
     ) -> csi_pb2.NodeGetInfoResponse:
-        """Answer with the node's identity, and with topology and limit in the plain flow.
+        """Return the node ID and, in the node-side flow, its topology and volume limit.
 
-        With the flag the node asks no cloud: its id is local metadata (KEP-6011, NodeGetInfo
-        Request Flag). Without the capability NODE_INFO_FROM_CONTROLLER the flag is not known.
+        If the request sets controller_get_node_info, the node by default returns only its ID and
+        makes no cloud call (KEP-6011, NodeGetInfo Request Flag). Without the capability
+        NODE_INFO_FROM_CONTROLLER, the flag is ignored.
         """
         node_id = self._metadata.node_id()
         reply = NodeInfoReply.FULL
@@ -106,17 +107,17 @@ class NodeService:
     ) -> csi_pb2.NodeStageVolumeResponse:
         """Record that a volume is staged. Nothing is mounted at the staging path."""
         path = safe_path.validate("staging_target_path", request.staging_target_path)
-        self._refuse_modes(request.volume_capability)
+        self._check_mode_supported(request.volume_capability)
         disk = self._disk(request.volume_id)
-        use, key = self._use(disk, request.volume_capability), (request.volume_id, path)
+        use, key = self._volume_access(disk, request.volume_capability), (request.volume_id, path)
         table = self._mounts()
         with table.lock:
-            present = table.staged.get(key)
-            if present is None:
+            existing = table.staged.get(key)
+            if existing is None:
                 self._require_usable(disk, request.volume_capability)
                 with table.staged.changing(key, use):
                     self._targets(caller).stage(self._target(path, disk, use))
-            elif _staged_capability(present) == _staged_capability(use):
+            elif _staged_capability(existing) == _staged_capability(use):
                 self._targets(caller).stage(self._target(path, disk, use))
             else:
                 raise IncompatibleRepeat(
@@ -128,7 +129,7 @@ class NodeService:
     def NodeUnstageVolume(
         self, request: csi_pb2.NodeUnstageVolumeRequest, caller: RpcContext
     ) -> csi_pb2.NodeUnstageVolumeResponse:
-        """Forget that a volume is staged; one that is not staged is unstaged already."""
+        """Remove the staging record. Unstaging a volume that is not staged succeeds."""
         path = safe_path.validate("staging_target_path", request.staging_target_path)
         table = self._mounts()
         with table.lock:
@@ -141,29 +142,29 @@ class NodeService:
     def NodePublishVolume(
         self, request: csi_pb2.NodePublishVolumeRequest, caller: RpcContext
     ) -> csi_pb2.NodePublishVolumeResponse:
-        """Make the volume appear at the target path. A repeat restores a target that is gone."""
+        """Publish the volume at the target path. A repeated call restores a missing target."""
         path = safe_path.validate("target_path", request.target_path)
         staging = request.staging_target_path
         if staging:
             staging = safe_path.validate("staging_target_path", staging)
-        self._refuse_modes(request.volume_capability)
-        disk, use = self._requested(request)
+        self._check_mode_supported(request.volume_capability)
+        disk, use = self._resolve_publish_request(request)
         table, targets = self._mounts(), self._targets(caller)
         with table.lock:
-            present = table.published.get(path)
-            if present is not None and targets.is_published(present.at(path)) is not False:
-                _require_same(present, path, disk.id, use)
+            existing = table.published.get(path)
+            if existing is not None and targets.is_published(existing.at(path)) is not False:
+                _require_compatible_repeat(existing, path, disk.id, use)
                 return csi_pb2.NodePublishVolumeResponse()
             if not use.ephemeral:
                 self._require_usable(disk, request.volume_capability)
                 self._require_staged(table, disk.id, staging)
             target = self._target(path, disk, use)
-            _require_alone(table, target)
+            _require_no_conflicting_target(table, target)
             entry = Published(disk.id, use, None, target.follow_symlinks)
             with table.published.changing(path, entry):
-                made = targets.publish(target)
-            if made is not None:
-                table.published.amend(path, entry._replace(made=made))
+                created = targets.publish(target)
+            if created is not None:
+                table.published.amend(path, entry._replace(made=created))
         return csi_pb2.NodePublishVolumeResponse()
 
     def NodeUnpublishVolume(
@@ -173,19 +174,19 @@ class NodeService:
         path = safe_path.validate("target_path", request.target_path)
         table, targets = self._mounts(), self._targets(caller)
         with table.lock:
-            present = table.published.get(path)
-            if present is not None and present.volume_id == request.volume_id:
+            existing = table.published.get(path)
+            if existing is not None and existing.volume_id == request.volume_id:
                 with table.published.changing(path, None):
-                    targets.unpublish(present.at(path))
-            elif present or not targets.unpublish(self._unlisted(path, request.volume_id)):
+                    targets.unpublish(existing.at(path))
+            elif existing or not targets.unpublish(self._untracked_target(path, request.volume_id)):
                 self._disk_or_inline(request.volume_id)
         return csi_pb2.NodeUnpublishVolumeResponse()
 
     def NodeGetVolumeStats(
         self, request: csi_pb2.NodeGetVolumeStatsRequest, caller: RpcContext
     ) -> csi_pb2.NodeGetVolumeStatsResponse:
-        """Count what the files at the path use, of the disk's size."""
-        disk, path, use = self._at_path(request, caller)
+        """Report the usage of the files at the path, with the disk's size as the capacity."""
+        disk, path, use = self._volume_at_path(request, caller)
         response = csi_pb2.NodeGetVolumeStatsResponse()
         amounts = self._targets(caller).usage(self._target(path, disk, use))
         for unit, amount in zip((_Unit.BYTES, _Unit.INODES), amounts, strict=False):
@@ -195,14 +196,14 @@ class NodeService:
     def NodeExpandVolume(
         self, request: csi_pb2.NodeExpandVolumeRequest, caller: RpcContext
     ) -> csi_pb2.NodeExpandVolumeResponse:
-        """Give what is at the path the size that the disk has.
+        """Grow the file system or device at the path to the size of the disk.
 
-        Where the controller cannot expand volumes, the disk grows here.
+        If the controller cannot expand volumes, this call also resizes the disk.
         """
         new_volumes.check_range(request.capacity_range)
         if request.HasField("volume_capability"):
-            self._refuse_modes(request.volume_capability)
-        disk, path, use = self._at_path(request, caller)
+            self._check_mode_supported(request.volume_capability)
+        disk, path, use = self._volume_at_path(request, caller)
         _require_expandable(request, disk, use)
         size_gib = new_volumes.expanded_gib(
             disk.size_gib, request.capacity_range, self._config.size_unit_bytes
@@ -253,10 +254,10 @@ class NodeService:
         return caller.targets or self._config.targets
 
     def _target(self, path: str, disk: Disk, use: VolumeAccess) -> Target:
-        return self._unlisted(path, disk.id)._replace(use=use, size_bytes=disk.size_bytes)
+        return self._untracked_target(path, disk.id)._replace(use=use, size_bytes=disk.size_bytes)
 
-    def _unlisted(self, path: str, volume_id: str) -> Target:
-        """Describe a target that is not in the mount table, so that its use is unknown."""
+    def _untracked_target(self, path: str, volume_id: str) -> Target:
+        """Describe a target that is not in the mount table, so its access is unknown."""
         return Target(
             path,
             volume_id,
@@ -264,15 +265,17 @@ class NodeService:
             create_missing_directories=self._config.create_missing_directories,
         )
 
-    def _requested(self, request: csi_pb2.NodePublishVolumeRequest) -> tuple[Disk, VolumeAccess]:
-        """Return the volume to publish and its use. A cloud disk is never treated as inline."""
+    def _resolve_publish_request(
+        self, request: csi_pb2.NodePublishVolumeRequest
+    ) -> tuple[Disk, VolumeAccess]:
+        """Return the disk to publish and the requested access. A cloud disk is never inline."""
         try:
             disk, inline = self._disk(request.volume_id), False
         except DiskNotFound:
             if not inline_volumes.is_requested(request):
                 raise
             disk, inline = inline_volumes.as_disk(request.volume_id), True
-        use = self._use(disk, request.volume_capability)
+        use = self._volume_access(disk, request.volume_capability)
         if inline and use.block:
             raise InvalidField("volume_capability.block", "inline volumes require mount access")
         if (
@@ -284,10 +287,11 @@ class NodeService:
             )
         return disk, use._replace(readonly=request.readonly, ephemeral=inline)
 
-    def _at_path(self, request: Any, caller: RpcContext) -> tuple[Disk, str, VolumeAccess]:
-        """Return the disk of a volume, and its use at the volume_path; raises NotAtPath."""
+    def _volume_at_path(self, request: Any, caller: RpcContext) -> tuple[Disk, str, VolumeAccess]:
+        """Return the disk, the validated volume_path and the access there. Raises NotAtPath."""
         path = request.volume_path
-        if path.startswith("/"):  # csi-sanity wants NOT_FOUND for a relative one, where nothing is
+        # csi-sanity expects NOT_FOUND, not INVALID_ARGUMENT, for a relative path.
+        if path.startswith("/"):
             path = safe_path.validate("volume_path", path)
         if request.staging_target_path:
             safe_path.validate("staging_target_path", request.staging_target_path)
@@ -298,9 +302,9 @@ class NodeService:
             published = table.published.get(path)
             if published is not None and published.volume_id == request.volume_id:
                 use = published.use
-        unlisted = self._unlisted(path, disk.id)
-        if use is None and path.startswith("/") and self._targets(caller).is_published(unlisted):
-            use = unlisted.use
+        untracked = self._untracked_target(path, disk.id)
+        if use is None and path.startswith("/") and self._targets(caller).is_published(untracked):
+            use = untracked.use
         if use is None:
             raise NotAtPath(
                 f"volume_path: volume {quoted(request.volume_id)} is not staged or published "
@@ -309,12 +313,13 @@ class NodeService:
         return disk, path, use
 
     def _require_usable(self, disk: Disk, capability: csi_pb2.VolumeCapability) -> None:
-        """Raise unless this machine can use the volume so; it sees its devices without the cloud.
+        """Raise unless the node can use the volume with this capability.
 
-        The volume's device has to be there, and no mode asks for more nodes than it can be on.
+        The disk must be attached, and must support the access mode. A node sees its own devices, so
+        this makes no cloud call.
         """
-        self._metadata.require_running()  # again, now that the mount table is locked
-        access.refuse_past_volume(disk, capability)
+        self._metadata.require_running()  # Check again, now that the mount table is locked.
+        access.check_multi_node(disk, capability)
         if PUBLISH_UNPUBLISH_VOLUME not in self._capabilities:
             return
         attachment = self._metadata.attachment(disk.id)
@@ -349,17 +354,17 @@ class NodeService:
         entries = list(self._mounts().published.values())
         return any(entry.volume_id == volume_id and entry.use.ephemeral for entry in entries)
 
-    def _refuse_modes(self, capability: csi_pb2.VolumeCapability) -> None:
-        access.refuse_unknown_modes(
+    def _check_mode_supported(self, capability: csi_pb2.VolumeCapability) -> None:
+        access.check_modes_supported(
             "volume_capability", [capability], self._capabilities, NODE_SINGLE_NODE_MULTI_WRITER
         )
 
-    def _use(self, disk: Disk, capability: csi_pb2.VolumeCapability) -> VolumeAccess:
+    def _volume_access(self, disk: Disk, capability: csi_pb2.VolumeCapability) -> VolumeAccess:
         attachment = self._metadata.attachment(disk.id)
         attached_readonly = (
             attachment is not None and attachment.tags.get(access.READONLY) == "true"
         )
-        capability = access.known(capability, self._capabilities)
+        capability = access.without_unknown_fields(capability, self._capabilities)
         return VolumeAccess(
             capability=capability.SerializeToString(deterministic=True),
             access_mode=capability.access_mode.mode,
@@ -382,21 +387,23 @@ def _staged_capability(use: VolumeAccess) -> csi_pb2.VolumeCapability:
     return capability
 
 
-def _require_same(present: Published, path: str, volume_id: str, use: VolumeAccess) -> None:
+def _require_compatible_repeat(
+    existing: Published, path: str, volume_id: str, use: VolumeAccess
+) -> None:
     """Reject an incompatible repeat. Contexts and secrets may differ, since tokens are renewed."""
     for field, same in (
-        ("volume_id", present.volume_id == volume_id),
-        ("volume_capability", present.use.capability == use.capability),
-        ("readonly flag", present.use.readonly == use.readonly),
+        ("volume_id", existing.volume_id == volume_id),
+        ("volume_capability", existing.use.capability == use.capability),
+        ("readonly flag", existing.use.readonly == use.readonly),
     ):
         if not same:
             raise IncompatibleRepeat(
-                f"target_path: volume {quoted(present.volume_id)} is already published at "
+                f"target_path: volume {quoted(existing.volume_id)} is already published at "
                 f"{quoted(path)} with a different {field}"
             )
 
 
-def _require_alone(table: MountTable, target: Target) -> None:
+def _require_no_conflicting_target(table: MountTable, target: Target) -> None:
     """Reject a second target on this node unless both access modes allow it."""
     for path in table.targets_of(target.volume_id):
         for mode in (table.published[path].use.access_mode, target.use.access_mode):
@@ -411,20 +418,20 @@ def _require_expandable(
     request: csi_pb2.NodeExpandVolumeRequest, disk: Disk, use: VolumeAccess
 ) -> None:
     """Reject a capability that the volume does not have (CSI spec, NodeExpandVolume Errors)."""
-    volume, wanted = f"volume {quoted(disk.id)}", request.volume_capability
+    volume, capability = f"volume {quoted(disk.id)}", request.volume_capability
     if use.ephemeral:
         raise InvalidField("volume_id", f"inline {volume} cannot be expanded")
-    if access.wants_many_nodes([wanted]) and disk.max_attachments == 1:
+    if access.wants_many_nodes([capability]) and disk.max_attachments == 1:
         raise InvalidField(
             "volume_capability.access_mode.mode", f"{volume} supports only single-node modes"
         )
     current = csi_pb2.VolumeCapability.FromString(use.capability)
-    for what, actual, requested in (
-        ("access type", current.WhichOneof("access_type"), wanted.WhichOneof("access_type")),
-        ("fs_type", current.mount.fs_type, wanted.mount.fs_type),
+    for field, actual, requested in (
+        ("access type", current.WhichOneof("access_type"), capability.WhichOneof("access_type")),
+        ("fs_type", current.mount.fs_type, capability.mount.fs_type),
     ):
         if actual and requested and actual != requested:
             raise InvalidField(
                 "volume_capability",
-                f"{volume} is in use with {what} {quoted(actual)}, got {quoted(requested)}",
+                f"{volume} is in use with {field} {quoted(actual)}, got {quoted(requested)}",
             )

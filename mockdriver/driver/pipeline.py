@@ -1,7 +1,11 @@
-"""The way of one call, the same for each RPC: from bytes to bytes.
+"""The steps that every RPC passes, from request bytes to response bytes.
 
-What holds for all calls of an RPC is decided when its handler is made. What is rare, such as a
-fault, is asked for by one cheap test, and stands elsewhere.
+In order: journal the call, check that the driver, the node and the capability are available, parse
+and validate the request, check for spec violations, lock the object, apply faults, run the service
+method, and map errors to status codes.
+
+Per-RPC decisions are made once, when the handler is built. Rare cases, such as faults, cost one
+cheap check on the common path.
 """
 
 from __future__ import annotations
@@ -32,11 +36,11 @@ from mockdriver.faults.targets import rpc_call
 from mockdriver.journal import Journal
 from mockdriver.runtime import Runtime
 
-_HOLDING_NOTHING = nullcontext()
+_NO_LOCK = nullcontext()
 
 
 class PeerContext(Peer, Protocol):
-    """What is used of grpc.ServicerContext."""
+    """The subset of grpc.ServicerContext that the pipeline uses."""
 
     def set_trailing_metadata(self, trailing_metadata: tuple[tuple[str, bytes], ...]) -> None: ...
 
@@ -46,17 +50,17 @@ class PeerContext(Peer, Protocol):
 Handler = Callable[[bytes, Any], bytes]
 
 Handlers = dict[str, Any]
-"""By the names of RPCs: each is a Handler, those of streams are a StreamHandler."""
+"""Maps each RPC name to its Handler, or to its StreamHandler if it is a streaming RPC."""
 
 Method = Callable[[Any, RpcContext], Message | bytes]
-"""An RPC of a service. It returns bytes if it keeps them for whoever asks the same."""
+"""A service method. It may return a serialized response, which lets it cache the bytes."""
 
 EndProcess = Callable[[str, int], None]
-"""Ends the process for a fault of this name, with this exit code, as a crash would."""
+"""Exits the process abruptly. The arguments are the fault's name and the exit code."""
 
 
 class RpcPipeline:
-    """Makes handlers of the methods of services, and knows the calls in flight."""
+    """Wraps service methods in gRPC handlers, and tracks the calls in flight."""
 
     def __init__(
         self,
@@ -77,7 +81,7 @@ class RpcPipeline:
         self._require_running = require_running
         self._codes = codes_of(config.error_mapping)
         self._max_volume_id_bytes = config.max_volume_id_bytes
-        # No lock: each change is one step of a dict, as is each look.
+        # No lock is required, because every access is a single atomic dict operation.
         self._callers: dict[CallContext, None] = {}
         self._waiting = WaitingCalls(runtime)
         self._is_stopped = False
@@ -86,10 +90,10 @@ class RpcPipeline:
     def handlers(self, service: str, servicer: object, node_id: str | None) -> Handlers:
         """Return a handler for each RPC of a CSI service, by name.
 
-        RPCs whose capability is off answer UNIMPLEMENTED.
-        `node_id` stands in the journal as the node that the calls arrived on.
+        An RPC whose capability is off returns UNIMPLEMENTED. The journal records `node_id` as the
+        node that received the call.
         """
-        # One guard for each service of each node: a volume on two nodes is two objects there.
+        # Each service of each node has its own guard, so nodes do not lock each other's volumes.
         guard = InFlight(self._runtime)
         return {
             name: self._handler(BY_NAME[service, name], getattr(servicer, name), node_id, guard)
@@ -101,7 +105,7 @@ class RpcPipeline:
     ) -> Handler | StreamHandler:
         request_type: type[Message] = getattr(csi_pb2, f"{rpc.name}Request")
         response_type: type[Message] = getattr(csi_pb2, f"{rpc.name}Response")
-        refusal = self._refusal(rpc)
+        disabled_reason = self._disabled_reason(rpc)
         parser = RequestParser(request_type, rpc.required, self._max_volume_id_bytes)
         faults, journal, runtime = self._faults, self._journal, self._runtime
         callers, waiting = self._callers, self._waiting
@@ -112,19 +116,19 @@ class RpcPipeline:
             caller.bind(entry, waiting)
             callers[caller] = None
             try:
-                self._admit(refusal, node_id)
+                self._admit(disabled_reason, node_id)
                 request = parser.parse(body)
                 call = self._rules.before(entry, request)
-                work = faulty if faults.may_match(rpc.name) else method
-                with _HOLDING_NOTHING if rpc.key is None else guard.holding(rpc.key(request)):
-                    response = work(request, caller)
+                operation = run_with_faults if faults.may_match(rpc.name) else method
+                with _NO_LOCK if rpc.key is None else guard.holding(rpc.key(request)):
+                    response = operation(request, caller)
                 if caller.abandoned:  # The journal must not show an OK that nobody received.
                     caller.raise_if_canceled()
                 if not isinstance(response, bytes):
                     response = response.SerializeToString()
                 self._rules.succeeded(entry, call, response)
             except Exception as error:
-                self._refuse(caller, context, error)
+                self._abort(caller, context, error)
             else:
                 journal.end(entry, response)
                 return response
@@ -135,20 +139,20 @@ class RpcPipeline:
                 if self._stopping is not None:
                     self._stopping.wake()
 
-        def faulty(request: Any, caller: RpcContext) -> Message | bytes:
+        def run_with_faults(request: Any, caller: RpcContext) -> Message | bytes:
             acting = faults.choose(rpc_call(rpc.name, request, node_id))
             if acting is not None:
-                sends = acting.fault.acts_after and not acting.fault.reply
-                work = partial(message, request, caller, sends=sends)
-                return fault_layer.act(acting, work, response_type(), caller)
+                starts_stream = acting.fault.acts_after and not acting.fault.reply
+                operation = partial(run_for_message, request, caller, starts_stream=starts_stream)
+                return fault_layer.act(acting, operation, response_type(), caller)
             response: Message | bytes = method(request, caller)
             return response
 
-        def message(request: Any, caller: RpcContext, *, sends: bool) -> Message:
+        def run_for_message(request: Any, caller: RpcContext, *, starts_stream: bool) -> Message:
             response = method(request, caller)
             if isinstance(response, bytes):
                 response = response_type.FromString(response)
-            if sends and isinstance(caller.peer, Stream):
+            if starts_stream and isinstance(caller.peer, Stream):
                 caller.peer.begin(response)
             return response  # type: ignore[no-any-return]
 
@@ -157,19 +161,19 @@ class RpcPipeline:
             return streaming(handle, request_type, response_type)
         return handle
 
-    def _admit(self, refusal: str | None, node_id: str | None) -> None:
+    def _admit(self, disabled_reason: str | None, node_id: str | None) -> None:
         """Raise if the driver or the node is down, or if the RPC is disabled."""
         if self._is_stopped:
             raise DriverStopped
         if node_id is not None:
             self._require_running(node_id)
-        if refusal is not None:
-            raise NotImplementedRpc(refusal)
+        if disabled_reason is not None:
+            raise NotImplementedRpc(disabled_reason)
 
     def stop(self, caller: CallContext) -> None:
-        """Take no more calls, end those that wait with DriverStopped, return when all have ended.
+        """Reject new calls, cancel blocked calls with DriverStopped, and wait for all to end.
 
-        One that waits for nothing is answered as ever. Raises CallerGone if `caller` leaves before.
+        A call that does not block completes normally. Raises CallerGone if `caller` is canceled.
         """
         self._is_stopped, self._stopping = True, caller
         stopped = list(self._callers)
@@ -181,14 +185,14 @@ class RpcPipeline:
                 return
             caller.wait(None)
 
-    def _refusal(self, rpc: Rpc) -> str | None:
-        """Return why this RPC answers UNIMPLEMENTED, or None if it works."""
-        for needed in (SERVICE_NEEDS.get(rpc.service), rpc.needs):
-            if needed is not None and needed not in self._capabilities:
-                return f"{rpc.name} needs the capability {needed}, which is off"
+    def _disabled_reason(self, rpc: Rpc) -> str | None:
+        """Return why this RPC is UNIMPLEMENTED, or None if it is enabled."""
+        for required in (SERVICE_NEEDS.get(rpc.service), rpc.needs):
+            if required is not None and required not in self._capabilities:
+                return f"{rpc.name} needs the capability {required}, which is off"
         return None
 
-    def _refuse(self, caller: RpcContext, context: PeerContext, error: Exception) -> NoReturn:
+    def _abort(self, caller: RpcContext, context: PeerContext, error: Exception) -> NoReturn:
         entry, end_process = caller.entry, caller.end_process or self._end_process
         code, message = status_of(error, entry.rpc, self._codes)
         self._rules.failed(entry, error, code.name)

@@ -11,28 +11,30 @@ from mockdriver.driver.errors import NoAccessibleZone
 
 
 def check(context: DriverContext, requirement: csi_pb2.TopologyRequirement) -> None:
-    """Raise InvalidField for a requirement that is invalid or has a key that nothing reports."""
+    """Raise InvalidField for a requirement that is invalid or has an unknown topology key."""
     context.topology.keys.check(requirement, lambda key: context.region.has_topology_keys([key]))
 
 
 def zones_to_try(context: DriverContext, requirement: csi_pb2.TopologyRequirement) -> list[str]:
     """Return the zones that satisfy a requirement, best first; raises NoAccessibleZone."""
-    wanted = _zonal(context, [*requirement.preferred, *requirement.requisite])
+    requested = _without_extra_keys(context, [*requirement.preferred, *requirement.requisite])
     return context.topology.keys.zones_to_try(
-        csi_pb2.TopologyRequirement(preferred=wanted), context.region.zones(), context.region.name
+        csi_pb2.TopologyRequirement(preferred=requested),
+        context.region.zones(),
+        context.region.name,
     )
 
 
 def accessible(
     context: DriverContext, zones: Iterable[str], topologies: Iterable[csi_pb2.Topology]
 ) -> list[str]:
-    """Return those of `zones` that are accessible from at least one of the topologies."""
-    wanted, keys = _zonal(context, topologies), context.topology.keys
-    return [zone for zone in zones if keys.meets(wanted, zone, context.region.name)]
+    """Return the `zones` that are accessible from at least one of the topologies."""
+    requested, keys = _without_extra_keys(context, topologies), context.topology.keys
+    return [zone for zone in zones if keys.meets(requested, zone, context.region.name)]
 
 
 def with_replicas(
-    context: DriverContext, wanted: Sequence[str], replicas: int
+    context: DriverContext, requested: Sequence[str], replicas: int
 ) -> tuple[list[str], int]:
     """Return the candidate zones of a regional disk, and how many of them it needs.
 
@@ -42,10 +44,10 @@ def with_replicas(
     if len(zones) < MIN_REGIONAL_ZONES:
         raise NoAccessibleZone("a regional disk needs at least two zones; add one to cloud.zones")
     count = min(replicas, len(zones))
-    return list(dict.fromkeys([*wanted, *zones]))[: max(count, len(wanted))], count
+    return list(dict.fromkeys([*requested, *zones]))[: max(count, len(requested))], count
 
 
-def _zonal(
+def _without_extra_keys(
     context: DriverContext, topologies: Iterable[csi_pb2.Topology]
 ) -> list[csi_pb2.Topology]:
     """Rewrite topologies without extra keys, because a disk is accessible from its whole zone.
@@ -54,11 +56,11 @@ def _zonal(
     """
     keys, result = context.topology.keys, []
     zone_keys = {key.lower() for key in (keys.zone, *keys.zone_aliases)}
-    own_keys = {key.lower() for key in keys.names}
+    driver_keys = {key.lower() for key in keys.names}
     nodes = None
     for topology in topologies:
         segments = {key.lower(): value for key, value in topology.segments.items()}
-        extra = {(key, segments.pop(key)) for key in segments.keys() - own_keys}
+        extra = {(key, segments.pop(key)) for key in segments.keys() - driver_keys}
         if not extra:
             result.append(topology)
         elif zone_keys & segments.keys():

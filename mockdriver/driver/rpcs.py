@@ -1,6 +1,6 @@
-"""The table of RPCs: one row each, with what the way of every call needs to know.
+"""The table of RPCs, which configures the pipeline for each of them.
 
-A new RPC is one row here and one method of its service.
+To add an RPC, add a row here and a method to its service.
 """
 
 from __future__ import annotations
@@ -8,17 +8,17 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from mockdriver.driver import capabilities as can
+from mockdriver.driver import capabilities as caps
 from mockdriver.driver.capabilities import Capability
 from mockdriver.driver.in_flight import InFlightKey
 from mockdriver.driver.mounts import safe_path
 
 
 class Rpc(NamedTuple):
-    """One RPC of CSI.
+    """One CSI RPC.
 
-    `needs` is the capability without which it answers UNIMPLEMENTED. `required` are the fields
-    that must not be empty. `key` is what a call holds while it runs.
+    It returns UNIMPLEMENTED unless the capability `needs` is on. `required` lists the fields that
+    must not be empty. `key` returns the in-flight key that a call locks while it runs.
     """
 
     service: str
@@ -28,7 +28,7 @@ class Rpc(NamedTuple):
     key: Callable[[Any], InFlightKey] | None = None
 
 
-def _name(request: Any) -> InFlightKey:
+def _volume_name(request: Any) -> InFlightKey:
     return InFlightKey("volume name", request.name)
 
 
@@ -52,22 +52,22 @@ def _group(request: Any) -> InFlightKey:
     return InFlightKey("group snapshot", request.group_snapshot_id)
 
 
-def _on_node(request: Any) -> InFlightKey:
-    # An Unpublish without node_id means every node: the whole volume.
+def _volume_on_node(request: Any) -> InFlightKey:
+    # An unpublish without node_id applies to every node, so it locks the whole volume.
     return InFlightKey("volume", request.volume_id, request.node_id or None)
 
 
-def _at_staging(request: Any) -> InFlightKey:
+def _staging_path(request: Any) -> InFlightKey:
     return InFlightKey(
         "volume", request.volume_id, safe_path.normalize(request.staging_target_path)
     )
 
 
-def _at_target(request: Any) -> InFlightKey:
+def _target_path(request: Any) -> InFlightKey:
     return InFlightKey("volume", request.volume_id, safe_path.normalize(request.target_path))
 
 
-def _at_path(request: Any) -> InFlightKey:
+def _volume_path(request: Any) -> InFlightKey:
     return InFlightKey("volume", request.volume_id, safe_path.normalize(request.volume_path))
 
 
@@ -79,76 +79,76 @@ RPCS = (
     Rpc(
         "Controller",
         "CreateVolume",
-        needs=can.CREATE_DELETE_VOLUME,
+        needs=caps.CREATE_DELETE_VOLUME,
         required=("name", "volume_capabilities"),
-        key=_name,
+        key=_volume_name,
     ),
-    Rpc("Controller", "DeleteVolume", can.CREATE_DELETE_VOLUME, ("volume_id",), _volume),
+    Rpc("Controller", "DeleteVolume", caps.CREATE_DELETE_VOLUME, ("volume_id",), _volume),
     Rpc(
         "Controller",
         "ControllerPublishVolume",
-        needs=can.PUBLISH_UNPUBLISH_VOLUME,
+        needs=caps.PUBLISH_UNPUBLISH_VOLUME,
         required=("volume_id", "node_id", "volume_capability"),
-        key=_on_node,
+        key=_volume_on_node,
     ),
     Rpc(
         "Controller",
         "ControllerUnpublishVolume",
-        needs=can.PUBLISH_UNPUBLISH_VOLUME,
+        needs=caps.PUBLISH_UNPUBLISH_VOLUME,
         required=("volume_id",),
-        key=_on_node,
+        key=_volume_on_node,
     ),
-    Rpc("Controller", "ControllerGetNodeInfo", can.GET_NODE_INFO, ("node_id",)),
+    Rpc("Controller", "ControllerGetNodeInfo", caps.GET_NODE_INFO, ("node_id",)),
     Rpc("Controller", "ValidateVolumeCapabilities", required=("volume_id", "volume_capabilities")),
-    Rpc("Controller", "ListVolumes", can.LIST_VOLUMES),
-    Rpc("Controller", "ControllerGetVolume", can.GET_VOLUME, ("volume_id",)),
-    Rpc("Controller", "GetCapacity", can.GET_CAPACITY),
+    Rpc("Controller", "ListVolumes", caps.LIST_VOLUMES),
+    Rpc("Controller", "ControllerGetVolume", caps.GET_VOLUME, ("volume_id",)),
+    Rpc("Controller", "GetCapacity", caps.GET_CAPACITY),
     Rpc(
         "Controller",
         "ControllerExpandVolume",
-        needs=can.EXPAND_VOLUME,
+        needs=caps.EXPAND_VOLUME,
         required=("volume_id", "capacity_range"),
         key=_volume,
     ),
     Rpc(
         "Controller",
         "ControllerModifyVolume",
-        needs=can.MODIFY_VOLUME,
+        needs=caps.MODIFY_VOLUME,
         required=("volume_id",),
         key=_volume,
     ),
     Rpc(
         "Controller",
         "CreateSnapshot",
-        needs=can.CREATE_DELETE_SNAPSHOT,
+        needs=caps.CREATE_DELETE_SNAPSHOT,
         required=("source_volume_id", "name"),
         key=_snapshot_name,
     ),
-    Rpc("Controller", "DeleteSnapshot", can.CREATE_DELETE_SNAPSHOT, ("snapshot_id",), _snapshot),
-    Rpc("Controller", "ListSnapshots", can.LIST_SNAPSHOTS),
-    Rpc("Controller", "GetSnapshot", can.GET_SNAPSHOT, ("snapshot_id",)),
-    Rpc("Controller", "ControllerGetVolumeHealth", can.GET_VOLUME_HEALTH, ("volume_id",)),
-    Rpc("Controller", "ControllerListVolumeHealth", can.LIST_VOLUME_HEALTH),
+    Rpc("Controller", "DeleteSnapshot", caps.CREATE_DELETE_SNAPSHOT, ("snapshot_id",), _snapshot),
+    Rpc("Controller", "ListSnapshots", caps.LIST_SNAPSHOTS),
+    Rpc("Controller", "GetSnapshot", caps.GET_SNAPSHOT, ("snapshot_id",)),
+    Rpc("Controller", "ControllerGetVolumeHealth", caps.GET_VOLUME_HEALTH, ("volume_id",)),
+    Rpc("Controller", "ControllerListVolumeHealth", caps.LIST_VOLUME_HEALTH),
     Rpc("GroupController", "GroupControllerGetCapabilities"),
     Rpc(
         "GroupController",
         "CreateVolumeGroupSnapshot",
-        needs=can.CREATE_DELETE_GET_VOLUME_GROUP_SNAPSHOT,
+        needs=caps.CREATE_DELETE_GET_VOLUME_GROUP_SNAPSHOT,
         required=("name", "source_volume_ids"),
         key=_group_name,
     ),
-    # Not snapshot_ids, although CSI requires them: csi-sanity asks for what is not there without.
+    # CSI also requires snapshot_ids, but csi-sanity omits them for a group that does not exist.
     Rpc(
         "GroupController",
         "DeleteVolumeGroupSnapshot",
-        needs=can.CREATE_DELETE_GET_VOLUME_GROUP_SNAPSHOT,
+        needs=caps.CREATE_DELETE_GET_VOLUME_GROUP_SNAPSHOT,
         required=("group_snapshot_id",),
         key=_group,
     ),
     Rpc(
         "GroupController",
         "GetVolumeGroupSnapshot",
-        needs=can.CREATE_DELETE_GET_VOLUME_GROUP_SNAPSHOT,
+        needs=caps.CREATE_DELETE_GET_VOLUME_GROUP_SNAPSHOT,
         required=("group_snapshot_id",),
     ),
     Rpc("SnapshotMetadata", "GetMetadataAllocated", required=("snapshot_id",)),
@@ -160,43 +160,43 @@ RPCS = (
     Rpc(
         "Node",
         "NodeStageVolume",
-        needs=can.STAGE_UNSTAGE_VOLUME,
+        needs=caps.STAGE_UNSTAGE_VOLUME,
         required=("volume_id", "staging_target_path", "volume_capability"),
-        key=_at_staging,
+        key=_staging_path,
     ),
     Rpc(
         "Node",
         "NodeUnstageVolume",
-        needs=can.STAGE_UNSTAGE_VOLUME,
+        needs=caps.STAGE_UNSTAGE_VOLUME,
         required=("volume_id", "staging_target_path"),
-        key=_at_staging,
+        key=_staging_path,
     ),
     Rpc(
         "Node",
         "NodePublishVolume",
         required=("volume_id", "target_path", "volume_capability"),
-        key=_at_target,
+        key=_target_path,
     ),
-    Rpc("Node", "NodeUnpublishVolume", required=("volume_id", "target_path"), key=_at_target),
-    Rpc("Node", "NodeGetVolumeStats", can.GET_VOLUME_STATS, ("volume_id", "volume_path")),
+    Rpc("Node", "NodeUnpublishVolume", required=("volume_id", "target_path"), key=_target_path),
+    Rpc("Node", "NodeGetVolumeStats", caps.GET_VOLUME_STATS, ("volume_id", "volume_path")),
     Rpc(
         "Node",
         "NodeExpandVolume",
-        needs=can.NODE_EXPAND_VOLUME,
+        needs=caps.NODE_EXPAND_VOLUME,
         required=("volume_id", "volume_path"),
-        key=_at_path,
+        key=_volume_path,
     ),
-    Rpc("Node", "NodeGetVolumeHealth", can.NODE_GET_VOLUME_HEALTH, ("volume_id",)),
-    Rpc("Node", "NodeGetStorageHealth", can.GET_STORAGE_HEALTH),
+    Rpc("Node", "NodeGetVolumeHealth", caps.NODE_GET_VOLUME_HEALTH, ("volume_id",)),
+    Rpc("Node", "NodeGetStorageHealth", caps.GET_STORAGE_HEALTH),
     Rpc("Node", "NodeGetCapabilities"),
     Rpc("Node", "NodeGetInfo"),
 )
 
 SERVICE_NEEDS = {
-    "Controller": can.CONTROLLER_SERVICE,
-    "GroupController": can.GROUP_CONTROLLER_SERVICE,
-    "SnapshotMetadata": can.SNAPSHOT_METADATA_SERVICE,
+    "Controller": caps.CONTROLLER_SERVICE,
+    "GroupController": caps.GROUP_CONTROLLER_SERVICE,
+    "SnapshotMetadata": caps.SNAPSHOT_METADATA_SERVICE,
 }
-"""The plugin capability without which a whole service answers UNIMPLEMENTED."""
+"""The plugin capability that each service requires. Without it, its RPCs return UNIMPLEMENTED."""
 
 BY_NAME = {(rpc.service, rpc.name): rpc for rpc in RPCS}

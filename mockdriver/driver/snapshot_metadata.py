@@ -1,4 +1,4 @@
-"""The CSI SnapshotMetadata service: which blocks of a snapshot hold data, or have changed."""
+"""The CSI SnapshotMetadata service, which reports a snapshot's allocated or changed blocks."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ class SnapshotMetadataService:
         self, request: csi_pb2.GetMetadataAllocatedRequest, caller: RpcContext
     ) -> csi_pb2.GetMetadataAllocatedResponse:
         snapshot = self._snapshot(request.snapshot_id, caller)
-        _check(request, snapshot)
+        _check_request(request, snapshot)
         image = self._context.contents.image(snapshot.snapshot_id)
-        found: Iterable[Extent] = [(0, snapshot.size_bytes)]
+        extents: Iterable[Extent] = [(0, snapshot.size_bytes)]
         if self._context.contents.tracks_blocks(snapshot.snapshot_id):
-            found = blocks.allocated(image, request.starting_offset)
-        return _filled(
-            csi_pb2.GetMetadataAllocatedResponse(), snapshot, found, request.starting_offset
+            extents = blocks.allocated(image, request.starting_offset)
+        return _fill_response(
+            csi_pb2.GetMetadataAllocatedResponse(), snapshot, extents, request.starting_offset
         )
 
     def GetMetadataDelta(
@@ -47,7 +47,7 @@ class SnapshotMetadataService:
             )
         if base.creation_time.ToNanoseconds() > target.creation_time.ToNanoseconds():
             raise InvalidField("target_snapshot_id", "must not be older than base_snapshot_id")
-        _check(request, target)
+        _check_request(request, target)
         for id in (base.snapshot_id, target.snapshot_id):
             if not self._context.contents.tracks_blocks(id):
                 raise NotUsable(
@@ -55,17 +55,19 @@ class SnapshotMetadataService:
                     "requires a block volume, or fs_type ext4 or xfs"
                 )
         image = self._context.contents.image
-        found = blocks.changed(
+        extents = blocks.changed(
             image(base.snapshot_id), image(target.snapshot_id), request.starting_offset
         )
-        return _filled(csi_pb2.GetMetadataDeltaResponse(), target, found, request.starting_offset)
+        return _fill_response(
+            csi_pb2.GetMetadataDeltaResponse(), target, extents, request.starting_offset
+        )
 
     def _snapshot(self, snapshot_id: str, caller: RpcContext) -> csi_pb2.Snapshot:
         snapshot = self._context.client.describe_snapshot(snapshot_id, caller)
-        return snapshots.message_of(self._context, snapshot)
+        return snapshots.to_csi(self._context, snapshot)
 
 
-def _check(request: Any, snapshot: csi_pb2.Snapshot) -> None:
+def _check_request(request: Any, snapshot: csi_pb2.Snapshot) -> None:
     if request.max_results < 0:
         raise InvalidField("max_results", f"must not be negative, got {request.max_results}")
     if not 0 <= request.starting_offset <= snapshot.size_bytes:
@@ -75,12 +77,12 @@ def _check(request: Any, snapshot: csi_pb2.Snapshot) -> None:
         )
 
 
-def _filled(
-    response: _Response, snapshot: csi_pb2.Snapshot, found: Iterable[Extent], start: int
+def _fill_response(
+    response: _Response, snapshot: csi_pb2.Snapshot, extents: Iterable[Extent], start: int
 ) -> _Response:
     response.block_metadata_type = csi_pb2.VARIABLE_LENGTH
     response.volume_capacity_bytes = snapshot.size_bytes
-    for offset, size in found:
+    for offset, size in extents:
         end = min(offset + size, snapshot.size_bytes)  # Images are rounded up to whole blocks.
         if end > max(offset, start):
             response.block_metadata.add(byte_offset=offset, size_bytes=end - offset)

@@ -1,4 +1,4 @@
-"""Snapshots of the cloud as those of CSI, and what the driver remembers of them in tags."""
+"""Creates and deletes cloud snapshots, and converts them to CSI messages."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from mockdriver.driver.in_flight import RpcContext
 NAME_TAG = "csi-snapshot-name"
 GROUP_TAG = "csi-group-snapshot"
 GROUP_NAME_TAG = "csi-group-snapshot-name"
-"""The id of the group that a snapshot belongs to, and the name that the CO gave that."""
+"""Snapshot tags that hold its CSI name, and the ID and CSI name of its group."""
 
 
 def take(
@@ -25,7 +25,7 @@ def take(
     tags: Mapping[str, str],
     zones: Sequence[str] = (),
 ) -> list[DiskSnapshot]:
-    """Take snapshots of volumes at one moment; raises DiskNotFound."""
+    """Snapshot several volumes atomically. Raises DiskNotFound."""
     for volume_id in volume_ids:
         context.describe_volume(volume_id, caller)
     token = ClientToken()
@@ -41,7 +41,7 @@ def delete(context: DriverContext, ids: list[str], caller: RpcContext) -> None:
         context.client.delete_snapshots(ids, caller, token=token)
 
 
-def message_of(context: DriverContext, snapshot: DiskSnapshot) -> csi_pb2.Snapshot:
+def to_csi(context: DriverContext, snapshot: DiskSnapshot) -> csi_pb2.Snapshot:
     message = csi_pb2.Snapshot(
         snapshot_id=snapshot.id,
         source_volume_id=snapshot.disk,

@@ -1,7 +1,6 @@
-"""The one table from typed errors to gRPC codes.
+"""Maps driver and cloud errors to gRPC status codes.
 
-The codes are those of the error tables in the CSI spec, section "RPC Interface" of each RPC, and
-of its section "Error Scheme".
+The codes come from the CSI spec: the error table of each RPC, and the section "Error Scheme".
 """
 
 from __future__ import annotations
@@ -66,7 +65,7 @@ CODES: dict[type[Exception], grpc.StatusCode] = {
     cloud.ZoneFull: Code.RESOURCE_EXHAUSTED,
     cloud.DiskSnapshotElsewhere: Code.RESOURCE_EXHAUSTED,
     cloud.DiskSizeNotAllowed: Code.OUT_OF_RANGE,
-    # Never RESOURCE_EXHAUSTED: a CO would take that for a full node.
+    # Never RESOURCE_EXHAUSTED, which a CO would interpret as a full node.
     cloud.Throttled: Code.UNAVAILABLE,
     cloud.ChangeNotKept: Code.UNAVAILABLE,
     cloud.TooManyIds: Code.INTERNAL,
@@ -74,8 +73,11 @@ CODES: dict[type[Exception], grpc.StatusCode] = {
 }
 
 MAX_MESSAGE_CHARACTERS = 1_000
-"""A message travels in a header: where these exceed 16 KiB, gRPC answers RESOURCE_EXHAUSTED by
-itself, and a CO would take that for a full node. Escaped, a character can be 12 bytes."""
+"""Keeps a status message within gRPC's 16 KiB header limit.
+
+Above that limit gRPC itself returns RESOURCE_EXHAUSTED, which a CO would interpret as a full node.
+One character can take 12 bytes when it is percent-encoded.
+"""
 
 _log = logging.getLogger("mockdriver.driver")
 
@@ -92,10 +94,10 @@ def codes_of(error_mapping: str) -> Codes:
 
 
 def status_of(error: Exception, rpc: str, codes: Codes = CODES) -> tuple[grpc.StatusCode, str]:
-    """Return the code and the message that answer `error`.
+    """Return the status code and message for `error`.
 
-    What a fault injects has its own code. Another error outside the table is a bug of ours: its
-    text goes to the log, not to the peer.
+    An injected failure carries its own code. Any other unmapped error is a bug in mockdriver, so
+    its details are logged and not sent to the client.
     """
     if isinstance(error, InjectedFailure):
         return grpc.StatusCode[error.code], str(error)

@@ -1,6 +1,7 @@
-"""Answers that come in parts. For the journal and for faults each of them is one message.
+"""Server-streaming RPCs.
 
-The way of such a call is that of any other; only what it is answered is cut.
+A streaming call passes the same pipeline as a unary call. The journal and faults see one response,
+which is split into parts only when it is sent.
 """
 
 from __future__ import annotations
@@ -12,16 +13,16 @@ from typing import Any
 from google.protobuf.message import Message
 
 MAX_BLOCKS = 10_000
-"""What a part has at most: far less than the 4 MiB that a client of gRPC takes."""
+"""The most blocks in one part, which keeps it far below gRPC's default 4 MiB receive limit."""
 
 Send = Callable[[bytes | None], None]
-"""Sends a part of an answer; None ends it."""
+"""Sends one part of a response. None ends the stream."""
 
 StreamHandler = Callable[[bytes, Any, Send], None]
 
 
 class Stream:
-    """The peer of a call, who gets the answer in parts: so many blocks as the request allows."""
+    """Wraps a call's gRPC context, and sends the response in parts of `max_results` blocks."""
 
     def __init__(self, context: Any, send: Send, request: Callable[[], Any]) -> None:
         self.add_callback = context.add_callback
@@ -31,39 +32,38 @@ class Stream:
         self._request = request
         self._sent = 0
 
-    def begin(self, answer: Message) -> None:
-        """Send the first part: what comes then may be an error."""
-        self._send_parts(answer, 1)
+    def begin(self, response: Message) -> None:
+        """Send only the first part, so that a fault can interrupt the stream after it."""
+        self._send_parts(response, 1)
 
-    def finish(self, answer: Message) -> None:
-        self._send_parts(answer, None)
+    def finish(self, response: Message) -> None:
+        self._send_parts(response, None)
         self._send(None)
 
-    def _send_parts(self, answer: Message, until: int | None) -> None:
-        for part in islice(self._parts(answer), self._sent, until):
+    def _send_parts(self, response: Message, until: int | None) -> None:
+        for part in islice(self._parts(response), self._sent, until):
             self._send(part.SerializeToString())
             self._sent += 1
 
-    def _parts(self, answer: Any) -> Iterator[Message]:
-        most = min(self._request().max_results or MAX_BLOCKS, MAX_BLOCKS)
-        for first in range(0, max(1, len(answer.block_metadata)), most):
-            yield type(answer)(
-                block_metadata_type=answer.block_metadata_type,
-                volume_capacity_bytes=answer.volume_capacity_bytes,
-                block_metadata=answer.block_metadata[first : first + most],
+    def _parts(self, response: Any) -> Iterator[Message]:
+        part_size = min(self._request().max_results or MAX_BLOCKS, MAX_BLOCKS)
+        for first in range(0, max(1, len(response.block_metadata)), part_size):
+            yield type(response)(
+                block_metadata_type=response.block_metadata_type,
+                volume_capacity_bytes=response.volume_capacity_bytes,
+                block_metadata=response.block_metadata[first : first + part_size],
             )
 
 
 def streaming(
     handle: Callable[[bytes, Any], bytes], request_type: type[Any], response_type: type[Message]
 ) -> StreamHandler:
-    """Make the handler of a stream of one that returns all of the answer."""
+    """Turn a handler that returns the whole response into a streaming handler."""
 
     def stream(body: bytes, context: Any, send: Send) -> None:
         peer = Stream(context, send, lambda: request_type.FromString(body))
         peer.finish(response_type.FromString(handle(body, peer)))
 
-    # gRPC then passes `send`. Who yields the parts instead could not answer with an error after one
-    # from within `handle`.
+    # This makes gRPC pass `send`. With a generator, `handle` could not send a part and then fail.
     stream.experimental_non_blocking = True  # type: ignore[attr-defined]
     return stream

@@ -1,4 +1,4 @@
-"""Topology: a driver's keys, to and from CSI messages."""
+"""The driver's topology keys, and conversions between zones and CSI topologies."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ _Segments = frozenset[tuple[str, str]]
 
 @dataclass(frozen=True, slots=True)
 class TopologyKeys:
-    """The keys that this driver's topology has, the same in NodeGetInfo and ControllerGetNodeInfo.
+    """The driver's topology keys. The region is reported only if it has a key.
 
-    KEP-6011, "Topology key consistency": existing volumes refer to them. Without a key for it, the
-    region is not told.
+    NodeGetInfo and ControllerGetNodeInfo must use the same keys, because existing volumes refer to
+    them (KEP-6011, "Topology key consistency").
     """
 
     zone: str
@@ -37,7 +37,7 @@ class TopologyKeys:
 
     @classmethod
     def generic(cls, driver_name: str) -> TopologyKeys:
-        """Derive the keys from a driver name. CSI wants a lowercase domain name as the prefix."""
+        """Derive the keys from a driver name. CSI requires a lowercase domain as the prefix."""
         labels = (label.strip("-") for label in driver_name.lower().replace("_", "-").split("."))
         domain = ".".join(filter(None, labels))
         prefix = f"topology.{domain}"
@@ -80,31 +80,31 @@ class TopologyKeys:
     def zones_to_try(
         self, requirement: csi_pb2.TopologyRequirement, zones: Iterable[str], region: str
     ) -> list[str]:
-        """Return the zones to create a volume in, best first, for a requirement without flaws.
+        """Return the candidate zones for a valid requirement, best first.
 
-        Preferred topologies first, then requisite ones, each in the order given (CSI spec,
-        TopologyRequirement). Raises NoAccessibleZone if none of those named can be had.
+        Preferred topologies come first, then requisite ones, each in request order (CSI spec,
+        TopologyRequirement). Raises NoAccessibleZone if no zone matches.
         """
-        offered = {zone: self._offered(zone, region) for zone in zones}
-        found = dict.fromkeys(
+        zone_segments = {zone: self._zone_segments(zone, region) for zone in zones}
+        matching = dict.fromkeys(
             zone
-            for wanted in _distinct((*requirement.preferred, *requirement.requisite))
-            for zone, segments in offered.items()
-            if wanted <= segments
+            for requested in _distinct((*requirement.preferred, *requirement.requisite))
+            for zone, segments in zone_segments.items()
+            if requested <= segments
         )
-        if not found:
+        if not matching:
             raise NoAccessibleZone(
                 "accessibility_requirements: no zone matches the requested topologies; "
-                f"the zones are: {', '.join(offered)}"
+                f"the zones are: {', '.join(zone_segments)}"
             )
-        return list(found)
+        return list(matching)
 
     def meets(self, topologies: Iterable[csi_pb2.Topology], zone: str, region: str) -> bool:
-        """Tell whether what is in a zone is accessible from one of the topologies."""
-        offered = self._offered(zone, region)
-        return any(wanted <= offered for wanted in _distinct(topologies))
+        """Return whether a zone is accessible from at least one of the topologies."""
+        zone_segments = self._zone_segments(zone, region)
+        return any(requested <= zone_segments for requested in _distinct(topologies))
 
-    def _offered(self, zone: str, region: str) -> _Segments:
+    def _zone_segments(self, zone: str, region: str) -> _Segments:
         return _segments(self.of_zone(zone, region))
 
 
@@ -150,7 +150,7 @@ def _default_keys(provider_name: str, driver_name: str) -> TopologyKeys:
 
 
 def _distinct(topologies: Iterable[csi_pb2.Topology]) -> list[_Segments]:
-    """Return the segments of topologies, each once: a peer can send thousands that are alike."""
+    """Return each distinct set of segments. A request can contain thousands of duplicates."""
     return list(dict.fromkeys(map(_segments, topologies)))
 
 
@@ -160,5 +160,5 @@ def _segments(topology: csi_pb2.Topology) -> _Segments:
 
 
 def is_empty(requirement: csi_pb2.TopologyRequirement) -> bool:
-    """Tell whether a requirement is unset or empty. Nomad sends an empty one to mean none."""
+    """Return whether a requirement is unset or empty. Nomad sends an empty one to mean none."""
     return not (requirement.requisite or requirement.preferred)

@@ -1,4 +1,4 @@
-"""KEP-6011: what the SP knows of a node, in both flows. Pure functions on descriptions."""
+"""Computes a node's volume limit for the controller-side and node-side flows of KEP-6011."""
 
 from __future__ import annotations
 
@@ -9,17 +9,18 @@ from mockdriver.driver.access import is_out_of_band
 
 
 class NodeInfo(NamedTuple):
-    """Limit and attached volumes of a node. `max_volumes_per_node` 0 means unspecified."""
+    """A node's volume limit and attached volumes. A limit of 0 means unspecified."""
 
     max_volumes_per_node: int
     published_volumes: tuple[str, ...]
 
 
 def controller_side_limit(description: InstanceDescription, type_: InstanceType) -> NodeInfo:
-    """Return what ControllerGetNodeInfo answers.
+    """Return the limit and the volumes that ControllerGetNodeInfo reports.
 
-    KEP-6011, "volume classification": the limit accounts for network interfaces only, and every
-    disk that uses a slot is listed, whoever attached it, so that the CO can subtract its own.
+    The limit excludes only devices without a volume ID, such as network interfaces. Every disk that
+    uses a slot is listed, no matter who attached it, so that the CO can subtract the disks that it
+    does not manage (KEP-6011, "volume classification").
     """
     return NodeInfo(
         max_volumes_per_node=slots.max_volumes_per_node(type_, len(description.network_interfaces)),
@@ -28,10 +29,10 @@ def controller_side_limit(description: InstanceDescription, type_: InstanceType)
 
 
 def node_side_limit(description: InstanceDescription, type_: InstanceType) -> int:
-    """Return the limit that NodeGetInfo reports without the flag.
+    """Return the limit that NodeGetInfo reports without controller_get_node_info.
 
-    There the SP must subtract what is attached out of band by itself: attachments without the
-    driver's tags. The CO's own attaches never change the number.
+    The CO gets no list of volumes in this flow, so the driver itself subtracts out-of-band
+    attachments, which lack its tags. Volumes that the CO published do not change the limit.
     """
     limit = slots.max_volumes_per_node(type_, len(description.network_interfaces))
     if limit == 0:

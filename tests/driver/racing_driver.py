@@ -1,4 +1,4 @@
-"""A driver on the seeded runtime: calls at once, in an order that a seed chooses."""
+"""A driver that runs concurrent calls in a thread schedule determined by a seed."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ Action = Callable[[], CallResult | None]
 
 
 class RacingDriver(SmallDriver):
-    """A driver whose callers run at once; a caller that can never go on is a `Deadlock`."""
+    """Runs actions concurrently on virtual time. Raises `Deadlock` if an action blocks forever."""
 
     def __init__(
         self,
@@ -31,34 +31,34 @@ class RacingDriver(SmallDriver):
         )
 
     def run(self, *actions: Action) -> list[CallResult | None]:
-        """Do all actions at once; return their answers in the order given."""
-        answers: list[CallResult | None] = [None] * len(actions)
+        """Run the actions concurrently, and return their results in argument order."""
+        results: list[CallResult | None] = [None] * len(actions)
 
-        def task(place: int, action: Action) -> Callable[[], None]:
+        def task(index: int, action: Action) -> Callable[[], None]:
             def act() -> None:
-                answers[place] = action()
+                results[index] = action()
 
             return act
 
-        self.seeded.run(*[task(place, action) for place, action in enumerate(actions)])
-        return answers
+        self.seeded.run(*[task(index, action) for index, action in enumerate(actions)])
+        return results
 
     def run_for_codes(self, *actions: Action) -> list[str]:
-        """Do all actions at once; return the codes of those that are calls, in the order given."""
-        return [answer.code for answer in self.run(*actions) if answer is not None]
+        """Like `run`, but return only the status codes of the actions that are RPCs."""
+        return [result.code for result in self.run(*actions) if result is not None]
 
     def later(self, seconds: float, *actions: Action) -> Action:
-        """Make an action of several, one after the other; it answers as the last one does."""
+        """Return an action that sleeps, runs `actions` in order, and returns the last result."""
 
         def act() -> CallResult | None:
             self.pause(seconds)
-            answers = [action() for action in actions]
-            return answers[-1]
+            results = [action() for action in actions]
+            return results[-1]
 
         return act
 
     def silently(self, seconds: float, action: Callable[[], object]) -> Action:
-        """Make an action, after a while, out of something that is no call."""
+        """Return an action that sleeps, runs `action`, and discards its result."""
 
         def act() -> None:
             self.pause(seconds)
@@ -73,7 +73,7 @@ class RacingDriver(SmallDriver):
         return "\n".join(lines)
 
     def assert_at_rest(self) -> None:
-        """Assert that every call has ended and that none left anything behind."""
+        """Assert that every call has ended and released its locks and watchers."""
         assert "RUNNING" not in self.codes()
         assert self.keys_in_flight() == 0
         assert self.region.cloud.core._watchers == {}

@@ -58,14 +58,14 @@ class Peer:
 
     def __init__(self) -> None:
         self._callbacks: list[Callable[[], None]] = []
-        self.has_left = False
+        self._disconnected = False
         self.metadata: tuple[tuple[str, str], ...] = ()
         self.trailing_metadata: tuple[tuple[str, bytes], ...] = ()
 
     def add_callback(self, callback: Callable[[], None]) -> bool:
-        if not self.has_left:
+        if not self._disconnected:
             self._callbacks.append(callback)
-        return not self.has_left
+        return not self._disconnected
 
     def invocation_metadata(self) -> tuple[tuple[str, str], ...]:
         return self.metadata
@@ -77,14 +77,14 @@ class Peer:
         raise Aborted(code, details)
 
     def hang_up(self) -> None:
-        """Leave: what was to run at the end of the call runs now."""
-        self.has_left = True
+        """Simulate a client disconnect, which runs the registered callbacks."""
+        self._disconnected = True
         for callback in self._callbacks:
             callback()
 
 
 def capability(mode: AccessMode = Mode.SINGLE_NODE_WRITER) -> csi_pb2.VolumeCapability:
-    """Return a capability that is complete."""
+    """Return a valid mount capability with this access mode."""
     return csi_pb2.VolumeCapability(
         mount=csi_pb2.VolumeCapability.MountVolume(),
         access_mode=csi_pb2.VolumeCapability.AccessMode(mode=mode),
@@ -93,14 +93,14 @@ def capability(mode: AccessMode = Mode.SINGLE_NODE_WRITER) -> csi_pb2.VolumeCapa
 
 def request_class(rpc: str) -> type[Message]:
     """Return the class of an RPC's requests."""
-    found: type[Message] = getattr(csi_pb2, f"{rpc}Request")
-    return found
+    request_type: type[Message] = getattr(csi_pb2, f"{rpc}Request")
+    return request_type
 
 
 class SmallDriver:
-    """A driver whose sockets are left out: `call` is what a call over one would come to.
+    """An in-process driver. `call` behaves like an RPC, but uses no socket.
 
-    Its Node service runs on `node`. The cloud is `region`; an empty one by default.
+    The Node service runs on `node`. The cloud is `region`, which is empty by default.
     """
 
     def __init__(
@@ -127,37 +127,37 @@ class SmallDriver:
             contents=contents or Contents(),
         )
         self._guards: list[InFlight] = []
-        with self._remembering_guards():
+        with self._collecting_guards():
             self.driver = Driver(config, self.region.cloud, self.runtime, self.journal)
         self.faults = self.driver.faults
         self._node = node
-        self._names = 0
+        self._volume_count = 0
 
     @contextmanager
-    def _remembering_guards(self) -> Iterator[None]:
-        """Keep each guard of calls in flight that is made meanwhile."""
+    def _collecting_guards(self) -> Iterator[None]:
+        """Collect the in-flight guards that the block creates, for `keys_in_flight`."""
 
-        def remembered(runtime: Runtime) -> InFlight:
+        def create_guard(runtime: Runtime) -> InFlight:
             self._guards.append(InFlight(runtime))
             return self._guards[-1]
 
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(pipeline, "InFlight", remembered)
+            patch.setattr(pipeline, "InFlight", create_guard)
             yield
 
-    # ------------------------------------------------------------------------------ any call
+    # -------------------------------------------------------------------------------- generic calls
 
     def call(
         self, rpc: str, request: Message | None = None, peer: Peer | None = None
     ) -> CallResult:
-        """Make a call, with an empty request where none is given."""
+        """Call an RPC. The request is empty by default."""
         body = (request or request_class(rpc)()).SerializeToString()
         return self.call_with_bytes(rpc, body, peer)
 
     def call_with_bytes(
         self, rpc: str, body: bytes, peer: Peer | None = None, *, at_node: str | None = None
     ) -> CallResult:
-        """Make a call with whatever bytes, at the Node service of `at_node` if that is given."""
+        """Call an RPC with a raw request body. `at_node` selects another node's Node service."""
         needs_this_thread = isinstance(self.runtime, SeededRuntime) or sys.getprofile()
         if peer or needs_this_thread or METHODS[rpc].server_streaming:
             return self._call_inline(rpc, body, peer or Peer(), at_node)
@@ -175,14 +175,14 @@ class SmallDriver:
         return server.invoke_unary_unary(method, (), body, timeout)
 
     def _handler(self, rpc, at_node):
-        with self._remembering_guards():
+        with self._collecting_guards():
             services = self.driver.handlers(self._node if at_node is None else at_node)
         return services[METHODS[rpc].containing_service.name][rpc]
 
     def _call_inline(self, rpc, body, peer, at_node):
         handler = self._handler(rpc, at_node)
         try:
-            if hasattr(handler, "experimental_non_blocking"):  # the parts are one message
+            if hasattr(handler, "experimental_non_blocking"):  # A streaming RPC: merge its parts.
                 parts: list[bytes | None] = []
                 handler(body, peer, parts.append)
                 response_bytes = b"".join(filter(None, parts))
@@ -193,7 +193,7 @@ class SmallDriver:
         response = getattr(csi_pb2, f"{rpc}Response").FromString(response_bytes)
         return CallResult("OK", response)
 
-    # --------------------------------------------------------------------- the calls of a CO
+    # ------------------------------------------------------------------------ calls that a CO makes
 
     def create(self, name: str, **fields: Any) -> CallResult:
         """Call CreateVolume; `fields` go into the request."""
@@ -202,15 +202,15 @@ class SmallDriver:
 
     def new_volume(self, zone: str = ZONE) -> str:
         """Create a volume in a zone and return its id."""
-        self._names += 1
-        answer = self.create(f"volume-{self._names}", accessibility_requirements=in_zone(zone))
-        return str(assert_ok(answer).volume.volume_id)
+        self._volume_count += 1
+        result = self.create(f"volume-{self._volume_count}", accessibility_requirements=in_zone(zone))
+        return str(assert_ok(result).volume.volume_id)
 
     def delete(self, volume: str) -> CallResult:
         return self.call("DeleteVolume", csi_pb2.DeleteVolumeRequest(volume_id=volume))
 
     def ask(self, rpc: str, **fields: Any) -> CallResult:
-        """Call any RPC; `fields` go into the request, messages as mappings."""
+        """Call an RPC with a request built from `fields`. Nested messages may be dicts."""
         return self.call(rpc, request_class(rpc)(**fields))
 
     def publish(
@@ -247,13 +247,13 @@ class SmallDriver:
         return self.call("ControllerGetNodeInfo", request, peer)
 
     def controller_info(self, node: str = "i-1") -> csi_pb2.ControllerGetNodeInfoResponse:
-        """Return what ControllerGetNodeInfo answers; it must be OK."""
+        """Call ControllerGetNodeInfo, assert that it succeeds, and return the response."""
         response = assert_ok(self.get_controller_info(node))
         assert isinstance(response, csi_pb2.ControllerGetNodeInfoResponse)
         return response
 
     def node_info(self, node: str = "i-1", *, flagged: bool = False) -> csi_pb2.NodeGetInfoResponse:
-        """Return what NodeGetInfo answers on a node; it must be OK."""
+        """Call NodeGetInfo on a node, assert that it succeeds, and return the response."""
         request = csi_pb2.NodeGetInfoRequest(controller_get_node_info=flagged)
         body = request.SerializeToString()
         response = assert_ok(self.call_with_bytes("NodeGetInfo", body, at_node=node))
@@ -263,17 +263,17 @@ class SmallDriver:
     # --------------------------------------------------------------------------------- time
 
     def pause(self, seconds: float) -> None:
-        """Let the clock of the runtime move; others run meanwhile."""
+        """Sleep on the runtime's clock while other tasks run."""
         self.runtime.wait(self.runtime.event(), self.runtime.now() + seconds)
 
-    # -------------------------------------------------------------------------- what is seen
+    # --------------------------------------------------------------------------------- observations
 
     def cloud_calls(self) -> dict[str, int]:
-        """Return the APIs of the cloud that were called, with the number of calls."""
+        """Return the number of calls to each cloud API that was called."""
         return {name: count for name, count in self.region.api_calls().items() if count}
 
     def keys_in_flight(self) -> int:
-        """Return how many objects are held by calls in flight."""
+        """Return how many objects are locked by calls in flight."""
         return sum(len(guard._held) for guard in self._guards)
 
     def codes(self) -> list[str]:
@@ -281,14 +281,14 @@ class SmallDriver:
         return [entry.code for entry in self.journal.entries()]
 
 
-def assert_ok(answer: CallResult) -> Any:
-    """Return the response of an answer that must be OK."""
-    assert answer.code == "OK", f"{answer.code}: {answer.message}"
-    return answer.response
+def assert_ok(result: CallResult) -> Any:
+    """Assert that a call succeeded, and return its response."""
+    assert result.code == "OK", f"{result.code}: {result.message}"
+    return result.response
 
 
 def in_zone(*zones: str) -> csi_pb2.TopologyRequirement:
-    """Return the requirement to be in one of the zones, the first ones preferred."""
+    """Return a requirement for any of the zones, in order of preference."""
     topologies = [topology(zone) for zone in zones]
     return csi_pb2.TopologyRequirement(requisite=topologies, preferred=topologies)
 
@@ -306,7 +306,7 @@ def topology(zone: str) -> csi_pb2.Topology:
 def worked_example() -> SmallDriver:
     """Return the example of KEP-6011: 25 shared slots, 2 interfaces, boot + manual + 8 volumes.
 
-    The CO's eight are named `csi-1` to `csi-8`.
+    The CO published the eight volumes, `csi-1` to `csi-8`.
     """
     region = SmallRegion()
     region.add_instance(slots=25, shared=True, interfaces=2, boot_disk="vol-boot")
@@ -318,7 +318,7 @@ def worked_example() -> SmallDriver:
 
 
 def add_shared_disk(region: SmallRegion, name: str, max_attachments: int = 2) -> str:
-    """Add a disk that several instances can have at once."""
+    """Add a multi-attach disk."""
     region.operator.add_disk(Disk(id=name, zone=ZONE, max_attachments=max_attachments))
     return name
 

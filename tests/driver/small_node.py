@@ -1,4 +1,4 @@
-"""A node of a small driver with folders of its own, called as kubelet would call it."""
+"""Calls the Node service of a SmallDriver as the kubelet would, in a temporary directory."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ BLOCK = csi_pb2.VolumeCapability(
 
 
 class SmallNode:
-    """The nodes `i-1` and `i-2`, whose files are in `folder`: `staging` and `pods` are there.
+    """The nodes `i-1` and `i-2`, which share the directories `staging` and `pods`.
 
-    Unless a call names something else it is about `vol-1`, which is attached to `i-1`, at
-    `staging` and `pods/target`.
+    By default, a call goes to `i-1` and uses the attached volume `vol-1`, the staging path
+    `staging` and the target path `pods/target`.
     """
 
     def __init__(
@@ -46,14 +46,14 @@ class SmallNode:
         self.driver = driver or SmallDriver(region, switches=switches, targets=targets)
         self.folder = folder
         self.staging, self.pods = folder / "staging", folder / "pods"
-        for made in (folder, self.staging, self.pods):
-            made.mkdir(exist_ok=True)
+        for path in (folder, self.staging, self.pods):
+            path.mkdir(exist_ok=True)
         self.target = self.pods / "target"
         if with_volume:
             self.attach("vol-1")
 
     def attach(self, volume: str, *nodes: str, max_attachments: int = 1) -> str:
-        """Add a disk and attach it to nodes, `i-1` if none is named; return its id."""
+        """Add a disk, attach it to `nodes` (by default `i-1`), and return its id."""
         disk = Disk(id=volume, zone=ZONE, size_gib=3, max_attachments=max_attachments)
         self.driver.operator.add_disk(disk)
         for node in nodes or ("i-1",):
@@ -61,13 +61,12 @@ class SmallNode:
         return volume
 
     def attach_shared(self, volume: str = "vol-shared") -> str:
-        """Add a disk that several nodes can have at once, attached to `i-1`."""
+        """Add a multi-attach disk and attach it to `i-1`."""
         return self.attach(volume, max_attachments=4)
 
-    # ------------------------------------------------------------------------------- the calls
+    # ----------------------------------------------------------------------------------------- RPCs
 
     def call(self, rpc: str, request: Message, node: str | None = "i-1") -> CallResult:
-        """Make a call on a node."""
         return self.driver.call_with_bytes(rpc, request.SerializeToString(), at_node=node)
 
     def stage(
@@ -130,7 +129,7 @@ class SmallNode:
         )
         return self.call("NodeGetVolumeStats", request, node)
 
-    # ---------------------------------------------------------------------------------- states
+    # ---------------------------------------------------------------------------------------- setup
 
     def use(self, volume: str = "vol-1", mode: AccessMode = Mode.SINGLE_NODE_WRITER) -> SmallNode:
         """Stage a volume and publish it; return this node."""
@@ -139,6 +138,6 @@ class SmallNode:
         return self
 
     def restarted(self) -> SmallNode:
-        """Return the same machine with a new driver, which has forgotten everything."""
+        """Return the same node with a new driver, whose mount table is empty."""
         driver = SmallDriver(self.driver.region)
         return SmallNode(self.folder, driver=driver, with_volume=False)

@@ -9,11 +9,12 @@ from mockdriver.driver import in_flight
 from mockdriver.faults.fault_model import FaultModel
 from tests.driver.racing_driver import RacingDriver
 from tests.driver.small_driver import Peer, add_untyped_instance, assert_ok
+from tests.seeds import seeds
 
 NODES = [f"i-{number}" for number in range(1, 21)]
 
 
-@pytest.fixture(params=range(4))
+@pytest.fixture(params=seeds(4))
 def fleet(request):
     drivers = []
 
@@ -35,11 +36,11 @@ def lookups(driver, nodes=NODES, *, at=0, peer=None):
     return [driver.later(at, partial(driver.get_controller_info, node, peer)) for node in nodes]
 
 
-def volumes(answer):
-    return [volume.volume_id for volume in assert_ok(answer).published_volumes]
+def volumes(result):
+    return [volume.volume_id for volume in assert_ok(result).published_volumes]
 
 
-def test_lone_lookup_is_sent_at_once(fleet):
+def test_single_lookup_is_sent_without_delay(fleet):
     driver = fleet(delay_seconds=1)
     assert driver.run_for_codes(*lookups(driver, ["i-1"])) == ["OK"]
     assert (driver.runtime.now(), driver.cloud_calls()) == (1, {"describe_instances": 1})
@@ -48,8 +49,8 @@ def test_lone_lookup_is_sent_at_once(fleet):
 def test_waiting_lookups_share_a_call_and_get_their_own_results(fleet, monkeypatch):
     monkeypatch.setattr(in_flight, "MAX_WAITING", 2)
     driver = fleet(delay_seconds=1)
-    _, *answers = driver.run(*lookups(driver, ["i-1"]), *lookups(driver, NODES * 2, at=0.5))
-    assert list(map(volumes, answers)) == [[f"boot-{node}"] for node in NODES * 2]
+    _, *results = driver.run(*lookups(driver, ["i-1"]), *lookups(driver, NODES * 2, at=0.5))
+    assert list(map(volumes, results)) == [[f"boot-{node}"] for node in NODES * 2]
     assert driver.cloud_calls() == {"describe_instances": 2}
     records = [call for entry in driver.journal.entries() for call in entry.cloud_calls]
     assert len(records) == 41
@@ -78,9 +79,9 @@ def test_each_lookup_gives_up_after_its_own_retry_period(fleet):
 def test_unknown_ids_fail_only_their_own_callers(fleet):
     driver = fleet(delay_seconds=1)
     unknown = [lookups(driver, [f"gone-{n}"], at=n / 2)[0] for n in range(20)]
-    answers = driver.run(*unknown, *lookups(driver, at=0.7))
-    assert [answer.code for answer in answers] == ["NOT_FOUND"] * 20 + ["OK"] * 20
-    assert all(answer.message.count("gone-") == 1 for answer in answers[:20])
+    results = driver.run(*unknown, *lookups(driver, at=0.7))
+    assert [result.code for result in results] == ["NOT_FOUND"] * 20 + ["OK"] * 20
+    assert all(result.message.count("gone-") == 1 for result in results[:20])
     assert max(e.duration_seconds for e in driver.journal.entries() if e.code == "OK") < 3
 
 
@@ -112,7 +113,7 @@ def test_cloud_fault_affects_only_the_lookup_it_matches(fleet):
     assert driver.run_for_codes(*lookups(driver)) == ["INTERNAL"] + ["OK"] * 19
 
 
-def test_nodes_do_not_share_calls(fleet):
+def test_node_get_info_lookups_are_not_batched(fleet):
     driver = fleet(delay_seconds=1)
     driver.run(*[partial(driver.node_info, node) for node in NODES])
     assert driver.cloud_calls() == {"describe_instances": 20}

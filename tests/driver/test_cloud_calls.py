@@ -1,4 +1,4 @@
-"""The calls of the cloud's API that a CSI call causes stand with it in the journal."""
+"""The journal entry of a CSI call records the cloud API calls that it made."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from tests.driver.racing_driver import RacingDriver
 from tests.driver.small_driver import Peer, SmallDriver
 
 
-def driver_over(region: SmallRegion) -> SmallDriver:
-    """Return a driver with `vol` to publish on `i-1`."""
+def driver_in(region: SmallRegion) -> SmallDriver:
+    """Return a driver with the instance `i-1` and the unattached disk `vol`."""
     region.add_instance(slots=3)
     region.add_disk("vol")
     return SmallDriver(region)
@@ -22,55 +22,55 @@ def last_entry(driver: SmallDriver) -> Entry:
     return driver.journal.entries()[-1]
 
 
-def named(entry: Entry) -> list[tuple[str, tuple[str, ...], str]]:
+def recorded_calls(entry: Entry) -> list[tuple[str, tuple[str, ...], str]]:
     """Return the cloud calls of an entry without their durations."""
     return [(call.api, call.ids, call.error) for call in entry.cloud_calls]
 
 
-def test_cloud_calls_stand_in_their_order_with_the_ids_they_name() -> None:
-    driver = driver_over(SmallRegion())
+def test_cloud_calls_are_recorded_in_order_with_their_ids() -> None:
+    driver = driver_in(SmallRegion())
     driver.get_controller_info()
-    assert named(last_entry(driver)) == [
+    assert recorded_calls(last_entry(driver)) == [
         ("describe_instances", ("i-1",), ""),
         ("describe_types", ("type-of-i-1",), ""),
     ]
 
 
-def test_each_api_names_the_ids_that_it_was_given() -> None:
-    driver = driver_over(SmallRegion())
+def test_volume_mutations_record_their_resource_ids() -> None:
+    driver = driver_in(SmallRegion())
     volume = driver.new_volume()
-    assert named(last_entry(driver))[-1] == ("create_disk", (), "")
+    assert recorded_calls(last_entry(driver))[-1] == ("create_disk", (), "")
     driver.publish(volume)
-    assert ("attach", (volume, "i-1"), "") in named(last_entry(driver))
+    assert ("attach", (volume, "i-1"), "") in recorded_calls(last_entry(driver))
     driver.unpublish(volume)
-    assert ("detach", (volume, "i-1"), "") in named(last_entry(driver))
+    assert ("detach", (volume, "i-1"), "") in recorded_calls(last_entry(driver))
     driver.delete(volume)
-    assert ("delete_disk", (volume,), "") in named(last_entry(driver))
+    assert ("delete_disk", (volume,), "") in recorded_calls(last_entry(driver))
 
 
 def test_retries_of_a_throttled_call_are_recorded_too() -> None:
     quota = Quota(burst=1, per_second=1)
-    driver = driver_over(SmallRegion(quotas={"describe_instances": quota}))
+    driver = driver_in(SmallRegion(quotas={"describe_instances": quota}))
     driver.get_controller_info()
     driver.get_controller_info()
-    *throttled, worked = named(last_entry(driver))
-    assert worked == ("describe_instances", ("i-1",), "")
+    *throttled, succeeded = recorded_calls(last_entry(driver))
+    assert succeeded == ("describe_instances", ("i-1",), "")
     assert set(throttled) == {("describe_instances", ("i-1",), "Throttled")}
-    # One more was the first call's.
+    # The other two are the successful attempts of the two RPCs.
     assert len(throttled) + 2 == driver.cloud_calls()["describe_instances"]
 
 
-def test_a_type_is_asked_for_once_and_again_when_an_operator_has_changed_it() -> None:
-    driver = driver_over(SmallRegion())
+def test_instance_type_is_cached_until_it_changes() -> None:
+    driver = driver_in(SmallRegion())
     for _ in range(3):
         assert driver.controller_info().max_volumes_per_node == 3
     assert driver.cloud_calls() == {"describe_instances": 3, "describe_types": 1}
-    driver.operator.change_type("type-of-i-1", lambda present: replace(present, slots=7))
+    driver.operator.change_type("type-of-i-1", lambda type_: replace(type_, slots=7))
     assert driver.controller_info().max_volumes_per_node == 7
     assert driver.cloud_calls()["describe_types"] == 2
 
 
-def test_a_caller_that_leaves_during_a_cloud_call_is_recorded() -> None:
+def test_cancellation_during_a_cloud_call_is_recorded() -> None:
     driver = RacingDriver(0, quotas={"describe_instances": Quota(delay_seconds=10)})
     driver.region.add_instance(slots=3)
     peer = Peer()
@@ -80,11 +80,12 @@ def test_a_caller_that_leaves_during_a_cloud_call_is_recorded() -> None:
     ]
 
 
-def test_calls_that_run_at_once_record_their_own_cloud_calls() -> None:
+def test_concurrent_rpcs_record_only_their_own_cloud_calls() -> None:
     driver = RacingDriver(3, quotas={"describe_instances": Quota(delay_seconds=1)})
     for name in ("i-1", "i-2", "i-3"):
         driver.region.add_instance(name, slots=3)
     driver.run(*[lambda name=name: driver.node_info(name) for name in ("i-1", "i-2")])
+    assert driver.codes() == ["OK", "OK"]
     for entry in driver.journal.entries():
         node = entry.node_id
         assert [call.ids for call in entry.cloud_calls] == [(node,), (f"type-of-{node}",)]

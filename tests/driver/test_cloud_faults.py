@@ -1,4 +1,4 @@
-"""Faults of the cloud's API: what the driver makes of a cloud that goes wrong."""
+"""How the driver handles faults that are injected into the cloud API."""
 
 from __future__ import annotations
 
@@ -16,23 +16,24 @@ from tests.driver.racing_driver import RacingDriver
 from tests.driver.small_driver import SmallDriver
 from tests.driver.test_faults import attached, last, prepared
 from tests.faults.calls import a_fault
+from tests.seeds import seeds
 
-SEEDS = range(6)
+SEEDS = seeds(6)
 
 
-def driver_with(*faults: FaultModel, **regions: Any) -> Any:
-    """Return a driver with `vol` to publish on `i-1`, and with faults."""
-    return prepared(SmallDriver(SmallRegion(**regions)), *faults)
+def driver_with(*faults: FaultModel, **region_options: Any) -> Any:
+    """Return a driver with these faults, the instance `i-1` and the unattached disk `vol`."""
+    return prepared(SmallDriver(SmallRegion(**region_options)), *faults)
 
 
 def cloud_calls(entry: Entry) -> list[tuple[str, str]]:
-    """Return the calls of the cloud in an entry, each with its error."""
+    """Return the API name and error of each cloud call in a journal entry."""
     return [(call.api, call.error) for call in entry.cloud_calls]
 
 
 def call(driver: Any, api: str) -> str:
-    """Make a call of an RPC that calls this API of the cloud; return the code."""
-    answer = {
+    """Call an RPC that uses this cloud API, and return its status code."""
+    result = {
         "describe_instances": driver.get_controller_info,
         "describe_types": driver.get_controller_info,
         "describe_disks": lambda: driver.call("ListVolumes"),
@@ -45,18 +46,18 @@ def call(driver: Any, api: str) -> str:
         "delete_snapshot": lambda: driver.ask("DeleteSnapshot", snapshot_id="snap"),
         "describe_snapshots": lambda: driver.ask("GetSnapshot", snapshot_id="snap"),
     }[api]()
-    return str(answer.code)
+    return str(result.code)
 
 
 @pytest.mark.parametrize(
     ("api", "error"), [(api, error) for api, names in CLOUD_ERRORS.items() for error in names]
 )
-def test_an_api_refuses_with_each_of_its_errors(api: str, error: str) -> None:
+def test_each_injected_cloud_error_maps_to_its_status_code(api: str, error: str) -> None:
     driver = driver_with(a_fault(name="f", cloud_api=api, error=error))
     driver.operator.take_snapshot("snap", "vol")
     code = call(driver, api)
     expected = CODES[getattr(errors, error)].name
-    # Gone is gone: an idempotent call is OK where what it was to undo is not there, or no volume.
+    # Unpublish and delete are idempotent, so they succeed if there is nothing to undo.
     if api == "detach" and error not in ("TransitionUnderWay", "Throttled"):
         expected = "OK"
     if api.startswith("delete_") and error.endswith("NotFound"):
@@ -66,7 +67,7 @@ def test_an_api_refuses_with_each_of_its_errors(api: str, error: str) -> None:
     assert cloud_calls(last(driver))[-1] == (api, error)
 
 
-def test_a_throttled_call_is_tried_again() -> None:
+def test_throttled_cloud_call_is_retried() -> None:
     driver = driver_with(a_fault(name="f", cloud_api="attach", error="Throttled", times=3))
     assert driver.publish("vol").ok
     assert cloud_calls(last(driver)) == [
@@ -78,56 +79,57 @@ def test_a_throttled_call_is_tried_again() -> None:
     assert driver.cloud_calls()["attach"] == 4
 
 
-def test_the_cloud_does_it_and_says_that_it_failed() -> None:
+def test_error_injected_after_an_attach_leaves_the_disk_attached() -> None:
     driver = driver_with(a_fault(cloud_api="attach", when="after", times=1, error="SlotsExhausted"))
     assert driver.publish("vol").code == "RESOURCE_EXHAUSTED"
     assert attached(driver) == ["vol"]
     assert driver.publish("vol").ok
 
 
-def test_an_answer_that_is_throttled_away_is_found_by_the_next_try() -> None:
+def test_retry_after_a_lost_attach_response_attaches_only_once() -> None:
     driver = driver_with(a_fault(cloud_api="attach", when="after", times=1, error="Throttled"))
     assert driver.publish("vol").ok
     assert driver.cloud_calls()["attach"] == 2
     assert len(driver.operator.attachments("i-1")) == 1
 
 
-def test_a_code_of_the_cloud_s_reaches_the_caller_as_it_is() -> None:
+def test_injected_status_code_reaches_the_client_unchanged() -> None:
     driver = driver_with(
         a_fault(cloud_api="describe_instances", code="PERMISSION_DENIED", message="no credentials")
     )
-    answer = driver.get_controller_info()
-    assert (answer.code, answer.message) == ("PERMISSION_DENIED", "no credentials")
+    result = driver.get_controller_info()
+    assert (result.code, result.message) == ("PERMISSION_DENIED", "no credentials")
     assert cloud_calls(last(driver)) == [("describe_instances", "PERMISSION_DENIED")]
 
 
 @pytest.mark.parametrize("when", ["before", "after"])
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_cloud_can_be_slow(seed: int, when: str) -> None:
+def test_delay_applies_before_or_after_the_attach(seed: int, when: str) -> None:
     driver = prepared(RacingDriver(seed), a_fault(cloud_api="attach", when=when, delay_seconds=5))
-    seen: list[str] = []
+    attached_midway: list[str] = []
     codes = driver.run_for_codes(
-        lambda: driver.publish("vol"), driver.silently(4, lambda: seen.extend(attached(driver)))
+        lambda: driver.publish("vol"),
+        driver.silently(4, lambda: attached_midway.extend(attached(driver))),
     )
     assert codes == ["OK"]
-    assert seen == (["vol"] if when == "after" else [])
+    assert attached_midway == (["vol"] if when == "after" else [])
     assert driver.runtime.now() == 5
 
 
 HELD = Transition(held=True)
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", seeds(20))
 @pytest.mark.parametrize("when", ["before", "after"])
-@pytest.mark.parametrize("keys", [{"delay_seconds": 2}, {"hold": "gate", "times": 2}])
+@pytest.mark.parametrize("fault_fields", [{"delay_seconds": 2}, {"hold": "gate", "times": 2}])
 def test_a_transition_that_ends_while_a_look_is_slow_is_not_missed(
-    seed: int, when: str, keys: dict[str, Any]
+    seed: int, when: str, fault_fields: dict[str, Any]
 ) -> None:
     driver = prepared(
         RacingDriver(seed, attach=HELD, detach=IMMEDIATELY),
-        a_fault(cloud_api="describe_disks", when=when, **keys),
+        a_fault(cloud_api="describe_disks", when=when, **fault_fields),
     )
-    # The driver looks at the attachment from 0 s on; after the look it would wait for ever.
+    # The driver polls at 0 s. If it missed the release during that poll, it would wait forever.
     codes = driver.run_for_codes(
         lambda: driver.publish("vol"),
         driver.silently(1, driver.operator.release),

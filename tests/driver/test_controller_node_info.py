@@ -16,23 +16,21 @@ from tests.driver.small_driver import (
 )
 from tests.requests import ids_of
 
-HELD = Transition(held=True)
-
 
 def limit_for_co(driver: SmallDriver, *managed: str, node: str = "i-1") -> int | None:
-    """Return what a CO computes that has a record of these volumes on the node."""
+    """Return the effective limit for a CO that published the `managed` volumes on the node."""
     info = driver.controller_info(node)
     return effective_limit(info.max_volumes_per_node, ids_of(info), set(managed))
 
 
-def ids(driver: SmallDriver, node: str = "i-1") -> list[str]:
+def listed_ids(driver: SmallDriver, node: str = "i-1") -> list[str]:
     return sorted(ids_of(driver.controller_info(node)))
 
 
 # -------------------------------------------------------------------------------- the KEP's example
 
 
-def test_the_example_of_the_kep_comes_out_to_the_number() -> None:
+def test_kep_example_reports_23_and_gives_an_effective_limit_of_21() -> None:
     driver = worked_example()
     csi = [f"csi-{n}" for n in range(1, 9)]
     info = driver.controller_info()
@@ -42,32 +40,32 @@ def test_the_example_of_the_kep_comes_out_to_the_number() -> None:
     assert limit_for_co(driver, *csi) == 21
 
 
-# ----------------------------------------------------------------------------------- what is listed
+# -------------------------------------------------------------------------------- published volumes
 
 
-def test_a_boot_disk_outside_the_budget_is_not_listed() -> None:
+def test_boot_disk_that_uses_no_slot_is_not_listed() -> None:
     region = SmallRegion()
     region.add_instance(slots=3, boot_uses_slot=False, boot_disk="vol-boot")
     driver = SmallDriver(region)
-    assert ids(driver) == []
+    assert listed_ids(driver) == []
     assert limit_for_co(driver) == 3
     assert len(driver.publish_new(3)) == 3
     assert driver.publish(driver.new_volume()).code == "RESOURCE_EXHAUSTED"
 
 
-def test_a_volume_that_is_unpublished_is_never_listed_again() -> None:
+def test_unpublished_volume_is_not_listed_after_a_slow_detach() -> None:
     region = SmallRegion(detach=Transition(after_seconds=2))
     region.add_instance(slots=3)
     driver = SmallDriver(region)
     first, second = driver.publish_new(2)
     assert_ok(driver.unpublish(first))
-    assert ids(driver) == [second]
+    assert listed_ids(driver) == [second]
 
 
 # ----------------------------------------------------------------------------------- the limit
 
 
-def test_a_full_instance_reports_at_least_one() -> None:
+def test_full_instance_reports_a_limit_of_one() -> None:
     region = SmallRegion()
     region.add_instance(slots=2, shared=True, interfaces=2)
     driver = SmallDriver(region)
@@ -95,13 +93,13 @@ def test_an_instance_without_a_type_has_no_limit_and_lists_its_disks() -> None:
     assert limit_for_co(driver, node="i-untyped") is None
 
 
-# ----------------------------------------------------------------------------------- what it costs
+# ------------------------------------------------------------------------------------------- errors
 
 
 @pytest.mark.parametrize("node", ["i-unknown", "I-1", "i-1 "])
 def test_an_unknown_node_is_not_found(node: str) -> None:
     driver = SmallDriver()
     driver.region.add_instance(slots=5)
-    answer = driver.get_controller_info(node)
-    assert answer.code == "NOT_FOUND"
-    assert repr(node) in answer.message
+    result = driver.get_controller_info(node)
+    assert result.code == "NOT_FOUND"
+    assert repr(node) in result.message

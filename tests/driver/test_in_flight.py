@@ -1,4 +1,4 @@
-"""Calls in flight: one at a time changes an object, and a driver that stops ends them all."""
+"""Per-object locks for calls in flight, and stopping a driver that has calls in flight."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ from mockdriver.driver.in_flight import InFlight, InFlightKey
 from mockdriver.runtime import VirtualRuntime
 from tests.driver.racing_driver import RacingDriver
 from tests.driver.small_driver import SmallDriver
+from tests.seeds import examples, seeds
 
 KEYS = st.builds(
     InFlightKey,
@@ -24,7 +25,7 @@ KEYS = st.builds(
 )
 
 
-def test_a_second_call_on_an_object_is_told_what_is_in_flight() -> None:
+def test_conflicting_call_gets_an_error_that_names_the_object() -> None:
     guard, key = InFlight(VirtualRuntime()), InFlightKey("volume", "vol-1")
     with (
         guard.holding(key),
@@ -34,41 +35,41 @@ def test_a_second_call_on_an_object_is_told_what_is_in_flight() -> None:
         pass
 
 
-@settings(max_examples=100, deadline=None)
+@settings(max_examples=examples(100), deadline=None)
 @given(st.lists(st.tuples(st.booleans(), KEYS), max_size=30))
-def test_a_call_is_refused_exactly_when_a_held_key_is_in_the_way(
+def test_call_is_rejected_exactly_when_a_held_key_conflicts(
     steps: list[tuple[bool, InFlightKey]],
 ) -> None:
     guard = InFlight(VirtualRuntime())
     held: dict[InFlightKey, AbstractContextManager[None]] = {}
-    with ExitStack() as at_the_end:
+    with ExitStack() as cleanup:
         for release, key in steps:
             if release:
                 if key in held:
                     held.pop(key).__exit__(None, None, None)
                 continue
-            in_the_way = any(
+            conflicts = any(
                 (other.kind, other.id) == (key.kind, key.id)
                 and (None in (other.part, key.part) or other.part == key.part)
                 for other in held
             )
             block: AbstractContextManager[None] = guard.holding(key)
-            if in_the_way:
+            if conflicts:
                 with pytest.raises(OperationPending):
                     block.__enter__()
             else:
                 block.__enter__()
                 held[key] = block
         for block in held.values():
-            at_the_end.push(block)
+            cleanup.push(block)
     assert guard._held == {}
 
 
-# ------------------------------------------------------------------------------ a driver that stops
+# ------------------------------------------------------------------------------ stopping the driver
 
 
-@pytest.mark.parametrize("seed", range(10))
-def test_a_driver_stops_when_all_have_ended_who_were_there(seed: int) -> None:
+@pytest.mark.parametrize("seed", seeds(10))
+def test_stop_fails_blocked_calls_and_waits_for_them(seed: int) -> None:
     driver = RacingDriver(seed, attach=Transition(held=True))
     driver.region.add_instance(slots=5)
     volumes = driver.region.add_disks(3)
@@ -85,15 +86,18 @@ def test_a_driver_stops_when_all_have_ended_who_were_there(seed: int) -> None:
     assert driver.get_controller_info().message.startswith("the driver stopped")
 
 
-def test_whoever_stops_a_driver_can_leave() -> None:
+def test_canceled_stop_returns_without_waiting_for_calls() -> None:
     driver = SmallDriver()
-    driver.driver._calls._callers[CallContext(driver.runtime)] = None  # one that never ends
-    impatient = CallContext(driver.runtime)
-    impatient.cancel()
-    driver.driver.stop(impatient)
+    stuck = CallContext(driver.runtime)
+    driver.driver._pipeline._callers[stuck] = None  # A call that never ends.
+    canceled = CallContext(driver.runtime)
+    canceled.cancel()
+    driver.driver.stop(canceled)
+    assert stuck.gone
+    assert driver.call("Probe").code == "UNAVAILABLE"
 
 
-def test_driver_stop_interrupts_work_whose_caller_has_left() -> None:
+def test_driver_stop_interrupts_work_of_a_canceled_call() -> None:
     caller = CallContext(VirtualRuntime())
     caller.cancel()
     caller.cancel(DriverStopped())

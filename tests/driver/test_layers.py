@@ -1,4 +1,4 @@
-"""The layers around a service method: journal, status, gate and checks, in-flight guard."""
+"""The RPC pipeline: capability gate, request parsing, status mapping and journal."""
 
 from __future__ import annotations
 
@@ -30,26 +30,26 @@ def small_driver() -> SmallDriver:
 
 
 @pytest.mark.parametrize("off", ALL, ids=str)
-def test_off_is_unimplemented_and_nothing_else_is(off: Capability) -> None:
+def test_disabled_capability_makes_only_its_rpcs_unimplemented(off: Capability) -> None:
     driver = SmallDriver(switches={off: False})
     driver.region.add_instance(slots=3)
-    answers = {rpc.name: driver.call(rpc.name) for rpc in RPCS}
-    needing = [rpc.name for rpc in RPCS if off in (rpc.needs, SERVICE_NEEDS.get(rpc.service))]
-    assert [name for name, item in answers.items() if item.code == "UNIMPLEMENTED"] == needing
-    for name in needing:
-        assert answers[name].message == f"{name} needs the capability {off}, which is off"
+    results = {rpc.name: driver.call(rpc.name) for rpc in RPCS}
+    dependent = [rpc.name for rpc in RPCS if off in (rpc.needs, SERVICE_NEEDS.get(rpc.service))]
+    assert [name for name, item in results.items() if item.code == "UNIMPLEMENTED"] == dependent
+    for name in dependent:
+        assert results[name].message == f"{name} needs the capability {off}, which is off"
 
 
-def test_the_gate_is_before_the_checks() -> None:
+def test_capability_is_checked_before_the_request_is_parsed() -> None:
     driver = SmallDriver(switches={CREATE_DELETE_VOLUME: False})
     assert driver.call_with_bytes("CreateVolume", b"\xff").code == "UNIMPLEMENTED"
 
 
-# ------------------------------------------------------------------------------- bytes and fields
+# ---------------------------------------------------------------------------------- request parsing
 
 
 @pytest.mark.parametrize(
-    "hostile",
+    "malformed",
     [
         b"\xff",
         b"\x0a",
@@ -62,35 +62,35 @@ def test_the_gate_is_before_the_checks() -> None:
     ids=lambda body: body[:8].hex(),
 )
 @pytest.mark.parametrize("rpc", ALL_RPCS)
-def test_bytes_that_are_no_request_are_an_invalid_argument(rpc: str, hostile: bytes) -> None:
-    answer = small_driver().call_with_bytes(rpc, hostile)
-    assert answer.code == "INVALID_ARGUMENT"
-    assert answer.message == f"request: cannot parse {len(hostile)} bytes as csi.v1.{rpc}Request"
+def test_malformed_request_bytes_return_invalid_argument(rpc: str, malformed: bytes) -> None:
+    result = small_driver().call_with_bytes(rpc, malformed)
+    assert result.code == "INVALID_ARGUMENT"
+    assert result.message == f"request: cannot parse {len(malformed)} bytes as csi.v1.{rpc}Request"
 
 
 # ----------------------------------------------------------------------------------------- status
 
 
-def test_a_bug_of_ours_is_internal_and_its_text_stays_here(
+def test_unexpected_exception_returns_internal_and_logs_its_details(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     def broken(*_: object) -> csi_pb2.DeleteVolumeResponse:
-        raise ZeroDivisionError("a detail of ours")
+        raise ZeroDivisionError("internal detail")
 
     monkeypatch.setattr(ControllerService, "DeleteVolume", broken)
     driver = small_driver()
     with caplog.at_level(logging.ERROR):
-        answer = driver.delete("vol-1")
-    assert answer.code == "INTERNAL"
-    assert "a detail of ours" not in answer.message
-    assert "a detail of ours" in caplog.text
+        result = driver.delete("vol-1")
+    assert result.code == "INTERNAL"
+    assert "internal detail" not in result.message
+    assert "internal detail" in caplog.text
     assert driver.codes() == ["INTERNAL"]
 
 
 # ---------------------------------------------------------------------------------------- journal
 
 
-def test_every_call_is_in_the_journal_with_what_it_was_answered() -> None:
+def test_journal_records_every_call_with_its_status() -> None:
     driver = SmallDriver(switches={LIST_SNAPSHOTS: False})
     driver.region.add_instance(slots=3)
     driver.call("Probe")
@@ -98,8 +98,8 @@ def test_every_call_is_in_the_journal_with_what_it_was_answered() -> None:
     driver.publish("vol-unknown")
     driver.call("ListSnapshots")
     driver.call_with_bytes("DeleteVolume", b"\xff")
-    seen = [(entry.rpc, entry.code, entry.code_number) for entry in driver.journal.entries()]
-    assert seen == [
+    recorded = [(entry.rpc, entry.code, entry.code_number) for entry in driver.journal.entries()]
+    assert recorded == [
         ("Probe", "OK", 0),
         ("DeleteVolume", "OK", 0),
         ("ControllerPublishVolume", "NOT_FOUND", 5),
@@ -108,7 +108,7 @@ def test_every_call_is_in_the_journal_with_what_it_was_answered() -> None:
     ]
 
 
-def test_an_entry_knows_the_node_that_the_call_arrived_on() -> None:
+def test_journal_records_the_node_that_received_the_call() -> None:
     driver = SmallDriver(node="i-2")
     driver.region.add_instance("i-2", slots=3)
     driver.call("NodeGetInfo")
@@ -119,7 +119,7 @@ def test_an_entry_knows_the_node_that_the_call_arrived_on() -> None:
 # --------------------------------------------------------------------------------------- restart
 
 
-def test_a_second_driver_over_the_same_cloud_goes_on_where_the_first_one_stopped() -> None:
+def test_new_driver_continues_from_the_state_in_the_cloud() -> None:
     first = small_driver()
     created = assert_ok(first.create("pvc-1")).volume
     assert first.publish(created.volume_id).ok

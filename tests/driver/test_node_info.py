@@ -1,4 +1,4 @@
-"""What the SP knows of a node, in both flows: pure functions on descriptions."""
+"""Volume limits in the controller-side and node-side flows."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def describe(
     csi: int = 0,
     state: AttachmentState = AttachmentState.ATTACHED,
 ) -> InstanceDescription:
-    """Describe an instance: `manual` disks are out of band, `csi` ones are the CO's."""
+    """Describe an instance with `manual` out-of-band disks and `csi` published volumes."""
     disks = (
         [BOOT] * boot + [f"manual-{n}" for n in range(manual)] + [f"csi-{n}" for n in range(csi)]
     )
@@ -62,10 +62,10 @@ def type_of(slots: int | None, *, shared: bool = True, boot_uses_slot: bool = Tr
     )
 
 
-# ---------------------------------------------------------------------------- the controller flow
+# ----------------------------------------------------------------------------- controller-side flow
 
 
-def test_interfaces_with_slots_of_their_own_do_not_lower_the_limit() -> None:
+def test_interfaces_with_dedicated_slots_do_not_lower_the_limit() -> None:
     info = controller_side_limit(describe(interfaces=9), type_of(25, shared=False))
     assert info.max_volumes_per_node == 25
 
@@ -76,15 +76,17 @@ def test_an_attachment_is_listed_in_every_state(state: AttachmentState) -> None:
     assert info.published_volumes == ("csi-0", "csi-1")
 
 
-# --------------------------------------------------------------------------------- the plain flow
+# ----------------------------------------------------------------------------------- node-side flow
 
 
 @pytest.mark.parametrize(("manual", "limit"), [(0, 4), (1, 3), (3, 1), (4, 1), (9, 1)])
-def test_each_disk_out_of_band_lowers_the_plain_limit_down_to_one(manual: int, limit: int) -> None:
+def test_out_of_band_disks_lower_the_node_side_limit_to_at_least_one(
+    manual: int, limit: int
+) -> None:
     assert node_side_limit(describe(interfaces=1, manual=manual), type_of(5)) == limit
 
 
-def test_without_a_type_the_plain_limit_is_unspecified_too() -> None:
+def test_node_side_limit_is_unspecified_without_an_instance_type() -> None:
     assert node_side_limit(describe(boot=True, manual=2, csi=2), UNTYPED) == 0
 
 
@@ -97,7 +99,7 @@ def test_without_a_type_the_plain_limit_is_unspecified_too() -> None:
     shared=st.booleans(),
     boot_uses_slot=st.booleans(),
 )
-def test_both_flows_lead_a_co_to_the_same_limit_but_for_the_clamps(
+def test_both_flows_give_the_same_effective_limit_except_at_zero(
     slots: int,
     interfaces: int,
     boot: bool,
@@ -109,10 +111,10 @@ def test_both_flows_lead_a_co_to_the_same_limit_but_for_the_clamps(
     description = describe(interfaces=interfaces, boot=boot, manual=manual, csi=csi)
     type_ = type_of(slots, shared=shared, boot_uses_slot=boot_uses_slot)
     info = controller_side_limit(description, type_)
-    of_the_co = {f"csi-{n}" for n in range(csi)}
-    limit = effective_limit(info.max_volumes_per_node, info.published_volumes, of_the_co)
-    plain = node_side_limit(description, type_)
+    managed = {f"csi-{n}" for n in range(csi)}
+    limit = effective_limit(info.max_volumes_per_node, info.published_volumes, managed)
+    node_side = node_side_limit(description, type_)
     assert info.max_volumes_per_node >= 1
     assert limit is not None
-    # The plain flow can only say "1" where the controller flow lets the CO compute 0.
-    assert plain == max(1, limit)
+    # The CO can compute a limit of 0, but NodeGetInfo cannot report it: 0 means unspecified.
+    assert node_side == max(1, limit)

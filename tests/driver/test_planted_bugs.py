@@ -1,4 +1,4 @@
-"""Planted bugs: each of them must make a test of the driver fail, or that test tells nothing."""
+"""Checks that the driver's Hypothesis state machines detect deliberately planted bugs."""
 
 from __future__ import annotations
 
@@ -33,15 +33,15 @@ from tests.driver.test_publish_cycle import PublishCycle
 from tests.planting import Plant, assert_caught_by, replaced
 
 
-def nothing(*_: object, **__: object) -> None:
-    """Do nothing where something should be done."""
+def no_op(*_: object, **__: object) -> None:
+    """Replace a check with a no-op."""
 
 
-# ------------------------------------------------------------------------------- bugs with a body
+# ---------------------------------------------------------------------------- buggy implementations
 
 
-def fullness_first(store: Any, disk: str, instance: str, **call: Any) -> Any:
-    """Attach with the check of the slots before all others."""
+def attach_checking_slots_first(store: Any, disk: str, instance: str, **call: Any) -> Any:
+    """Attach, but check for a free slot before anything else."""
     attaching._refuse_past_slots(store, store.instances[instance], store.disks[disk])
     return _attach(store, disk, instance, **call)
 
@@ -50,29 +50,29 @@ _attach = attaching.attach
 
 
 def count_all_disks(description: InstanceDescription, type_: Any) -> int:
-    """Compute the plain limit with the CO's own disks taken off too."""
+    """Compute the node-side limit, but also subtract the volumes that the CO published."""
     limit = slots.max_volumes_per_node(type_, len(description.network_interfaces))
     return slots.at_least_one(limit - len(description.attachments))
 
 
 @contextmanager
-def hold_for_ever(guard: InFlight, key: InFlightKey) -> Iterator[None]:
-    """Hold a key, and never give it back."""
-    _for_ever.append(_holding(guard, key))
-    _for_ever[-1].__enter__()
+def hold_forever(guard: InFlight, key: InFlightKey) -> Iterator[None]:
+    """Lock a key and never release it."""
+    _held_forever.append(_holding(guard, key))
+    _held_forever[-1].__enter__()
     yield
 
 
 _holding = InFlight.holding
-_for_ever: list[AbstractContextManager[None]] = []
+_held_forever: list[AbstractContextManager[None]] = []
 
 
 def find_nothing(*_: object, **__: object) -> list[object]:
     return []
 
 
-def let_all_run_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Take the guard away, where a cloud is slow enough for two calls to meet."""
+def remove_in_flight_guard(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Remove the in-flight guard, and slow the cloud so that two calls overlap."""
 
     def find_slowly(api: CloudApi, tag: str, value: str, caller: CallContext) -> list[DiskSnapshot]:
         found = find(api, tag, value, caller)
@@ -84,40 +84,42 @@ def let_all_run_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(InFlight, "holding", lambda guard, key: nullcontext())
 
 
-def begin_too_early(table: Table[Any, Any], place: int) -> Iterator[tuple[int, Any]]:
-    """Return what is after a place, and what is in it."""
-    return _after(table, max(0, place - 1))
+def begin_too_early(table: Table[Any, Any], position: int) -> Iterator[tuple[int, Any]]:
+    """Start a page one position too early."""
+    return _after(table, max(0, position - 1))
 
 
 _after = Table.after
 
 
-MACHINE_BUGS: dict[str, Plant] = {
-    "the clamp at one is removed": replaced(slots, "at_least_one", lambda limit: limit),
-    "there is no check of the slots": replaced(attaching, "_refuse_past_slots", nothing),
-    "there is no check of other nodes": replaced(attaching, "_refuse_elsewhere", nothing),
-    "a full node is refused before a repeat is seen": replaced(attaching, "attach", fullness_first),
-    "the plain flow takes off the CO's own disks": replaced(
+PUBLISH_CYCLE_BUGS: dict[str, Plant] = {
+    "a full node reports a limit of zero": replaced(slots, "at_least_one", lambda limit: limit),
+    "attach ignores the slot limit": replaced(attaching, "_refuse_past_slots", no_op),
+    "attach ignores attachments to other nodes": replaced(attaching, "_refuse_elsewhere", no_op),
+    "a repeated publish fails on a full node": replaced(
+        attaching, "attach", attach_checking_slots_first
+    ),
+    "the node-side limit subtracts published volumes": replaced(
         volume_limits, "node_side_limit", count_all_disks
     ),
-    "adopting leaves no tags": replaced(
+    "adopting an attachment adds no tags": replaced(
         attaching, "adopt", lambda store, attachment, tags, precondition=None: attachment
     ),
-    "a call in flight is never over": replaced(InFlight, "holding", hold_for_ever),
+    "an in-flight lock is never released": replaced(InFlight, "holding", hold_forever),
 }
 
 ANY_CALLS_BUGS: dict[str, Plant] = {
-    "a snapshot is taken again when a call is repeated": replaced(
+    "a repeated CreateSnapshot takes another snapshot": replaced(
         CloudApi, "find_snapshots", find_nothing
     ),
-    "two calls of one name both take a snapshot": let_all_run_at_once,
-    "a volume forgets its source": replaced(
+    "concurrent calls with one name take two snapshots": remove_in_flight_guard,
+    "a volume does not report its content source": replaced(
         new_volumes, "source_of", lambda disk: csi_pb2.VolumeContentSource()
     ),
-    "a volume grows past the room in its zone": replaced(CloudCore, "check_capacity", nothing),
-    "a snapshot does not know its group": replaced(snapshots, "GROUP_TAG", "another"),
-    "a volume is staged though it is elsewhere": replaced(NodeService, "_require_usable", nothing),
-    "a page begins with the last one of the former": replaced(Table, "after", begin_too_early),
+    "a volume exceeds the capacity of its zone": replaced(CloudCore, "check_capacity", no_op),
+    "a snapshot does not report its group": replaced(snapshots, "GROUP_TAG", "another"),
+    "an unattached volume can be staged": replaced(NodeService, "_require_usable", no_op),
+    "a page repeats the last entry of the previous page": replaced(Table, "after", begin_too_early),
 }
 
 
@@ -125,12 +127,12 @@ ANY_CALLS_BUGS: dict[str, Plant] = {
 @pytest.mark.parametrize(
     ("machine", "bug"),
     [
-        *((PublishCycle, bug) for bug in MACHINE_BUGS),
+        *((PublishCycle, bug) for bug in PUBLISH_CYCLE_BUGS),
         *((AnyCalls, bug) for bug in ANY_CALLS_BUGS),
     ],
 )
-def test_a_planted_bug_is_caught_by_the_state_machine(
+def test_state_machine_detects_the_planted_bug(
     machine: type[RuleBasedStateMachine], bug: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    (MACHINE_BUGS | ANY_CALLS_BUGS)[bug](monkeypatch)
+    (PUBLISH_CYCLE_BUGS | ANY_CALLS_BUGS)[bug](monkeypatch)
     assert_caught_by(machine)

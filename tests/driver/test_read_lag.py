@@ -7,6 +7,7 @@ import pytest
 from mockdriver.cloud import CallContext
 from tests.driver.scenario_driver import ScenarioDriver
 from tests.driver.small_driver import assert_ok
+from tests.seeds import seeds
 
 
 def lagging(**cloud):
@@ -36,7 +37,7 @@ def test_unpublished_volume_stays_hidden_across_a_driver_restart(node, already_d
     assert driver.listed() == ["v"]
 
 
-def test_slow_stale_response_does_not_outlive_the_record_of_the_write():
+def test_unpublished_volume_stays_hidden_in_a_slow_stale_response():
     driver = lagging()
     assert_ok(driver.unpublish("v"))
     fault = {"cloud_api": "describe_instances", "when": "after", "delay": "15s"}
@@ -61,12 +62,12 @@ def test_changing_the_lag_makes_past_changes_visible():
     assert driver.listed() == ["v", "manual"]
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_driver_is_current_while_the_cloud_is_ten_seconds_behind(seed):
-    driver, chance = lagging(disks=[{"id": "w"}, {"id": "x"}]), random.Random(seed)
+    driver, rng = lagging(disks=[{"id": "w"}, {"id": "x"}]), random.Random(seed)
     history = [{"v"}] * 10
     for _ in range(100):
-        volume = chance.choice("vwx")
+        volume = rng.choice("vwx")
         assert_ok(driver.unpublish(volume) if volume in history[-1] else driver.publish(volume))
         history.append(history[-1] ^ {volume})
         assert sorted(driver.listed()) == sorted(history[-1])

@@ -1,4 +1,4 @@
-"""A cloud that throttles: patience, and never the code of a full node."""
+"""The driver retries throttled cloud calls, and then fails with UNAVAILABLE."""
 
 from __future__ import annotations
 
@@ -12,8 +12,9 @@ from mockdriver.driver.cloud_client.backoff import RETRY_TIMEOUT_SECONDS
 from tests.cloud.small_region import SmallRegion
 from tests.driver.racing_driver import RacingDriver
 from tests.driver.small_driver import SmallDriver, assert_ok
+from tests.seeds import seeds
 
-NEVER = Quota(burst=0, per_second=0)
+ALWAYS_THROTTLED = Quota(burst=0, per_second=0)
 CALLS: list[tuple[str, str, Callable[[SmallDriver], CallResult]]] = [
     ("describe_instances", "ControllerGetNodeInfo", lambda driver: driver.get_controller_info()),
     ("describe_types", "ControllerGetNodeInfo", lambda driver: driver.get_controller_info()),
@@ -30,7 +31,7 @@ IDS = [f"{rpc}-{api}" for api, rpc, _ in CALLS]
 
 
 def driver_with(api: str, quota: Quota, slots: int = 3) -> SmallDriver:
-    """Return a driver whose cloud throttles one API; `vol-published` is on `i-1`, `vol` is not."""
+    """Return a driver with a quota on one API. `vol-published` is on `i-1`, and `vol` is not."""
     region = SmallRegion()
     region.add_instance(slots=slots)
     driver = SmallDriver(region)
@@ -41,24 +42,24 @@ def driver_with(api: str, quota: Quota, slots: int = 3) -> SmallDriver:
 
 
 @pytest.mark.parametrize(("api", "call"), [(api, call) for api, _, call in CALLS], ids=IDS)
-def test_throttled_past_the_patience_is_unavailable(
+def test_throttling_beyond_the_retry_timeout_returns_unavailable(
     api: str, call: Callable[[SmallDriver], CallResult]
 ) -> None:
-    driver = driver_with(api, NEVER)
+    driver = driver_with(api, ALWAYS_THROTTLED)
     before = driver.region.states()
-    answer = call(driver)
-    assert answer.code == "UNAVAILABLE"
-    assert answer.message == (
+    result = call(driver)
+    assert result.code == "UNAVAILABLE"
+    assert result.message == (
         f"the cloud throttled {api} for {RETRY_TIMEOUT_SECONDS:g} s, and the driver gave up"
     )
     assert driver.region.states() == before
 
 
 @pytest.mark.parametrize(("api", "call"), [(api, call) for api, _, call in CALLS], ids=IDS)
-def test_a_bucket_that_refills_in_time_is_waited_for(
+def test_throttled_call_succeeds_after_the_bucket_refills(
     api: str, call: Callable[[SmallDriver], CallResult]
 ) -> None:
-    # A token every 4 s, of which the first is spent.
+    # The bucket gains a token every 4 s. The test spends the initial one.
     quota = Quota(burst=1, per_second=0.25)
     driver = driver_with(api, quota)
     assert driver.region.api._meters[api].take(quota, driver.runtime.now())
@@ -66,11 +67,11 @@ def test_a_bucket_that_refills_in_time_is_waited_for(
     assert 4 <= driver.runtime.now() < RETRY_TIMEOUT_SECONDS
 
 
-@pytest.mark.parametrize("seed", range(8))
-def test_callers_that_are_throttled_together_do_not_come_back_together(seed: int) -> None:
-    driver = RacingDriver(seed, quotas={"attach": NEVER})
+@pytest.mark.parametrize("seed", seeds(8))
+def test_jitter_spreads_out_the_retries_of_concurrent_calls(seed: int) -> None:
+    driver = RacingDriver(seed, quotas={"attach": ALWAYS_THROTTLED})
     driver.region.add_instance(slots=9)
     volumes = driver.region.add_disks(5)
     driver.run(*[lambda v=volume: driver.publish(v) for volume in volumes])
-    # Nothing but the jitter of the pauses can make these differ.
+    # Only backoff jitter can make these durations differ.
     assert len({entry.duration_seconds for entry in driver.journal.entries()}) == 5

@@ -22,8 +22,8 @@ class ControllerBase:
         self._region = context.region
         self._capabilities = context.config.capabilities
 
-    def _volume_of(self, disk: Disk) -> csi_pb2.Volume:
-        """Return a disk as CSI's volume; its id is the disk's, byte for byte."""
+    def _to_csi_volume(self, disk: Disk) -> csi_pb2.Volume:
+        """Convert a disk to a CSI volume. The volume ID is the disk ID."""
         volume = csi_pb2.Volume(volume_id=disk.id, capacity_bytes=disk.size_bytes)
         source = new_volumes.source_of(disk)
         if source.WhichOneof("type") is not None:
@@ -36,7 +36,11 @@ class ControllerBase:
                 )
         return volume
 
-    def _refuse_unknown_modes(
-        self, wanted: Sequence[csi_pb2.VolumeCapability], field: str = "volume_capabilities"
+    def _check_modes_supported(
+        self,
+        volume_capabilities: Sequence[csi_pb2.VolumeCapability],
+        field: str = "volume_capabilities",
     ) -> None:
-        access.refuse_unknown_modes(field, wanted, self._capabilities, SINGLE_NODE_MULTI_WRITER)
+        access.check_modes_supported(
+            field, volume_capabilities, self._capabilities, SINGLE_NODE_MULTI_WRITER
+        )

@@ -43,23 +43,23 @@ class ProvisioningRpcs(ControllerBase):
     def CreateVolume(
         self, request: csi_pb2.CreateVolumeRequest, caller: RpcContext
     ) -> csi_pb2.CreateVolumeResponse:
-        """Create a disk, or answer with the one that this name has created before.
+        """Create a disk, or return the existing disk with this name.
 
-        What the request says is in tags of the disk. A disk of the same name that does not fit the
-        request is answered with ALREADY_EXISTS (CSI spec, CreateVolume).
+        The request is recorded in the disk's tags. If the existing disk is incompatible with the
+        request, the call fails with ALREADY_EXISTS (CSI spec, CreateVolume).
         """
-        self._check_new(request)
+        self._check_create_request(request)
         new_volumes.check_range(request.capacity_range)
         max_attachments = new_volumes.read_max_attachments(
             request.parameters, access.wants_many_nodes(request.volume_capabilities)
         )
-        found = self._cloud.find_disks(new_volumes.NAME_TAG, request.name, caller)
-        if found:
-            disk = found[0].disk
-            self._refuse_other(disk, request)
+        existing = self._cloud.find_disks(new_volumes.NAME_TAG, request.name, caller)
+        if existing:
+            disk = existing[0].disk
+            self._require_compatible(disk, request)
         else:
             disk = self._create(request, max_attachments, caller)
-        return csi_pb2.CreateVolumeResponse(volume=self._volume_of(disk))
+        return csi_pb2.CreateVolumeResponse(volume=self._to_csi_volume(disk))
 
     def DeleteVolume(
         self, request: csi_pb2.DeleteVolumeRequest, caller: RpcContext
@@ -84,13 +84,13 @@ class ProvisioningRpcs(ControllerBase):
             return []
         return self._context.mounts.nodes_using(volume_id)
 
-    def _check_new(self, request: csi_pb2.CreateVolumeRequest) -> None:
+    def _check_create_request(self, request: csi_pb2.CreateVolumeRequest) -> None:
         source = request.volume_content_source.WhichOneof("type")
-        needed = {"snapshot": CREATE_DELETE_SNAPSHOT, "volume": CLONE_VOLUME}.get(source or "")
-        if needed is not None and needed not in self._capabilities:
-            # An empty disk in the place of a copy would look like lost data.
+        required = {"snapshot": CREATE_DELETE_SNAPSHOT, "volume": CLONE_VOLUME}.get(source or "")
+        if required is not None and required not in self._capabilities:
+            # Returning an empty disk instead of a copy would look like data loss.
             raise InvalidField(
-                f"volume_content_source.{source}", f"needs the capability {needed}, which is off"
+                f"volume_content_source.{source}", f"needs the capability {required}, which is off"
             )
         if request.mutable_parameters:
             if MODIFY_VOLUME not in self._capabilities:
@@ -98,7 +98,7 @@ class ProvisioningRpcs(ControllerBase):
                     "mutable_parameters", f"need the capability {MODIFY_VOLUME}, which is off"
                 )
             self._check_mutable(request.mutable_parameters)
-        self._refuse_unknown_modes(request.volume_capabilities)
+        self._check_modes_supported(request.volume_capabilities)
         self._context.contents.check(request.volume_capabilities)
         if self._has_requirements(request):
             placement.check(self._context, request.accessibility_requirements)
@@ -106,9 +106,9 @@ class ProvisioningRpcs(ControllerBase):
     def _create(
         self, request: csi_pb2.CreateVolumeRequest, max_attachments: int, caller: RpcContext
     ) -> Disk:
-        """Create the disk in the first of the zones that will do; raises the last one's refusal.
+        """Create the disk in the first zone that accepts it, or raise the last zone's error.
 
-        CSI spec, TopologyRequirement: one after the other, from the most preferred.
+        Zones are tried in order of preference (CSI spec, TopologyRequirement).
         """
         source = self._source(request, caller)
         if source is not None:
@@ -122,7 +122,8 @@ class ProvisioningRpcs(ControllerBase):
         size_gib = choose_size_gib(
             request.capacity_range, default_gib, context.config.size_unit_bytes
         )
-        token = ClientToken()  # one for all zones: a zone that reports an error may have the disk
+        # All zones share one token, because a call that reports an error may have created the disk.
+        token = ClientToken()
         while True:
             zones = candidates[:count]
             to_copy = [] if source is None or token.committed else [source.id]
@@ -141,7 +142,8 @@ class ProvisioningRpcs(ControllerBase):
                         any_zone=not context.has_topology,
                     )
             except (ZoneFull, DiskSnapshotElsewhere) as error:
-                candidates.remove(getattr(error, "zone", zones[0]))  # injected errors have no zone
+                # An injected error has no `zone`.
+                candidates.remove(getattr(error, "zone", zones[0]))
                 if len(candidates) < count:
                     raise
 
@@ -177,7 +179,7 @@ class ProvisioningRpcs(ControllerBase):
             raise NoAccessibleZone("the cloud has no zone to create a volume in")
         return zones[:1] if self._context.has_topology else zones
 
-    def _refuse_other(self, disk: Disk, request: csi_pb2.CreateVolumeRequest) -> None:
+    def _require_compatible(self, disk: Disk, request: csi_pb2.CreateVolumeRequest) -> None:
         exists = f"volume {quoted(request.name)} exists"
         if not new_volumes.holds(disk.size_gib, request.capacity_range):
             raise IncompatibleRepeat(
@@ -187,7 +189,7 @@ class ProvisioningRpcs(ControllerBase):
             raise IncompatibleRepeat(f"volume_content_source: {exists} with a different source")
         if dict(request.parameters) != new_volumes.parameters_of(disk):
             raise IncompatibleRepeat(f"parameters: {exists} with different values")
-        if not new_volumes.has_mutable(disk, request.mutable_parameters):
+        if not new_volumes.has_mutable_parameters(disk, request.mutable_parameters):
             raise IncompatibleRepeat(f"mutable_parameters: {exists} with different values")
         if access.wants_many_nodes(request.volume_capabilities) and disk.max_attachments == 1:
             raise IncompatibleRepeat(
@@ -201,20 +203,20 @@ class ProvisioningRpcs(ControllerBase):
 
     def _satisfies(self, disk: Disk, request: csi_pb2.CreateVolumeRequest) -> bool:
         requirement = request.accessibility_requirements
-        # Preferred is a wish; where requisite is given, any of it will do.
+        # If there are requisite topologies, any of them is acceptable, preferred or not.
         allowed = requirement.requisite or requirement.preferred
         return bool(placement.accessible(self._context, disk.zones, allowed))
 
     def ControllerExpandVolume(
         self, request: csi_pb2.ControllerExpandVolumeRequest, caller: RpcContext
     ) -> csi_pb2.ControllerExpandVolumeResponse:
-        """Let a disk grow; one that is large enough is expanded already."""
+        """Expand a disk. The call succeeds without a change if the disk is large enough."""
         new_volumes.check_range(request.capacity_range)
-        wanted = [request.volume_capability] if request.HasField("volume_capability") else []
-        self._refuse_unknown_modes(wanted, "volume_capability")
+        requested = [request.volume_capability] if request.HasField("volume_capability") else []
+        self._check_modes_supported(requested, "volume_capability")
         description = self._context.describe_volume(request.volume_id, caller)
         disk = description.disk
-        if access.wants_many_nodes(wanted) and disk.max_attachments == 1:
+        if access.wants_many_nodes(requested) and disk.max_attachments == 1:
             raise InvalidField("volume_capability.access_mode.mode", "the volume is single-node")
         size_gib = new_volumes.expanded_gib(
             disk.size_gib, request.capacity_range, self._context.config.size_unit_bytes
@@ -235,7 +237,7 @@ class ProvisioningRpcs(ControllerBase):
     def ControllerModifyVolume(
         self, request: csi_pb2.ControllerModifyVolumeRequest, caller: RpcContext
     ) -> csi_pb2.ControllerModifyVolumeResponse:
-        """Give a volume other mutable parameters; those that are not named stay as they are."""
+        """Update the mutable parameters in the request, and leave the others unchanged."""
         self._check_mutable(request.mutable_parameters)
         self._context.describe_volume(request.volume_id, caller)
         tags = new_volumes.mutable_tags(request.mutable_parameters)
@@ -243,10 +245,10 @@ class ProvisioningRpcs(ControllerBase):
         return csi_pb2.ControllerModifyVolumeResponse()
 
     def _check_mutable(self, mutable_parameters: Mapping[str, str]) -> None:
-        known = self._context.config.mutable_parameters
+        supported = self._context.config.mutable_parameters
         for key in mutable_parameters:
-            if key not in known and not key.startswith(new_volumes.KUBERNETES_PREFIX):
+            if key not in supported and not key.startswith(new_volumes.KUBERNETES_PREFIX):
                 raise InvalidField(
                     "mutable_parameters",
-                    f"unknown key {quoted(key)}; supported keys: {', '.join(known) or 'none'}",
+                    f"unknown key {quoted(key)}; supported keys: {', '.join(supported) or 'none'}",
                 )

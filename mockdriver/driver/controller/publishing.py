@@ -34,28 +34,29 @@ class PublishingRpcs(ControllerBase):
     ) -> csi_pb2.ControllerPublishVolumeResponse:
         """Attach a disk and wait until it is attached.
 
-        The cloud decides, in the order of `cloud.attaching.attach`. A repeat is OK, also on a full
-        node; with another access mode or readonly flag it is ALREADY_EXISTS.
+        `cloud.attaching.attach` defines the order of the checks. A repeated call succeeds, even on
+        a full node, unless its access mode, access type or readonly flag differs (ALREADY_EXISTS).
         """
-        self._refuse_unknown_modes([request.volume_capability], "volume_capability")
-        # Without the capability the driver is one that has never heard of the field.
-        knows_readonly = PUBLISH_READONLY in self._capabilities
+        self._check_modes_supported([request.volume_capability], "volume_capability")
+        # Without PUBLISH_READONLY, the driver ignores the readonly field.
+        supports_readonly = PUBLISH_READONLY in self._capabilities
         tags = access.publish_tags(
-            request.volume_capability.access_mode.mode, request.readonly and knows_readonly
+            request.volume_capability.access_mode.mode, request.readonly and supports_readonly
         )
         access_type = "block" if request.volume_capability.HasField("block") else "mount"
 
         def precondition(disk: Disk, others: Sequence[Attachment]) -> None:
-            if disk.boot:  # which is no volume
+            # The cloud runs this under its lock, so the check and the attach are atomic.
+            if disk.boot:  # A boot disk is not a volume.
                 raise DiskNotFound([disk.id])
-            # Where `readonly` is not known, nobody can say here which node writes.
-            use = tags if knows_readonly else {**tags, access.READONLY: "unknown"}
-            in_the_way = [
-                item.instance for item in others if access.exclude_each_other(use, item.tags)
+            # If readonly is ignored, the driver cannot know whether this node will write.
+            new_tags = tags if supports_readonly else {**tags, access.READONLY: "unknown"}
+            conflicting = [
+                item.instance for item in others if access.in_conflict(new_tags, item.tags)
             ]
-            if in_the_way:
-                raise AttachedElsewhere(disk.id, in_the_way)
-            access.refuse_past_volume(disk, request.volume_capability)
+            if conflicting:
+                raise AttachedElsewhere(disk.id, conflicting)
+            access.check_multi_node(disk, request.volume_capability)
 
         attachment = self._cloud.attach(
             request.volume_id,
@@ -74,8 +75,8 @@ class PublishingRpcs(ControllerBase):
         if any(attachment.tags.get(key) != value for key, value in tags.items()):
             raise IncompatibleRepeat(
                 f"volume {quoted(request.volume_id)} is published on node "
-                f"{quoted(request.node_id)} with {_readable(attachment.tags)}, "
-                f"but the request has {_readable(tags)}"
+                f"{quoted(request.node_id)} with {_describe_access(attachment.tags)}, "
+                f"but the request has {_describe_access(tags)}"
             )
         self._cloud.wait_until_attached(attachment, caller)
         self._cloud.record_write(request.node_id, request.volume_id, attachment)
@@ -84,24 +85,25 @@ class PublishingRpcs(ControllerBase):
     def ControllerUnpublishVolume(
         self, request: csi_pb2.ControllerUnpublishVolumeRequest, caller: RpcContext
     ) -> csi_pb2.ControllerUnpublishVolumeResponse:
-        """Detach a disk and wait until it is gone; without node_id from every node.
+        """Detach a disk from one node, or from all if node_id is empty, and wait for the detach.
 
-        What is not attached, or not there at all, is unpublished already (CSI spec,
-        ControllerUnpublishVolume). So is a boot disk, which is no volume, and stays.
+        The call succeeds if the disk or the node does not exist, or if the disk is not attached
+        (CSI spec, ControllerUnpublishVolume). It also succeeds for a boot disk, which stays
+        attached.
         """
-        node_ids = self._nodes_to_leave(request, caller)
+        node_ids = self._nodes_to_detach(request, caller)
         if len(node_ids) > 1:
             caller.reserve()  # Overload must not reject the call between two detaches.
         for node_id in node_ids:
             try:
-                leaving = self._cloud.detach(request.volume_id, node_id, caller)
+                detaching = self._cloud.detach(request.volume_id, node_id, caller)
             except (DiskNotFound, InstanceNotFound, NotAttached, BootDiskInUse):
                 continue
-            self._cloud.wait_until_detached(leaving, caller)
+            self._cloud.wait_until_detached(detaching, caller)
         self._cloud.record_write(request.node_id, request.volume_id, None)
         return csi_pb2.ControllerUnpublishVolumeResponse()
 
-    def _nodes_to_leave(
+    def _nodes_to_detach(
         self, request: csi_pb2.ControllerUnpublishVolumeRequest, caller: RpcContext
     ) -> list[str]:
         if request.node_id:
@@ -113,6 +115,6 @@ class PublishingRpcs(ControllerBase):
         return [attachment.instance for attachment in description.attachments]
 
 
-def _readable(tags: Mapping[str, str]) -> str:
-    mode = tags.get(access.ACCESS_MODE, "none")  # an operator can take a tag away
+def _describe_access(tags: Mapping[str, str]) -> str:
+    mode = tags.get(access.ACCESS_MODE, "none")  # The control API can remove tags.
     return f"access mode {mode} and readonly {tags.get(access.READONLY, 'none')}"

@@ -9,7 +9,7 @@ from mockdriver.cloud import (
     DiskDescription,
     Page,
 )
-from mockdriver.cloud.api import MAX_DISK_GIB, MAX_KEPT_PAGES
+from mockdriver.cloud.api import MAX_CACHED_PAGES, MAX_DISK_GIB
 from mockdriver.cloud.resources import GIB
 from mockdriver.driver import access, health, new_volumes, placement
 from mockdriver.driver.capabilities import (
@@ -42,33 +42,34 @@ class QueryRpcs(ControllerBase):
     def ValidateVolumeCapabilities(
         self, request: csi_pb2.ValidateVolumeCapabilitiesRequest, caller: RpcContext
     ) -> csi_pb2.ValidateVolumeCapabilitiesResponse:
-        """Tell whether the volume is all that the request says it is.
+        """Confirm that the volume supports the requested capabilities and parameters.
 
-        What is not confirmed is OK too, with a message that says why (CSI spec,
-        ValidateVolumeCapabilities).
+        If it does not, the call still succeeds, and the response's message gives the reason (CSI
+        spec, ValidateVolumeCapabilities).
         """
         disk = self._context.describe_volume(request.volume_id, caller).disk
         response = csi_pb2.ValidateVolumeCapabilitiesResponse()
-        problem = self._unconfirmed(disk, request)
+        problem = self._find_mismatch(disk, request)
         if problem is not None:
             response.message = problem
             return response
         response.confirmed.volume_context.update(request.volume_context)
-        # A CO looks for what is missing here, to find drivers that are older than a field.
+        # Omit unknown fields. A CO compares this with its request to detect an older driver.
         response.confirmed.volume_capabilities.extend(
-            access.known(item, self._capabilities) for item in request.volume_capabilities
+            access.without_unknown_fields(item, self._capabilities)
+            for item in request.volume_capabilities
         )
         response.confirmed.parameters.update(request.parameters)
         response.confirmed.mutable_parameters.update(request.mutable_parameters)
         return response
 
-    def _unconfirmed(
+    def _find_mismatch(
         self, disk: Disk, request: csi_pb2.ValidateVolumeCapabilitiesRequest
     ) -> str | None:
         if access.wants_many_nodes(request.volume_capabilities) and disk.max_attachments == 1:
             return "volume_capabilities: the volume can be attached to only one node at a time"
         try:
-            self._refuse_unknown_modes(request.volume_capabilities)
+            self._check_modes_supported(request.volume_capabilities)
             self._context.contents.check(request.volume_capabilities, disk.id)
         except InvalidField as error:
             return str(error)
@@ -76,7 +77,7 @@ class QueryRpcs(ControllerBase):
             return "volume_context: must be empty, because the volume has no context"
         if request.parameters and dict(request.parameters) != new_volumes.parameters_of(disk):
             return "parameters: the volume was created with different values"
-        if not new_volumes.has_mutable(disk, request.mutable_parameters):
+        if not new_volumes.has_mutable_parameters(disk, request.mutable_parameters):
             return "mutable_parameters: the volume has different values"
         return None
 
@@ -85,37 +86,37 @@ class QueryRpcs(ControllerBase):
     ) -> csi_pb2.ControllerGetVolumeResponse:
         description = self._context.describe_volume(request.volume_id, caller)
         return csi_pb2.ControllerGetVolumeResponse(
-            volume=self._volume_of(description.disk),
+            volume=self._to_csi_volume(description.disk),
             status=csi_pb2.ControllerGetVolumeResponse.VolumeStatus(
                 published_node_ids=_published_node_ids(description)
             ),
         )
 
     def ListVolumes(self, request: csi_pb2.ListVolumesRequest, caller: RpcContext) -> bytes:
-        """Answer with a page of all volumes, also of those that others have made.
+        """Return a page of all volumes, including disks that the driver did not create.
 
-        A token is the place in the order of creation after which the next page begins, so it
-        stays good when volumes come and go between two pages.
+        A token is the position of the last returned volume in creation order, so it stays valid if
+        volumes are created or deleted between pages.
         """
-        after, limit = paging.requested(request, self._region.last_disk_position)
+        after, limit = paging.parse_request(request, self._region.last_disk_position)
         page = self._cloud.list_disks(after, limit, caller)
-        kept = self._pages.get((after, limit))
-        if kept is None or kept[0] is not page:
-            if len(self._pages) >= MAX_KEPT_PAGES:
+        cached = self._pages.get((after, limit))
+        if cached is None or cached[0] is not page:
+            if len(self._pages) >= MAX_CACHED_PAGES:
                 self._pages.clear()
             response = paging.fill(csi_pb2.ListVolumesResponse(), page, after, self._entry)
-            kept = self._pages[after, limit] = page, response.SerializeToString()
-        return kept[1]
+            cached = self._pages[after, limit] = page, response.SerializeToString()
+        return cached[1]
 
     def _entry(self, description: DiskDescription) -> csi_pb2.ListVolumesResponse.Entry:
-        entry = csi_pb2.ListVolumesResponse.Entry(volume=self._volume_of(description.disk))
+        entry = csi_pb2.ListVolumesResponse.Entry(volume=self._to_csi_volume(description.disk))
         if LIST_VOLUMES_PUBLISHED_NODES in self._capabilities:
             entry.status.SetInParent()
-            # Of a volume on ten thousand nodes: an entry has to fit into a page.
-            room_bytes = paging.MAX_PAGE_BYTES - entry.ByteSize() - paging.FRAME_BYTES
+            # An entry must fit in one page, so truncate the list of a volume on very many nodes.
+            remaining_bytes = paging.MAX_PAGE_BYTES - entry.ByteSize() - paging.FRAME_BYTES
             for node_id in _published_node_ids(description):
-                room_bytes -= len(node_id.encode()) + paging.FRAME_BYTES
-                if room_bytes < 0:
+                remaining_bytes -= len(node_id.encode()) + paging.FRAME_BYTES
+                if remaining_bytes < 0:
                     break
                 entry.status.published_node_ids.append(node_id)
         return entry
@@ -129,8 +130,8 @@ class QueryRpcs(ControllerBase):
     def ControllerListVolumeHealth(
         self, request: csi_pb2.ControllerListVolumeHealthRequest, caller: RpcContext
     ) -> csi_pb2.ControllerListVolumeHealthResponse:
-        """Answer with a page of the volumes that something ails."""
-        after, limit = paging.requested(request, self._region.last_disk_position)
+        """Return a page of the volumes that have a health condition."""
+        after, limit = paging.parse_request(request, self._region.last_disk_position)
         page = self._cloud.list_disks(after, limit, caller, unhealthy=True)
         return paging.fill(
             csi_pb2.ControllerListVolumeHealthResponse(),
@@ -142,12 +143,12 @@ class QueryRpcs(ControllerBase):
     def GetCapacity(
         self, request: csi_pb2.GetCapacityRequest, caller: RpcContext
     ) -> csi_pb2.GetCapacityResponse:
-        """Answer with the room that is left in the zones, and with the sizes that disks have.
+        """Return the free capacity of the matching zones, and the allowed range of volume sizes.
 
-        Each volume can have all of the room, whatever its capabilities and parameters; those that
-        CreateVolume refuses are refused here too.
+        Capacity does not depend on volume capabilities or parameters, but values that CreateVolume
+        rejects are rejected here too.
         """
-        self._refuse_unknown_modes(request.volume_capabilities)
+        self._check_modes_supported(request.volume_capabilities)
         new_volumes.read_max_attachments(
             request.parameters, access.wants_many_nodes(request.volume_capabilities)
         )
@@ -168,7 +169,7 @@ class QueryRpcs(ControllerBase):
 
 
 def _published_node_ids(description: DiskDescription) -> list[str]:
-    """Return the nodes that a disk is on. One that it is still being attached to is not yet one."""
+    """Return the nodes that a disk is attached to, except those where it is still attaching."""
     return [
         attachment.instance
         for attachment in description.attachments

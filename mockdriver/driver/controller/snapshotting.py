@@ -28,9 +28,9 @@ class SnapshotRpcs(ControllerBase):
     def CreateSnapshot(
         self, request: csi_pb2.CreateSnapshotRequest, caller: RpcContext
     ) -> csi_pb2.CreateSnapshotResponse:
-        """Take a snapshot, or answer with the one that this name has taken before.
+        """Take a snapshot, or return the existing snapshot with this name.
 
-        It is cut then, and ready once the cloud's transition has ended.
+        The snapshot is cut before the call returns, and is ready when the cloud's transition ends.
         """
         zones = self._snapshot_zones(request)
         volume_id = request.source_volume_id
@@ -49,12 +49,10 @@ class SnapshotRpcs(ControllerBase):
                 f"accessibility_requirements: snapshot {quoted(request.name)} exists in "
                 f"{', '.join(snapshot.zones)}, which does not satisfy the requirements"
             )
-        return csi_pb2.CreateSnapshotResponse(
-            snapshot=snapshots.message_of(self._context, snapshot)
-        )
+        return csi_pb2.CreateSnapshotResponse(snapshot=snapshots.to_csi(self._context, snapshot))
 
     def _snapshot_zones(self, request: csi_pb2.CreateSnapshotRequest) -> Sequence[str]:
-        """Return where volumes can be made of a new snapshot; nothing stands for everywhere."""
+        """Return the zones in which a new snapshot can be restored. Empty means all zones."""
         if (
             topology.is_empty(request.accessibility_requirements)
             or SNAPSHOT_ACCESSIBILITY_CONSTRAINTS not in self._capabilities
@@ -67,7 +65,7 @@ class SnapshotRpcs(ControllerBase):
     def DeleteSnapshot(
         self, request: csi_pb2.DeleteSnapshotRequest, caller: RpcContext
     ) -> csi_pb2.DeleteSnapshotResponse:
-        """Delete a snapshot; one that is gone is deleted, one of a group goes with that only."""
+        """Delete a snapshot unless it belongs to a group. A missing snapshot counts as deleted."""
         with suppress(DiskSnapshotNotFound):
             snapshot = self._cloud.describe_snapshot(request.snapshot_id, caller)
             if group := snapshot.tags.get(snapshots.GROUP_TAG):
@@ -83,13 +81,13 @@ class SnapshotRpcs(ControllerBase):
         self, request: csi_pb2.GetSnapshotRequest, caller: RpcContext
     ) -> csi_pb2.GetSnapshotResponse:
         snapshot = self._cloud.describe_snapshot(request.snapshot_id, caller)
-        return csi_pb2.GetSnapshotResponse(snapshot=snapshots.message_of(self._context, snapshot))
+        return csi_pb2.GetSnapshotResponse(snapshot=snapshots.to_csi(self._context, snapshot))
 
     def ListSnapshots(
         self, request: csi_pb2.ListSnapshotsRequest, caller: RpcContext
     ) -> csi_pb2.ListSnapshotsResponse:
-        """Answer with a page of all snapshots, of those of one volume, or with one."""
-        after, limit = paging.requested(request, self._region.last_snapshot_position)
+        """Return a page of snapshots, optionally filtered by source volume or snapshot ID."""
+        after, limit = paging.parse_request(request, self._region.last_snapshot_position)
         page = self._cloud.list_snapshots(
             after,
             limit,
@@ -102,5 +100,5 @@ class SnapshotRpcs(ControllerBase):
             csi_pb2.ListSnapshotsResponse(),
             page,
             after,
-            lambda snapshot: entry(snapshot=snapshots.message_of(self._context, snapshot)),
+            lambda snapshot: entry(snapshot=snapshots.to_csi(self._context, snapshot)),
         )
