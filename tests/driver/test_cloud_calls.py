@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
 from mockdriver.cloud import Quota
 from mockdriver.journal import CloudCall, Entry
 from tests.cloud.small_region import SmallRegion
 from tests.driver.racing_driver import RacingDriver
+from tests.driver.scenario_driver import ScenarioDriver
 from tests.driver.small_driver import Peer, SmallDriver
 
 
@@ -89,3 +92,10 @@ def test_concurrent_rpcs_record_only_their_own_cloud_calls() -> None:
     for entry in driver.journal.entries():
         node = entry.node_id
         assert [call.ids for call in entry.cloud_calls] == [(node,), (f"type-of-{node}",)]
+
+
+@pytest.mark.parametrize(("has_credentials", "calls"), [(True, 1), (False, 0)])
+def test_node_get_info_calls_the_cloud_only_with_credentials(has_credentials, calls) -> None:
+    driver = ScenarioDriver({"node_credentials": has_credentials}, instances=[{"id": "i-1"}])
+    assert driver.node_info().node_id == "i-1"
+    assert sum(meter.calls for meter in driver.driver.cloud.api.meters()) == calls

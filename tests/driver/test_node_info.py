@@ -16,7 +16,7 @@ from mockdriver.cloud import (
 )
 from mockdriver.cloud.slots import UNTYPED
 from mockdriver.co.registration import effective_limit
-from mockdriver.driver.volume_limits import controller_side_limit, node_side_limit
+from mockdriver.driver.volume_limits import controller_side_limit, guessed_limit, node_side_limit
 from mockdriver.scenario.build import PUBLISHED_TAGS
 
 BOOT = "vol-boot"
@@ -70,6 +70,11 @@ def test_interfaces_with_dedicated_slots_do_not_lower_the_limit() -> None:
     assert info.max_volumes_per_node == 25
 
 
+def test_each_gpu_and_local_disk_lowers_the_limit_by_one() -> None:
+    type_ = InstanceType(name="t", slots=25, gpus=4, local_disks=2)
+    assert controller_side_limit(describe(), type_).max_volumes_per_node == 19
+
+
 @pytest.mark.parametrize("state", AttachmentState)
 def test_an_attachment_is_listed_in_every_state(state: AttachmentState) -> None:
     info = controller_side_limit(describe(csi=2, state=state), type_of(5))
@@ -118,3 +123,22 @@ def test_both_flows_give_the_same_effective_limit_except_at_zero(
     assert limit is not None
     # The CO can compute a limit of 0, but NodeGetInfo cannot report it: 0 means unspecified.
     assert node_side == max(1, limit)
+
+
+# ------------------------------------------------------------------------- node without credentials
+
+
+@pytest.mark.parametrize(
+    ("type_", "limit"),
+    [
+        pytest.param(type_of(25), 23, id="both use slots"),
+        pytest.param(type_of(25, shared=False), 24, id="dedicated interface slots"),
+        pytest.param(type_of(25, boot_uses_slot=False), 24, id="boot disk uses no slot"),
+        pytest.param(type_of(2), 1, id="full"),
+        pytest.param(UNTYPED, 0, id="no limit"),
+    ],
+)
+def test_guessed_limit_assumes_one_interface_and_one_boot_disk(
+    type_: InstanceType, limit: int
+) -> None:
+    assert guessed_limit(type_) == limit
