@@ -203,7 +203,9 @@ class SmallDriver:
     def new_volume(self, zone: str = ZONE) -> str:
         """Create a volume in a zone and return its id."""
         self._volume_count += 1
-        result = self.create(f"volume-{self._volume_count}", accessibility_requirements=in_zone(zone))
+        result = self.create(
+            f"volume-{self._volume_count}", accessibility_requirements=in_zone(zone)
+        )
         return str(assert_ok(result).volume.volume_id)
 
     def delete(self, volume: str) -> CallResult:
