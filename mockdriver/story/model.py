@@ -34,13 +34,13 @@ from mockdriver.story.control_verbs import Request
 from mockdriver.story.shorthands import MAX_COUNT
 from mockdriver.validation.errors import not_allowed
 from mockdriver.validation.field_types import (
-    ANY_NOTATION,
     IN_GIB,
     Bytes,
     Count,
     CountOrList,
     Id,
     Int64,
+    Integer,
     OneOf,
     StatusCode,
     keyed_by,
@@ -99,7 +99,7 @@ class CreateVolume(CoStep):
 
     name: str | None = None
     """The CSI volume name, which later steps can use in place of the ID. Default: generated."""
-    size_gib: Annotated[int, Field(ge=0, le=MAX_DISK_GIB * 1024), IN_GIB] | None = None
+    size_gib: Annotated[int, Integer(0, MAX_DISK_GIB * 1024), IN_GIB] | None = None
     """`capacity_range.required_bytes`, in GiB."""
     required_bytes: Bytes | None = None
     """`capacity_range.required_bytes`, as an alternative to `size_gib`."""
@@ -131,7 +131,7 @@ class VolumesStep(CoStep):
 
     volume: str | None = None
     """A disk ID, or the name of a volume that the story created."""
-    count: Annotated[int, Field(ge=1, le=MAX_COUNT), ANY_NOTATION] | None = None
+    count: Annotated[int, Integer(1, MAX_COUNT)] | None = None
     """The number of volumes, as an alternative to `volume`."""
     concurrent: bool = False
     """Whether to send the calls concurrently, up to 800 at a time."""

@@ -19,6 +19,7 @@ from mockdriver.story.reader import FAULT_VERBS, VERBS
 from mockdriver.story.shorthands import EXTRA_ARGUMENTS
 from mockdriver.validation.keys import EXTENSION_PREFIX
 from mockdriver.validation.models import Model
+from mockdriver.validation.proto_scalars import is_size
 
 DIALECT = GenerateJsonSchema.schema_dialect
 
@@ -83,6 +84,6 @@ def _request(verb: str) -> dict[str, Any]:
 
 
 def _field(field: FieldDescriptor) -> dict[str, Any]:
-    if is_repeated(field) or field.message_type is not None or field.name.endswith("_gib"):
+    if is_repeated(field) or field.message_type is not None or is_size(field):
         return {}
     return {"type": _TYPES[field.cpp_type]} if field.cpp_type in _TYPES else {}

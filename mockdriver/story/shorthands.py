@@ -5,13 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import Annotated, Any, Literal
 
-from pydantic import Field
-
 from mockdriver.cloud import API_NAMES
 from mockdriver.control.cloud_service import MAX_AT_ONCE
 from mockdriver.scenario.cloud_model import ApiName, Quotas
 from mockdriver.validation.errors import InvalidInput
-from mockdriver.validation.field_types import ANY_NOTATION
+from mockdriver.validation.field_types import Integer
 from mockdriver.validation.models import validate
 
 MAX_COUNT = 100_000
@@ -23,7 +21,7 @@ EXTRA_ARGUMENTS: Mapping[str, tuple[str, ...]] = {
     "restart_driver": ("state",),
 }
 
-_Count = Annotated[int, Field(ge=0, le=MAX_COUNT), ANY_NOTATION]
+_Count = Annotated[int, Integer(0, MAX_COUNT)]
 _Arguments = dict[str, Any]
 _Calls = Iterator[tuple[str, _Arguments]]
 

@@ -50,14 +50,27 @@ _Item = TypeVar("_Item")
 
 # ----------------------------------------------------------------------------------------- numbers
 
+
+@dataclass(frozen=True)
+class Integer:
+    """The inclusive range of an integer field, which accepts `16`, `0x10`, `0o20` and `1.6e+01`."""
+
+    minimum: int
+    maximum: int
+
+    def __get_pydantic_core_schema__(self, type_: Any, handler: GetCoreSchemaHandler) -> CoreSchema:
+        in_range = core_schema.int_schema(ge=self.minimum, le=self.maximum)
+        return core_schema.no_info_before_validator_function(quantities.parse_integer, in_range)
+
+
 _IntOrQuantity = int | Annotated[str, Field(pattern=quantities.QUANTITY_PATTERN)]
 
 ANY_NOTATION = BeforeValidator(quantities.parse_integer)
 IN_BYTES = BeforeValidator(quantities.parse_bytes, json_schema_input_type=_IntOrQuantity)
 IN_GIB = BeforeValidator(quantities.parse_gib, json_schema_input_type=_IntOrQuantity)
 
-Int64 = Annotated[int, Field(ge=INT64_MIN, le=INT64_MAX), ANY_NOTATION]
-Count = Annotated[int, Field(ge=0, le=INT64_MAX), ANY_NOTATION]
+Int64 = Annotated[int, Integer(INT64_MIN, INT64_MAX)]
+Count = Annotated[int, Integer(0, INT64_MAX)]
 Bytes = Annotated[Int64, IN_BYTES]
 
 
@@ -151,11 +164,11 @@ def _count_or_list(value: object) -> str:
 def _require_count(value: object) -> object:
     if not re.match(r"[-+]?[0-9]", str(value)):
         raise ValueError(not_allowed(value, "a count or a list of IDs"))
-    return quantities.parse_integer(value)
+    return value
 
 
 CountOrList = Annotated[
-    Annotated[int, Field(ge=0, le=MAX_COUNT), BeforeValidator(_require_count), Tag("[count]")]
+    Annotated[int, Integer(0, MAX_COUNT), BeforeValidator(_require_count), Tag("[count]")]
     | Annotated[tuple[_Item, ...], AfterValidator(_unique), Tag("[list]")],
     Discriminator(_count_or_list),
 ]

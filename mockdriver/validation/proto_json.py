@@ -13,7 +13,7 @@ from typing import Annotated, Any
 from google.protobuf import json_format
 from google.protobuf.descriptor import FieldDescriptor
 from google.protobuf.message import Message
-from pydantic import Field, FiniteFloat
+from pydantic import FiniteFloat
 
 from mockdriver.descriptors import is_repeated
 from mockdriver.validation.errors import (
@@ -23,20 +23,19 @@ from mockdriver.validation.errors import (
     raise_if_any,
     unknown_name_error,
 )
-from mockdriver.validation.field_types import ANY_NOTATION, IN_GIB, Bytes, Int64, Seconds, UtcTime
+from mockdriver.validation.field_types import Bytes, Int64, Integer, Seconds, UtcTime
 from mockdriver.validation.keys import by_fold, respell
 from mockdriver.validation.models import validate
+from mockdriver.validation.proto_scalars import parse_scalar
 from mockdriver.validation.scalars import as_text
 
-_Int32 = Annotated[int, Field(ge=-(2**31), lt=2**31), ANY_NOTATION]
-_Gib = Annotated[Int64, IN_GIB]
+_Int32 = Annotated[int, Integer(-(2**31), 2**31 - 1)]
 _SCALAR_TYPES: dict[int, object] = {
     FieldDescriptor.CPPTYPE_BOOL: bool,
     FieldDescriptor.CPPTYPE_DOUBLE: FiniteFloat,
     FieldDescriptor.CPPTYPE_INT32: _Int32,
     FieldDescriptor.CPPTYPE_INT64: Int64,
 }
-_BYTE_FIELDS = ("_bytes", "_capacity", "_offset")
 
 
 def fill(message: Message, data: object) -> None:
@@ -83,12 +82,11 @@ def item_json(field: Any, value: object) -> Any:
         return _nested_json(field.message_type, value)
     if field.enum_type is not None:
         return _enum_json(field.enum_type, validate(str, value))
-    type_ = _SCALAR_TYPES.get(field.cpp_type, str)
-    if type_ is Int64 and field.name.endswith("_gib"):
-        type_ = _Gib
-    elif type_ is Int64 and field.name.endswith(_BYTE_FIELDS):
-        type_ = Bytes
-    return validate(type_, value)
+    try:
+        value = parse_scalar(field, value)
+    except ValueError as error:
+        raise InvalidInput((), str(error)) from None
+    return validate(_SCALAR_TYPES.get(field.cpp_type, str), value)
 
 
 def is_map(field: Any) -> bool:

@@ -1,6 +1,6 @@
 """Integers in YAML notation, and sizes as Kubernetes quantities.
 
-Each parser returns input that it does not recognize unchanged, so that pydantic reports the error.
+Each parser returns input that it does not recognize unchanged, for the caller to validate.
 """
 
 from __future__ import annotations

@@ -19,6 +19,7 @@ import click
 from mockdriver.cli.ctl.session import Session, setting
 from mockdriver.descriptors import is_repeated
 from mockdriver.validation.errors import quoted, unknown_name
+from mockdriver.validation.proto_scalars import parse_scalar
 
 Data = dict[str, Any]
 Method: TypeAlias = Any
@@ -32,11 +33,38 @@ def read(method: Method, args: Iterable[str], positional: Sequence[str] = ()) ->
     """Build a method's request from arguments. Raises BadParameter."""
     from google.protobuf.json_format import ParseDict, ParseError  # noqa: PLC0415 - keeps --help fast
 
-    data = data_of(method.request_type.DESCRIPTOR, args, positional)
+    request = method.request_type.DESCRIPTOR
+    data = _parse_notations(request, data_of(request, args, positional))
     try:
         return ParseDict(data, method.request_type())
     except ParseError as error:
         raise click.BadParameter(str(error)) from None
+
+
+def _parse_notations(message: Descriptor, data: Data) -> Data:
+    """Convert values such as `10Gi`, `0x10` and `yes`, as stories do. Raises BadParameter.
+
+    Unknown fields and values of the wrong shape are left for protobuf to report.
+    """
+    fields = {name: field for field in message.fields for name in (field.name, field.json_name)}
+    return {
+        name: _parse_field(fields[name], value) if name in fields else value
+        for name, value in data.items()
+    }
+
+
+def _parse_field(field: FieldDescriptor, value: Any) -> Any:
+    if isinstance(value, list):
+        return [_parse_field(field, item) for item in value]
+    if isinstance(value, dict) and _is_map(field):
+        value_field = field.message_type.fields_by_name["value"]
+        return {key: _parse_field(value_field, item) for key, item in value.items()}
+    if isinstance(value, dict) and field.message_type is not None:
+        return _parse_notations(field.message_type, value)
+    try:
+        return parse_scalar(field, value)
+    except ValueError as error:
+        raise click.BadParameter(f"{field.name}: {error}") from None
 
 
 def data_of(request: Descriptor, args: Iterable[str], positional: Sequence[str] = ()) -> Data:
