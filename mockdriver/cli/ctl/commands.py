@@ -1,0 +1,307 @@
+"""The `ctl` commands, in the order in which --help lists them."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable
+from os.path import isfile
+
+import click
+
+from mockdriver.cli.ctl import requests, views
+from mockdriver.cli.ctl.framework import (
+    Args,
+    call_and_print,
+    call_rpc,
+    follow_calls,
+    output_format,
+    subcommand,
+)
+from mockdriver.cli.ctl.session import (
+    Session,
+)
+from mockdriver.scenario.document.source import read_text
+
+
+def _is_one_id(args: Args) -> bool:
+    return len(args) == 1 and not re.search("[*?=]", args[0])
+
+
+# -------------------------------------------------------------------------------------------- cloud
+
+
+@subcommand(
+    "[ID] [FIELD=VALUE]...",
+    "ctl instances i-worker-1",
+    "ctl instances 'i-*' type=shared-25",
+    rpc="ListInstances",
+)
+def instances(session: Session, args: Args) -> None:
+    """List instances and their slot usage, or show one instance."""
+    call_and_print(session, "GetInstance" if _is_one_id(args) else "ListInstances", args)
+
+
+@subcommand(
+    "[ID] [FIELD=VALUE]...",
+    "ctl volumes vol-boot",
+    "ctl volumes 'vol-*' instance=i-worker-1",
+    rpc="ListDisks",
+)
+def volumes(session: Session, args: Args) -> None:
+    """List volumes and where they are attached, or show one volume.
+
+    Every cloud disk is listed, including boot disks and disks created out of band.
+    """
+    if _is_one_id(args):
+        call_and_print(session, "GetDisk", args)
+    else:
+        views.show("volumes", call_rpc(session, "ListDisks", args), output_format())
+
+
+@subcommand("INSTANCE DISK [FIELD=VALUE]...", rpc="Attach")
+def attach(session: Session, args: Args) -> None:
+    """Attach a disk out of band, creating the disk if necessary.
+
+    Add `wait` to block until the transition finishes, `immediately` to skip the transition,
+    `force` to bypass the cloud's checks, or `published` to record the attachment as made by the CO.
+    """
+    call_and_print(session, "Attach", args)
+
+
+@subcommand("INSTANCE DISK [FIELD=VALUE]...", rpc="Detach")
+def detach(session: Session, args: Args) -> None:
+    """Detach a disk out of band, even if the CO attached it.
+
+    `wait`, `immediately` and `force` work as they do for `ctl attach`.
+    """
+    call_and_print(session, "Detach", args)
+
+
+@subcommand("INSTANCE", rpc="StopInstance")
+def stop(session: Session, args: Args) -> None:
+    """Stop an instance, keeping its attachments."""
+    call_and_print(session, "StopInstance", args)
+
+
+@subcommand("INSTANCE", rpc="StartInstance")
+def start(session: Session, args: Args) -> None:
+    """Start a stopped instance."""
+    call_and_print(session, "StartInstance", args)
+
+
+@subcommand("INSTANCE", rpc="RebootInstance")
+def reboot(session: Session, args: Args) -> None:
+    """Reboot an instance, dropping its mounts."""
+    call_and_print(session, "RebootInstance", args)
+
+
+# ------------------------------------------------------------------------------------------- faults
+
+
+@subcommand(
+    "RPC [FIELD=VALUE]...",
+    "ctl fail ControllerGetNodeInfo code=UNAVAILABLE times=2",
+    "ctl fail 'Node*' delay=2s node_id=i-worker-1",
+    "ctl fail NodeGetInfo reply.max_volumes_per_node=3",
+    "ctl fail attach error=Throttled",
+    rpc="CreateFault",
+)
+def fail(session: Session, args: Args) -> None:
+    """Inject a fault into a CSI RPC or a cloud API.
+
+    Lowercase names, such as `attach`, select cloud APIs.
+    """
+    if args and args[0].islower() and "=" not in args[0]:
+        args = [f"cloud_api={args[0]}", *args[1:]]
+    call_and_print(session, "CreateFault", [_quote_reply_value(arg) for arg in args])
+
+
+def _quote_reply_value(arg: str) -> str:
+    """JSON-encode the value of a `reply.` argument, so that strings need no quotes."""
+    path, _, value = arg.partition("=")
+    if path.startswith("reply."):
+        try:
+            json.loads(value)
+        except ValueError:
+            return f"{path}={json.dumps(value)}"
+    return arg
+
+
+@subcommand("[NAME]", rpc="GetFault")
+def faults(session: Session, args: Args) -> None:
+    """List faults in matching order, or show one fault."""
+    if args:
+        call_and_print(session, "GetFault", args)
+    else:
+        views.show("faults", call_rpc(session, "ListFaults", ()), output_format())
+
+
+@subcommand("RPC [FIELD=VALUE]...", rpc="CreateFault")
+def hold(session: Session, args: Args) -> None:
+    """Block calls to an RPC at a barrier until `ctl release`.
+
+    The barrier has the name of the RPC. Add `times=1` to block only the next call.
+    """
+    if not args:
+        raise click.UsageError("missing argument RPC, for example ControllerPublishVolume")
+    call_and_print(session, "CreateFault", [f"hold={args[0]}", *args])
+
+
+@subcommand("[RPC]", rpc="ReleaseBarrier")
+def release(session: Session, args: Args) -> None:
+    """Release held calls and finish held transitions.
+
+    With an RPC or barrier name, only the calls at that barrier are released. The fault stays
+    active and holds later calls too; `ctl call DeleteFault NAME` removes it.
+    """
+    calls = call_rpc(session, "ReleaseBarrier", args)["released"]
+    transitions = 0 if args else call_rpc(session, "Release", ())["released"]
+    released = {"released": calls + transitions, "calls": calls, "transitions": transitions}
+    views.show("release", released, output_format())
+    barrier = requests.read(session.rpc("ReleaseBarrier"), args).barrier
+    for fault in call_rpc(session, "ListFaults", ())["faults"]:
+        if fault["hold"] and barrier in ("", fault["hold"]):
+            views.remaining_hold(fault)
+
+
+# ------------------------------------------------------------------------------------------ journal
+
+
+@subcommand(
+    "[RPC] [FIELD=VALUE]...",
+    "ctl calls 7",
+    "ctl calls 'Node*' code='!OK' request.volume_id=vol-1 limit=5",
+    rpc="ListCalls",
+)
+@click.option("-f", "--follow", is_flag=True, help="Stream new calls until interrupted.")
+@click.option("--count", is_flag=True, help="Print only the number of matching calls.")
+def calls(session: Session, args: Args, follow: bool, count: bool) -> None:
+    """List the CSI calls in the journal, or show one by number."""
+    if follow and count:
+        raise click.UsageError("--follow and --count cannot be combined")
+    if follow:
+        follow_calls(session, ["from_start", *args])
+    elif count:
+        views.show("count", call_rpc(session, "CountCalls", args), output_format())
+    elif len(args) == 1 and args[0].isdecimal():
+        call_and_print(session, "GetCall", args)
+    else:
+        call_and_print(session, "ListCalls", args)
+
+
+@subcommand(
+    "RPC [FIELD=VALUE]... [then RPC [FIELD=VALUE]...]...",
+    "ctl expect NodeGetInfo exactly=2",
+    "ctl expect ControllerPublishVolume node_id=i-worker-1 never",
+    "ctl expect NodeGetInfo then ControllerGetNodeInfo code=OK",
+    rpc="ExpectCalls",
+)
+def expect(session: Session, args: Args) -> None:
+    """Assert that the journal contains the expected calls.
+
+    If the assertion fails, the command prints the closest calls and exits with 1. The default
+    count is `at_least=1`.
+    """
+    request = session.rpc("ExpectCalls").request_type.DESCRIPTOR
+    parts: list[list[str]] = [[]]
+    for arg in args:
+        if arg == "then":
+            parts.append([])
+        else:
+            parts[-1].append(arg)
+    if len(parts) == 1:
+        data = requests.data_of(request, args)
+        if not data.keys() - {"filter"}:
+            data["at_least"] = 1
+    else:
+        filter = request.fields_by_name["filter"].message_type
+        data = {"in_this_order": [requests.data_of(filter, part) for part in parts]}
+    call_and_print(session, "ExpectCalls", [json.dumps(data)])
+
+
+@subcommand(
+    "[ignore=RULE]...",
+    "ctl verify",
+    "ctl verify ignore=unchanged-retry ignore=exhausted-retry",
+    rpc="VerifyRules",
+)
+def verify(session: Session, args: Args) -> None:
+    """Assert that the CO has not violated the CSI spec.
+
+    Prints the first violation of each rule, and exits with 1 if there is any.
+    """
+    call_and_print(session, "VerifyRules", args)
+
+
+# ------------------------------------------------------------------------------------- server state
+
+
+@subcommand("[PART]...", rpc="Reset")
+def reset(session: Session, args: Args) -> None:
+    """Restore the initial state of the loaded scenario.
+
+    PART is cloud, driver, faults, journal or clock. By default, all of them are reset.
+    """
+    call_and_print(session, "Reset", args)
+
+
+def _complete_scenario(ctx: click.Context, args: Args, incomplete: str) -> Iterable[str]:
+    from mockdriver.scenario.shipped import names  # noqa: PLC0415 - needed only for completion
+
+    return (name for name in names() if name.startswith(incomplete))
+
+
+@subcommand("FILE", complete=_complete_scenario)
+def load(session: Session, args: Args) -> None:
+    """Load a scenario, replacing all state.
+
+    FILE is a path, `-` for standard input, or the name of a built-in scenario. It is treated as a
+    path if that file exists, or if it contains a slash or ends in .yaml, .yml or .json.
+    """
+    if len(args) != 1:
+        raise click.UsageError("expected one argument: a file or the name of a built-in scenario")
+    [name] = args
+    data = {"name": name}
+    if name == "-" or "/" in name or name.endswith((".yaml", ".yml", ".json")) or isfile(name):  # noqa: PTH113 - Path raises for long names
+        data = {"yaml": read_text(name, name)}
+    call_and_print(session, "LoadScenario", [json.dumps(data)])
+
+
+@subcommand("[NAME]", rpc="ExportScenario")
+def export(session: Session, args: Args) -> None:
+    """Print the current state as a loadable scenario."""
+    call_and_print(session, "ExportScenario", args)
+
+
+# --------------------------------------------------------------------------------------- other RPCs
+
+
+def _complete_rpc(ctx: click.Context, args: Args, incomplete: str) -> Iterable[str]:
+    if args:
+        return requests.complete(ctx, args[1:], incomplete, args[0])
+    names = [form for name in Session("/").rpcs for form in (name.partition(".")[2], name)]
+    return (name for name in names if name.startswith(incomplete))
+
+
+@subcommand(
+    "[[SERVICE.]RPC [VALUE]... [FIELD=VALUE]...]",
+    "ctl call AddDisk vol-9 size_gib=20 tags.owner=me",
+    "ctl call ControllerGetNodeInfo i-worker-1",
+    "ctl call 7  # show call 7 from the journal",
+    complete=_complete_rpc,
+)
+def call(session: Session, args: Args) -> None:
+    """Call any control API or CSI RPC, or list the RPCs."""
+    if not args:
+        rpcs = [
+            {"rpc": name, "fields": [*requests.fields_of(rpc.request_type.DESCRIPTOR)]}
+            for name, rpc in session.rpcs.items()
+        ]
+        views.show("", {"rpcs": rpcs}, output_format())
+    elif args[0].isdecimal():
+        call_and_print(session, "GetCall", args)
+    elif args[0].endswith("WatchCalls"):
+        follow_calls(session, args[1:])
+    else:
+        call_and_print(session, args[0], args[1:])

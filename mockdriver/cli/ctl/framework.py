@@ -1,0 +1,158 @@
+"""The `ctl` command group, and the functions that its commands are built from."""
+
+from __future__ import annotations
+
+import shlex
+import sys
+from collections.abc import Callable, Iterable, Sequence
+from inspect import cleandoc
+from typing import Any
+
+import click
+
+from mockdriver.cli.ctl import deprecated, requests, views
+from mockdriver.cli.ctl.session import (
+    ENDPOINT_VARIABLES,
+    REJECTED,
+    Session,
+    connected,
+    setting,
+)
+from mockdriver.endpoint import DEFAULT_ENDPOINT
+from mockdriver.validation.errors import printable, unknown_name
+
+Args = Sequence[str]
+
+EPILOG = """\
+Pass request fields by position or as FIELD=VALUE. Use a path for a nested field, as in
+`request.volume_id=vol-1`. The name of a boolean field alone sets it to true.
+
+Exit codes: 0 success; 1 request rejected or assertion failed; 2 invalid usage or argument;
+3 server unreachable; 4 timeout."""
+
+
+class _Commands(click.Group):
+    def list_commands(self, ctx: click.Context) -> list[str]:
+        """Return the commands in definition order, which puts the most common first."""
+        return list(self.commands)
+
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        if not ctx.resilient_parsing and (lines := deprecated.translate(args, self.commands)):
+            return args[0], click.Command(args[0], callback=lambda: self._forward(ctx, lines)), []
+        if args[0] not in self.commands and not args[0].startswith("-"):
+            problem = unknown_name("command", args[0], self.commands)
+            ctx.fail(f"{problem}\nRun `mockdriver ctl call` to list every RPC.")
+        return super().resolve_command(ctx, args)
+
+    def _forward(self, ctx: click.Context, lines: list[list[str]]) -> None:
+        """Run the commands that replace a deprecated one."""
+        for name, *args in lines:
+            line = printable(shlex.join([name, *args]))
+            click.echo(f"warning: this syntax is deprecated; use: mockdriver ctl {line}", err=True)
+            command = self.commands[name]
+            with command.make_context(name, args, parent=ctx) as inner:
+                command.invoke(inner)
+
+
+def _common_options(*, for_subcommand: bool) -> list[click.Parameter]:
+    """Return the options that are accepted both before and after the command name."""
+    return [
+        click.Option(
+            ["-o", "--output"],
+            type=click.Choice(["table", "json", "yaml"]),
+            envvar=None if for_subcommand else "MOCKDRIVER_CTL_OUTPUT",
+            help="Output format.  [default: table]",
+        ),
+        click.Option(
+            ["--endpoint"],
+            envvar=None if for_subcommand else ENDPOINT_VARIABLES,
+            metavar="ENDPOINT",
+            help="Server address: a socket path, unix://PATH or tcp://HOST:PORT.  "
+            f"[default: {DEFAULT_ENDPOINT}]",
+        ),
+    ]
+
+
+@click.command(cls=_Commands, params=_common_options(for_subcommand=False), epilog=EPILOG)
+def ctl(endpoint: str | None, output: str | None) -> None:
+    """Inspect and control a running server."""
+
+
+class _Command(click.Command):
+    rpc = ""
+    """The RPC whose request fields the command accepts."""
+
+    def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        if self.rpc:
+            request = Session("/").rpc(self.rpc).request_type.DESCRIPTOR
+            with formatter.section("Fields"):
+                formatter.write_text(", ".join(requests.fields_of(request)))
+
+
+def subcommand(
+    metavar: str,
+    *examples: str,
+    rpc: str = "",
+    complete: Callable[[click.Context, Args, str], Iterable[str]] | None = None,
+) -> Callable[[Callable[..., None]], click.Command]:
+    """Register a function that takes a Session and the arguments for a request to `rpc`."""
+
+    def shell_complete(
+        ctx: click.Context, parameter: click.Parameter, incomplete: str
+    ) -> list[str]:
+        args = ctx.params.get("args") or ()
+        if complete is not None:
+            return [*complete(ctx, args, incomplete)]
+        return requests.complete(ctx, args, incomplete, rpc, _POSITIONAL_FIELDS.get(rpc, ()))
+
+    def decorate(function: Callable[..., None]) -> click.Command:
+        def run(args: Args, endpoint: str | None, output: str | None, **options: Any) -> None:
+            with connected() as session:
+                function(session, args, **options)
+
+        # click does not rewrap a paragraph that starts with a backspace character.
+        text = cleandoc(function.__doc__ or "")
+        if examples:
+            text = "\n".join([text, "", "\b", *examples])
+        command = _Command(function.__name__, callback=run, help=text)
+        command.rpc = rpc
+        command.params = [
+            click.Argument(["args"], nargs=-1, metavar=metavar, shell_complete=shell_complete),
+            *getattr(function, "__click_params__", ()),
+            *_common_options(for_subcommand=True),
+        ]
+        ctl.add_command(command)
+        return command
+
+    return decorate
+
+
+_POSITIONAL_FIELDS = {"CreateFault": ("rpc",)}
+"""Overrides an RPC's positional fields, which default to its scalar fields in order."""
+
+
+def call_rpc(session: Session, name: str, args: Args) -> dict[str, Any]:
+    """Call an RPC and return its response, with all pages unless the arguments select one."""
+    method: Any = session.rpc(name)
+    request = requests.read(method, args, _POSITIONAL_FIELDS.get(name, ()))
+    is_paginated = getattr(request, "page_size", 0) or getattr(request, "page_token", "")
+    return views.to_dict(method(request) if is_paginated else method.all(request))
+
+
+def call_and_print(session: Session, name: str, args: Args) -> None:
+    response = call_rpc(session, name, args)
+    views.show(name.rpartition(".")[2], response, output_format())
+    if response.get("met") is False:
+        sys.exit(REJECTED)
+
+
+def follow_calls(session: Session, args: Args) -> None:
+    method: Any = session.rpc("WatchCalls")
+    with method(requests.read(method, args)) as responses:
+        views.follow(map(views.to_dict, responses), output_format())
+
+
+def output_format() -> str:
+    return setting(click.get_current_context(), "output") or "table"
