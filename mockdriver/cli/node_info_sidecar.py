@@ -16,12 +16,13 @@ from mockdriver.cli.options import option
 from mockdriver.durations import ALLOWED, parse_duration
 from mockdriver.endpoint import EndpointError, TcpAddress, parse_endpoint, parse_host_port
 from mockdriver.sidecar.errors import ConfigurationError
+from mockdriver.validation.errors import quoted
 
 
 def _duration(text: str) -> float:
     seconds = parse_duration(text)
     if not seconds:
-        raise ValueError(f"{text[:100]!r} must be greater than zero and {ALLOWED}")
+        raise ValueError(f"{quoted(text)} must be greater than zero and {ALLOWED}")
     return seconds
 
 
@@ -31,7 +32,7 @@ def _host_and_port(text: str) -> TcpAddress:
         return parse_host_port(f"0.0.0.0{text}" if text.startswith(":") else text)  # noqa: S104
     except EndpointError:
         raise ValueError(
-            f"{text[:100]!r} must be [HOST]:PORT, such as :8080 or 127.0.0.1:8080"
+            f"{quoted(text)} must be [HOST]:PORT, such as :8080 or 127.0.0.1:8080"
         ) from None
 
 

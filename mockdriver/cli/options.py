@@ -8,6 +8,7 @@ from typing import Any, TypeVar
 import click
 
 from mockdriver.endpoint import TcpAddress, parse_host_port
+from mockdriver.validation.errors import quoted
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
@@ -38,7 +39,7 @@ def option(
 def tcp_address(text: str) -> TcpAddress:
     address = parse_host_port(text, prefix="tcp://")
     if address.port == 0:
-        raise ValueError(f"{text!r}: the port must be between 1 and 65535")
+        raise ValueError(f"{quoted(text)}: the port must be between 1 and 65535")
     return address
 
 

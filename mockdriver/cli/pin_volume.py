@@ -8,6 +8,7 @@ import click
 
 from mockdriver.cli.options import option
 from mockdriver.relay.kube_api import KubeApi, KubeApiError
+from mockdriver.validation.errors import quoted
 
 _HOSTNAME = "kubernetes.io/hostname"
 
@@ -31,14 +32,14 @@ def _pin(api: KubeApi, claim: str, node: str) -> str:
     claims = f"/api/v1/namespaces/{api.namespace}/persistentvolumeclaims"
     name = api.request("GET", f"{claims}/{quote(claim)}")["spec"].get("volumeName")
     if not name:
-        raise click.ClickException(f"claim {claim!r} is not bound to a volume")
+        raise click.ClickException(f"claim {quoted(claim)} is not bound to a volume")
     path = f"/api/v1/persistentvolumes/{name}"
     spec = api.request("GET", path)["spec"]
     if "nodeAffinity" in spec or "hostPath" not in spec:
         return f"Volume {name} is unchanged."
     labels = api.request("GET", f"/api/v1/nodes/{quote(node)}")["metadata"].get("labels", {})
     if _HOSTNAME not in labels:
-        raise click.ClickException(f"node {node!r} has no {_HOSTNAME} label")
+        raise click.ClickException(f"node {quoted(node)} has no {_HOSTNAME} label")
     match = {"key": _HOSTNAME, "operator": "In", "values": [labels[_HOSTNAME]]}
     affinity = {"required": {"nodeSelectorTerms": [{"matchExpressions": [match]}]}}
     api.request("PATCH", path, {"spec": {"nodeAffinity": affinity}})

@@ -19,6 +19,7 @@ from mockdriver.endpoint import (
     parse_address,
 )
 from mockdriver.runtime import WallRuntime
+from mockdriver.validation.errors import quoted
 
 _POLL_INTERVAL_SECONDS = 0.1
 
@@ -46,7 +47,7 @@ def wait(endpoint: str, timeout: str) -> None:
     address = parse_address(endpoint)
     timeout_seconds = parse_duration(timeout)
     if timeout_seconds is None:
-        raise click.BadParameter(f"{timeout[:100]!r} is not {ALLOWED}", param_hint="--timeout")
+        raise click.BadParameter(f"{quoted(timeout)} is not {ALLOWED}", param_hint="--timeout")
     problem = _wait(address, timeout_seconds)
     if problem is not None:
         click.echo(f"{endpoint_url(address)}: not ready: {problem}", err=True)

@@ -152,7 +152,7 @@ def test_timeout_reports_why_the_server_is_not_ready(
 @pytest.mark.parametrize(
     ("arguments", "reason"),
     [
-        (["--timeout", "30"], "'30' is not a duration with a unit"),
+        (["--timeout", "30"], '"30" is not a duration with a unit'),
         (["--endpoint", "tcp://localhost"], "expected HOST:PORT"),
     ],
 )
