@@ -1,4 +1,4 @@
-"""The reference CO: what a kubelet and an external-attacher do with a CSI driver.
+"""The reference CO, which makes the CSI calls of the kubelet and external-attacher.
 
-It knows a driver by its sockets and by csi_spec only.
+It depends only on a driver's sockets and on csi_spec, so it works with any CSI driver.
 """

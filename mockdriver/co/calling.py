@@ -1,4 +1,4 @@
-"""How the CO makes one call: with a deadline, and an answer that is a response or a code."""
+"""Makes one CSI call with a deadline, and returns gRPC errors as values."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ Stub = Callable[..., Any]
 
 @dataclass(frozen=True, slots=True)
 class CallResult:
-    """What one call came back with: the name of its code, and response or message."""
+    """The result of a call: the name of its status code, and a response or an error message."""
 
     code: str
     response: Any = None
@@ -28,11 +28,11 @@ class CallResult:
 
 
 Call = Callable[[Stub, Any], CallResult]
-"""Makes one call of a stub's method with a request. Stories bring one that their clock knows of."""
+"""Calls a stub method with a request. Stories supply one that works with their virtual clock."""
 
 
 def call(method: Stub, request: Any) -> CallResult:
-    """Make a call and wait for its answer, `DEADLINE_SECONDS` at most."""
+    """Call an RPC and wait up to `DEADLINE_SECONDS` for the result."""
     try:
         return CallResult("OK", method(request, timeout=DEADLINE_SECONDS))
     except grpc.RpcError as error:
@@ -40,6 +40,6 @@ def call(method: Stub, request: Any) -> CallResult:
 
 
 def failed(error: grpc.RpcError) -> CallResult:
-    # An error of a call is the call itself too, which the stubs of grpc cannot say.
+    # An RpcError is also a grpc.Call, but the grpc type stubs do not declare that.
     call: Any = error
     return CallResult(call.code().name, message=call.details() or "")

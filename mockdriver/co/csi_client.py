@@ -11,8 +11,8 @@ from mockdriver.endpoint import Address, grpc_target
 
 
 def _connect(socket: Address) -> grpc.Channel:
-    # A channel of its own: gRPC shares connections between channels to one address, and a
-    # restarted driver would be met with the back-off of the one that went away.
+    # By default, channels to one address share their connections. A local subchannel pool keeps a
+    # new channel from inheriting the reconnect backoff of a driver that has since restarted.
     return grpc.insecure_channel(
         grpc_target(socket),
         options=[
@@ -33,8 +33,8 @@ class CsiClient:
         self.node = csi_pb2_grpc.NodeStub(self._channel)
 
     def rpc(self, service: str, name: str) -> Any:
-        """Return what calls any RPC; of a stream it takes one answer."""
-        request, response = (getattr(csi_pb2, f"{name}{end}") for end in ("Request", "Response"))
+        """Return a callable for any RPC. For a streaming RPC, it reads a single response."""
+        request, response = (getattr(csi_pb2, f"{name}{kind}") for kind in ("Request", "Response"))
         return self._channel.unary_unary(
             f"/csi.v1.{service}/{name}", request.SerializeToString, response.FromString
         )

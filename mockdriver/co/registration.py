@@ -1,4 +1,4 @@
-"""What kubelet and external-attacher do to learn a node's topology and limit."""
+"""The calls by which the kubelet and external-attacher get a node's topology and volume limit."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from mockdriver.co.csi_client import CsiClient
 from mockdriver.co.volume_records import VolumeRecords
 
 MAX_RETRIES = 10
-_FIRST_PAUSE_SECONDS = 1.0
-_LONGEST_PAUSE_SECONDS = 30.0
+_FIRST_BACKOFF_SECONDS = 1.0
+_MAX_BACKOFF_SECONDS = 30.0
 
 _RETRYABLE_CODES = frozenset({"UNAVAILABLE", "ABORTED", "DEADLINE_EXCEEDED"})
-_LASTING_CODES = frozenset({"OK", "UNIMPLEMENTED"})
+_FINAL_CONTROLLER_CODES = frozenset({"OK", "UNIMPLEMENTED"})
 
 _FROM_CONTROLLER = csi_pb2.NodeServiceCapability.RPC.NODE_INFO_FROM_CONTROLLER
 _GET_NODE_INFO = csi_pb2.ControllerServiceCapability.RPC.GET_NODE_INFO
@@ -24,10 +24,10 @@ _GET_NODE_INFO = csi_pb2.ControllerServiceCapability.RPC.GET_NODE_INFO
 
 @dataclass(frozen=True, slots=True)
 class NodeView:
-    """What the CO learns of a node.
+    """The CO's view of a node.
 
-    `published_volumes` is None in the plain flow, which has no such list. `effective_limit`
-    None means that no limit is set.
+    `published_volumes` is None in the node-side flow, which has no such list. `effective_limit` is
+    None if the node has no limit.
     """
 
     node_id: str
@@ -39,9 +39,9 @@ class NodeView:
 
 @dataclass(frozen=True, slots=True)
 class Lookup:
-    """The outcome of a lookup: the last call's answer, and the view if that was OK."""
+    """The result of a lookup's last call and, if it succeeded, the view of the node."""
 
-    answer: CallResult
+    result: CallResult
     view: NodeView | None = None
 
 
@@ -52,54 +52,56 @@ def register(
     call: Call,
     pause: Callable[[float], None],
 ) -> Lookup:
-    """Register a node, by the flow that its capabilities allow (KEP-6011, Workflow).
+    """Register a node, using the flow that its capabilities select (KEP-6011, "Workflow").
 
-    A node with NODE_INFO_FROM_CONTROLLER is asked for its id alone, and the controller for the
-    rest. Calls that fail are retried up to `MAX_RETRIES` times, after a `pause` in seconds: those
-    of the node if the code may pass, those of the controller whatever it is but UNIMPLEMENTED.
+    A node with NODE_INFO_FROM_CONTROLLER supplies only its ID, and the controller supplies the
+    rest. A failed call is retried up to `MAX_RETRIES` times, and `pause` sleeps for the backoff in
+    seconds. Node calls are retried on transient errors, and controller calls on every error except
+    UNIMPLEMENTED.
 
-    A registration that ends before the lookup has the code that the lookup would have had.
+    An empty node ID or a missing GET_NODE_INFO capability fails the registration early, with the
+    code that ControllerGetNodeInfo would have returned.
     """
-    ask_node = _retried(call, pause, lambda code: code in _RETRYABLE_CODES)
-    ask_controller = _retried(call, pause, lambda code: code not in _LASTING_CODES)
+    call_node = _with_retries(call, pause, lambda code: code in _RETRYABLE_CODES)
+    call_controller = _with_retries(call, pause, lambda code: code not in _FINAL_CONTROLLER_CODES)
 
-    answer = ask_node(node.node.NodeGetCapabilities, csi_pb2.NodeGetCapabilitiesRequest())
-    if not answer.ok:
-        return Lookup(answer)
-    from_controller = _has(answer, _FROM_CONTROLLER)
+    result = call_node(node.node.NodeGetCapabilities, csi_pb2.NodeGetCapabilitiesRequest())
+    if not result.ok:
+        return Lookup(result)
+    from_controller = _has_capability(result, _FROM_CONTROLLER)
     request = csi_pb2.NodeGetInfoRequest(controller_get_node_info=from_controller)
-    answer = ask_node(node.node.NodeGetInfo, request)
-    if answer.ok and not answer.response.node_id:
+    result = call_node(node.node.NodeGetInfo, request)
+    if result.ok and not result.response.node_id:
         return Lookup(
             CallResult("INVALID_ARGUMENT", message="NodeGetInfo returned an empty node_id")
         )
-    if not answer.ok or not from_controller:
-        return _as_told(answer)
+    if not result.ok or not from_controller:
+        return _node_side_lookup(result)
 
-    # Topology and limit in this answer must not be used, even if they are there.
-    node_id = answer.response.node_id
-    answer = ask_controller(
+    # The CO must ignore any topology and limit in this response.
+    node_id = result.response.node_id
+    result = call_controller(
         controller.controller.ControllerGetCapabilities,
         csi_pb2.ControllerGetCapabilitiesRequest(),
     )
-    if not answer.ok:
-        return Lookup(answer)
-    if not _has(answer, _GET_NODE_INFO):
+    if not result.ok:
+        return Lookup(result)
+    if not _has_capability(result, _GET_NODE_INFO):
         message = "the node has NODE_INFO_FROM_CONTROLLER, but the controller lacks GET_NODE_INFO"
         return Lookup(CallResult("UNIMPLEMENTED", message=message))
-    return refresh(node_id, controller, records, ask_controller)
+    return refresh(node_id, controller, records, call_controller)
 
 
 def refresh(node_id: str, controller: CsiClient, records: VolumeRecords, call: Call) -> Lookup:
-    """Ask the controller about a node and compute its effective limit (KEP-6011)."""
+    """Call ControllerGetNodeInfo and compute the node's effective limit (KEP-6011)."""
     with records.recording(node_id) as managed:
-        answer = call(
+        result = call(
             controller.controller.ControllerGetNodeInfo,
             csi_pb2.ControllerGetNodeInfoRequest(node_id=node_id),
         )
-    if not answer.ok:
-        return Lookup(answer)
-    info = answer.response
+    if not result.ok:
+        return Lookup(result)
+    info = result.response
     published_volumes = tuple(item.volume_id for item in info.published_volumes)
     view = NodeView(
         node_id=node_id,
@@ -108,58 +110,59 @@ def refresh(node_id: str, controller: CsiClient, records: VolumeRecords, call: C
         published_volumes=published_volumes,
         effective_limit=effective_limit(info.max_volumes_per_node, published_volumes, managed),
     )
-    return Lookup(answer, view)
+    return Lookup(result, view)
 
 
 def effective_limit(
     max_volumes_per_node: int, published_volumes: Iterable[str], csi_managed: AbstractSet[str]
 ) -> int | None:
-    """Return how many CSI volumes the node can hold, or None where no limit is set.
+    """Return how many CSI volumes the node can hold, or None if it has no limit.
 
-    `max_volumes_per_node` and `published_volumes` are the SP's answer. `csi_managed` are the
-    ids that the CO has a record of on this node, and those that it processed while the call ran
-    (KEP-6011, "volume classification" and "Race Condition Mitigation"). An id that is listed
-    twice is one volume.
+    `max_volumes_per_node` and `published_volumes` come from the SP's response. `csi_managed` holds
+    the IDs of the volumes that the CO has recorded on this node or processed during the call
+    (KEP-6011, "volume classification" and "Race Condition Mitigation"). Duplicate IDs count once.
     """
     if max_volumes_per_node == 0:
         return None
-    not_csi = set(published_volumes) - csi_managed
-    return max(0, max_volumes_per_node - len(not_csi))
+    non_csi = set(published_volumes) - csi_managed
+    return max(0, max_volumes_per_node - len(non_csi))
 
 
-def plain_node_info(node: CsiClient, call: Call) -> Lookup:
-    """Ask a node about itself, without the flag: its limit is the CO's limit as it is."""
-    return _as_told(call(node.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest()))
+def node_side_info(node: CsiClient, call: Call) -> Lookup:
+    """Call NodeGetInfo without `controller_get_node_info`. The CO uses the reported limit as is."""
+    return _node_side_lookup(call(node.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest()))
 
 
-def _as_told(answer: CallResult) -> Lookup:
-    if not answer.ok:
-        return Lookup(answer)
-    info = answer.response
+def _node_side_lookup(result: CallResult) -> Lookup:
+    if not result.ok:
+        return Lookup(result)
+    info = result.response
     view = NodeView(
         node_id=info.node_id,
         max_volumes_per_node=info.max_volumes_per_node,
         accessible_topology=dict(info.accessible_topology.segments),
         effective_limit=info.max_volumes_per_node or None,
     )
-    return Lookup(answer, view)
+    return Lookup(result, view)
 
 
-def _has(answer: CallResult, capability: int) -> bool:
-    return any(item.rpc.type == capability for item in answer.response.capabilities)
+def _has_capability(result: CallResult, capability: int) -> bool:
+    return any(item.rpc.type == capability for item in result.response.capabilities)
 
 
-def _retried(call: Call, pause: Callable[[float], None], may_pass: Callable[[str], bool]) -> Call:
-    """Return a `call` that is repeated, after growing pauses, while its code may pass."""
+def _with_retries(
+    call: Call, pause: Callable[[float], None], is_retryable: Callable[[str], bool]
+) -> Call:
+    """Wrap `call` so that it retries retryable codes with exponential backoff."""
 
-    def retried(method: Stub, request: object) -> CallResult:
-        pause_seconds = _FIRST_PAUSE_SECONDS
+    def retrying_call(method: Stub, request: object) -> CallResult:
+        backoff = _FIRST_BACKOFF_SECONDS
         for _ in range(MAX_RETRIES):
-            answer = call(method, request)
-            if not may_pass(answer.code):
-                return answer
-            pause(pause_seconds)
-            pause_seconds = min(pause_seconds * 2, _LONGEST_PAUSE_SECONDS)
+            result = call(method, request)
+            if not is_retryable(result.code):
+                return result
+            pause(backoff)
+            backoff = min(backoff * 2, _MAX_BACKOFF_SECONDS)
         return call(method, request)
 
-    return retried
+    return retrying_call

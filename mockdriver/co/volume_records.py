@@ -1,4 +1,4 @@
-"""Which volumes the CO has a record of, by node: Kubernetes' VolumeAttachment objects."""
+"""The CO's records of the volumes on each node, like VolumeAttachment objects in Kubernetes."""
 
 from __future__ import annotations
 
@@ -7,10 +7,10 @@ from contextlib import contextmanager
 
 
 class VolumeRecords:
-    """The CO's memory of volumes on nodes.
+    """Tracks which volumes the CO manages on each node.
 
-    A volume is remembered from the moment that the CO tries to publish it, whatever the answer,
-    until its Unpublish is OK.
+    A volume is recorded from the first publish attempt, whatever its result, until an unpublish
+    succeeds.
     """
 
     def __init__(self) -> None:
@@ -18,20 +18,20 @@ class VolumeRecords:
         self._recordings: dict[str, list[_Recording]] = {}
 
     def remember(self, node_id: str, volume_id: str, *, published: bool) -> None:
-        """Note a volume that the CO tries to publish, or has `published`, on a node."""
+        """Record a publish attempt on a node or, with `published`, a successful publish."""
         known = self._known.setdefault(node_id, {})
         known[volume_id] = published or known.get(volume_id, False)
         self._record(node_id, volume_id)
 
     def forget(self, node_id: str, volume_id: str) -> None:
-        """Note that a volume's Unpublish was OK."""
+        """Remove a volume's record after a successful unpublish."""
         self._record(node_id, volume_id)
         self._known.get(node_id, {}).pop(volume_id, None)
 
     def on_node(self, node_id: str) -> list[str]:
-        """Return the volumes that the CO has a record of on a node.
+        """Return the IDs of the volumes that are recorded on a node.
 
-        Those whose Publish was OK come first, each kind oldest first.
+        Successfully published volumes come first. Each group is ordered oldest first.
         """
         known = self._known.get(node_id, {})
         return sorted(known, key=lambda volume_id: not known[volume_id])
@@ -41,15 +41,16 @@ class VolumeRecords:
 
     @contextmanager
     def recording(self, node_id: str) -> Iterator[set[str]]:
-        """Yield the ids that count as CSI-managed for a lookup that runs inside the block.
+        """Yield the IDs that count as CSI-managed for a lookup that runs inside the block.
 
-        They are those known when it begins, and every one processed until it ends: an attach that
-        completes in between is not misread as out of band (KEP-6011, "Race Condition Mitigation").
+        The set holds the volumes that are recorded when the block starts and all that the CO
+        processes until it ends. An attach that completes during the lookup is therefore not
+        mistaken for an out-of-band attachment (KEP-6011, "Race Condition Mitigation").
         """
         recording = _Recording()
         recordings = self._recordings.setdefault(node_id, [])
-        # First the recording, then the list, in the KEP's order: a volume that another thread
-        # publishes in between is in both and not in neither.
+        # As the KEP requires, start recording before reading the existing records. In the opposite
+        # order, a volume that another thread publishes between the two steps would be missed.
         recordings.append(recording)
         recording.volume_ids.update(self._known.get(node_id, ()))
         try:
@@ -63,7 +64,7 @@ class VolumeRecords:
 
 
 class _Recording:
-    """The ids of one lookup. Not a bare set: two lookups can have equal ones and stay two."""
+    """The volume IDs of one lookup. Unlike sets, recordings compare by identity in `remove`."""
 
     def __init__(self) -> None:
         self.volume_ids: set[str] = set()

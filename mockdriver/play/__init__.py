@@ -1,4 +1,4 @@
-"""Stories: the steps in a scenario file, played against a private server, with their verdicts."""
+"""Plays a story, the list of steps in a scenario file, and checks each step's expectations."""
 
 from mockdriver.play.player import StepResult, play
 

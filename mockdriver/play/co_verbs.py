@@ -1,4 +1,4 @@
-"""The verbs of the CO: what it asks the driver, over the CSI sockets."""
+"""Story verbs that act as the CO by calling the driver's CSI services."""
 
 from __future__ import annotations
 
@@ -31,8 +31,8 @@ _Reason = csi_pb2.ControllerUnpublishVolumeRequest.Reason
 
 
 def register(session: StorySession, step: NodeStep) -> Outcome:
-    """Register a node by the flow that its capabilities allow; it alone retries."""
-    return _lookup(
+    """Register a node. This is the only verb that retries failed calls."""
+    return _lookup_outcome(
         registration.register(
             session.node(step.node),
             session.controller,
@@ -44,28 +44,28 @@ def register(session: StorySession, step: NodeStep) -> Outcome:
 
 
 def refresh(session: StorySession, step: NodeStep) -> Outcome:
-    return _lookup(
+    return _lookup_outcome(
         registration.refresh(step.node, session.controller, session.records, session.call)
     )
 
 
 def node_info(session: StorySession, step: NodeStep) -> Outcome:
-    return _lookup(registration.plain_node_info(session.node(step.node), session.call))
+    return _lookup_outcome(registration.node_side_info(session.node(step.node), session.call))
 
 
 def create_volume(session: StorySession, step: CreateVolume) -> Outcome:
-    """Create one volume; later steps can name it by its CSI name."""
+    """Create a volume. Later steps can refer to it by its CSI name."""
     topology = None if step.zone is None else _topology_of_zone(session, step.zone)
-    name = session.fresh_volume_name() if step.name is None else step.name
+    name = session.next_volume_name() if step.name is None else step.name
     request = _create_request(name, topology, step)
     required_bytes = step.required_bytes if step.size_gib is None else step.size_gib * _GIB
     if required_bytes is not None or step.limit_bytes is not None:
         request.capacity_range.required_bytes = required_bytes or 0
         request.capacity_range.limit_bytes = step.limit_bytes or 0
-    answer = session.call(session.controller.controller.CreateVolume, request)
-    if not answer.ok:
-        return _counted([answer])
-    volume = answer.response.volume
+    result = session.call(session.controller.controller.CreateVolume, request)
+    if not result.ok:
+        return _outcome([result])
+    volume = result.response.volume
     session.volume_ids[name] = volume.volume_id
     fields: dict[str, Any] = {
         "volume_id": volume.volume_id,
@@ -73,30 +73,31 @@ def create_volume(session: StorySession, step: CreateVolume) -> Outcome:
     }
     if volume.accessible_topology:
         fields["accessible_topology"] = dict(volume.accessible_topology[0].segments)
-    return _counted([answer], fields)
+    return _outcome([result], fields)
 
 
 def delete_volume(session: StorySession, step: DeleteVolume) -> Outcome:
     request = csi_pb2.DeleteVolumeRequest(volume_id=session.volume_id(step.volume))
-    return _counted([session.call(session.controller.controller.DeleteVolume, request)])
+    return _outcome([session.call(session.controller.controller.DeleteVolume, request)])
 
 
 def publish(session: StorySession, step: Publish) -> Callable[[], Outcome]:
-    """Make the volumes of a step that gives a count; return what publishes them.
+    """Prepare a publish step, and return a function that publishes its volumes.
 
-    They are made in the node's zone. One that cannot be made does not keep the others back.
+    A step with `count` first creates that many volumes in the node's zone. If some cannot be
+    created, the others are still published.
     """
-    volume_ids, unmade = [], []
+    volume_ids, create_errors = [], []
     if step.volume is not None:
         volume_ids.append(session.volume_id(step.volume))
     topology = None if step.count is None else _topology_of_node(session, step.node)
     for _ in range(step.count or 0):
-        request = _create_request(session.fresh_volume_name(), topology, step)
-        answer = session.call(session.controller.controller.CreateVolume, request)
-        if answer.ok:
-            volume_ids.append(answer.response.volume.volume_id)
+        request = _create_request(session.next_volume_name(), topology, step)
+        result = session.call(session.controller.controller.CreateVolume, request)
+        if result.ok:
+            volume_ids.append(result.response.volume.volume_id)
         else:
-            unmade.append(f"{answer.code}: {answer.message}")
+            create_errors.append(f"{result.code}: {result.message}")
 
     def run() -> Outcome:
         requests = [
@@ -111,14 +112,16 @@ def publish(session: StorySession, step: Publish) -> Callable[[], Outcome]:
         method = session.controller.controller.ControllerPublishVolume
         for request in requests:
             session.records.remember(step.node, request.volume_id, published=False)
-        answers = []
-        for request, answer in _call_each(session, method, requests, concurrent=step.concurrent):
-            if answer.ok:
+        results = []
+        for request, result in _call_each(session, method, requests, concurrent=step.concurrent):
+            if result.ok:
                 session.records.remember(step.node, request.volume_id, published=True)
-            answers.append(answer)
-        one = answers[0] if len(answers) == 1 and answers[0].ok else None
-        fields = {"publish_context": dict(one.response.publish_context)} if one else {}
-        return _counted(answers, fields, unmade)
+            results.append(result)
+        only_result = results[0] if len(results) == 1 and results[0].ok else None
+        fields = (
+            {"publish_context": dict(only_result.response.publish_context)} if only_result else {}
+        )
+        return _outcome(results, fields, create_errors)
 
     return run
 
@@ -128,9 +131,9 @@ def unpublish(session: StorySession, step: Unpublish) -> Outcome:
     node_id = step.node or ""
     reason = step.reason
     if reason is None:
-        # This CO uses no volume on a node, so there is nothing that could be left to clean up.
+        # This CO never stages or mounts a volume, so node cleanup always succeeds.
         reason = "NODE_CLEANUP_SUCCEEDED" if node_id else "UNKNOWN"
-    number = _Reason.Value(reason) if isinstance(reason, str) else _Reason.ValueType(reason)
+    reason_number = _Reason.Value(reason) if isinstance(reason, str) else _Reason.ValueType(reason)
     if step.volume is not None:
         volume_ids = [session.volume_id(step.volume)]
     else:
@@ -142,54 +145,54 @@ def unpublish(session: StorySession, step: Unpublish) -> Outcome:
             )
     requests = [
         csi_pb2.ControllerUnpublishVolumeRequest(
-            volume_id=volume_id, node_id=node_id, reason=number
+            volume_id=volume_id, node_id=node_id, reason=reason_number
         )
         for volume_id in volume_ids
     ]
     method = session.controller.controller.ControllerUnpublishVolume
-    answers = []
-    for request, answer in _call_each(session, method, requests, concurrent=step.concurrent):
+    results = []
+    for request, result in _call_each(session, method, requests, concurrent=step.concurrent):
         nodes = [node_id] if node_id else session.records.nodes_with(request.volume_id)
-        for node in nodes if answer.ok else ():
+        for node in nodes if result.ok else ():
             session.records.forget(node, request.volume_id)
-        answers.append(answer)
-    return _counted(answers)
+        results.append(result)
+    return _outcome(results)
 
 
 def call(session: StorySession, step: CallRpc) -> Outcome:
-    """Call any RPC; later steps can name what it has made."""
+    """Call any RPC. If it creates a resource, later steps can refer to that by its CSI name."""
     client: CsiClient = session.controller if step.node is None else session.node(step.node)
     request: Any = getattr(csi_pb2, f"{step.rpc}Request")()
-    fill(request, _with_ids(session, step.request))
-    answer = session.call(client.rpc(step.service, step.rpc), request)
-    if answer.ok and "name" in request.DESCRIPTOR.fields_by_name:
-        [(field, made), *_] = answer.response.ListFields()
-        session.volume_ids[request.name] = str(getattr(made, f"{field.name}_id"))
-    return _counted([answer])
+    fill(request, _resolve_names(session, step.request))
+    result = session.call(client.rpc(step.service, step.rpc), request)
+    if result.ok and "name" in request.DESCRIPTOR.fields_by_name:
+        [(field, resource), *_] = result.response.ListFields()
+        session.volume_ids[request.name] = str(getattr(resource, f"{field.name}_id"))
+    return _outcome([result])
 
 
-def _with_ids(session: StorySession, value: Any, key: str = "") -> Any:
-    """Return plain data with ids in the place of names, where it has ids."""
+def _resolve_names(session: StorySession, value: Any, key: str = "") -> Any:
+    """Return a copy of the request data with CSI names replaced by IDs in all ID fields."""
     if isinstance(value, dict):
-        return {name: _with_ids(session, item, name) for name, item in value.items()}
+        return {name: _resolve_names(session, item, name) for name, item in value.items()}
     if isinstance(value, list):
-        return [_with_ids(session, item, key) for item in value]
+        return [_resolve_names(session, item, key) for item in value]
     return session.volume_id(value) if key.endswith(("_id", "_ids")) else value
 
 
 def _call_each(
     session: StorySession, method: Stub, requests: list[Any], *, concurrent: bool
 ) -> Iterator[tuple[Any, CallResult]]:
-    """Make calls, one after the other or all at once; yield each request with its answer."""
+    """Send requests sequentially or concurrently, and yield each request with its result."""
     for batch in [requests] if concurrent else [[request] for request in requests]:
-        answers = session.call_all([(method, request) for request in batch])
-        yield from zip(batch, answers, strict=True)
+        results = session.call_all([(method, request) for request in batch])
+        yield from zip(batch, results, strict=True)
 
 
 def _topology_of_node(session: StorySession, node_id: str) -> Mapping[str, str] | None:
-    """Return where volumes for a node go, nowhere special if there is no such node."""
+    """Return the topology for a node's volumes, or None if the node is unknown or has none."""
     try:
-        info = session.ask("get_node_info", node_id=node_id)
+        info = session.control("get_node_info", node_id=node_id)
     except ControlError as error:
         if error.error not in ("InstanceNotFound", "InstanceTypeNotFound"):
             raise
@@ -197,12 +200,12 @@ def _topology_of_node(session: StorySession, node_id: str) -> Mapping[str, str] 
     return dict(info.accessible_topology) or None
 
 
-def _topology_of_zone(session: StorySession, wanted: str) -> Mapping[str, str]:
-    """Return the topology of a zone, also of one that is not there: as another one's, renamed."""
-    zones = session.ask("list_zones").zones
-    zone = next((zone for zone in zones if zone.name == wanted), zones[-1])
+def _topology_of_zone(session: StorySession, name: str) -> Mapping[str, str]:
+    """Return a zone's topology. For an unknown zone, substitute its name into another's."""
+    zones = session.control("list_zones").zones
+    zone = next((zone for zone in zones if zone.name == name), zones[-1])
     topology = dict(zone.accessible_topology)
-    return {key: wanted if text == zone.name else text for key, text in topology.items()}
+    return {key: name if value == zone.name else value for key, value in topology.items()}
 
 
 def _capability(access_mode: str) -> csi_pb2.VolumeCapability:
@@ -223,10 +226,10 @@ def _create_request(
     return request
 
 
-def _lookup(lookup: Lookup) -> Outcome:
+def _lookup_outcome(lookup: Lookup) -> Outcome:
     view = lookup.view
     if view is None:
-        return _counted([lookup.answer])
+        return _outcome([lookup.result])
     fields: dict[str, Any] = {
         "node_id": view.node_id,
         "max_volumes_per_node": view.max_volumes_per_node,
@@ -235,18 +238,18 @@ def _lookup(lookup: Lookup) -> Outcome:
     }
     if view.published_volumes is not None:
         fields["published_volumes"] = view.published_volumes
-    return _counted([lookup.answer], fields)
+    return _outcome([lookup.result], fields)
 
 
-def _counted(
-    answers: Sequence[CallResult],
+def _outcome(
+    results: Sequence[CallResult],
     fields: Mapping[str, Any] | None = None,
-    unmade: Sequence[str] = (),
+    create_errors: Sequence[str] = (),
 ) -> Outcome:
-    messages = [answer.message for answer in answers if answer.message]
+    messages = [result.message for result in results if result.message]
     return Outcome(
-        codes=Counter(answer.code for answer in answers),
+        codes=Counter(result.code for result in results),
         fields=fields or {},
-        messages=tuple(dict.fromkeys((*messages, *unmade))),
-        unmade=unmade,
+        messages=tuple(dict.fromkeys((*messages, *create_errors))),
+        create_errors=create_errors,
     )

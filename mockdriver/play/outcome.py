@@ -1,4 +1,4 @@
-"""What a step came to, and how that compares with what the story says that it must."""
+"""The outcome of a story step, and its comparison with the step's expectations."""
 
 from __future__ import annotations
 
@@ -11,89 +11,90 @@ from mockdriver.story.model import Expect
 from mockdriver.validation.errors import plural
 
 _SHOWN_ITEMS = 3
-_QUIET = frozenset({"node_id", "accessible_topology", "publish_context"})
-"""Fields that say the same at each step."""
+_VERBOSE_FIELDS = frozenset({"node_id", "accessible_topology", "publish_context"})
+"""Fields that rarely change between steps. A summary shows them only if the step expects them."""
 
-_COMPARED_OTHERWISE = frozenset({"code", "error", "count", "cloud_calls"})
+_COMPARED_SEPARATELY = frozenset({"code", "error", "count", "cloud_calls"})
 
 
 @dataclass(frozen=True)
 class Outcome:
-    """The outcome of one step.
-
-    `codes` counts how the step's calls ended; empty if it made none. `fields` are what can be
-    expected by name. `messages` are those of failed calls, and the notes on counted ones, each
-    once. `error` names the cloud's refusal of an out-of-band change, and `cloud_code` is the status
-    code that it, or its success, would have in the driver's table: an out-of-band step makes no
-    call. `problem` says why the step could not be carried out at all, `note` what became of one
-    that has no outcome yet. `unmade` says of each volume that a publish step could not make why.
-    """
+    """The outcome of one step."""
 
     codes: Mapping[str, int] = field(default_factory=Counter)
+    """The number of CSI calls that ended with each status code."""
     fields: Mapping[str, Any] = field(default_factory=dict)
+    """The values that `expect` can check by name."""
     messages: Collection[str] = ()
+    """The distinct error messages of failed calls, or the spec violations of counted calls."""
     error: str | None = None
+    """The name of the cloud error that rejected an out-of-band change."""
     cloud_code: str | None = None
-    unmade: Collection[str] = ()
+    """For an out-of-band step, which makes no CSI call, the code that its result maps to."""
+    create_errors: Collection[str] = ()
+    """The error for each volume that a publish step could not create."""
     problem: str | None = None
+    """The reason why the step could not run."""
     note: str | None = None
+    """The status of a background step, which has no result yet."""
 
-    def summary(self, asked_for: Container[str]) -> str:
-        """Return the outcome in a few words, for a line of output.
-
-        What says the same at each step is in it only if it was `asked_for`.
-        """
-        parts = [_counts(self.codes)] if self.codes else []
+    def summary(self, expected_fields: Container[str]) -> str:
+        """Return a one-line summary. It omits verbose fields that are not in `expected_fields`."""
+        parts = [_format_counts(self.codes)] if self.codes else []
         parts += [
-            f"{name}: {shortened(value)}"
+            f"{name}: {format_value(value)}"
             for name, value in self.fields.items()
-            if name not in _QUIET or name in asked_for
+            if name not in _VERBOSE_FIELDS or name in expected_fields
         ]
         parts += [f"error: {self.error}"] if self.error else []
         return ", ".join([*parts, *filter(None, (self.problem, self.note))]) or "done"
 
 
 def mismatches(expect: Expect, outcome: Outcome, cloud_calls: Mapping[str, int]) -> list[str]:
-    """Return in words each way in which the outcome is not as expected; none is a pass.
+    """Describe each difference between the outcome and the expectation. An empty list is a pass.
 
-    Codes are compared whole: one that is not named must not occur. A step without codes expects
-    OK of every call.
+    Status codes must match exactly, so a code that `expect` omits must not occur. If `expect` has
+    no codes, every call must return OK.
     """
     if outcome.problem is not None:
         return [outcome.problem]
-    because = f" ({'; '.join(outcome.messages)})" if outcome.messages else ""
-    wanted_codes = {expect.code: 1} if expect.code else _occurring(expect.codes)
-    names_codes = bool(expect.code or expect.codes)
-    codes = _occurring(outcome.codes)
-    if outcome.cloud_code is not None and names_codes:
+    details = f" ({'; '.join(outcome.messages)})" if outcome.messages else ""
+    expected_codes = {expect.code: 1} if expect.code else _nonzero(expect.codes)
+    expects_codes = bool(expect.code or expect.codes)
+    codes = _nonzero(outcome.codes)
+    if outcome.cloud_code is not None and expects_codes:
         codes = {outcome.cloud_code: 1}
-    if not names_codes:
-        wanted_codes = {"OK": sum(codes.values())} if codes else {}
-    found = []
-    if codes != wanted_codes:
-        found.append(f"codes are {_counts(codes)}, expected {_counts(wanted_codes)}{because}")
-    by_code_alone = outcome.cloud_code is not None and names_codes and expect.error is None
-    if outcome.error != expect.error and not by_code_alone:
-        error, wanted_error = outcome.error or "none", expect.error or "none"
-        found.append(f"the cloud error is {error}, expected {wanted_error}{because}")
-    if outcome.unmade and not names_codes:
-        reasons = "; ".join(dict.fromkeys(outcome.unmade))
-        found.append(f"{plural(len(outcome.unmade), 'volume')} could not be created: {reasons}")
+    if not expects_codes:
+        expected_codes = {"OK": sum(codes.values())} if codes else {}
+    problems = []
+    if codes != expected_codes:
+        problems.append(
+            f"codes are {_format_counts(codes)}, expected {_format_counts(expected_codes)}{details}"
+        )
+    checked_by_code = outcome.cloud_code is not None and expects_codes and expect.error is None
+    if outcome.error != expect.error and not checked_by_code:
+        error, expected_error = outcome.error or "none", expect.error or "none"
+        problems.append(f"the cloud error is {error}, expected {expected_error}{details}")
+    if outcome.create_errors and not expects_codes:
+        reasons = "; ".join(dict.fromkeys(outcome.create_errors))
+        problems.append(
+            f"{plural(len(outcome.create_errors), 'volume')} could not be created: {reasons}"
+        )
     for name in _compared_fields(expect):
-        found += _field_mismatches(name, getattr(expect, name), outcome)
+        problems += _field_mismatches(name, getattr(expect, name), outcome)
     if expect.count is not None and not expect.count.holds(outcome.fields["count"]):
         matching = plural(outcome.fields["count"], "matching call")
-        found.append(f"found {matching}, expected {expect.count}{because}")
+        problems.append(f"found {matching}, expected {expect.count}{details}")
     for api, comparison in expect.cloud_calls.items():
         if not comparison.holds(cloud_calls[api]):
-            found.append(f"{plural(cloud_calls[api], 'call')} to {api}, expected {comparison}")
-    return found
+            problems.append(f"{plural(cloud_calls[api], 'call')} to {api}, expected {comparison}")
+    return problems
 
 
 def describe_expectation(expect: Expect) -> str:
-    parts = [_counts(expect.codes)] if expect.codes else []
-    parts += [f"{name}: {it}" for name in ("code", "error") if (it := getattr(expect, name))]
-    parts += [f"{name}: {shortened(getattr(expect, name))}" for name in _compared_fields(expect)]
+    parts = [_format_counts(expect.codes)] if expect.codes else []
+    parts += [f"{name}: {value}" for name in ("code", "error") if (value := getattr(expect, name))]
+    parts += [f"{name}: {format_value(getattr(expect, name))}" for name in _compared_fields(expect)]
     parts += [f"count {expect.count}"] if expect.count else []
     return ", ".join(
         [*parts, *(f"{api} {expected}" for api, expected in expect.cloud_calls.items())]
@@ -101,36 +102,40 @@ def describe_expectation(expect: Expect) -> str:
 
 
 def _compared_fields(expect: Expect) -> list[str]:
-    """Return the fields of an answer that are expected, in the order of the model."""
-    return [name for name in expect.data() if name not in {*_COMPARED_OTHERWISE, *expect.codes}]
+    """Return the names of the expected response fields, in the order of the `Expect` model."""
+    return [name for name in expect.data() if name not in {*_COMPARED_SEPARATELY, *expect.codes}]
 
 
-def _occurring(codes: Mapping[str, int]) -> dict[str, int]:
+def _nonzero(codes: Mapping[str, int]) -> dict[str, int]:
     return {code: count for code, count in codes.items() if count}
 
 
-def _counts(codes: Mapping[str, int]) -> str:
+def _format_counts(codes: Mapping[str, int]) -> str:
     return ", ".join(f"{code}: {count}" for code, count in sorted(codes.items())) or "none"
 
 
-def _field_mismatches(name: str, wanted: Any, outcome: Outcome) -> list[str]:
+def _field_mismatches(name: str, expected: Any, outcome: Outcome) -> list[str]:
     if name not in outcome.fields:
-        return [f"the response has no {name}, expected {shortened(wanted)}"]
-    got = outcome.fields[name]
+        return [f"the response has no {name}, expected {format_value(expected)}"]
+    actual = outcome.fields[name]
     if name != "published_volumes":
         return (
-            [] if got == wanted else [f"{name} is {shortened(got)}, expected {shortened(wanted)}"]
+            []
+            if actual == expected
+            else [f"{name} is {format_value(actual)}, expected {format_value(expected)}"]
         )
-    ids = got or ()
-    if isinstance(wanted, int):
-        return [] if len(ids) == wanted else [f"{name} is {shortened(ids)}, expected {wanted}"]
-    missing, extra = set(wanted) - set(ids), set(ids) - set(wanted)
-    found = [f"{name} is missing {shortened(missing)}"] if missing else []
-    return [*found, f"{name} also contains {shortened(extra)}"] if extra else found
+    ids = actual or ()
+    if isinstance(expected, int):
+        return (
+            [] if len(ids) == expected else [f"{name} is {format_value(ids)}, expected {expected}"]
+        )
+    missing, extra = set(expected) - set(ids), set(ids) - set(expected)
+    problems = [f"{name} is missing {format_value(missing)}"] if missing else []
+    return [*problems, f"{name} also contains {format_value(extra)}"] if extra else problems
 
 
-def shortened(value: Any) -> str:
-    """Return a value for a line of output: long lists as their count and first items."""
+def format_value(value: Any) -> str:
+    """Format a value for one line of output. A list becomes its length and its first items."""
     if value is None:
         return "unset"
     if isinstance(value, Mapping):

@@ -1,4 +1,4 @@
-"""Where a story is played: a server with its control API, and a clock."""
+"""The servers that a story can run against, each with a control API and a clock."""
 
 from __future__ import annotations
 
@@ -26,44 +26,44 @@ from mockdriver.server.router import NODE_KEY
 from mockdriver.server.runtime_files import THERE
 from mockdriver.story.control_verbs import RPCS
 
-AT_ONCE = 800
-"""So many calls of a story are in flight together: the driver lets no more of them wait."""
+MAX_CONCURRENT_CALLS = 800
+"""The limit on a story's calls in flight. The driver allows no more calls than this to block."""
 
 _DEADLINE_SECONDS = 120.0
-"""Of the control API: a machine that is busy takes its time, and nothing else is to blame."""
+"""The deadline for control API calls. It is long so that a busy machine does not fail a story."""
 
 _GRACE_SECONDS = 5.0
 
-_LONGEST_FOLDER_BYTES = 64
-"""A socket's path has 107 bytes at most, and 33 or so of them are ours."""
+_MAX_TEMP_ROOT_BYTES = 64
+"""A Unix socket path is limited to 107 bytes, and this module appends about 33."""
 
-_PAUSE_SECONDS = 0.02
-"""Between two looks at which calls are in flight elsewhere."""
+_POLL_INTERVAL_SECONDS = 0.02
+"""The interval for polling a remote server's calls in flight."""
 
-_PATIENCE_SECONDS = 5.0
-"""Other clients may have calls in flight there, for as long as they like."""
+_POLL_TIMEOUT_SECONDS = 5.0
+"""The limit for that polling, because other clients can keep calls in flight indefinitely."""
 
 
-class NotServed(Exception):
-    """The server has no socket for something that the story needs; the text says what to do."""
+class MissingEndpoint(Exception):
+    """The server lacks an endpoint that the story needs."""
 
 
 class _Target:
-    """A server that a story is played on. It runs from `__enter__` to `__exit__`.
+    """A server that a story runs against, usable from `__enter__` to `__exit__`.
 
-    `runtime` is the clock that the CO's own pauses go by, and what its waiting is counted with.
-    `is_fresh` tells whether the server begins as the story's scenario says, and with nothing else.
+    `runtime` times the CO's backoff and tracks when the CO is waiting. `is_fresh` is true if the
+    server starts in exactly the state that the story's scenario describes.
     """
 
     def __init__(self, runtime: Runtime, endpoint: str | Path, *, is_fresh: bool) -> None:
         self.runtime = runtime
         self.is_fresh = is_fresh
-        self._control = ControlClient(endpoint, deadline_seconds=_DEADLINE_SECONDS)
+        self._client = ControlClient(endpoint, deadline_seconds=_DEADLINE_SECONDS)
 
-    def ask(self, verb: str, request: Message | None = None, **fields: Any) -> Any:
-        """Call an RPC of the control API by its verb; raises ControlError."""
+    def control(self, verb: str, request: Message | None = None, **fields: Any) -> Any:
+        """Call the control API RPC for a story verb. Raises ControlError."""
         method = RPCS[verb]
-        service = getattr(self._control, method.containing_service.name.lower())
+        service = getattr(self._client, method.containing_service.name.lower())
         rpc = getattr(service, method.name)
         return rpc(**fields) if request is None else rpc(request)
 
@@ -71,14 +71,14 @@ class _Target:
         return self
 
     def __exit__(self, *error: object) -> None:
-        self._control.close()
+        self._client.close()
 
 
-class _Folder(TemporaryDirectory[str]):
-    """One that goes away when the process ends at once, too."""
+class _SocketDirectory(TemporaryDirectory[str]):
+    """A temporary directory that is also removed if the process exits abruptly."""
 
-    def __init__(self, place: str) -> None:
-        super().__init__(prefix="mockdriver-", dir=place)
+    def __init__(self, parent: str) -> None:
+        super().__init__(prefix="mockdriver-", dir=parent)
         THERE.add(self)
 
     def remove(self) -> None:
@@ -87,9 +87,9 @@ class _Folder(TemporaryDirectory[str]):
 
 
 class PrivateTarget(_Target):
-    """A server of the story's own, in this process, on a virtual clock.
+    """An in-process server with a virtual clock, used by a single story.
 
-    Its sockets are in a temporary folder, each there from the first time on that it is needed.
+    Its sockets are created on first use, in a temporary directory.
     """
 
     def __init__(self, loaded: LoadedScenario) -> None:
@@ -97,7 +97,7 @@ class PrivateTarget(_Target):
         self._call_ended = runtime.event()
         self._server = make_server(loaded, build(loaded, runtime), runtime)
         self._server.on_call.append(lambda entry: self._call_ended.set())
-        self._folder = _Folder(socket_temp_root(_LONGEST_FOLDER_BYTES))
+        self._directory = _SocketDirectory(socket_temp_root(_MAX_TEMP_ROOT_BYTES))
         self._sockets: dict[str | None, Path] = {}
         self._virtual = runtime
         super().__init__(runtime, self._socket(None), is_fresh=True)
@@ -105,7 +105,7 @@ class PrivateTarget(_Target):
     def __exit__(self, *error: object) -> None:
         super().__exit__(*error)
         self._server.stop(_GRACE_SECONDS)
-        self._folder.remove()
+        self._directory.remove()
 
     def controller(self) -> CsiClient:
         return CsiClient(self._socket(None))
@@ -114,115 +114,115 @@ class PrivateTarget(_Target):
         return CsiClient(self._socket(node_id))
 
     def settle(self, in_flight: Callable[[], int]) -> None:
-        """Wait until all that is under way waits or has ended: the next step finds it there."""
+        """Wait until all background work is blocked or finished."""
         self._virtual.settle()
 
-    def wait_until_in_flight(self, most: int) -> None:
-        """Wait until the driver has ended the calls that the CO gave up.
+    def wait_until_in_flight(self, limit: int) -> None:
+        """Wait until the driver has noticed timed-out calls, and at most `limit` are in flight.
 
-        A moment later it does so anyway. Until then the next step could meet them: its calls would
-        be ABORTED, or the clock, which counts them, would jump too early.
+        Otherwise the next step could overlap with those calls. Its own calls would be ABORTED, or
+        the clock, which counts them as work, would advance too early.
         """
-        # The story goes on working: nobody waits for the clock here.
+        # Hold an extra unit of work, so that the clock does not advance during this wait.
         with self.runtime.working():
             while True:
                 self._call_ended.clear()
                 entries = self._server.journal.entries()
-                if sum(entry.code == RUNNING for entry in entries) <= most:
+                if sum(entry.code == RUNNING for entry in entries) <= limit:
                     return
                 self.runtime.wait(self._call_ended)
 
     def _socket(self, node_id: str | None) -> Path:
         path = self._sockets.get(node_id)
         if path is None:
-            path = Path(self._folder.name) / f"{len(self._sockets)}.sock"
+            path = Path(self._directory.name) / f"{len(self._sockets)}.sock"
             self._server.listen(path, node_id)
             self._sockets[node_id] = path
         return path
 
 
 class RemoteTarget(_Target):
-    """A server that runs anywhere, at the endpoint of its control API.
+    """A running server, reached through its control API endpoint.
 
-    The story's scenario is loaded into it, unless it keeps its state. Time passes there as its own
-    clock says, a wall's for one; the CO's pauses are real.
+    The story's scenario is loaded into it unless `keep_state` is set. The server uses its own
+    clock, and the CO's backoff takes real time.
     """
 
     def __init__(self, endpoint: str, loaded: LoadedScenario, *, keep_state: bool) -> None:
-        """Take where the control API is; raises EndpointError."""
+        """Raise EndpointError if the control API endpoint is invalid."""
         super().__init__(WallRuntime(), endpoint, is_fresh=not keep_state)
         self._loaded = loaded
         self._endpoint = endpoint
         self._server: Any = None
 
     def __enter__(self) -> Self:
-        """Load the scenario; raises ControlError."""
+        """Load the scenario unless the server keeps its state. Raises ControlError."""
         try:
             if self.is_fresh:
-                self.ask("load_scenario", yaml=self._loaded.text)
-            self._server = self.ask("get_server")
+                self.control("load_scenario", yaml=self._loaded.text)
+            self._server = self.control("get_server")
         except ControlError:
-            self._control.close()
+            self._client.close()
             raise
         return self
 
     def controller(self) -> CsiClient:
         if not self._server.endpoint:
-            raise NotServed(f"the server at {self._endpoint} has no controller endpoint")
+            raise MissingEndpoint(f"the server at {self._endpoint} has no controller endpoint")
         return CsiClient(parse_address(self._server.endpoint))
 
     def node(self, node_id: str) -> CsiClient:
-        """Return a connection to a node; one without a socket is asked by name at another one's."""
+        """Connect to a node. A node without a socket is reached through another node's socket."""
         server = self._server
         if node_id in server.node_endpoints:
             return CsiClient(parse_address(server.node_endpoints[node_id]))
         others = [server.endpoint] if server.node_id else list(server.node_endpoints.values())
         if not others:
-            raise NotServed(f"the server at {self._endpoint} has no node endpoint")
-        return _NamedNode(parse_address(others[0]), node_id)
+            raise MissingEndpoint(f"the server at {self._endpoint} has no node endpoint")
+        return _RoutedNodeClient(parse_address(others[0]), node_id)
 
     def settle(self, in_flight: Callable[[], int]) -> None:
-        """Wait until the story's calls have arrived; there is no telling how far they have come."""
-        self._wait(lambda: self._running() >= in_flight())
+        """Wait until the story's calls have arrived. Their further progress is not observable."""
+        self._poll(lambda: self._running() >= in_flight())
 
-    def wait_until_in_flight(self, most: int) -> None:
-        """Wait until so many calls are in flight at most, or for a few seconds."""
-        self._wait(lambda: self._running() <= most)
+    def wait_until_in_flight(self, limit: int) -> None:
+        """Wait up to a few seconds until at most `limit` calls are in flight."""
+        self._poll(lambda: self._running() <= limit)
 
     def _running(self) -> int:
-        count: int = self.ask("count_calls", filter={"code": RUNNING}).count
+        count: int = self.control("count_calls", filter={"code": RUNNING}).count
         return count
 
-    def _wait(self, is_so: Callable[[], bool]) -> None:
+    def _poll(self, condition: Callable[[], bool]) -> None:
         never = self.runtime.event()
-        until = self.runtime.now() + _PATIENCE_SECONDS
-        while not is_so() and self.runtime.now() < until:
-            self.runtime.wait(never, self.runtime.now() + _PAUSE_SECONDS)
+        deadline = self.runtime.now() + _POLL_TIMEOUT_SECONDS
+        while not condition() and self.runtime.now() < deadline:
+            self.runtime.wait(never, self.runtime.now() + _POLL_INTERVAL_SECONDS)
 
 
 StoryTarget = PrivateTarget | RemoteTarget
 
 
-class _NamedNode(CsiClient):
-    """A connection to a Node service whose calls say which node they mean."""
+class _RoutedNodeClient(CsiClient):
+    """A connection to a Node service that selects the node through request metadata."""
 
     def __init__(self, socket: Address, node_id: str) -> None:
         super().__init__(socket)
         self._metadata = ((NODE_KEY, quote(node_id)),)
-        self.node: Any = _NamedStub(self.node, self._metadata)
+        self.node: Any = _StubWithMetadata(self.node, self._metadata)
 
     def rpc(self, service: str, name: str) -> Any:
-        return _NamedStub(super().rpc(service, name), self._metadata)
+        return _StubWithMetadata(super().rpc(service, name), self._metadata)
 
 
-class _NamedStub:
+class _StubWithMetadata:
     def __init__(self, stub: Any, metadata: tuple[tuple[str, str], ...]) -> None:
         self._stub = stub
         self._metadata = metadata
 
     def __getattr__(self, name: str) -> Any:
-        """Return an RPC, or how one is called: what is called has the metadata."""
-        return _NamedStub(getattr(self._stub, name), self._metadata)
+        """Wrap an RPC, or an attribute such as `future`, so that its calls carry the metadata."""
+        return _StubWithMetadata(getattr(self._stub, name), self._metadata)
 
     def __call__(self, request: Any, *, timeout: float) -> Any:
         return self._stub(request, timeout=timeout, metadata=self._metadata)

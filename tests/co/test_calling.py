@@ -1,4 +1,4 @@
-"""One call over a socket, and what becomes of its answer."""
+"""Calls over a Unix socket and their results."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from mockdriver.co.csi_client import CsiClient
 
 
 class _Identity(csi_pb2_grpc.IdentityServicer):
-    """Answers Probe, refuses to name itself, and dies of any other call."""
+    """Probe succeeds, GetPluginInfo returns an error, and GetPluginCapabilities raises."""
 
     def Probe(self, request: csi_pb2.ProbeRequest, context: Any) -> csi_pb2.ProbeResponse:  # noqa: N802
         return csi_pb2.ProbeResponse(ready=wrappers_pb2.BoolValue(value=True))
@@ -28,12 +28,12 @@ class _Identity(csi_pb2_grpc.IdentityServicer):
     def GetPluginCapabilities(  # noqa: N802
         self, request: csi_pb2.GetPluginCapabilitiesRequest, context: Any
     ) -> Any:
-        raise ZeroDivisionError("an accident")
+        raise ZeroDivisionError("a bug in the driver")
 
 
 @pytest.fixture
 def client(tmp_path: Path) -> Iterator[CsiClient]:
-    # A name that has to be encoded in a target.
+    # This name must be percent-encoded in a gRPC target.
     socket = tmp_path / "50% of ä.sock"
     server = grpc.server(ThreadPoolExecutor(2))
     csi_pb2_grpc.add_IdentityServicer_to_server(_Identity(), server)
@@ -45,25 +45,25 @@ def client(tmp_path: Path) -> Iterator[CsiClient]:
     server.stop(0).wait()
 
 
-def test_a_call_that_succeeds_gives_its_response(client: CsiClient) -> None:
-    answer = call(client.identity.Probe, csi_pb2.ProbeRequest())
-    assert answer.ok
-    assert answer.code == "OK"
-    assert answer.response.ready.value is True
+def test_successful_call_returns_the_response(client: CsiClient) -> None:
+    result = call(client.identity.Probe, csi_pb2.ProbeRequest())
+    assert result.ok
+    assert result.code == "OK"
+    assert result.response.ready.value is True
 
 
-def test_a_call_that_fails_gives_the_name_of_its_code_and_the_message(client: CsiClient) -> None:
-    answer = call(client.identity.GetPluginInfo, csi_pb2.GetPluginInfoRequest())
-    assert not answer.ok
-    assert (answer.code, answer.message) == ("RESOURCE_EXHAUSTED", "no name left: größer")
-    assert answer.response is None
+def test_failed_call_returns_the_code_name_and_message(client: CsiClient) -> None:
+    result = call(client.identity.GetPluginInfo, csi_pb2.GetPluginInfoRequest())
+    assert not result.ok
+    assert (result.code, result.message) == ("RESOURCE_EXHAUSTED", "no name left: größer")
+    assert result.response is None
 
 
-def test_a_driver_that_dies_of_a_call_gives_an_answer_too(client: CsiClient) -> None:
+def test_exception_in_the_driver_returns_unknown(client: CsiClient) -> None:
     request = csi_pb2.GetPluginCapabilitiesRequest()
     assert call(client.identity.GetPluginCapabilities, request).code == "UNKNOWN"
 
 
-def test_a_call_to_a_socket_that_is_not_there_is_unavailable(tmp_path: Path) -> None:
+def test_missing_socket_returns_unavailable(tmp_path: Path) -> None:
     with CsiClient(tmp_path / "nobody.sock") as client:
         assert call(client.identity.Probe, csi_pb2.ProbeRequest()).code == "UNAVAILABLE"

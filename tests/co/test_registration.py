@@ -67,8 +67,8 @@ class Co:
 
     def respond(self, name, code="OK", **fields):
         """Finish the pending call of an RPC and return its request."""
-        taking = in_background(self.channel.take_unary_unary, METHODS[name])
-        _, request, rpc = taking.result(TIMEOUT_SECONDS)
+        pending = in_background(self.channel.take_unary_unary, METHODS[name])
+        _, request, rpc = pending.result(TIMEOUT_SECONDS)
         response = getattr(csi_pb2, f"{name}Response")(**RESPONSES[name] | fields)
         rpc.terminate(response, (), grpc.StatusCode[code], "")
         return request
@@ -116,8 +116,8 @@ def test_registration_fails_if_the_controller_lacks_the_capability(co):
     co.respond("ControllerGetCapabilities", **capabilities("PUBLISH_UNPUBLISH_VOLUME"))
 
     lookup = co.result()
-    assert (lookup.answer.code, lookup.view) == ("UNIMPLEMENTED", None)
-    assert "GET_NODE_INFO" in lookup.answer.message
+    assert (lookup.result.code, lookup.view) == ("UNIMPLEMENTED", None)
+    assert "GET_NODE_INFO" in lookup.result.message
 
 
 @pytest.mark.parametrize("types", [(), ("NODE_INFO_FROM_CONTROLLER",)])
@@ -127,8 +127,8 @@ def test_registration_fails_without_a_node_id(co, types):
     co.respond("NodeGetInfo", node_id="", max_volumes_per_node=8)
 
     lookup = co.result()
-    assert (lookup.answer.code, lookup.view) == ("INVALID_ARGUMENT", None)
-    assert "empty node_id" in lookup.answer.message
+    assert (lookup.result.code, lookup.view) == ("INVALID_ARGUMENT", None)
+    assert "empty node_id" in lookup.result.message
 
 
 @pytest.mark.parametrize("types", [(), ("STAGE_UNSTAGE_VOLUME", 77)])
@@ -154,7 +154,7 @@ def test_retryable_errors_are_retried_with_capped_backoff(co, rpc, code):
     for _ in range(MAX_RETRIES):
         co.respond(rpc, code)
 
-    assert co.result(*FLOW[FLOW.index(rpc) :]).answer.ok
+    assert co.result(*FLOW[FLOW.index(rpc) :]).result.ok
     assert co.backoff == [1, 2, 4, 8, 16, 30, 30, 30, 30, 30]
 
 
@@ -165,7 +165,7 @@ def test_registration_gives_up_after_ten_retries(co, rpc):
         co.respond(rpc, "UNAVAILABLE")
 
     lookup = co.result()
-    assert (lookup.answer.code, lookup.view) == ("UNAVAILABLE", None)
+    assert (lookup.result.code, lookup.view) == ("UNAVAILABLE", None)
 
 
 @pytest.mark.parametrize(
@@ -177,7 +177,7 @@ def test_permanent_errors_are_not_retried(co, rpc, code):
     co.respond(rpc, code)
 
     lookup = co.result()
-    assert (lookup.answer.code, lookup.view, co.backoff) == (code, None, [])
+    assert (lookup.result.code, lookup.view, co.backoff) == (code, None, [])
 
 
 def test_refresh_does_not_retry(co):
@@ -185,4 +185,4 @@ def test_refresh_does_not_retry(co):
     co.respond("ControllerGetNodeInfo", "UNAVAILABLE")
 
     lookup = co.result()
-    assert (lookup.answer.code, lookup.view) == ("UNAVAILABLE", None)
+    assert (lookup.result.code, lookup.view) == ("UNAVAILABLE", None)

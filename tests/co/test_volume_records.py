@@ -1,4 +1,4 @@
-"""What the CO remembers of volumes, and which of them count as its own during a lookup."""
+"""The CO's volume records, and which volumes count as CSI-managed during a lookup."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from mockdriver.co.volume_records import VolumeRecords
 Change = Callable[[VolumeRecords], object]
 
 
-def tries(volume_id: str, node_id: str = "i-1") -> Change:
+def attempts(volume_id: str, node_id: str = "i-1") -> Change:
     return lambda records: records.remember(node_id, volume_id, published=False)
 
 
@@ -27,15 +27,15 @@ def unpublishes(volume_id: str, node_id: str = "i-1") -> Change:
 @pytest.mark.parametrize(
     ("changes", "known"),
     [
-        ([tries("a")], ["a"]),
+        ([attempts("a")], ["a"]),
         ([publishes("a"), unpublishes("a")], []),
         ([unpublishes("a")], []),
-        ([tries("a"), publishes("b"), tries("c"), publishes("d")], ["b", "d", "a", "c"]),
-        ([tries("a"), publishes("b"), tries("b")], ["b", "a"]),
+        ([attempts("a"), publishes("b"), attempts("c"), publishes("d")], ["b", "d", "a", "c"]),
+        ([attempts("a"), publishes("b"), attempts("b")], ["b", "a"]),
         ([publishes("a"), publishes("a", "i-2"), unpublishes("a", "i-2")], ["a"]),
     ],
 )
-def test_volumes_are_known_from_the_first_try_and_published_ones_come_first(
+def test_attempted_volumes_are_listed_after_published_volumes(
     changes: list[Change], known: list[str]
 ) -> None:
     records = VolumeRecords()
@@ -48,42 +48,42 @@ def test_volumes_are_known_from_the_first_try_and_published_ones_come_first(
 @pytest.mark.parametrize(
     ("before", "during", "managed"),
     [
-        ([tries("a"), publishes("b")], [], {"a", "b"}),
+        ([attempts("a"), publishes("b")], [], {"a", "b"}),
         ([], [publishes("a")], {"a"}),
         ([publishes("a")], [unpublishes("a")], {"a"}),
         ([], [publishes("a"), unpublishes("a")], {"a"}),
-        # The CO restarted and lost its memory, but finishes the unpublish that it finds.
+        # The CO lost its records in a restart, and then completes a pending unpublish.
         ([], [unpublishes("a")], {"a"}),
         ([], [publishes("a", "i-2")], set()),
         ([publishes("a"), unpublishes("a")], [], set()),
     ],
 )
-def test_what_the_co_knows_or_processes_during_a_lookup_is_its_own(
+def test_volumes_recorded_before_or_during_a_lookup_are_managed(
     before: list[Change], during: list[Change], managed: set[str]
 ) -> None:
     """KEP-6011, "Race Condition Mitigation"."""
     records = VolumeRecords()
     for change in before:
         change(records)
-    with records.recording("i-1") as found:
+    with records.recording("i-1") as actual:
         for change in during:
             change(records)
     publishes("later")(records)
-    assert found == managed
+    assert actual == managed
 
 
-def test_of_two_lookups_with_equal_records_the_one_that_ends_first_ends_alone() -> None:
+def test_ending_one_lookup_does_not_end_an_identical_lookup() -> None:
     records = VolumeRecords()
     older, newer = records.recording("i-1"), records.recording("i-1")
-    of_older, of_newer = older.__enter__(), newer.__enter__()
+    older_ids, newer_ids = older.__enter__(), newer.__enter__()
     newer.__exit__(None, None, None)
     publishes("vol-1")(records)
     older.__exit__(None, None, None)
-    assert (of_older, of_newer) == ({"vol-1"}, set())
+    assert (older_ids, newer_ids) == ({"vol-1"}, set())
 
 
 class _PublishedWhileRead(dict[str, bool]):
-    """A node's records, during whose reading another thread publishes a volume."""
+    """A node's records that simulate a concurrent publish while they are being read."""
 
     def __init__(self, records: VolumeRecords) -> None:
         super().__init__({"known": True})
@@ -95,15 +95,15 @@ class _PublishedWhileRead(dict[str, bool]):
         return iter(known)
 
 
-def test_no_moment_is_lost_between_the_list_of_records_and_the_recording() -> None:
+def test_volume_published_while_records_are_read_is_managed() -> None:
     records = VolumeRecords()
     records._known["i-1"] = _PublishedWhileRead(records)
     with records.recording("i-1") as managed:
         assert managed == {"known", "in-between"}
 
 
-def test_the_race_of_the_kep_does_not_lower_the_limit() -> None:
-    """An attach completes after the CO's list was read and before the cloud is asked."""
+def test_attach_during_a_lookup_does_not_lower_the_limit() -> None:
+    """An attach completes after the CO reads its records and before the driver reads the cloud."""
     records = VolumeRecords()
     publishes("vol-1")(records)
     with records.recording("i-1") as managed:

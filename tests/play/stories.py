@@ -1,4 +1,4 @@
-"""Stories inside tests: told in a few lines of YAML, and played in this process."""
+"""Helpers that play stories, written as inline YAML, in the test process."""
 
 from __future__ import annotations
 
@@ -17,44 +17,44 @@ SMALL = """
       - {id: i-1, type: t, zone: a, boot_disk: vol-boot}
       - {id: i-2, type: t, zone: b}
 """
-"""The `cloud` of most tests: 3 slots are free on i-1, 4 on i-2."""
+"""The default `cloud` section. i-1 has 3 free slots, and i-2 has 4."""
 
 
 def load_story(steps: str, cloud: str = SMALL, driver: str = "{}") -> LoadedScenario:
-    """Return the scenario with these steps; fails if there are mistakes in it."""
+    """Return a scenario with these steps. Raises if it is invalid."""
     parts = [
-        f"scenario: told\ndriver: {driver}\ncloud:",
+        f"scenario: inline\ndriver: {driver}\ncloud:",
         indent(dedent(cloud), "  "),
         "story:",
         indent(dedent(steps), "  "),
     ]
-    return loads("\n".join(parts), "told.yaml")
+    return loads("\n".join(parts), "inline.yaml")
 
 
-def played(
-    steps: str, cloud: str = SMALL, driver: str = "{}", *, impatient: int = 0
+def play_steps(
+    steps: str, cloud: str = SMALL, driver: str = "{}", *, short_deadlines: int = 0
 ) -> list[StepResult]:
-    """Play the steps; return all results. In so many first ones the CO gives held calls up soon."""
+    """Play the steps and return their results. The first `short_deadlines` steps get 1 second."""
     story = play(load_story(steps, cloud, driver))
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(session, "DEADLINE_SECONDS", 1.0)
-        results = [next(story) for _ in range(impatient)]
+        results = [next(story) for _ in range(short_deadlines)]
     return [*results, *story]
 
 
 def assert_passes(
-    steps: str, cloud: str = SMALL, driver: str = "{}", *, impatient: int = 0
+    steps: str, cloud: str = SMALL, driver: str = "{}", *, short_deadlines: int = 0
 ) -> None:
-    """Play the steps; fails unless each comes to what it expects."""
-    wrong = mismatches(steps, cloud, driver, impatient=impatient)
-    assert wrong == {}, wrong
+    """Play the steps and assert that each meets its expectations."""
+    failures = mismatches(steps, cloud, driver, short_deadlines=short_deadlines)
+    assert failures == {}, failures
 
 
 def mismatches(
-    steps: str, cloud: str = SMALL, driver: str = "{}", *, impatient: int = 0
+    steps: str, cloud: str = SMALL, driver: str = "{}", *, short_deadlines: int = 0
 ) -> dict[int, list[str]]:
-    """Play the steps; return the mismatches by the number of the step, from 1."""
-    results = played(steps, cloud, driver, impatient=impatient)
+    """Play the steps and return the mismatches by step number, starting at 1."""
+    results = play_steps(steps, cloud, driver, short_deadlines=short_deadlines)
     return {
         number: list(result.mismatches)
         for number, result in enumerate(results, 1)

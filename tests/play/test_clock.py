@@ -1,4 +1,4 @@
-"""The story's clock: it jumps when every call in flight waits for it, and never before."""
+"""A story's virtual clock advances only when every call in flight is waiting for it."""
 
 from __future__ import annotations
 
@@ -11,18 +11,18 @@ from mockdriver.story.model import Publish
 from tests.play.stories import assert_passes, load_story
 
 
-def cloud(attach: str, more: str = "") -> str:
-    """Return a cloud in which attaching takes this long."""
+def cloud(attach: str, extra: str = "") -> str:
+    """Return a cloud with the given attach transition."""
     return f"""
         instances: [{{id: i-1}}]
         disks: [{{id: vol-1}}, {{id: vol-2}}]
         transitions: {{attach: {attach}}}
-        {more}
+        {extra}
     """
 
 
-def test_50_slow_publishes_at_once_need_no_real_time() -> None:
-    # A call's deadline is a minute of real time: no call that waited for an hour would be OK.
+def test_slow_attach_transitions_take_no_real_time() -> None:
+    # The deadline is one minute of real time, so a call that really took an hour would fail.
     assert_passes(
         """
         - publish: {node: i-1, count: 50, concurrent: true}
@@ -34,38 +34,38 @@ def test_50_slow_publishes_at_once_need_no_real_time() -> None:
     )
 
 
-def seconds_taken(attach: str, arguments: Publish, more: str = "") -> float:
-    """Publish; return how far the clock has gone."""
-    scenario = load_story("- advance: 1s", cloud(attach, more))
-    with StorySession(PrivateTarget(scenario)) as played_on:
-        run = co_verbs.publish(played_on, arguments)
-        before = played_on.runtime.now()
+def seconds_taken(attach: str, arguments: Publish, extra: str = "") -> float:
+    """Run a publish step and return the elapsed virtual time."""
+    scenario = load_story("- advance: 1s", cloud(attach, extra))
+    with StorySession(PrivateTarget(scenario)) as session:
+        run = co_verbs.publish(session, arguments)
+        before = session.runtime.now()
         assert dict(run().codes) == {"OK": arguments.count}
-        return played_on.runtime.now() - before
+        return session.runtime.now() - before
 
 
-def test_calls_that_are_made_at_once_wait_together() -> None:
+def test_concurrent_calls_overlap_in_virtual_time() -> None:
     assert seconds_taken("after 30s", Publish(node="i-1", count=50, concurrent=True)) == 30
 
 
-def test_calls_that_are_made_one_after_the_other_wait_one_after_the_other() -> None:
+def test_sequential_calls_add_up_in_virtual_time() -> None:
     assert seconds_taken("after 30s", Publish(node="i-1", count=3)) == 90
 
 
-def test_the_delay_of_a_cloud_api_is_waited_for_too() -> None:
+def test_cloud_api_delays_advance_the_clock() -> None:
     delays = "api: {attach: {delay: 10m}, describe_disks: {delay: 1m}}"
 
-    # attach, look, wait, look: 10 + 1 minutes, then what is left of the transition, and 1 minute
+    # 10 minutes for the attach call, 120 for the transition, and 1 for the final describe call.
     assert seconds_taken("after 2h", Publish(node="i-1", count=5, concurrent=True), delays) == (
         (10 + 120 + 1) * 60
     )
 
 
-def test_what_needs_no_time_takes_none() -> None:
+def test_immediate_transitions_do_not_advance_the_clock() -> None:
     assert seconds_taken("immediately", Publish(node="i-1", count=20, concurrent=True)) == 0
 
 
-def test_the_clock_is_moved_by_advance_alone_when_nothing_waits() -> None:
+def test_only_advance_moves_the_clock_when_no_call_is_waiting() -> None:
     assert_passes(
         """
         - detach: {instance: i-2, disk: vol-3, wait: false}
@@ -82,7 +82,7 @@ def test_the_clock_is_moved_by_advance_alone_when_nothing_waits() -> None:
     )
 
 
-def test_a_call_that_is_held_ends_at_its_deadline_and_can_be_made_again() -> None:
+def test_held_call_times_out_and_can_be_retried() -> None:
     assert_passes(
         """
         - publish: {node: i-1, volume: vol-1}
@@ -94,11 +94,11 @@ def test_a_call_that_is_held_ends_at_its_deadline_and_can_be_made_again() -> Non
           expect: {code: OK}
         """,
         cloud("held"),
-        impatient=1,
+        short_deadlines=1,
     )
 
 
-def test_a_call_that_is_held_does_not_keep_others_from_moving_the_clock() -> None:
+def test_timed_out_calls_do_not_stop_the_clock() -> None:
     assert_passes(
         """
         - publish: {node: i-1, count: 3, concurrent: true}
@@ -112,12 +112,12 @@ def test_a_call_that_is_held_does_not_keep_others_from_moving_the_clock() -> Non
         instances: [{id: i-1}]
         transitions: {attach: held, detach: after 1h}
         """,
-        impatient=1,
+        short_deadlines=1,
     )
 
 
 @pytest.mark.slow
-def test_more_calls_than_the_server_has_threads_end_well() -> None:
+def test_more_concurrent_calls_than_server_threads_succeed() -> None:
     assert_passes(
         """
         - publish: {node: i-1, count: 1100, concurrent: true}

@@ -1,17 +1,17 @@
-"""The verbs of the CO, one by one."""
+"""Story verbs that act as the CO."""
 
 from __future__ import annotations
 
 import pytest
 
 from mockdriver.co.csi_client import CsiClient
-from mockdriver.play.targets import NotServed, PrivateTarget
+from mockdriver.play.targets import MissingEndpoint, PrivateTarget
 from tests.play.stories import assert_passes, mismatches
 
-PLAIN = "{capabilities: {node: {NODE_INFO_FROM_CONTROLLER: false}}}"
+NODE_SIDE_FLOW = "{capabilities: {node: {NODE_INFO_FROM_CONTROLLER: false}}}"
 
 
-def test_register_asks_node_and_controller() -> None:
+def test_register_combines_node_and_controller_responses() -> None:
     assert_passes("""
         - register: {node: i-2}
           expect:
@@ -26,12 +26,12 @@ def test_register_asks_node_and_controller() -> None:
     """)
 
 
-def test_register_without_the_nodes_capability_goes_the_plain_way() -> None:
+def test_register_uses_the_node_side_flow_without_the_capability() -> None:
     assert_passes(
         """
         - attach: {instance: i-1, count: 1}
         - publish: {node: i-1, count: 1}
-        # 4 slots less boot disk and attached disk; the CO's own volume does not count.
+        # 2 = 4 slots - boot disk - out-of-band disk. The CSI volume is not subtracted.
         - register: {node: i-1}
           expect:
             node_id: i-1
@@ -41,7 +41,7 @@ def test_register_without_the_nodes_capability_goes_the_plain_way() -> None:
               topology.mock.csi.example.com/zone: a
               topology.mock.csi.example.com/region: region-1
         """,
-        driver=PLAIN,
+        driver=NODE_SIDE_FLOW,
     )
 
 
@@ -49,10 +49,10 @@ THROTTLED = """
     instances: [{id: i-1}]
     api: {describe_instances: {burst: 1, per_second: 0.02}}
 """
-"""One call, and then one every 50 seconds: longer than the driver's client waits."""
+"""Allows one call, then one every 50 seconds, which is longer than the driver's retries last."""
 
 
-def test_register_comes_back_until_the_cloud_answers() -> None:
+def test_register_retries_until_the_rate_limit_allows_a_call() -> None:
     assert_passes(
         """
         - refresh: {node: i-1}
@@ -65,7 +65,7 @@ def test_register_comes_back_until_the_cloud_answers() -> None:
     )
 
 
-def test_only_register_comes_back() -> None:
+def test_node_info_does_not_retry() -> None:
     assert_passes(
         """
         - refresh: {node: i-1}
@@ -76,7 +76,7 @@ def test_only_register_comes_back() -> None:
     )
 
 
-def test_node_info_is_the_plain_flow_whatever_the_capabilities() -> None:
+def test_node_info_always_uses_the_node_side_flow() -> None:
     assert_passes("""
         - attach: {instance: i-1, count: 1}
         - node_info: {node: i-1}
@@ -86,7 +86,7 @@ def test_node_info_is_the_plain_flow_whatever_the_capabilities() -> None:
     """)
 
 
-def test_publish_makes_its_volumes_in_the_nodes_zone_before_it_counts() -> None:
+def test_publish_creates_volumes_in_the_node_zone_before_counting_cloud_calls() -> None:
     assert_passes("""
         - publish: {node: i-2, count: 3}
           expect: {OK: 3, cloud_calls: {create_disk: 0, describe_disks: 0, attach: 3}}
@@ -95,7 +95,7 @@ def test_publish_makes_its_volumes_in_the_nodes_zone_before_it_counts() -> None:
     """)
 
 
-def test_publish_goes_on_after_a_failure() -> None:
+def test_publish_continues_after_a_failed_call() -> None:
     assert_passes("""
         - publish: {node: i-2, count: 6}
           expect: {OK: 4, RESOURCE_EXHAUSTED: 2}
@@ -104,7 +104,7 @@ def test_publish_goes_on_after_a_failure() -> None:
     """)
 
 
-def test_publish_takes_a_disk_or_the_name_of_a_volume() -> None:
+def test_publish_accepts_a_disk_id_or_a_volume_name() -> None:
     assert_passes("""
         - create_volume: {name: data, zone: a}
           expect: {volume_id: vol-00000001}
@@ -117,17 +117,17 @@ def test_publish_takes_a_disk_or_the_name_of_a_volume() -> None:
     """)
 
 
-def test_publish_says_why_there_is_no_volume_to_publish() -> None:
+def test_publish_reports_why_volume_creation_failed() -> None:
     steps = """
         - publish: {node: i-1, count: 2}
           expect: {OK: 2}
     """
     driver = "{capabilities: {controller: {CREATE_DELETE_VOLUME: false}}}"
 
-    found = mismatches(steps, driver=driver)
+    failures = mismatches(steps, driver=driver)
 
-    assert list(found) == [1]
-    assert found[1][0].startswith(
+    assert list(failures) == [1]
+    assert failures[1][0].startswith(
         "codes are none, expected OK: 2 (UNIMPLEMENTED: CreateVolume needs"
     )
 
@@ -138,7 +138,7 @@ SHARED = """
 """
 
 
-def test_unpublish_leaves_one_node_or_every_node() -> None:
+def test_unpublish_targets_one_node_or_all_nodes() -> None:
     assert_passes(
         """
         - publish: {node: i-1, volume: vol-shared, access_mode: MULTI_NODE_MULTI_WRITER}
@@ -162,7 +162,7 @@ def test_unpublish_leaves_one_node_or_every_node() -> None:
     )
 
 
-def test_unpublish_sends_the_reason_that_it_is_told() -> None:
+def test_unpublish_sends_the_given_or_default_reason() -> None:
     assert_passes("""
         - unpublish: {node: i-1, volume: v}
         - unpublish: {volume: v}
@@ -183,7 +183,7 @@ def test_unpublish_sends_the_reason_that_it_is_told() -> None:
     """)
 
 
-def test_unpublish_counts_volumes_that_the_co_has_a_record_of() -> None:
+def test_unpublish_by_count_selects_recorded_volumes() -> None:
     assert_passes("""
         - publish: {node: i-2, count: 4, concurrent: true}
         - unpublish: {node: i-2, count: 1}
@@ -194,7 +194,7 @@ def test_unpublish_counts_volumes_that_the_co_has_a_record_of() -> None:
     """)
 
 
-def test_unpublish_of_more_than_there_are_is_no_pass() -> None:
+def test_unpublish_fails_if_count_exceeds_the_recorded_volumes() -> None:
     steps = """
         - publish: {node: i-2, count: 1}
         - unpublish: {node: i-2, count: 2}
@@ -203,7 +203,7 @@ def test_unpublish_of_more_than_there_are_is_no_pass() -> None:
     assert mismatches(steps) == {2: ["cannot unpublish 2 volumes: the CO knows of 1 on i-2"]}
 
 
-def test_a_volume_has_the_size_and_the_zone_that_are_asked_for() -> None:
+def test_create_volume_requests_the_given_size_and_zone() -> None:
     assert_passes("""
         - create_volume: {name: rounded, required_bytes: 1073741825}
           expect: {capacity_bytes: 2147483648}
@@ -223,8 +223,8 @@ def test_a_volume_has_the_size_and_the_zone_that_are_asked_for() -> None:
     """)
 
 
-def test_a_volume_that_cannot_be_made_does_not_keep_the_others_back() -> None:
-    found = mismatches(
+def test_publish_continues_with_the_volumes_that_were_created() -> None:
+    failures = mismatches(
         """
         - set_quota: {create_disk: {burst: 3, per_second: 0}}
         - publish: {node: i-1, count: 5}
@@ -233,15 +233,15 @@ def test_a_volume_that_cannot_be_made_does_not_keep_the_others_back() -> None:
         """,
         "instances: [{id: i-1}]",
     )
-    assert list(found) == [3]
-    assert found[3][0].startswith("1 volume could not be created: UNAVAILABLE: ")
+    assert list(failures) == [3]
+    assert failures[3][0].startswith("1 volume could not be created: UNAVAILABLE: ")
 
 
-def test_a_server_without_a_controller_is_a_mismatch(monkeypatch: pytest.MonkeyPatch) -> None:
-    def refuse(target: PrivateTarget) -> CsiClient:
-        raise NotServed("no controller here")
+def test_missing_controller_endpoint_is_a_mismatch(monkeypatch: pytest.MonkeyPatch) -> None:
+    def no_controller(target: PrivateTarget) -> CsiClient:
+        raise MissingEndpoint("no controller here")
 
-    monkeypatch.setattr(PrivateTarget, "controller", refuse)
+    monkeypatch.setattr(PrivateTarget, "controller", no_controller)
 
     assert mismatches("- publish: {node: i-1, count: 1}\n- refresh: {node: i-1}") == {
         1: ["no controller here"],
@@ -249,8 +249,8 @@ def test_a_server_without_a_controller_is_a_mismatch(monkeypatch: pytest.MonkeyP
     }
 
 
-def test_call_asks_any_rpc_and_knows_what_it_has_made_by_name() -> None:
-    use = "{mount: {}, access_mode: {mode: SINGLE_NODE_WRITER}}"
+def test_call_invokes_any_rpc_and_resolves_created_resources_by_name() -> None:
+    capability = "{mount: {}, access_mode: {mode: SINGLE_NODE_WRITER}}"
     assert_passes(f"""
         - create_volume: {{name: data}}
         - call: {{rpc: CreateSnapshot, request: {{name: nightly, source_volume_id: data}}}}
@@ -258,7 +258,7 @@ def test_call_asks_any_rpc_and_knows_what_it_has_made_by_name() -> None:
             rpc: CreateVolume
             request:
               name: restored
-              volume_capabilities: [{use}]
+              volume_capabilities: [{capability}]
               volume_content_source: {{snapshot: {{snapshot_id: nightly}}}}
         - publish: {{node: i-1, volume: restored}}
         - call:
@@ -273,7 +273,7 @@ def test_call_asks_any_rpc_and_knows_what_it_has_made_by_name() -> None:
     """)
 
 
-def test_call_asks_the_node_that_it_names() -> None:
+def test_call_is_sent_to_the_given_node() -> None:
     assert_passes("""
         - create_volume: {name: data}
         - publish: {node: i-1, volume: data}

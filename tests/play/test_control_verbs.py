@@ -1,4 +1,4 @@
-"""The verbs that are calls of the control API: what they have besides, and what they answer."""
+"""Story verbs that call the control API, including their shorthands and results."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ import json
 
 import pytest
 
-from tests.play.stories import assert_passes, mismatches, played
+from tests.play.stories import assert_passes, mismatches, play_steps
 
 
 def cloud(attach: str = "immediately", detach: str = "immediately") -> str:
-    """Return a cloud in which attaching and detaching take this long."""
+    """Return a cloud with the given attach and detach transitions."""
     return f"""
         instance_types: {{t: {{slots: 4}}}}
         instances: [{{id: i-1, type: t, attached: [vol-manual], published: 1}}, {{id: i-2}}]
@@ -19,7 +19,7 @@ def cloud(attach: str = "immediately", detach: str = "immediately") -> str:
     """
 
 
-def test_any_rpc_is_a_verb() -> None:
+def test_control_rpcs_are_available_as_verbs() -> None:
     assert_passes(
         """
         - add_instance_type: {name: small, slots: 2}
@@ -35,13 +35,13 @@ def test_any_rpc_is_a_verb() -> None:
     )
 
 
-def test_a_new_cloud_is_known_to_the_co() -> None:
+def test_restoring_a_snapshot_reloads_the_co_records() -> None:
     assert_passes(
         """
         - save_snapshot: before
         - publish: {node: i-1, volume: vol-spare}
         - restore_snapshot: before
-        # An operator attaches the very volume: the CO has no record of it any more.
+        # An administrator attaches the same volume. The CO no longer has a record of it.
         - attach: {instance: i-1, disk: vol-spare}
         - refresh: {node: i-1}
           expect: {published_volumes: 3, effective_limit: 2}
@@ -58,7 +58,7 @@ def test_attach_and_detach_take_a_count() -> None:
         - refresh: {node: i-2}
           expect: {published_volumes: [i-2-attached-1, i-2-attached-2, i-2-attached-3]}
         - attach: {instance: i-1, count: 2}
-        # The oldest that the CO did not publish.
+        # This detaches the two oldest out-of-band disks.
         - detach: {instance: i-1, count: 2}
         - refresh: {node: i-1}
           expect: {published_volumes: [i-1-published-1, i-1-attached-2]}
@@ -80,11 +80,11 @@ def test_attach_and_detach_take_a_count() -> None:
         ("edit_instance_type: {type: none, slots: 3}", "InstanceTypeNotFound"),
     ],
 )
-def test_what_the_cloud_refuses_can_be_expected(step: str, error: str) -> None:
+def test_cloud_errors_can_be_expected_by_name(step: str, error: str) -> None:
     assert_passes(f"- {step}\n  expect: {{error: {error}}}", cloud())
 
 
-def test_attach_and_detach_end_with_their_transition_or_are_left_under_way() -> None:
+def test_attach_and_detach_wait_for_the_transition_unless_wait_is_false() -> None:
     assert_passes(
         """
         - attach: {instance: i-1, disk: vol-spare}
@@ -105,22 +105,22 @@ def test_attach_and_detach_end_with_their_transition_or_are_left_under_way() -> 
 
 
 @pytest.mark.parametrize(
-    ("how", "needed"), [("held", "it is released"), ("after 3 reads", "it is read")]
+    ("transition", "condition"), [("held", "it is released"), ("after 3 reads", "it is read")]
 )
-def test_a_step_that_would_wait_for_ever_says_so(how: str, needed: str) -> None:
+def test_step_that_would_block_forever_is_a_mismatch(transition: str, condition: str) -> None:
     steps = """
         - attach: {instance: i-2, disk: vol-spare}
         - detach: {instance: i-1, disk: vol-manual}
     """
-    rest = f"until {needed}, which cannot happen while this step waits; set wait: false"
+    suffix = f"until {condition}, which cannot happen while this step waits; set wait: false"
 
-    assert mismatches(steps, cloud(how, how)) == {
-        1: [f"disk vol-spare stays attaching {rest}"],
-        2: [f"disk vol-manual stays detaching {rest}"],
+    assert mismatches(steps, cloud(transition, transition)) == {
+        1: [f"disk vol-spare stays attaching {suffix}"],
+        2: [f"disk vol-manual stays detaching {suffix}"],
     }
 
 
-def test_release_ends_transitions_and_holds_or_one_of_both() -> None:
+def test_release_finishes_the_selected_transitions_or_all_of_them() -> None:
     assert_passes(
         """
         - attach: {instance: i-2, disk: vol-spare, wait: false}
@@ -128,7 +128,7 @@ def test_release_ends_transitions_and_holds_or_one_of_both() -> None:
         - hold: {rpc: ControllerGetCapabilities, barrier: gate, times: 1}
         - release: {barrier: gate}
         - release: {disk: vol-spare}
-        # It would wait for ever if the disk were still on its way.
+        # This would block forever if the disk were still attaching.
         - publish: {node: i-2, volume: vol-spare}
         - refresh: {node: i-1}
           expect: {published_volumes: 2}
@@ -140,7 +140,7 @@ def test_release_ends_transitions_and_holds_or_one_of_both() -> None:
     )
 
 
-def test_a_new_instance_comes_with_what_is_on_it_and_the_co_knows_what_it_published() -> None:
+def test_add_instance_records_its_published_volumes_in_the_co() -> None:
     assert_passes(
         """
         - add_instance:
@@ -165,7 +165,7 @@ def test_a_new_instance_comes_with_what_is_on_it_and_the_co_knows_what_it_publis
     )
 
 
-def test_a_type_can_be_changed_for_all_its_instances_or_for_one() -> None:
+def test_edit_instance_type_changes_a_type_or_one_instance() -> None:
     assert_passes(
         """
         - edit_instance_type: {type: small, slots: 10, boot_disk_uses_slot: false}
@@ -182,7 +182,7 @@ def test_a_type_can_be_changed_for_all_its_instances_or_for_one() -> None:
     )
 
 
-def test_quotas_can_be_set_and_lifted() -> None:
+def test_rate_limits_can_be_set_and_removed() -> None:
     assert_passes(
         """
         - set_quota: {describe_instances: {burst: 0, per_second: 0}}
@@ -197,7 +197,7 @@ def test_quotas_can_be_set_and_lifted() -> None:
     )
 
 
-def test_a_driver_that_starts_again_keeps_its_cloud_or_loses_its_state() -> None:
+def test_restart_driver_keeps_or_resets_the_cloud() -> None:
     assert_passes(
         """
         - create_volume: {name: data}
@@ -220,14 +220,14 @@ def test_a_driver_that_starts_again_keeps_its_cloud_or_loses_its_state() -> None
     )
 
 
-def test_calls_of_the_cloud_are_counted_from_the_steps_begin() -> None:
+def test_cloud_calls_are_counted_per_step() -> None:
     assert_passes(
         """
         - refresh: {node: i-1}
           expect: {cloud_calls: {describe_instances: 1, describe_types: "== 1", attach: 0}}
         - publish: {node: i-1, count: 2}
           expect: {cloud_calls: {attach: "< 3", describe_disks: "<2", create_disk: 0}}
-        # What an operator does is no call of the driver's.
+        # Out-of-band changes do not count as cloud calls.
         - detach: {instance: i-1, disk: vol-manual}
           expect: {cloud_calls: {detach: 0}}
         """,
@@ -238,7 +238,7 @@ def test_calls_of_the_cloud_are_counted_from_the_steps_begin() -> None:
 # ------------------------------------------------------------------------------- faults and calls
 
 
-def test_faults_are_added_in_their_order_and_cleared() -> None:
+def test_faults_apply_in_order_and_can_be_cleared() -> None:
     assert_passes(
         """
         - add_fault: {name: late, rpc: ControllerGetNodeInfo, code: ABORTED}
@@ -255,8 +255,8 @@ def test_faults_are_added_in_their_order_and_cleared() -> None:
     )
 
 
-def test_what_cannot_be_done_is_told_in_the_words_of_the_control_api() -> None:
-    found = mismatches(
+def test_control_api_errors_are_reported_as_mismatches() -> None:
+    failures = mismatches(
         """
         - add_fault: {name: a, rpc: Probe, code: ABORTED}
         - add_fault: {name: a, rpc: Probe, code: ABORTED}
@@ -265,7 +265,7 @@ def test_what_cannot_be_done_is_told_in_the_words_of_the_control_api() -> None:
         - terminate_instance:
         """
     )
-    assert found == {
+    assert failures == {
         2: ["fault 'a' already exists; delete or update it"],
         3: ["fault 'x' not found; existing: 'a'"],
         4: ["barrier 'x' not found; existing: none"],
@@ -273,7 +273,7 @@ def test_what_cannot_be_done_is_told_in_the_words_of_the_control_api() -> None:
     }
 
 
-def test_a_delay_takes_no_real_time() -> None:
+def test_delay_fault_takes_no_real_time() -> None:
     assert_passes(
         """
         - add_fault: {rpc: ControllerGetNodeInfo, delay: 8h}
@@ -284,7 +284,7 @@ def test_a_delay_takes_no_real_time() -> None:
     )
 
 
-def test_a_fault_that_ends_the_process_ends_only_the_call_in_a_story() -> None:
+def test_exit_fault_fails_only_the_call_in_a_story() -> None:
     assert_passes(
         """
         - add_fault: {rpc: ControllerGetNodeInfo, times: 1, exit: 1}
@@ -295,8 +295,8 @@ def test_a_fault_that_ends_the_process_ends_only_the_call_in_a_story() -> None:
     )
 
 
-def test_calls_are_counted_by_what_they_were_and_looked_at_in_their_order() -> None:
-    found = mismatches(
+def test_calls_verb_checks_counts_and_order() -> None:
+    failures = mismatches(
         """
         - add_fault: {name: flaky, rpc: ControllerGetNodeInfo, times: 1, code: ABORTED}
         - refresh: {node: i-1}
@@ -315,9 +315,9 @@ def test_calls_are_counted_by_what_they_were_and_looked_at_in_their_order() -> N
         - calls: {in_this_order: [{rpc: CreateVolume}, {rpc: ControllerGetNodeInfo}]}
         """
     )
-    (order,) = found.pop(10)
+    (order,) = failures.pop(10)
     assert order.startswith("expected, at position 2 of 2, a call with rpc=")
-    assert found == {
+    assert failures == {
         8: ["found 1 matching call, expected > 1"],
         9: [
             (
@@ -328,8 +328,8 @@ def test_calls_are_counted_by_what_they_were_and_looked_at_in_their_order() -> N
     }
 
 
-def test_waiting_for_calls_ends_when_they_are_there_and_at_the_timeout_else() -> None:
-    found = mismatches(
+def test_wait_for_calls_returns_on_a_match_or_times_out() -> None:
+    failures = mismatches(
         """
         - refresh: {node: i-1}
         - wait_for_calls: {rpc: ControllerGetNodeInfo}
@@ -338,12 +338,12 @@ def test_waiting_for_calls_ends_when_they_are_there_and_at_the_timeout_else() ->
         - wait_for_calls: {barrier: gate, timeout: 1h}
         """
     )
-    assert set(found) == {3, 5}
-    assert found[3][0].startswith("timed out after 3600 s: found 1 of 2 calls with rpc=")
-    assert found[5] == ["0 of 1 call held at barrier 'gate' after 3600 s"]
+    assert set(failures) == {3, 5}
+    assert failures[3][0].startswith("timed out after 3600 s: found 1 of 2 calls with rpc=")
+    assert failures[5] == ["0 of 1 call held at barrier 'gate' after 3600 s"]
 
 
-def test_a_count_is_told_in_the_line_of_the_step() -> None:
-    (result,) = played("- {calls: {rpc: DeleteVolume}, expect: {count: '<= 2'}}")
+def test_step_summary_shows_the_call_count() -> None:
+    (result,) = play_steps("- {calls: {rpc: DeleteVolume}, expect: {count: '<= 2'}}")
     assert result.outcome.summary(()) == "count: 0"
     assert json.dumps(result.outcome.fields) == '{"count": 0}'

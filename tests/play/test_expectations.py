@@ -1,4 +1,4 @@
-"""A wrong expectation is found, whatever it is about, and its mismatch tells both sides."""
+"""Each kind of unmet expectation is reported with the actual and the expected value."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from tests.play.stories import mismatches
 
 BOOT_DISK_ONLY = "register: {node: i-1}"
 
-WRONG = {
+UNMET_EXPECTATIONS = {
     "max_volumes_per_node: 5": "max_volumes_per_node is 4, expected 5",
     "effective_limit: null": "effective_limit is 3, expected unset",
     "published_volumes: 0": "published_volumes is 1 [vol-boot], expected 0",
@@ -26,13 +26,17 @@ WRONG = {
 }
 
 
-def test_a_wrong_expectation_is_a_mismatch_that_tells_both_sides() -> None:
-    steps = "\n".join(f"- {BOOT_DISK_ONLY}\n  expect: {{{expect}}}" for expect in WRONG)
-    assert mismatches(steps) == {number: [text] for number, text in enumerate(WRONG.values(), 1)}
+def test_mismatch_shows_the_actual_and_expected_values() -> None:
+    steps = "\n".join(
+        f"- {BOOT_DISK_ONLY}\n  expect: {{{expect}}}" for expect in UNMET_EXPECTATIONS
+    )
+    assert mismatches(steps) == {
+        number: [message] for number, message in enumerate(UNMET_EXPECTATIONS.values(), 1)
+    }
 
 
-FULL = "(instance 'i-1' has no free slot (4 of 4 in use))"
-REFUSED = [
+NO_FREE_SLOT = "(instance 'i-1' has no free slot (4 of 4 in use))"
+MISMATCH_CASES = [
     (
         "refresh: {node: i-none}",
         "{}",
@@ -41,7 +45,7 @@ REFUSED = [
     (
         "publish: {node: i-1, count: 4}",
         "{OK: 3}",
-        f"codes are OK: 3, RESOURCE_EXHAUSTED: 1, expected OK: 3 {FULL}",
+        f"codes are OK: 3, RESOURCE_EXHAUSTED: 1, expected OK: 3 {NO_FREE_SLOT}",
     ),
     (
         "create_volume: {name: data}",
@@ -56,22 +60,24 @@ REFUSED = [
     (
         "attach: {instance: i-1, count: 4}",
         "{error: AlreadyAttached}",
-        f"the cloud error is SlotsExhausted, expected AlreadyAttached {FULL}",
+        f"the cloud error is SlotsExhausted, expected AlreadyAttached {NO_FREE_SLOT}",
     ),
     (
         "attach: {instance: i-1, count: 4}",
         "{OK: 1}",
-        f"codes are RESOURCE_EXHAUSTED: 1, expected OK: 1 {FULL}",
+        f"codes are RESOURCE_EXHAUSTED: 1, expected OK: 1 {NO_FREE_SLOT}",
     ),
 ]
 
 
-@pytest.mark.parametrize(("step", "expect", "mismatch"), REFUSED)
-def test_a_mismatch_tells_why_it_was_refused(step: str, expect: str, mismatch: str) -> None:
+@pytest.mark.parametrize(("step", "expect", "mismatch"), MISMATCH_CASES)
+def test_mismatch_includes_the_error_message_of_a_failed_step(
+    step: str, expect: str, mismatch: str
+) -> None:
     assert mismatches(f"- {step}\n  expect: {expect}") == {1: [mismatch]}
 
 
-def test_all_mismatches_of_a_step_are_told() -> None:
+def test_all_mismatches_of_a_step_are_reported() -> None:
     steps = """
         - register: {node: i-1}
           expect: {code: OK, max_volumes_per_node: 1, effective_limit: 1, published_volumes: [x]}
@@ -87,7 +93,7 @@ def test_all_mismatches_of_a_step_are_told() -> None:
     }
 
 
-def test_an_answer_that_failed_has_no_fields() -> None:
+def test_failed_call_has_no_response_fields() -> None:
     steps = """
         - refresh: {node: i-none}
           expect: {code: NOT_FOUND, max_volumes_per_node: 0, effective_limit: null}
@@ -101,7 +107,7 @@ def test_an_answer_that_failed_has_no_fields() -> None:
     }
 
 
-def test_a_step_that_fails_does_not_end_the_story() -> None:
+def test_story_continues_after_a_failed_step() -> None:
     steps = """
         - refresh: {node: i-none}
         - refresh: {node: i-1}
@@ -111,13 +117,13 @@ def test_a_step_that_fails_does_not_end_the_story() -> None:
     assert list(mismatches(steps)) == [1, 3]
 
 
-def test_long_lists_are_cut_in_a_mismatch() -> None:
-    found = mismatches(
+def test_long_lists_are_truncated_in_a_mismatch() -> None:
+    failures = mismatches(
         "- refresh: {node: i-1}\n  expect: {published_volumes: 1}",
         "{instances: [{id: i-1, attached: 500}]}",
     )
 
-    assert found == {
+    assert failures == {
         1: [
             (
                 "published_volumes is 500 "
@@ -128,15 +134,15 @@ def test_long_lists_are_cut_in_a_mismatch() -> None:
 
 
 @pytest.mark.parametrize("expect", ["{code: RESOURCE_EXHAUSTED}", "{RESOURCE_EXHAUSTED: 1}"])
-def test_a_refusal_of_the_cloud_can_be_expected_by_the_code_that_it_becomes(expect: str) -> None:
+def test_cloud_error_can_be_expected_by_its_status_code(expect: str) -> None:
     assert mismatches(f"- attach: {{instance: i-1, count: 4}}\n  expect: {expect}") == {}
 
 
 @pytest.mark.parametrize("expect", ["{code: OK}", "{OK: 1}"])
-def test_an_out_of_band_step_that_is_done_can_be_expected_as_ok(expect: str) -> None:
+def test_successful_out_of_band_step_matches_ok(expect: str) -> None:
     assert mismatches(f"- attach: {{instance: i-1, count: 1}}\n  expect: {expect}") == {}
 
 
-def test_an_empty_publish_context_can_be_expected() -> None:
+def test_empty_publish_context_can_be_expected() -> None:
     step = "- publish: {node: i-1, count: 1}\n  expect: {publish_context: {}}"
     assert mismatches(step) == {}

@@ -1,4 +1,4 @@
-"""Bugs planted in the program, one at a time: the shipped stories notice each of them."""
+"""The built-in stories detect bugs that are planted in the driver, the cloud and the CO."""
 
 from __future__ import annotations
 
@@ -23,27 +23,27 @@ from mockdriver.story.load import load
 from tests.planting import Plant, replaced
 
 
-def failed(stories: Iterable[str]) -> set[str]:
-    """Play shipped stories; return the names of those that do not go well."""
+def failing_stories(stories: Iterable[str]) -> set[str]:
+    """Play built-in stories and return the names of those that fail."""
     return {name for name in stories if not all(result.passed for result in play(load(name)))}
 
 
 def do_nothing(*arguments: Any, **keywords: Any) -> None:
-    """Stand in for what forgets to do its work."""
+    pass
 
 
-def believe_the_node(node: Any, controller: Any, records: Any, call: Any, pause: Any) -> Any:
-    """Register by what the node says to the flag, as a CO must not."""
-    answer = call(node.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest(controller_get_node_info=True))
-    if not answer.ok:
-        return registration.Lookup(answer)
-    info = answer.response
+def register_from_node_info(node: Any, controller: Any, records: Any, call: Any, pause: Any) -> Any:
+    """Register with the limit and topology from NodeGetInfo, which a CO must ignore."""
+    result = call(node.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest(controller_get_node_info=True))
+    if not result.ok:
+        return registration.Lookup(result)
+    info = result.response
     view = registration.NodeView(
         node_id=info.node_id,
         max_volumes_per_node=info.max_volumes_per_node,
         accessible_topology=dict(info.accessible_topology.segments),
     )
-    return registration.Lookup(answer, view)
+    return registration.Lookup(result, view)
 
 
 def without_region(keys: TopologyKeys, zone: str, region: str) -> csi_pb2.Topology:
@@ -51,7 +51,7 @@ def without_region(keys: TopologyKeys, zone: str, region: str) -> csi_pb2.Topolo
 
 
 BUGS: dict[str, tuple[Plant, set[str]]] = {
-    "the cloud attaches past the slots": (
+    "attach ignores the slot limit": (
         replaced(attaching, "_refuse_past_slots", do_nothing),
         {
             "kep-6011-example",
@@ -63,7 +63,7 @@ BUGS: dict[str, tuple[Plant, set[str]]] = {
             "misleading-node-reply",
         },
     ),
-    "the cloud attaches a disk anywhere": (
+    "attach ignores the disk's zone": (
         replaced(attaching, "_refuse_elsewhere", do_nothing),
         {"three-zones", "out-of-band-attach"},
     ),
@@ -71,11 +71,11 @@ BUGS: dict[str, tuple[Plant, set[str]]] = {
         replaced(slots, "at_least_one", lambda limit: max(0, limit)),
         {"dedicated-slots"},
     ),
-    "interfaces use no slots": (
+    "network interfaces use no slots": (
         replaced(slots, "interfaces_using_slots", lambda type_, network_interfaces: 0),
         {"kep-6011-example", "network-interface-added", "dedicated-slots"},
     ),
-    "interfaces always use slots": (
+    "network interfaces always use slots": (
         replaced(slots, "interfaces_using_slots", lambda type_, count: count),
         {"dedicated-slots", "boot-disk-outside-budget", "out-of-band-attach"},
     ),
@@ -83,7 +83,7 @@ BUGS: dict[str, tuple[Plant, set[str]]] = {
         replaced(InstanceDescription, "attachments_using_slots", lambda self, _: self.attachments),
         {"boot-disk-outside-budget"},
     ),
-    "the plain flow forgets what is out of band": (
+    "the node-side limit ignores out-of-band disks": (
         replaced(
             volume_limits,
             "node_side_limit",
@@ -93,7 +93,7 @@ BUGS: dict[str, tuple[Plant, set[str]]] = {
         ),
         {"boot-disk-outside-budget", "out-of-band-attach", "misleading-node-reply", "three-zones"},
     ),
-    "publishing adopts nothing": (
+    "publish does not adopt an out-of-band attachment": (
         replaced(attaching, "adopt", lambda store, attachment, tags: attachment),
         {"out-of-band-attach"},
     ),
@@ -105,12 +105,12 @@ BUGS: dict[str, tuple[Plant, set[str]]] = {
         replaced(TopologyKeys, "of_zone", without_region),
         {"kep-6011-example", "three-zones", "misleading-node-reply"},
     ),
-    "volumes are made in any zone": (
+    "CreateVolume ignores topology requirements": (
         replaced(TopologyKeys, "zones_to_try", lambda *_: []),
         {"three-zones"},
     ),
-    "the CO believes the node": (
-        replaced(registration, "register", believe_the_node),
+    "the CO uses the limit from NodeGetInfo": (
+        replaced(registration, "register", register_from_node_info),
         {"misleading-node-reply", "kep-6011-example"},
     ),
     "the CO subtracts its own volumes": (
@@ -121,7 +121,7 @@ BUGS: dict[str, tuple[Plant, set[str]]] = {
         ),
         {"kep-6011-example", "resource-exhausted", "network-interface-added"},
     ),
-    "the CO takes no limit for none left": (
+    "the CO treats an unset limit as zero": (
         replaced(
             registration,
             "effective_limit",
@@ -129,15 +129,15 @@ BUGS: dict[str, tuple[Plant, set[str]]] = {
         ),
         {"kep-6011-example"},
     ),
-    "the CO remembers nothing": (
+    "the CO records no volumes": (
         replaced(VolumeRecords, "remember", do_nothing),
         {"kep-6011-example", "out-of-band-attach", "resource-exhausted"},
     ),
-    "the CO forgets what it processes during a lookup": (
+    "the CO ignores volumes processed during a lookup": (
         replaced(VolumeRecords, "_record", do_nothing),
         {"race-attach-during-lookup"},
     ),
-    "no fault ever acts": (
+    "faults never trigger": (
         replaced(FaultEngine, "choose", do_nothing),
         {
             "race-attach-during-lookup",
@@ -145,15 +145,15 @@ BUGS: dict[str, tuple[Plant, set[str]]] = {
             "node-info-unavailable-at-registration",
         },
     ),
-    "a fault loses the work, not the answer": (
+    "an after fault triggers before the operation": (
         replaced(FaultModel, "acts_after", False),
         {"race-attach-during-lookup", "attach-fails-twice"},
     ),
-    "the node always answers in full, and with its own limit": (
+    "the node advertises no capabilities": (
         replaced(NodeService, "NodeGetCapabilities", lambda *_: no_capabilities()),
         {"kep-6011-example", "misleading-node-reply", "resource-exhausted"},
     ),
-    "detaching leaves the disk where it is": (
+    "detach does nothing": (
         replaced(CloudCore, "detach", do_nothing),
         {"kep-6011-example", "resource-exhausted", "network-interface-added"},
     ),
@@ -166,8 +166,10 @@ def no_capabilities() -> csi_pb2.NodeGetCapabilitiesResponse:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("bug", BUGS)
-def test_a_planted_bug_is_noticed(bug: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    plant, noticed_by = BUGS[bug]
+def test_stories_detect_a_planted_bug(bug: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    plant, detected_by = BUGS[bug]
     plant(monkeypatch)
 
-    assert failed(noticed_by) == noticed_by, f"{bug}, and not all of these stories notice"
+    assert failing_stories(detected_by) == detected_by, (
+        f"some stories did not detect the bug: {bug}"
+    )

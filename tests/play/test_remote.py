@@ -1,4 +1,4 @@
-"""Stories that are played against a server in another process, over its control API."""
+"""Stories that run against a server in another process, through its control API."""
 
 from __future__ import annotations
 
@@ -19,121 +19,120 @@ from tests.serving import Serving, serving
 
 @pytest.fixture(scope="module")
 def server() -> Iterator[Serving]:
-    """Serve all nodes, of whatever scenario."""
+    """Start a server that has a socket for every node of the loaded scenario."""
     with serving("--node-socket-dir", "nodes") as server:
         yield server
 
 
-def played_at(
+def play_remotely(
     server: Serving, scenario: LoadedScenario, *, keep_state: bool = False
 ) -> list[StepResult]:
-    """Play a story at a server; return all results."""
-    site = RemoteTarget(f"unix://{server.path}", scenario, keep_state=keep_state)
-    return list(play(scenario, site))
+    target = RemoteTarget(f"unix://{server.path}", scenario, keep_state=keep_state)
+    return list(play(scenario, target))
 
 
-def wrong_at(server: Serving, scenario: LoadedScenario, *, keep_state: bool = False) -> object:
-    """Play a story at a server; return what does not go as it says."""
-    results = played_at(server, scenario, keep_state=keep_state)
+def failures(server: Serving, scenario: LoadedScenario, *, keep_state: bool = False) -> object:
+    """Play a story and return the line and mismatches of each failed step."""
+    results = play_remotely(server, scenario, keep_state=keep_state)
     return [(item.step.line, item.mismatches) for item in results if not item.passed]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", shipped.names())
-def test_a_shipped_story_goes_well_at_a_server_elsewhere(server: Serving, name: str) -> None:
-    assert wrong_at(server, load(name)) == []
+def test_built_in_story_passes_on_a_remote_server(server: Serving, name: str) -> None:
+    assert failures(server, load(name)) == []
 
 
-ROOM = """
+CLOUD = """
     instance_types: {t: {slots: 4}}
-    instances: [{id: i-room, type: t, attached: [vol-hand], published: 1}]
+    instances: [{id: i-remote, type: t, attached: [vol-manual], published: 1}]
 """
 
 
-def test_the_storys_scenario_is_loaded_first(server: Serving) -> None:
-    story = load_story("- refresh: {node: i-room}\n  expect: {effective_limit: 3}", ROOM)
+def test_scenario_is_loaded_before_the_story_starts(server: Serving) -> None:
+    story = load_story("- refresh: {node: i-remote}\n  expect: {effective_limit: 3}", CLOUD)
 
-    # Whatever was there before is gone, what the last story left too.
+    # Each story replaces all state, including the volumes that the previous story published.
     for _ in range(2):
-        assert wrong_at(server, load_story("- publish: {node: i-room, count: 2}", ROOM)) == []
-    assert wrong_at(server, story) == []
+        assert failures(server, load_story("- publish: {node: i-remote, count: 2}", CLOUD)) == []
+    assert failures(server, story) == []
 
 
-def test_a_server_keeps_its_state_if_it_is_told_to(server: Serving) -> None:
-    assert wrong_at(server, load_story("- publish: {node: i-room, count: 1}", ROOM)) == []
+def test_keep_state_preserves_the_server_state(server: Serving) -> None:
+    assert failures(server, load_story("- publish: {node: i-remote, count: 1}", CLOUD)) == []
 
-    # The story knows the instance only; what is published, and by what names, the server tells.
+    # This scenario lists only the instance. The CO reads published volumes from the server.
     story = load_story(
         """
-        - refresh: {node: i-room}
+        - refresh: {node: i-remote}
           expect: {max_volumes_per_node: 4, published_volumes: 3, effective_limit: 3}
-        - publish: {node: i-room, count: 1}
-        - refresh: {node: i-room}
+        - publish: {node: i-remote, count: 1}
+        - refresh: {node: i-remote}
           expect: {published_volumes: 4, effective_limit: 3}
         """,
-        "instances: [{id: i-room}]",
+        "instances: [{id: i-remote}]",
     )
-    assert wrong_at(server, story, keep_state=True) == []
+    assert failures(server, story, keep_state=True) == []
 
 
-def test_the_servers_clock_is_moved_and_its_driver_restarted(server: Serving) -> None:
+def test_story_advances_the_remote_clock_and_restarts_the_driver(server: Serving) -> None:
     story = load_story(
         """
-        - detach: {instance: i-room, disk: vol-hand, wait: false}
+        - detach: {instance: i-remote, disk: vol-manual, wait: false}
         - advance: 59m
-        - refresh: {node: i-room}
+        - refresh: {node: i-remote}
           expect: {published_volumes: 2}
         - restart_driver: {}
         - advance: 1m
-        - refresh: {node: i-room}
+        - refresh: {node: i-remote}
           expect: {published_volumes: 1, cloud_calls: {describe_instances: 1}}
         - restart_driver: {state: lose}
-        - refresh: {node: i-room}
+        - refresh: {node: i-remote}
           expect: {published_volumes: 2, effective_limit: 3}
         """,
-        f"{ROOM}    transitions: {{detach: after 1h}}",
+        f"{CLOUD}    transitions: {{detach: after 1h}}",
     )
 
-    assert wrong_at(server, story) == []
+    assert failures(server, story) == []
 
 
-def test_a_step_is_left_under_way_there_too(server: Serving) -> None:
+def test_background_step_runs_on_a_remote_server(server: Serving) -> None:
     story = load_story(
         """
         - hold: {rpc: ControllerGetNodeInfo, barrier: b}
-        - refresh: {node: i-room, wait: false}
+        - refresh: {node: i-remote, wait: false}
         - calls: {rpc: ControllerGetNodeInfo, code: RUNNING}
           expect: {count: 1}
         - wait_for_calls: {barrier: b}
-        - publish: {node: i-room, count: 1}
+        - publish: {node: i-remote, count: 1}
         - release: {barrier: b}
         - collect:
           expect: {published_volumes: 3, effective_limit: 3}
         """,
-        ROOM,
+        CLOUD,
     )
 
-    assert wrong_at(server, story) == []
+    assert failures(server, story) == []
 
 
-def test_a_call_under_way_that_the_driver_ends_is_collected_with_its_code(
+def test_background_call_interrupted_by_a_restart_is_unavailable(
     server: Serving,
 ) -> None:
     story = load_story(
         """
         - hold: {rpc: ControllerGetNodeInfo, barrier: b}
-        - refresh: {node: i-room, wait: false}
+        - refresh: {node: i-remote, wait: false}
         - restart_driver: {}
         - collect:
           expect: {code: UNAVAILABLE}
         """,
-        ROOM,
+        CLOUD,
     )
 
-    assert wrong_at(server, story) == []
+    assert failures(server, story) == []
 
 
-def test_nodes_without_a_socket_of_their_own_are_asked_at_another_one() -> None:
+def test_node_without_a_socket_is_reached_through_another_socket() -> None:
     story = load_story(
         """
         - register: {node: i-1}
@@ -155,29 +154,29 @@ def test_nodes_without_a_socket_of_their_own_are_asked_at_another_one() -> None:
         """,
     )
     with serving() as server:
-        assert wrong_at(server, story) == []
+        assert failures(server, story) == []
 
 
-def test_without_any_node_service_the_story_says_so(tmp_path: Path) -> None:
+def test_missing_node_endpoint_is_a_mismatch(tmp_path: Path) -> None:
     story = load_story("- node_info: {node: i-1}\n- refresh: {node: i-1}", "instances: [{id: i-1}]")
     with serving("--role", "controller") as server:
-        results = played_at(server, story)
+        results = play_remotely(server, story)
 
     [problem] = results[0].mismatches
     assert problem.endswith("has no node endpoint")
     assert results[1].passed
 
 
-def test_a_server_that_is_not_there_ends_the_story(tmp_path: Path) -> None:
+def test_unreachable_server_raises_control_error(tmp_path: Path) -> None:
     scenario = load_story("- refresh: {node: i-1}")
-    site = RemoteTarget(str(tmp_path / "none.sock"), scenario, keep_state=False)
+    target = RemoteTarget(str(tmp_path / "none.sock"), scenario, keep_state=False)
 
     with pytest.raises(ControlError, match="cannot reach"):
-        list(play(scenario, site))
+        list(play(scenario, target))
 
 
-def test_a_story_leaves_no_fault_of_another_one(server: Serving) -> None:
+def test_story_clears_existing_faults(server: Serving) -> None:
     with ControlClient(server.path) as control:
         control.faults.add(rpc="ControllerGetNodeInfo", code="INTERNAL")
 
-    assert wrong_at(server, load_story("- refresh: {node: i-room}", ROOM)) == []
+    assert failures(server, load_story("- refresh: {node: i-remote}", CLOUD)) == []

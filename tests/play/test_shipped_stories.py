@@ -1,4 +1,4 @@
-"""The scenarios that come with the program: each has a story, and each story goes well."""
+"""The stories of all built-in scenarios pass."""
 
 from __future__ import annotations
 
@@ -16,17 +16,18 @@ NAMES = [file.stem for file in FILES]
 
 
 @pytest.mark.parametrize("file", FILES, ids=NAMES)
-def test_a_shipped_story_goes_well(file: Path) -> None:
-    wrong = [result for result in play(load(str(file))) if not result.passed]
+def test_built_in_story_passes(file: Path) -> None:
+    results = list(play(load(str(file))))
+    failures = [result for result in results if not result.passed]
 
-    assert [(item.step.line, item.step.verb, item.mismatches) for item in wrong] == []
+    assert [(item.step.line, item.step.verb, item.mismatches) for item in failures] == []
 
 
-def test_a_story_can_be_played_where_temporary_folders_have_long_names(
+def test_story_runs_with_a_long_temporary_directory_path(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    folder = tmp_path / ("long" * 25)
-    folder.mkdir()
-    monkeypatch.setattr(tempfile, "tempdir", str(folder))
+    directory = tmp_path / ("long" * 25)
+    directory.mkdir()
+    monkeypatch.setattr(tempfile, "tempdir", str(directory))
 
     assert_passes("- register: {node: i-1}")

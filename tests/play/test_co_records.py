@@ -1,4 +1,4 @@
-"""What the story's CO remembers: it tells its own volumes from those that are out of band."""
+"""A story's CO keeps records that distinguish CSI-managed volumes from out-of-band attachments."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ CLOUD = """
 """
 
 
-def test_it_knows_what_is_published_when_the_story_begins() -> None:
+def test_initially_published_volumes_are_recorded() -> None:
     assert_passes(
         """
         - refresh: {node: i-1}
@@ -25,17 +25,17 @@ def test_it_knows_what_is_published_when_the_story_begins() -> None:
     )
 
 
-def test_it_remembers_a_volume_that_it_tried_whatever_the_answer() -> None:
+def test_failed_publish_is_recorded_until_unpublish() -> None:
     assert_passes(
         """
         - publish: {node: i-1, volume: vol-x}
           expect: {code: RESOURCE_EXHAUSTED}
         - unpublish: {node: i-1, volume: vol-1}
-        # An operator attaches the very volume: it is the CO's, which tried it.
+        # An administrator attaches the same volume. It counts as CSI-managed after the attempt.
         - attach: {instance: i-1, disk: vol-x}
         - refresh: {node: i-1}
           expect: {published_volumes: [vol-boot, vol-2, vol-x], effective_limit: 2}
-        # An Unpublish that is OK makes an end of it.
+        # A successful unpublish removes the record.
         - unpublish: {node: i-1, volume: vol-x}
         - attach: {instance: i-1, disk: vol-x}
         - refresh: {node: i-1}
@@ -45,7 +45,7 @@ def test_it_remembers_a_volume_that_it_tried_whatever_the_answer() -> None:
     )
 
 
-def test_it_remembers_a_volume_by_node() -> None:
+def test_volumes_are_recorded_per_node() -> None:
     assert_passes(
         """
         - publish: {node: i-1, volume: vol-x}
@@ -58,7 +58,7 @@ def test_it_remembers_a_volume_by_node() -> None:
     )
 
 
-def test_it_forgets_nothing_when_unpublish_fails() -> None:
+def test_failed_unpublish_keeps_the_record() -> None:
     assert_passes(
         """
         - set_quota: {detach: {burst: 0, per_second: 0}}
@@ -76,7 +76,7 @@ def test_it_forgets_nothing_when_unpublish_fails() -> None:
     )
 
 
-def test_it_forgets_a_volume_on_every_node_when_it_is_unpublished_from_all() -> None:
+def test_unpublish_from_all_nodes_removes_all_records() -> None:
     assert_passes(
         """
         - unpublish: {node: i-1, volume: vol-1}
@@ -94,7 +94,7 @@ def test_it_forgets_a_volume_on_every_node_when_it_is_unpublished_from_all() -> 
     )
 
 
-def test_it_remembers_what_somebody_else_detaches() -> None:
+def test_out_of_band_detach_keeps_the_record() -> None:
     assert_passes(
         """
         - detach: {instance: i-1, disk: vol-1}
@@ -106,7 +106,7 @@ def test_it_remembers_what_somebody_else_detaches() -> None:
     )
 
 
-def test_it_outlives_a_restart_of_the_driver() -> None:
+def test_records_survive_a_driver_restart_unless_state_is_lost() -> None:
     assert_passes(
         """
         - publish: {node: i-2, volume: vol-x}
@@ -128,7 +128,7 @@ def test_it_outlives_a_restart_of_the_driver() -> None:
     )
 
 
-def test_unpublish_by_count_takes_what_is_published_before_what_was_only_tried() -> None:
+def test_unpublish_by_count_prefers_successfully_published_volumes() -> None:
     assert_passes(
         """
         - publish: {node: i-1, volume: vol-x}
@@ -136,7 +136,7 @@ def test_unpublish_by_count_takes_what_is_published_before_what_was_only_tried()
         - unpublish: {node: i-1, count: 2}
         - refresh: {node: i-1}
           expect: {published_volumes: [vol-boot]}
-        # What is left is the one that was tried, and it is unpublished too.
+        # Only the record of the failed publish remains, and it can be unpublished too.
         - unpublish: {node: i-1, count: 1}
           expect: {OK: 1, cloud_calls: {detach: 1}}
         """,

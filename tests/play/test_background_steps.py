@@ -1,12 +1,12 @@
-"""Steps that are left under way: their calls stay in flight until a later step collects them."""
+"""Background steps (`wait: false`), whose calls stay in flight until a later step collects them."""
 
 from __future__ import annotations
 
-from tests.play.stories import assert_passes, played
+from tests.play.stories import assert_passes, play_steps
 
 
-def slow(attach: str) -> str:
-    """Return a cloud in which attaching takes this long."""
+def cloud(attach: str) -> str:
+    """Return a cloud with the given attach transition."""
     return f"""
         instance_types: {{t: {{slots: 4}}}}
         instances: [{{id: i-1, type: t, boot_disk: vol-boot}}, {{id: i-2, type: t}}]
@@ -15,7 +15,7 @@ def slow(attach: str) -> str:
     """
 
 
-def test_a_held_call_is_there_when_the_next_step_begins_and_answers_when_it_is_released() -> None:
+def test_held_background_call_stays_in_flight_until_released() -> None:
     assert_passes(
         """
         - hold: {rpc: ControllerGetNodeInfo, barrier: b}
@@ -29,7 +29,7 @@ def test_a_held_call_is_there_when_the_next_step_begins_and_answers_when_it_is_r
     )
 
 
-def test_what_the_co_processes_meanwhile_counts_as_its_own() -> None:
+def test_volume_published_during_a_background_lookup_is_csi_managed() -> None:
     assert_passes(
         """
         - hold: {rpc: ControllerGetNodeInfo, barrier: b}
@@ -40,15 +40,15 @@ def test_what_the_co_processes_meanwhile_counts_as_its_own() -> None:
         - collect:
           expect: {published_volumes: 3, effective_limit: 2}
         """,
-        slow("immediately"),
+        cloud("immediately"),
     )
 
 
-def test_the_clock_stands_still_until_a_step_waits() -> None:
+def test_background_step_does_not_advance_the_clock() -> None:
     assert_passes(
         """
         - publish: {node: i-1, volume: vol-1, wait: false}
-        # The disk is on its way, whatever else happens.
+        # The disk is still attaching, and steps that do not block leave the clock unchanged.
         - refresh: {node: i-1}
           expect: {published_volumes: 2}
         - calls: {code: RUNNING}
@@ -62,16 +62,16 @@ def test_the_clock_stands_still_until_a_step_waits() -> None:
         - collect:
           expect: {code: OK}
         """,
-        slow("after 30s"),
+        cloud("after 30s"),
     )
 
 
-def test_a_step_that_waits_lets_time_pass_for_what_is_under_way_too() -> None:
+def test_blocking_step_advances_the_clock_for_background_steps() -> None:
     assert_passes(
         """
         - publish: {node: i-1, volume: vol-1, wait: false}
         - advance: 10s
-        # This one takes 30 s, of which the other needs 20.
+        # This publish takes 30 s. The background publish finishes after 20 s of them.
         - publish: {node: i-1, volume: vol-2}
         - calls: {rpc: ControllerPublishVolume, code: RUNNING}
           expect: {count: 0}
@@ -81,11 +81,11 @@ def test_a_step_that_waits_lets_time_pass_for_what_is_under_way_too() -> None:
               - {request: {volume_id: vol-2}, code: OK}
         - collect:
         """,
-        slow("after 30s"),
+        cloud("after 30s"),
     )
 
 
-def test_steps_are_collected_by_name_in_any_order_and_without_one_the_oldest_first() -> None:
+def test_collect_selects_a_step_by_name_or_the_oldest() -> None:
     assert_passes(
         """
         - hold: {rpc: "Controller*lishVolume", barrier: b}
@@ -99,11 +99,11 @@ def test_steps_are_collected_by_name_in_any_order_and_without_one_the_oldest_fir
         - collect:
           expect: {code: OK}
         """,
-        slow("immediately"),
+        cloud("immediately"),
     )
 
 
-def test_every_verb_of_the_co_can_be_left_under_way() -> None:
+def test_co_verbs_can_run_in_the_background() -> None:
     assert_passes(
         """
         - register: {node: i-1, wait: false}
@@ -125,7 +125,7 @@ def test_every_verb_of_the_co_can_be_left_under_way() -> None:
     )
 
 
-def test_a_registration_under_way_retries_as_the_clock_allows() -> None:
+def test_background_registration_retries_as_the_clock_advances() -> None:
     assert_passes(
         """
         - add_fault: {rpc: ControllerGetNodeInfo, code: UNAVAILABLE, times: 2}
@@ -144,7 +144,7 @@ def test_a_registration_under_way_retries_as_the_clock_allows() -> None:
     )
 
 
-def test_many_calls_at_once_can_be_left_under_way() -> None:
+def test_concurrent_publishes_can_run_in_the_background() -> None:
     assert_passes(
         """
         - hold: {rpc: ControllerPublishVolume, barrier: b}
@@ -157,11 +157,11 @@ def test_many_calls_at_once_can_be_left_under_way() -> None:
         - collect:
           expect: {OK: 4, RESOURCE_EXHAUSTED: 1}
         """,
-        slow("immediately"),
+        cloud("immediately"),
     )
 
 
-def test_a_second_call_on_the_same_volume_is_aborted_meanwhile() -> None:
+def test_call_on_a_volume_with_a_background_call_is_aborted() -> None:
     assert_passes(
         """
         - hold: {rpc: ControllerPublishVolume, barrier: b}
@@ -171,11 +171,11 @@ def test_a_second_call_on_the_same_volume_is_aborted_meanwhile() -> None:
         - release: {barrier: b}
         - collect:
         """,
-        slow("immediately"),
+        cloud("immediately"),
     )
 
 
-def test_a_call_that_is_held_ends_at_its_deadline_while_others_are_under_way() -> None:
+def test_held_call_times_out_while_a_background_call_is_in_flight() -> None:
     assert_passes(
         """
         - hold: {rpc: ControllerGetNodeInfo, barrier: b}
@@ -192,13 +192,13 @@ def test_a_call_that_is_held_ends_at_its_deadline_while_others_are_under_way() -
         - advance: 1h
         - collect:
         """,
-        slow("after 1h"),
-        impatient=4,
+        cloud("after 1h"),
+        short_deadlines=4,
     )
 
 
-def test_a_step_under_way_prints_that_it_is() -> None:
-    [begun, _] = played("- refresh: {node: i-1, wait: false}\n- collect:")
+def test_background_step_summary_is_started() -> None:
+    [started, _] = play_steps("- refresh: {node: i-1, wait: false}\n- collect:")
 
-    assert begun.outcome.summary(set()) == "started"
-    assert begun.passed
+    assert started.outcome.summary(set()) == "started"
+    assert started.passed
