@@ -16,7 +16,7 @@ from mockdriver.sidecar.kubernetes import PERSISTENT_VOLUMES, VOLUME_ATTACHMENTS
 
 _RESOURCE_EXHAUSTED, _ = grpc.StatusCode.RESOURCE_EXHAUSTED.value
 _IN_TREE = ""
-"""Stands for the id of a migrated in-tree volume, which only csi-translation-lib can compute."""
+"""A placeholder for the ID of a migrated in-tree volume, which only csi-translation-lib knows."""
 
 
 @dataclass(slots=True)

@@ -1,4 +1,4 @@
-"""Kubernetes API requests on plain dictionaries, which keep fields that no client knows yet."""
+"""A Kubernetes API client that uses dictionaries, so that unknown fields are preserved."""
 
 from __future__ import annotations
 

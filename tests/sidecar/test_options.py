@@ -17,7 +17,7 @@ from mockdriver.cli import main
         ("--proxy-address", "unix://relative", "absolute"),
     ],
 )
-def test_invalid_option_is_named_with_its_value(tmp_path, option, value, allowed):
+def test_invalid_option_error_names_the_option_and_value(tmp_path, option, value, allowed):
     arguments = ["node-info-sidecar", f"--csi-address={tmp_path}/s", option, value]
     result = CliRunner().invoke(main, arguments)
     assert result.exit_code == 2
