@@ -13,12 +13,12 @@ from google.protobuf.json_format import MessageToDict
 from mockdriver.client.control_rpcs import CallConditions, Journal
 from mockdriver.client.encoding import (
     Encoders,
+    as_strings,
     code,
     duration,
     encoded,
+    normalize_struct,
     rpc_name,
-    texts,
-    whole_and_sorted,
 )
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
 from mockdriver.control.v1 import journal_pb2
@@ -46,9 +46,9 @@ class Call:
         self.rpc = call.rpc
         self.node_id = call.node_id
         """The node that served the call, for Node service RPCs."""
-        self.request: dict[str, Any] = whole_and_sorted(MessageToDict(call.request))
+        self.request: dict[str, Any] = normalize_struct(MessageToDict(call.request))
         """The request, with the field names of csi.proto and secrets redacted."""
-        self.response: dict[str, Any] = whole_and_sorted(MessageToDict(call.response))
+        self.response: dict[str, Any] = normalize_struct(MessageToDict(call.response))
         self.code = call.code
         """The name of the status code, or "RUNNING" while the call is in flight."""
         self.message = call.message
@@ -70,17 +70,17 @@ class Call:
         return cls(call)
 
     def __str__(self) -> str:
-        where = f" at node {self.node_id}" if self.node_id else ""
+        location = f" at node {self.node_id}" if self.node_id else ""
         if self.code == "RUNNING":
-            answer = "in flight"
+            result = "in flight"
         elif self.code == "OK":
-            answer = f"OK {_json(self.response)}" if self.response else "OK"
+            result = f"OK {_json(self.response)}" if self.response else "OK"
         else:
-            answer = f"{self.code} {self.message}"
-        took = "" if self.code == "RUNNING" else f"  [{self.duration_seconds * 1000:.1f} ms]"
+            result = f"{self.code} {self.message}"
+        elapsed = "" if self.code == "RUNNING" else f"  [{self.duration_seconds * 1000:.1f} ms]"
         faults = f"  [faults: {', '.join(self.faults)}]" if self.faults else ""
         notes = "".join(f"  [spec violation: {note}]" for note in self.notes)
-        line = f"#{self.sequence} {self.rpc}{where} {_json(self.request)} -> {answer}{took}"
+        line = f"#{self.sequence} {self.rpc}{location} {_json(self.request)} -> {result}{elapsed}"
         return f"{line}{faults}{notes}"
 
     def __repr__(self) -> str:
@@ -101,7 +101,7 @@ class Calls:
     def __init__(self, journal: Journal, filter: CallFilter) -> None:
         """Raise TypeError if the filter has an unknown field."""
         self._journal = journal
-        self._given = filter
+        self._conditions = filter
         self._filter = filter_message(filter)
 
     @property
@@ -111,8 +111,8 @@ class Calls:
 
     def list(self, limit: int = 0) -> _Calls:
         """Return the newest `limit` calls, oldest first. A limit of 0 means 1000."""
-        found = self._journal.ListCalls(filter=self._filter, limit=limit)
-        return [Call(call) for call in found.calls]
+        response = self._journal.ListCalls(filter=self._filter, limit=limit)
+        return [Call(call) for call in response.calls]
 
     def __iter__(self) -> Iterator[Call]:
         return iter(self.list())
@@ -131,10 +131,10 @@ class Calls:
         With `arrived`, calls in flight count too. On timeout, raises ControlError with
         DEADLINE_EXCEEDED and lists the closest calls.
         """
-        found = self._journal.WaitForCalls(
+        response = self._journal.WaitForCalls(
             filter=self._filter, count=count, timeout=duration(timeout_seconds), arrived=arrived
         )
-        return [Call(call) for call in found.calls]
+        return [Call(call) for call in response.calls]
 
     def expect(
         self,
@@ -150,7 +150,7 @@ class Calls:
         Pass exactly one argument. Each item of `in_this_order` is a filter or an RPC name, and
         other calls may occur between the items.
         """
-        found = self._journal.ExpectCalls(
+        response = self._journal.ExpectCalls(
             filter=self._filter,
             exactly=exactly,
             at_least=at_least,
@@ -158,9 +158,9 @@ class Calls:
             never=never,
             in_this_order=order_messages(in_this_order),
         )
-        if not found.met:
-            nearest = [f"  {Call(call)}" for call in found.nearest]
-            raise CallsNotAsExpected("\n".join([found.problem, *nearest]))
+        if not response.met:
+            nearest = [f"  {Call(call)}" for call in response.nearest]
+            raise CallsNotAsExpected("\n".join([response.problem, *nearest]))
 
     @contextmanager
     def watch(
@@ -171,15 +171,16 @@ class Calls:
         `from_start` replays the journal first. By default, the stream has no timeout.
         """
         watch = self._journal.WatchCalls.within(timeout_seconds)
-        with watch(filter=self._filter, from_start=from_start) as answers:
-            yield map(Call, answers)
+        with watch(filter=self._filter, from_start=from_start) as stream:
+            yield map(Call, stream)
 
     def __repr__(self) -> str:
-        named = ", ".join(f"{key}={value!r}" for key, value in self._given.items() if key != "rpc")
-        return f"<calls of {self._given.get('rpc', '*')}{f' with {named}' if named else ''}>"
+        filters = [f"{key}={value!r}" for key, value in self._conditions.items() if key != "rpc"]
+        suffix = f" with {', '.join(filters)}" if filters else ""
+        return f"<calls of {self._conditions.get('rpc', '*')}{suffix}>"
 
 
-# Inside of a class with a method `list`, the type goes by another name.
+# Inside `Calls`, the method `list` shadows the built-in type.
 _Calls: TypeAlias = list[Call]
 
 
@@ -191,8 +192,13 @@ def order_messages(
 
 
 def filter_message(filter: CallFilter) -> journal_pb2.CallFilter:
-    encoders: Encoders = {"rpc": rpc_name, "code": code, "request": texts, "response": texts}
+    encoders: Encoders = {
+        "rpc": rpc_name,
+        "code": code,
+        "request": as_strings,
+        "response": as_strings,
+    }
     known = CallFilter.__annotations__
-    said = encoded(journal_pb2.CallFilter(), "filter", filter, known, encoders)
-    said.rpc = said.rpc if said.rpc != "*" else ""
-    return said
+    message = encoded(journal_pb2.CallFilter(), "filter", filter, known, encoders)
+    message.rpc = message.rpc if message.rpc != "*" else ""
+    return message

@@ -53,8 +53,8 @@ class Cloud(control_rpcs.Cloud):
         super().__init__(connection)
         self._deadline_seconds = connection.deadline_seconds
 
-    def _deadline(self, how: Detaching, wait_seconds: float) -> float:
-        return self._deadline_seconds + (wait_seconds if how.get("wait") else 0)
+    def _deadline(self, options: Detaching, wait_seconds: float) -> float:
+        return self._deadline_seconds + (wait_seconds if options.get("wait") else 0)
 
     def attach(
         self,
@@ -62,11 +62,11 @@ class Cloud(control_rpcs.Cloud):
         disk: str,
         *,
         wait_seconds: float = TRANSITION_SECONDS,
-        **how: Unpack[Attaching],
+        **options: Unpack[Attaching],
     ) -> cloud_pb2.Attachment:
         """Attach a disk out of band. A missing disk is created in the instance's zone."""
-        return self.Attach.within(self._deadline(how, wait_seconds))(
-            instance=instance, disk=disk, **how
+        return self.Attach.within(self._deadline(options, wait_seconds))(
+            instance=instance, disk=disk, **options
         )
 
     def detach(
@@ -75,13 +75,13 @@ class Cloud(control_rpcs.Cloud):
         disk: str,
         *,
         wait_seconds: float = TRANSITION_SECONDS,
-        **how: Unpack[Detaching],
+        **options: Unpack[Detaching],
     ) -> cloud_pb2.Attachment | None:
         """Detach a disk out of band. Returns the attachment, or None if it is already gone."""
-        answer = self.Detach.within(self._deadline(how, wait_seconds))(
-            instance=instance, disk=disk, **how
+        response = self.Detach.within(self._deadline(options, wait_seconds))(
+            instance=instance, disk=disk, **options
         )
-        return answer.attachment if answer.HasField("attachment") else None
+        return response.attachment if response.HasField("attachment") else None
 
 
 @with_attributes(deprecated.STATE)

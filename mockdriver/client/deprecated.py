@@ -12,7 +12,7 @@ from google.protobuf.message import Message
 
 from mockdriver.client.calls import Call, CallsNotAsExpected, filter_message, order_messages
 from mockdriver.client.encoding import duration, fault_message
-from mockdriver.client.rpc import Answers
+from mockdriver.client.rpc import ResponseStream
 from mockdriver.control.v1 import cloud_pb2, faults_pb2, journal_pb2
 from mockdriver.deprecated import Attribute, warn, with_attributes
 
@@ -196,7 +196,7 @@ class Expectation:
 class Watch(Iterator[Call]):
     """The result of the deprecated `control.calls.watch`."""
 
-    def __init__(self, stream: Answers[journal_pb2.Call]) -> None:
+    def __init__(self, stream: ResponseStream[journal_pb2.Call]) -> None:
         self._stream = stream
 
     def __next__(self) -> Call:
@@ -220,8 +220,10 @@ def _split(fields: Any, *request_fields: str) -> dict[str, Any]:
 
 def _expect(client: Any, *, in_this_order: Any = (), **fields: Any) -> Expectation:
     request = _split(fields, "exactly", "at_least", "at_most", "never")
-    found = client.journal.ExpectCalls(in_this_order=order_messages(in_this_order), **request)
-    return Expectation(found.met, found.count, found.problem, tuple(map(Call, found.nearest)))
+    response = client.journal.ExpectCalls(in_this_order=order_messages(in_this_order), **request)
+    return Expectation(
+        response.met, response.count, response.problem, tuple(map(Call, response.nearest))
+    )
 
 
 def _wait(client: Any, count: int = 1, **fields: Any) -> Any:
@@ -233,27 +235,29 @@ def _watch(client: Any, *, timeout_seconds: float | None = None, **fields: Any) 
     return Watch(client.journal.WatchCalls.within(timeout_seconds)(**_split(fields, "from_start")))
 
 
-def _of_client(replacement: str, method: Callable[..., Any]) -> Attribute:
+def _client_alias(replacement: str, method: Callable[..., Any]) -> Attribute:
     return Attribute(replacement, lambda calls: partial(method, *calls.args))
 
 
 CALLS = {
-    "list": _of_client(
+    "list": _client_alias(
         "calls(...).list()", lambda client, limit=0, **filter: client.calls(**filter).list(limit)
     ),
-    "count": _of_client("calls(...).count", lambda client, **filter: client.calls(**filter).count),
-    "expect": _of_client("calls(...).expect()", _expect),
-    "wait": _of_client("calls(...).wait()", _wait),
-    "watch": _of_client("calls(...).watch()", _watch),
-    "record": _of_client(
+    "count": _client_alias(
+        "calls(...).count", lambda client, **filter: client.calls(**filter).count
+    ),
+    "expect": _client_alias("calls(...).expect()", _expect),
+    "wait": _client_alias("calls(...).wait()", _wait),
+    "watch": _client_alias("calls(...).watch()", _watch),
+    "record": _client_alias(
         "journal.ListCalls()",
         lambda client, **fields: client.journal.ListCalls(**_split(fields, "limit")),
     ),
-    "get": _of_client(
+    "get": _client_alias(
         "journal.GetCall()",
         lambda client, sequence: Call(client.journal.GetCall(sequence=sequence)),
     ),
-    "clear": _of_client(
+    "clear": _client_alias(
         "journal.ClearCalls()", lambda client: client.journal.ClearCalls().forgotten
     ),
 }

@@ -47,11 +47,11 @@ ApiName = Literal[
 
 
 Encoders = Mapping[str, Callable[[Any], object]]
-"""What makes of a field's value what its message takes."""
+"""Functions that convert Python values to protobuf field values, by field name."""
 
 
 def duration(value: Duration) -> str:
-    """Return the text of a duration; raises TypeError, ValueError for text that is none."""
+    """Return a duration string. Raises TypeError or ValueError if the value is invalid."""
     if isinstance(value, str):
         if parse_duration(value) is None:
             raise ValueError(f"invalid duration {value!r}; expected a value such as '1m30s'")
@@ -64,7 +64,7 @@ def duration(value: Duration) -> str:
 
 
 def code(value: CodeFilter) -> str:
-    """Return the text of a status code; raises ValueError."""
+    """Return a status code as a string. Raises ValueError for an unknown name."""
     if isinstance(value, grpc.StatusCode):
         return value.name
     text = str(value)
@@ -75,23 +75,23 @@ def code(value: CodeFilter) -> str:
 
 
 def one_of(kind: str, name: str, known: Sequence[str]) -> None:
-    """Raise ValueError, which tells the nearest one, for a name that is not known."""
+    """Raise ValueError if `name` is not in `known`, suggesting the closest match."""
     if name not in known:
         folded = {item.casefold(): item for item in known}
-        near = [folded[item] for item in get_close_matches(name.casefold(), folded, n=1)]
-        meant = f"did you mean {near[0]!r}?" if near else f"valid names: {', '.join(known)}"
-        raise ValueError(f"unknown {kind} {name!r}; {meant}")
+        matches = [folded[item] for item in get_close_matches(name.casefold(), folded, n=1)]
+        hint = f"did you mean {matches[0]!r}?" if matches else f"valid names: {', '.join(known)}"
+        raise ValueError(f"unknown {kind} {name!r}; {hint}")
 
 
 def rpc_name(rpc: str) -> str:
-    """Return a name, or what has `*`, `?` or `[` as in a shell; raises ValueError."""
+    """Return an RPC name or glob pattern unchanged. Raises ValueError for an unknown name."""
     if rpc and not any(character in rpc for character in "*?["):
         one_of("RPC", rpc, get_args(RpcName))
     return rpc
 
 
-def texts(values: Mapping[str, object]) -> dict[str, str]:
-    """Return fields by path, each value as the text that it is compared with: `true`, `3`."""
+def as_strings(values: Mapping[str, object]) -> dict[str, str]:
+    """Convert field values to the strings that the server matches, such as `true` or `3`."""
     return {
         path: str(value).lower() if isinstance(value, bool) else str(value)
         for path, value in values.items()
@@ -102,12 +102,12 @@ def as_json(values: Mapping[str, object]) -> dict[str, str]:
     return {path: json.dumps(value) for path, value in values.items()}
 
 
-def whole_and_sorted(value: Any) -> Any:
-    """Return the JSON of a Struct, in which every number is a double and nothing has an order."""
+def normalize_struct(value: Any) -> Any:
+    """Sort keys and restore integers, because a Struct is unordered and has only doubles."""
     if isinstance(value, dict):
-        return {key: whole_and_sorted(value[key]) for key in sorted(value)}
+        return {key: normalize_struct(value[key]) for key in sorted(value)}
     if isinstance(value, list):
-        return [whole_and_sorted(item) for item in value]
+        return [normalize_struct(item) for item in value]
     return int(value) if isinstance(value, float) and value.is_integer() else value
 
 
@@ -118,26 +118,25 @@ def encoded(
     known: Mapping[str, object],
     encoders: Encoders,
 ) -> _Message:
-    """Fill a message with fields, and return it.
+    """Set the fields of a message and return it. `kind` names the message in errors.
 
-    Raises TypeError for what the `kind` does not have, TypeError or ValueError for what a field
-    cannot be.
+    Raises TypeError for an unknown field, and TypeError or ValueError for an invalid value.
     """
     if unknown := fields.keys() - known.keys():
         raise TypeError(f"unknown {kind} field {min(unknown)!r}; valid fields: {', '.join(known)}")
     for name, value in fields.items():
         try:
-            taken = encoders[name](value) if name in encoders else value
-            message.MergeFrom(type(message)(**{name: taken}))
+            field_value = encoders[name](value) if name in encoders else value
+            message.MergeFrom(type(message)(**{name: field_value}))
         except (TypeError, ValueError, AttributeError, OverflowError, RecursionError) as error:
-            wrong = ValueError if isinstance(error, ValueError | OverflowError) else TypeError
-            raise wrong(f"{name}={reprlib.repr(value)}: {error}") from None
+            error_type = ValueError if isinstance(error, ValueError | OverflowError) else TypeError
+            raise error_type(f"{name}={reprlib.repr(value)}: {error}") from None
     return message
 
 
 _FAULT_ENCODERS: Encoders = {
     "code": code,
-    "request": texts,
+    "request": as_strings,
     "calls": str,
     "lifetime": duration,
     "delay": duration,
@@ -162,3 +161,8 @@ def fault_message(target: str, fields: Mapping[str, object]) -> faults_pb2.Fault
     else:
         fault.rpc = rpc_name(target)
     return fault
+
+
+# The names in earlier releases.
+texts = as_strings
+whole_and_sorted = normalize_struct

@@ -18,7 +18,7 @@ class CallFailed(Exception):
     """An RPC returned a status other than OK."""
 
     def __init__(self, rpc: str, endpoint: str, error: grpc.RpcError) -> None:
-        # An error of a call is the call itself too, which the stubs of grpc cannot say.
+        # An RpcError is also a grpc.Call, but the grpc type stubs do not declare that.
         call: Any = error
         self.rpc = rpc
         """The name of the RPC, without its service."""
@@ -52,27 +52,27 @@ class ControlError(CallFailed):
         elif self.code is grpc.StatusCode.DEADLINE_EXCEEDED:
             self.message = f"timed out waiting for a response from {endpoint}"
         else:
-            lost = f"cannot reach {endpoint}: {self.message}"
-            self.message = unreachable_reason(endpoint) or lost
+            fallback = f"cannot reach {endpoint}: {self.message}"
+            self.message = unreachable_reason(endpoint) or fallback
 
 
 def unreachable_reason(endpoint: str) -> str | None:
     """Return why an endpoint is unreachable, or None if a server is listening there."""
     path = parse_address(endpoint)
-    where = f"cannot reach {endpoint}"
+    prefix = f"cannot reach {endpoint}"
     advice = "start a server with `mockdriver serve`, or specify another endpoint"
     try:
         if isinstance(path, TcpAddress):
             socket.create_connection(path, timeout=1).close()
             return None
         if not stat.S_ISSOCK(path.stat().st_mode):
-            return f"{where}: the path is not a socket; {advice}"
+            return f"{prefix}: the path is not a socket; {advice}"
         with socket.socket(socket.AF_UNIX) as probe:
             probe.connect(str(path))
     except FileNotFoundError:
-        return f"{where}: the socket does not exist; {advice}"
+        return f"{prefix}: the socket does not exist; {advice}"
     except ConnectionRefusedError:
-        return f"{where}: no server is listening on the socket; {advice}"
+        return f"{prefix}: no server is listening on the socket; {advice}"
     except OSError as error:
-        return f"{where}: {error.strerror or error}"
+        return f"{prefix}: {error.strerror or error}"
     return None

@@ -1,4 +1,4 @@
-"""Faults and barriers of a running mock."""
+"""Fault injection and barriers on a running server."""
 
 from __future__ import annotations
 
@@ -34,14 +34,14 @@ class Faults(control_rpcs.Faults):
 
     def hold(self, rpc: Target, **conditions: Unpack[FaultFields]) -> Held:
         """Block calls at a barrier until you release them or the `with` block exits."""
-        barrier = f"{rpc}-{next(_HOLDS)}"
+        barrier = f"{rpc}-{next(_BARRIER_NUMBERS)}"
         return Held(self, self._create(rpc, {**conditions, "hold": barrier}))
 
     def _create(self, rpc: str, fields: Mapping[str, object], before: str = "") -> faults_pb2.Fault:
         return self.CreateFault(fault=fault_message(rpc, fields), before=before)
 
 
-_HOLDS = itertools.count(1)
+_BARRIER_NUMBERS = itertools.count(1)
 
 
 @with_attributes(deprecated.ACTIVE_FAULT)
@@ -77,7 +77,7 @@ class ActiveFault:
         try:
             self.remove()
         except ControlError:
-            # A server that has died is why the block failed, and no more than that.
+            # If the block raised, the server has probably exited. Do not mask that error.
             if error is None:
                 raise
 

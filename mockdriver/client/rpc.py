@@ -2,7 +2,7 @@
 
     control.cloud.Attach(instance="i-1", disk="vol-1").state
 
-The classes of services, in `control_rpcs.py` and `csi_rpcs.py`, are written by hatch_build.py.
+hatch_build.py generates the service classes in `control_rpcs.py` and `csi_rpcs.py`.
 """
 
 from __future__ import annotations
@@ -30,19 +30,19 @@ _EXPORT_SECONDS = 300.0
 _LOADED_BYTES_PER_SECOND = 50_000
 
 _TIMEOUT_SECONDS = 10.0
-"""How long the control API waits where a request does not say it."""
+"""How long the control API waits if a request sets no timeout."""
 
 _P = ParamSpec("_P")
 _Request = TypeVar("_Request")
 _Response = TypeVar("_Response")
-_Answer = TypeVar("_Answer")
+_Result = TypeVar("_Result")
 
 
 def open_channel(path: Address) -> grpc.Channel:
-    """Return a connection of its own to a socket.
+    """Return a channel that does not share its connection with other channels.
 
-    gRPC shares connections between channels to one address, and would meet a server that came back
-    with the pause of the one that went away.
+    By default, channels to one address share their connections, so a new channel would inherit the
+    reconnect backoff of a server that has since restarted.
     """
     return grpc.insecure_channel(
         grpc_target(path),
@@ -50,17 +50,17 @@ def open_channel(path: Address) -> grpc.Channel:
             ("grpc.use_local_subchannel_pool", 1),
             ("grpc.max_receive_message_length", -1),
             ("grpc.initial_reconnect_backoff_ms", 100),
-            # Not only a pause, but how long an attempt to connect may take: a busy server is slow.
+            # This is also the connect timeout, which must allow for a busy server.
             ("grpc.min_reconnect_backoff_ms", 10_000),
             ("grpc.max_reconnect_backoff_ms", 500),
-            # Whoever has a proxy set does not mean a socket of this machine.
+            # HTTP proxy variables in the environment are not meant for the driver's endpoint.
             ("grpc.enable_http_proxy", 0),
         ],
     )
 
 
 class Connection:
-    """A channel to a socket, with a deadline for each call and a type for its errors."""
+    """A channel with a default deadline and the exception class for failed calls."""
 
     def __init__(
         self, endpoint: str | Path, deadline_seconds: float, error: type[CallFailed]
@@ -72,31 +72,31 @@ class Connection:
         self.channel = open_channel(path)
 
 
-class Asked(Generic[_P, _Request, _Answer]):
+class RpcCallable(Generic[_P, _Request, _Result]):
     """A callable that takes either a request message or its fields as keyword arguments."""
 
-    def __init__(self, request_type: Callable[_P, _Request], ask: Callable[[Any], _Answer]) -> None:
+    def __init__(self, request_type: Callable[_P, _Request], ask: Callable[[Any], _Result]) -> None:
         self.request_type: Any = request_type
-        self._ask = ask
+        self._send = ask
 
     @overload
-    def __call__(self, request: _Request, /) -> _Answer: ...
+    def __call__(self, request: _Request, /) -> _Result: ...
     @overload
-    def __call__(self, *fields: _P.args, **more: _P.kwargs) -> _Answer: ...
-    def __call__(self, *request: Any, **fields: Any) -> _Answer:
+    def __call__(self, *fields: _P.args, **keywords: _P.kwargs) -> _Result: ...
+    def __call__(self, *request: Any, **fields: Any) -> _Result:
         """Raise TypeError for an invalid field, and CallFailed if the call fails."""
         if len(request) == 1 and not fields and isinstance(request[0], self.request_type):
-            return self._ask(request[0])
+            return self._send(request[0])
         try:
             message = self.request_type(*request, **fields)
         except (TypeError, ValueError) as error:
             name = self.request_type.DESCRIPTOR.name.removesuffix("Request")
             known = ", ".join(self.request_type.DESCRIPTOR.fields_by_name) or "none"
             raise TypeError(f"{name}: {error}; valid fields: {known}") from None
-        return self._ask(message)
+        return self._send(message)
 
 
-class _Method(Asked[_P, _Request, _Answer], Generic[_P, _Request, _Response, _Answer]):
+class _Method(RpcCallable[_P, _Request, _Result], Generic[_P, _Request, _Response, _Result]):
     def __init__(
         self,
         connection: Connection,
@@ -112,7 +112,7 @@ class _Method(Asked[_P, _Request, _Answer], Generic[_P, _Request, _Response, _An
         self._response_type: Any = response_type
         self._deadline_seconds = deadline_seconds
 
-    def _call(self, message: Any) -> _Answer:
+    def _call(self, message: Any) -> _Result:
         raise NotImplementedError
 
     def within(self, seconds: float | None) -> Self:
@@ -129,44 +129,44 @@ class Rpc(_Method[_P, _Request, _Response, _Response]):
     """A unary RPC. Calling it sends the request and returns the response."""
 
     def _call(self, message: Any) -> _Response:
-        method, seconds = self._prepared(message)
+        method, seconds = self._prepare(message)
         try:
             response: _Response = method(message, timeout=seconds)
         except grpc.RpcError as error:
-            # gRPC's own frames say nothing, and fill the screen of a failed test.
+            # Omit gRPC's stack frames, which only clutter the report of a failed test.
             raise self._failed(error) from None
         return response
 
     @property
-    def begin(self) -> Asked[_P, _Request, Pending[_Response]]:
+    def begin(self) -> RpcCallable[_P, _Request, Pending[_Response]]:
         """Starts the call without blocking. Call `result()` on the return value to wait for it."""
-        return Asked(self.request_type, self._begin)
+        return RpcCallable(self.request_type, self._begin)
 
     @property
-    def all(self) -> Asked[_P, _Request, _Response]:
+    def all(self) -> RpcCallable[_P, _Request, _Response]:
         """Fetches all pages of a control API list and merges them into one response."""
-        return Asked(self.request_type, self._all)
+        return RpcCallable(self.request_type, self._all)
 
     def _begin(self, message: Any) -> Pending[_Response]:
-        method, seconds = self._prepared(message)
+        method, seconds = self._prepare(message)
         return Pending(self._failed, method.future(message, timeout=seconds))
 
-    def _prepared(self, message: Any) -> tuple[Any, float]:
-        """Return what gRPC makes the call by, and how long it may take."""
+    def _prepare(self, message: Any) -> tuple[Any, float]:
+        """Return the gRPC callable and the timeout in seconds for a request."""
         seconds = self._deadline_seconds
         if seconds is None:
-            seconds = self._connection.deadline_seconds + _waits_seconds(message)
+            seconds = self._connection.deadline_seconds + _extra_seconds(message)
         return self._connection.channel.unary_unary(
             self.path, self.request_type.SerializeToString, self._response_type.FromString
         ), seconds
 
     def _all(self, message: Any) -> _Response:
-        whole: Any = self._call(message)
-        while token := getattr(whole, "next_page_token", ""):
+        merged: Any = self._call(message)
+        while token := getattr(merged, "next_page_token", ""):
             message.page_token = token
-            whole.ClearField("next_page_token")
-            whole.MergeFrom(self._call(message))
-        response: _Response = whole
+            merged.ClearField("next_page_token")
+            merged.MergeFrom(self._call(message))
+        response: _Response = merged
         return response
 
 
@@ -184,7 +184,7 @@ class Pending(Generic[_Response]):
         except grpc.RpcError as error:
             raise self._failed(error) from None
         except grpc.FutureCancelledError:
-            # The call itself is its error, with the code CANCELLED.
+            # The future is also an RpcError, with the code CANCELLED.
             raise self._failed(self._future) from None
         return response
 
@@ -197,17 +197,17 @@ class Pending(Generic[_Response]):
         self._future.cancel()
 
 
-class StreamRpc(_Method[_P, _Request, _Response, "Answers[_Response]"]):
+class StreamRpc(_Method[_P, _Request, _Response, "ResponseStream[_Response]"]):
     """A server-streaming RPC. It has no deadline unless you set one with `within`."""
 
-    def _call(self, message: Any) -> Answers[_Response]:
+    def _call(self, message: Any) -> ResponseStream[_Response]:
         method: Any = self._connection.channel.unary_stream(
             self.path, self.request_type.SerializeToString, self._response_type.FromString
         )
-        return Answers(self._failed, method(message, timeout=self._deadline_seconds))
+        return ResponseStream(self._failed, method(message, timeout=self._deadline_seconds))
 
 
-class Answers(Generic[_Response]):
+class ResponseStream(Generic[_Response]):
     """A stream of responses. Call `cancel()` or leave the `with` block to close it.
 
     Iteration raises CallFailed if the server stops or the deadline expires.
@@ -217,7 +217,7 @@ class Answers(Generic[_Response]):
         self._failed = failed
         self._stream = stream
         self._cancelled = False
-        # The server sends its headers when it has begun to watch: nothing is missed after this.
+        # The server sends headers once the watch is active, so no later event is missed.
         try:
             stream.initial_metadata()
         except grpc.RpcError as error:
@@ -228,12 +228,12 @@ class Answers(Generic[_Response]):
 
     def __next__(self) -> _Response:
         try:
-            answer: _Response = next(self._stream)
+            response: _Response = next(self._stream)
         except grpc.RpcError as error:
             if self._cancelled:
                 raise StopIteration from None
             raise self._failed(error) from None
-        return answer
+        return response
 
     def cancel(self) -> None:
         """Cancel the stream, which ends any iteration over it."""
@@ -247,7 +247,7 @@ class Answers(Generic[_Response]):
         self.cancel()
 
 
-def _waits_seconds(request: Any) -> float:
+def _extra_seconds(request: Any) -> float:
     """Return the time that a request may take in addition to the default deadline."""
     if getattr(request, "wait", False):
         return TRANSITION_SECONDS
@@ -259,3 +259,8 @@ def _waits_seconds(request: Any) -> float:
     if timeout is None:
         return 0.0
     return parse_duration(timeout) or _TIMEOUT_SECONDS
+
+
+# The names in earlier releases.
+Asked = RpcCallable
+Answers = ResponseStream

@@ -1,4 +1,4 @@
-"""A client, and a fake control API behind it."""
+"""Fixtures for a client that is connected to a fake control API."""
 
 from __future__ import annotations
 

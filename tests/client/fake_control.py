@@ -1,4 +1,4 @@
-"""A control API that does nothing: it keeps what it is asked, and answers what it is told to."""
+"""A fake control API that records requests and returns configured responses."""
 
 from __future__ import annotations
 
@@ -25,42 +25,42 @@ METHODS: dict[str, MethodDescriptor] = {
     for service in proto.DESCRIPTOR.services_by_name.values()
     for method in service.methods
 }
-"""All RPCs of the control API; their names are different."""
+"""All control API RPCs by name. The names are unique across services."""
 
-Answer = Message | list[Message] | Exception | Callable[[Any], Message]
+Response = Message | list[Message] | Exception | Callable[[Any], Message]
 
 
 class FakeControl:
-    """What was asked, and what is answered: by default an empty message."""
+    """The recorded requests and configured responses. The default response is an empty message."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
         self.asked: list[tuple[str, Message]] = []
         self.deadlines: list[float] = []
-        self.answers: dict[str, Answer] = {}
+        self.answers: dict[str, Response] = {}
         self.streams_have_an_end = True
 
     def refuse(
         self, rpc: str, code: grpc.StatusCode, message: str, error: str | None = None
     ) -> None:
-        """Answer an RPC with an error."""
-        self.answers[rpc] = _Refusal(code, message, error)
+        """Make an RPC return an error."""
+        self.answers[rpc] = _ErrorResponse(code, message, error)
 
-    def answer(self, rpc: str, request: Message, context: grpc.ServicerContext) -> Any:
-        """Keep a request and return its answer."""
+    def respond(self, rpc: str, request: Message, context: grpc.ServicerContext) -> Any:
+        """Record a request and return the configured response."""
         self.asked.append((rpc, request))
         self.deadlines.append(context.time_remaining())
-        answer = self.answers.get(rpc)
-        if isinstance(answer, _Refusal):
-            if answer.error is not None:
-                context.set_trailing_metadata((("mockdriver-error", answer.error),))
-            context.abort(answer.code, str(answer))
-        if callable(answer):
-            return answer(request)
-        return GetMessageClass(METHODS[rpc].output_type)() if answer is None else answer
+        response = self.answers.get(rpc)
+        if isinstance(response, _ErrorResponse):
+            if response.error is not None:
+                context.set_trailing_metadata((("mockdriver-error", response.error),))
+            context.abort(response.code, str(response))
+        if callable(response):
+            return response(request)
+        return GetMessageClass(METHODS[rpc].output_type)() if response is None else response
 
 
-class _Refusal(Exception):
+class _ErrorResponse(Exception):
     def __init__(self, code: grpc.StatusCode, message: str, error: str | None) -> None:
         super().__init__(message)
         self.code, self.error = code, error
@@ -70,10 +70,10 @@ class _Refusal(Exception):
 def fake_control() -> Iterator[FakeControl]:
     """Serve a fake control API while the block runs."""
     with (
-        tempfile.TemporaryDirectory(prefix="mockdriver-test-") as folder,
+        tempfile.TemporaryDirectory(prefix="mockdriver-test-") as directory,
         ThreadPoolExecutor(8) as pool,
     ):
-        fake = FakeControl(Path(folder) / "control.sock")
+        fake = FakeControl(Path(directory) / "control.sock")
         server = grpc.server(pool)
         for proto in PROTOS:
             for service in proto.DESCRIPTOR.services_by_name.values():
@@ -90,7 +90,7 @@ def fake_control() -> Iterator[FakeControl]:
 
 
 def _handler(fake: FakeControl, method: MethodDescriptor) -> grpc.RpcMethodHandler[Any, Any]:
-    coders = {
+    serializers = {
         "request_deserializer": GetMessageClass(method.input_type).FromString,
         "response_serializer": lambda message: message.SerializeToString(),
     }
@@ -98,15 +98,15 @@ def _handler(fake: FakeControl, method: MethodDescriptor) -> grpc.RpcMethodHandl
 
         def stream(request: Message, context: grpc.ServicerContext) -> Iterator[Message]:
             context.send_initial_metadata(())
-            answers = fake.answer(method.name, request, context)
-            yield from answers if isinstance(answers, list) else ()
-            left = threading.Event()
-            if not fake.streams_have_an_end and context.add_callback(left.set):
-                left.wait()
+            responses = fake.respond(method.name, request, context)
+            yield from responses if isinstance(responses, list) else ()
+            disconnected = threading.Event()
+            if not fake.streams_have_an_end and context.add_callback(disconnected.set):
+                disconnected.wait()
 
-        return grpc.unary_stream_rpc_method_handler(stream, **coders)
+        return grpc.unary_stream_rpc_method_handler(stream, **serializers)
 
     def unary(request: Message, context: grpc.ServicerContext) -> Any:
-        return fake.answer(method.name, request, context)
+        return fake.respond(method.name, request, context)
 
-    return grpc.unary_unary_rpc_method_handler(unary, **coders)
+    return grpc.unary_unary_rpc_method_handler(unary, **serializers)

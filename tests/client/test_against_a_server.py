@@ -1,4 +1,4 @@
-"""The client and the control API of a real server: what one says, the other understands."""
+"""The client against the control API of a real server."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def control(driver: Driver) -> ControlClient:
     return driver.control
 
 
-def test_the_cloud_is_read_and_changed(control: ControlClient) -> None:
+def test_client_reads_and_changes_the_cloud(control: ControlClient) -> None:
     cloud = control.cloud
     cloud.AddInstance(id="i-new", type="t", network_interfaces=["eni-a"], attached=["vol-3"])
     cloud.ChangeInstanceType(name="t", no_slots=True)
@@ -60,12 +60,12 @@ def test_disks_are_attached_and_detached(control: ControlClient) -> None:
     assert cloud.Release(instance="i-1").released == 1
     assert cloud.attach("i-2", "vol-2", immediately=True, published=True).state == "attached"
 
-    left = cloud.detach("i-1", "vol-1")
-    assert left is None or left.state == "detaching"
+    attachment = cloud.detach("i-1", "vol-1")
+    assert attachment is None or attachment.state == "detaching"
     assert cloud.detach("i-2", "vol-2", force=True, wait=True) is None
 
 
-def test_what_the_cloud_refuses_has_its_name_and_can_be_forced(control: ControlClient) -> None:
+def test_cloud_error_is_named_and_force_bypasses_it(control: ControlClient) -> None:
     for n in range(4):
         control.cloud.attach("i-1", f"vol-{n}-full")
 
@@ -77,14 +77,14 @@ def test_what_the_cloud_refuses_has_its_name_and_can_be_forced(control: ControlC
     assert control.cloud.attach("i-1", "vol-1", force=True).uses_slot
 
 
-def test_the_first_fault_that_matches_acts(driver: Driver) -> None:
+def test_first_enabled_matching_fault_applies(driver: Driver) -> None:
     faults = driver.control.faults
     second = faults.add(rpc="NodeGetInfo", code=grpc.StatusCode.ABORTED, message="second")
     first = faults.add(name="first", rpc="NodeGetInfo", code="UNAVAILABLE", before=second.name)
     assert faults.ExplainFaults(rpc="NodeGetInfo", node_id="i-1").acts == "first"
 
     faults.EnableFault(name=first.name, enabled=False)
-    assert driver_code(driver) == "ABORTED"
+    assert node_get_info_code(driver) == "ABORTED"
     assert (first.acted, second.acted) == (0, 1)
     first.remove()
     second.remove()
@@ -92,9 +92,9 @@ def test_the_first_fault_that_matches_acts(driver: Driver) -> None:
     assert driver.csi.node.NodeGetInfo().max_volumes_per_node == 7
 
 
-def test_calls_fail_so_many_times(driver: Driver) -> None:
+def test_times_limits_how_many_calls_fail(driver: Driver) -> None:
     with driver.fail("NodeGetInfo", code="UNAVAILABLE", times=2) as fault:
-        codes = [driver_code(driver) for _ in range(3)]
+        codes = [node_get_info_code(driver) for _ in range(3)]
         assert (fault.matched, fault.acted) == (3, 2)
 
     assert codes == ["UNAVAILABLE", "UNAVAILABLE", "OK"]
@@ -102,8 +102,8 @@ def test_calls_fail_so_many_times(driver: Driver) -> None:
     assert driver.calls("NodeGetInfo", fault=fault.name).count == 2
 
 
-def driver_code(driver: Driver) -> str:
-    """Ask a node for its info; return the name of the code."""
+def node_get_info_code(driver: Driver) -> str:
+    """Call NodeGetInfo and return the name of the status code."""
     try:
         driver.csi.node.NodeGetInfo()
     except CsiError as error:
@@ -111,7 +111,7 @@ def driver_code(driver: Driver) -> str:
     return "OK"
 
 
-def test_calls_are_held_and_go_on(driver: Driver) -> None:
+def test_held_calls_resume_when_released(driver: Driver) -> None:
     with driver.hold("NodeGetInfo", node_id="i-2") as held:
         calls = [driver.csi.node_of("i-2").NodeGetInfo.begin() for _ in range(3)]
         assert held.wait_for(3, timeout_seconds=TIMEOUT_SECONDS).held == 3
@@ -126,7 +126,7 @@ def test_calls_are_held_and_go_on(driver: Driver) -> None:
     assert [call.result().node_id for call in calls] == ["i-2"] * 3
 
 
-def test_waiting_for_what_does_not_come_ends(driver: Driver) -> None:
+def test_waiting_for_missing_calls_times_out(driver: Driver) -> None:
     with driver.hold("NodeGetInfo") as held:
         with pytest.raises(ControlError) as caught:
             held.wait_for(1, timeout_seconds=0.01)
@@ -136,17 +136,17 @@ def test_waiting_for_what_does_not_come_ends(driver: Driver) -> None:
         driver.calls("NodeGetInfo").wait(1, timeout_seconds=0.01)
 
 
-def test_calls_are_counted_filtered_and_expected(driver: Driver) -> None:
+def test_calls_can_be_counted_filtered_and_asserted(driver: Driver) -> None:
     driver.csi.controller.ControllerGetNodeInfo(node_id="i-2")
     driver.csi.node.NodeGetInfo()
 
-    asked = driver.calls("ControllerGetNodeInfo", request={"node_id": "i-2"})
-    assert asked.count == 1
-    assert asked.last().response["max_volumes_per_node"] == 4
-    assert [call.cloud_calls[0].api for call in asked] == ["describe_instances"]
-    asked.expect(exactly=1)
+    lookups = driver.calls("ControllerGetNodeInfo", request={"node_id": "i-2"})
+    assert lookups.count == 1
+    assert lookups.last().response["max_volumes_per_node"] == 4
+    assert [call.cloud_calls[0].api for call in lookups] == ["describe_instances"]
+    lookups.expect(exactly=1)
     with pytest.raises(CallsNotAsExpected, match="exactly 2 calls"):
-        asked.expect(exactly=2)
+        lookups.expect(exactly=2)
     driver.calls().expect(in_this_order=["ControllerGetNodeInfo", {"rpc": "NodeGetInfo"}])
     with pytest.raises(CallsNotAsExpected):
         driver.calls().expect(in_this_order=["NodeGetInfo", "ControllerGetNodeInfo"])
@@ -156,16 +156,16 @@ def test_calls_are_counted_filtered_and_expected(driver: Driver) -> None:
         driver.calls("NodeGetInfo").last()
 
 
-def test_calls_are_watched_from_the_moment_when_watching_begins(driver: Driver) -> None:
+def test_watch_reports_a_call_on_arrival_and_completion(driver: Driver) -> None:
     with driver.calls("Node*").watch(timeout_seconds=TIMEOUT_SECONDS) as watch:
         driver.csi.node.NodeGetInfo()
-        arrived, ended = next(watch), next(watch)
+        arrived, finished = next(watch), next(watch)
 
-    assert (arrived.code, ended.code) == ("RUNNING", "OK")
-    assert arrived.sequence == ended.sequence
+    assert (arrived.code, finished.code) == ("RUNNING", "OK")
+    assert arrived.sequence == finished.sequence
 
 
-def test_a_scenario_is_loaded_exported_and_reset(driver: Driver) -> None:
+def test_scenario_can_be_loaded_exported_and_reset(driver: Driver) -> None:
     state = driver.control.state
     driver.cloud.attach("i-1", "vol-1")
     exported = state.ExportScenario(name="later")

@@ -1,4 +1,4 @@
-"""The client against a control API that only listens: what it asks, and makes of answers."""
+"""The requests that the client sends to a fake control API, and how it handles the responses."""
 
 from __future__ import annotations
 
@@ -44,8 +44,8 @@ CALL = ParseDict(
 )
 
 
-def asked(fake: FakeControl) -> tuple[str, dict[str, Any]]:
-    """Return the one call that was made, its request as plain data."""
+def only_request(fake: FakeControl) -> tuple[str, dict[str, Any]]:
+    """Return the RPC name and the request, as a dict, of the only recorded call."""
     [(rpc, request)] = fake.asked
     return rpc, MessageToDict(request, preserving_proto_field_name=True)
 
@@ -53,7 +53,7 @@ def asked(fake: FakeControl) -> tuple[str, dict[str, Any]]:
 # ------------------------------------------------------------------------------------------- RPCs
 
 
-def test_each_rpc_is_there_with_its_request_and_its_answer(
+def test_client_exposes_every_rpc_with_its_message_types(
     client: ControlClient, fake: FakeControl
 ) -> None:
     services = (client.cloud, client.faults, client.journal, client.state, client.clock)
@@ -63,14 +63,14 @@ def test_each_rpc_is_there_with_its_request_and_its_answer(
     assert rpcs.keys() == METHODS.keys()
 
     for name, rpc in rpcs.items():
-        answer = rpc(rpc.request_type())
+        response = rpc(rpc.request_type())
         full_name = METHODS[name].output_type.full_name
         if not isinstance(rpc, StreamRpc):
-            assert answer.DESCRIPTOR.full_name == full_name
+            assert response.DESCRIPTOR.full_name == full_name
             assert fake.asked[-1][0] == name
 
 
-def test_a_field_that_there_is_not_is_refused_with_the_known_ones(
+def test_invalid_request_field_error_lists_the_valid_fields(
     client: ControlClient, fake: FakeControl
 ) -> None:
     with pytest.raises(TypeError, match=r"Attach: .*disc.*; valid fields: instance, disk, wait"):
@@ -81,7 +81,7 @@ def test_a_field_that_there_is_not_is_refused_with_the_known_ones(
     assert fake.asked == []
 
 
-def test_all_pages_are_asked_for(client: ControlClient, fake: FakeControl) -> None:
+def test_all_fetches_and_merges_every_page(client: ControlClient, fake: FakeControl) -> None:
     def page(request: cloud_pb2.ListInstancesRequest) -> cloud_pb2.ListInstancesResponse:
         number = int(request.page_token or "0")
         return cloud_pb2.ListInstancesResponse(
@@ -92,12 +92,12 @@ def test_all_pages_are_asked_for(client: ControlClient, fake: FakeControl) -> No
 
     fake.answers["ListInstances"] = page
 
-    found = client.cloud.ListInstances.all(zone="z").instances
-    assert [instance.id for instance in found] == ["i-0", "i-1", "i-2"]
+    instances = client.cloud.ListInstances.all(zone="z").instances
+    assert [instance.id for instance in instances] == ["i-0", "i-1", "i-2"]
     assert client.cloud.ListInstances(page_token="1").next_page_token == "2"
 
 
-def test_a_refusal_has_the_code_and_the_name_of_the_error(
+def test_control_error_has_the_status_code_and_error_name(
     client: ControlClient, fake: FakeControl
 ) -> None:
     fake.refuse(
@@ -116,7 +116,7 @@ def test_a_refusal_has_the_code_and_the_name_of_the_error(
         assert str(error) == "Attach: RESOURCE_EXHAUSTED: SlotsExhausted: full"
 
 
-def test_a_call_has_a_deadline_and_what_it_is_told_to_wait_on_top(fake: FakeControl) -> None:
+def test_deadline_includes_the_requested_wait(fake: FakeControl) -> None:
     with ControlClient(fake.path, deadline_seconds=7) as client:
         client.clock.GetClock()
         client.clock.GetClock.within(2)()
@@ -127,16 +127,16 @@ def test_a_call_has_a_deadline_and_what_it_is_told_to_wait_on_top(fake: FakeCont
 
     expected = [7, 2, 67, 17, 107, 107]
     assert all(
-        wanted - 2 < deadline <= wanted + 1
-        for wanted, deadline in zip(expected, fake.deadlines, strict=True)
+        seconds - 2 < deadline <= seconds + 1
+        for seconds, deadline in zip(expected, fake.deadlines, strict=True)
     ), fake.deadlines
 
 
-# ------------------------------------------------------------------------------- values of Python
+# --------------------------------------------------------------------------------- value conversion
 
 
 @pytest.mark.parametrize(
-    ("given", "sent"),
+    ("value", "sent"),
     [
         (0.2, "200ms"),
         (2, "2s"),
@@ -144,16 +144,16 @@ def test_a_call_has_a_deadline_and_what_it_is_told_to_wait_on_top(fake: FakeCont
         (timedelta(seconds=2, microseconds=1500), "2.0015s"),
     ],
 )
-def test_a_duration_is_seconds_a_text_or_a_timedelta(
-    client: ControlClient, fake: FakeControl, given: Duration, sent: str
+def test_duration_accepts_seconds_a_string_or_a_timedelta(
+    client: ControlClient, fake: FakeControl, value: Duration, sent: str
 ) -> None:
-    client.clock.advance(given)
+    client.clock.advance(value)
 
-    assert asked(fake) == ("AdvanceClock", {"by": sent})
+    assert only_request(fake) == ("AdvanceClock", {"by": sent})
 
 
 @pytest.mark.parametrize(
-    ("wrong", "problem"),
+    ("invalid", "problem"),
     [
         ({"delay": None}, "expected seconds, a string or a timedelta"),
         ({"delay": float("nan")}, "expected seconds, a string or a timedelta"),
@@ -171,41 +171,43 @@ def test_a_duration_is_seconds_a_text_or_a_timedelta(
         ({"message": "\ud800"}, "message='\\ud800': "),
     ],
 )
-def test_a_wrong_value_is_refused_where_it_is_given_with_what_is_meant(
-    client: ControlClient, fake: FakeControl, wrong: Any, problem: str
+def test_invalid_fault_field_is_rejected_before_sending(
+    client: ControlClient, fake: FakeControl, invalid: Any, problem: str
 ) -> None:
     with pytest.raises((TypeError, ValueError), match=re.escape(problem)):
-        client.faults.add(**{"rpc": "Probe", **wrong})
+        client.faults.add(**{"rpc": "Probe", **invalid})
 
     assert fake.asked == []
 
 
 @pytest.mark.parametrize(
-    ("wrong", "problem"),
+    ("invalid", "problem"),
     [
         ({"rpc": "NodeGetInf"}, "did you mean 'NodeGetInfo'?"),
         ({"code": "!RUNING"}, "did you mean 'RUNNING'?"),
         ({"node": "i"}, "unknown filter field 'node'; valid fields: service, node_id, code"),
     ],
 )
-def test_a_wrong_filter_is_refused_where_it_is_given(
-    client: ControlClient, wrong: Any, problem: str
+def test_invalid_filter_is_rejected_with_a_suggestion(
+    client: ControlClient, invalid: Any, problem: str
 ) -> None:
     with pytest.raises((TypeError, ValueError), match=re.escape(problem)):
-        client.calls(**wrong)
+        client.calls(**invalid)
 
 
 @pytest.mark.parametrize("status", STATUS_CODES)
-def test_a_code_can_be_written_as_go_does(status: str) -> None:
-    written: Any = go_name(status)
-    assert code_name(code(written)) == status
+def test_status_code_accepts_the_go_spelling(status: str) -> None:
+    go_spelling: Any = go_name(status)
+    assert code_name(code(go_spelling)) == status
 
 
-def test_the_apis_of_the_cloud_have_their_names() -> None:
+def test_api_name_type_lists_every_cloud_api() -> None:
     assert get_args(ApiName) == API_NAMES
 
 
-def test_a_fault_takes_values_of_python(client: ControlClient, fake: FakeControl) -> None:
+def test_fault_fields_are_converted_from_python_values(
+    client: ControlClient, fake: FakeControl
+) -> None:
     client.faults.add(
         rpc="CreateVolume",
         before="g",
@@ -228,13 +230,15 @@ def test_a_fault_takes_values_of_python(client: ControlClient, fake: FakeControl
         "exit": 0,
         "enabled": False,
     }
-    assert asked(fake) == ("CreateFault", {"fault": fault, "before": "g"})
+    assert only_request(fake) == ("CreateFault", {"fault": fault, "before": "g"})
 
 
 # ------------------------------------------------------------------------------------------ calls
 
 
-def test_a_call_is_a_record_of_plain_values(client: ControlClient, fake: FakeControl) -> None:
+def test_call_exposes_journal_fields_as_python_values(
+    client: ControlClient, fake: FakeControl
+) -> None:
     fake.answers["ListCalls"] = journal_pb2.ListCallsResponse(calls=[CALL])
 
     [call] = client.calls("Probe", code=grpc.StatusCode.OK, request={"a": 1}).list(5)
@@ -245,12 +249,12 @@ def test_a_call_is_a_record_of_plain_values(client: ControlClient, fake: FakeCon
         "{'max_volumes_per_node': 23, 'published_volumes': ['a', 'b'], 'ratio': 0.5}"
     )
     assert [*call.cloud_calls[0].ids, call.cloud_calls[0].error] == ["i-1", "Throttled"]
-    wanted = {"rpc": "Probe", "code": "OK", "request": {"a": "1"}}
-    assert asked(fake) == ("ListCalls", {"filter": wanted, "limit": 5})
+    expected = {"rpc": "Probe", "code": "OK", "request": {"a": "1"}}
+    assert only_request(fake) == ("ListCalls", {"filter": expected, "limit": 5})
 
 
 @pytest.mark.parametrize(
-    ("changes", "end"),
+    ("changes", "suffix"),
     [
         ({}, ' {"node_id":"i-1"} -> OK {"ratio":0.5}  [12.5 ms]'),
         ({"code": "RUNNING"}, ' {"node_id":"i-1"} -> in flight'),
@@ -260,18 +264,18 @@ def test_a_call_is_a_record_of_plain_values(client: ControlClient, fake: FakeCon
         ),
     ],
 )
-def test_a_call_is_one_line(changes: dict[str, Any], end: str) -> None:
+def test_call_formats_as_one_line(changes: dict[str, Any], suffix: str) -> None:
     changed = journal_pb2.Call()
     changed.CopyFrom(CALL)
     changed.ClearField("response")
     changed.response.update({"ratio": 0.5})
     ParseDict({**changes, "notes": ["odd"]}, changed)
 
-    line = f"#7 ControllerGetNodeInfo{end}  [faults: slow]  [spec violation: odd]"
+    line = f"#7 ControllerGetNodeInfo{suffix}  [faults: slow]  [spec violation: odd]"
     assert str(Call(changed)) == line
 
 
-def test_an_expectation_that_is_not_met_tells_why_and_shows_the_nearest_calls(
+def test_unmet_expectation_shows_the_problem_and_nearest_calls(
     client: ControlClient, fake: FakeControl
 ) -> None:
     fake.answers["ExpectCalls"] = journal_pb2.ExpectCallsResponse(
@@ -283,25 +287,21 @@ def test_an_expectation_that_is_not_met_tells_why_and_shows_the_nearest_calls(
     fake.answers["ExpectCalls"] = journal_pb2.ExpectCallsResponse(met=True, count=3)
     fake.asked.clear()
     client.calls().expect(in_this_order=["Probe", {"rpc": "NodeGetInfo", "code": "OK"}])
-    places = [{"rpc": "Probe"}, {"rpc": "NodeGetInfo", "code": "OK"}]
-    assert asked(fake) == ("ExpectCalls", {"filter": {}, "in_this_order": places})
+    filters = [{"rpc": "Probe"}, {"rpc": "NodeGetInfo", "code": "OK"}]
+    assert only_request(fake) == ("ExpectCalls", {"filter": {}, "in_this_order": filters})
 
 
-def test_watching_that_is_cancelled_comes_to_an_end(
-    client: ControlClient, fake: FakeControl
-) -> None:
+def test_cancelling_a_watch_ends_iteration(client: ControlClient, fake: FakeControl) -> None:
     fake.answers["WatchCalls"] = [CALL]
     fake.streams_have_an_end = False
 
-    with client.journal.WatchCalls() as answers:
-        assert next(answers).sequence == 7
-        answers.cancel()
-        assert list(answers) == []
+    with client.journal.WatchCalls() as stream:
+        assert next(stream).sequence == 7
+        stream.cancel()
+        assert list(stream) == []
 
 
-def test_watching_what_the_server_refuses_fails_at_once(
-    client: ControlClient, fake: FakeControl
-) -> None:
+def test_rejected_watch_raises_control_error(client: ControlClient, fake: FakeControl) -> None:
     fake.refuse("WatchCalls", grpc.StatusCode.INVALID_ARGUMENT, "no RPC 'Prob'", "UnknownRpc")
 
     with (
@@ -311,7 +311,9 @@ def test_watching_what_the_server_refuses_fails_at_once(
         list(calls)
 
 
-def test_a_fault_that_is_gone_already_is_removed(client: ControlClient, fake: FakeControl) -> None:
+def test_removing_an_already_deleted_fault_succeeds(
+    client: ControlClient, fake: FakeControl
+) -> None:
     fake.answers["CreateFault"] = faults_pb2.Fault(name="f")
     fake.refuse("DeleteFault", grpc.StatusCode.NOT_FOUND, "no fault 'f'", "UnknownFault")
 

@@ -1,4 +1,4 @@
-"""A server on a busy machine takes its time to greet who connects; that is no reason to give up."""
+"""Clients tolerate a slow connection handshake, as on a busy machine."""
 
 from __future__ import annotations
 
@@ -16,17 +16,17 @@ from mockdriver.client import ControlClient
 from tests.client.fake_control import fake_control
 from tests.conftest import Serve
 
-GREETING_SECONDS = 0.6
-"""Longer than a client waits who takes the pause between attempts for their length."""
+HANDSHAKE_DELAY_SECONDS = 0.6
+"""Longer than the maximum reconnect backoff, which must not act as the connect timeout."""
 
 
 @contextmanager
-def slow_way_to(path: Path) -> Iterator[Path]:
-    """Serve a socket whose bytes reach the one at `path` late, and come back late."""
-    folder = Path(tempfile.mkdtemp(prefix="mockdriver-test-"))
-    over = threading.Event()
+def slow_proxy(path: Path) -> Iterator[Path]:
+    """Yield the socket of a proxy to `path` that delays the start of each connection."""
+    directory = Path(tempfile.mkdtemp(prefix="mockdriver-test-"))
+    stopped = threading.Event()
     listener = socket.socket(socket.AF_UNIX)
-    listener.bind(str(folder / "slow.sock"))
+    listener.bind(str(directory / "slow.sock"))
     listener.listen()
 
     def pump(source: socket.socket, target: socket.socket) -> None:
@@ -40,32 +40,32 @@ def slow_way_to(path: Path) -> Iterator[Path]:
     def accept() -> None:
         while True:
             try:
-                near, _ = listener.accept()
+                downstream, _ = listener.accept()
             except OSError:
                 return
-            over.wait(GREETING_SECONDS)
-            far = socket.socket(socket.AF_UNIX)
-            far.connect(str(path))
-            for ends in ((near, far), (far, near)):
+            stopped.wait(HANDSHAKE_DELAY_SECONDS)
+            upstream = socket.socket(socket.AF_UNIX)
+            upstream.connect(str(path))
+            for ends in ((downstream, upstream), (upstream, downstream)):
                 threading.Thread(target=pump, args=ends, daemon=True).start()
 
     threading.Thread(target=accept, daemon=True).start()
     try:
-        yield folder / "slow.sock"
+        yield directory / "slow.sock"
     finally:
-        over.set()
+        stopped.set()
         listener.close()
-        shutil.rmtree(folder)
+        shutil.rmtree(directory)
 
 
-def test_a_client_waits_for_a_server_that_greets_late() -> None:
-    with fake_control() as fake, slow_way_to(fake.path) as path:
+def test_client_tolerates_a_slow_handshake() -> None:
+    with fake_control() as fake, slow_proxy(fake.path) as path:
         client = ControlClient(path)
         assert not client.cloud.ListInstances().instances
         client.close()
 
 
-def test_wait_waits_for_a_server_that_greets_late(serve: Serve) -> None:
-    with slow_way_to(serve().path) as path:
+def test_wait_command_tolerates_a_slow_handshake(serve: Serve) -> None:
+    with slow_proxy(serve().path) as path:
         command = [sys.executable, "-m", "mockdriver", "wait", "--endpoint", str(path)]
         assert subprocess.run([*command, "--timeout", "30s"], check=False).returncode == 0
