@@ -33,7 +33,7 @@ _MARKER_HELP = (
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Make the marker known, for `--strict-markers` and `--markers`."""
+    """Register the marker for `--strict-markers` and `--markers`."""
     config.addinivalue_line("markers", _MARKER_HELP)
 
 
@@ -43,9 +43,9 @@ def pytest_configure(config: pytest.Config) -> None:
 class MockdriverFactory:
     """Provides drivers for one test. See the `mockdriver_factory` fixture."""
 
-    def __init__(self, pool: Pool, folder: Path) -> None:
+    def __init__(self, pool: Pool, directory: Path) -> None:
         self._pool = pool
-        self._folder = folder
+        self._directory = directory
         self.used: list[Driver] = []
         """All drivers that the test has used."""
 
@@ -58,7 +58,7 @@ class MockdriverFactory:
         from mockdriver.testing.options import DEFAULT_SCENARIO, known_options, scenario_source
 
         chosen = DEFAULT_SCENARIO if scenario is None else scenario
-        source = scenario_source(chosen, self._folder)
+        source = scenario_source(chosen, self._directory)
         self.used.append(self._pool.lend(source, known_options(options)))
         return self.used[-1]
 
@@ -71,13 +71,13 @@ def _mockdriver_pool(pytestconfig: pytest.Config) -> Pool:
     from mockdriver.testing.pool import Pool
 
     pool = Pool()
-    # Not at the end of this fixture: that comes before the report of the last test.
+    # Fixture teardown would stop the drivers before the last test's report is built.
     pytestconfig.add_cleanup(pool.close)
     return pool
 
 
 @contextmanager
-def _lending(request: pytest.FixtureRequest, pool: Pool) -> Iterator[MockdriverFactory]:
+def _factory_for_test(request: pytest.FixtureRequest, pool: Pool) -> Iterator[MockdriverFactory]:
     factory = MockdriverFactory(pool, request.path.parent)
     request.node.stash.setdefault(_FACTORIES, []).append(factory)
     try:
@@ -96,7 +96,7 @@ def mockdriver_factory(
     Takes the arguments of `mockdriver.testing.start`. Later tests with the same options reuse the
     processes.
     """
-    with _lending(request, _mockdriver_pool) as factory:
+    with _factory_for_test(request, _mockdriver_pool) as factory:
         yield factory
 
 
@@ -108,18 +108,22 @@ def mockdriver(request: pytest.FixtureRequest, _mockdriver_pool: Pool) -> Iterat
     `@pytest.mark.mockdriver(scenario="three-zones", nodes="*")` on the test, class or module. The
     closest marker takes precedence.
     """
-    with _lending(request, _mockdriver_pool) as factory:
-        yield factory(**_marked(request.node))
+    with _factory_for_test(request, _mockdriver_pool) as factory:
+        yield factory(**_marker_options(request.node))
 
 
-def _marked(item: pytest.Item) -> dict[str, Any]:
-    """Return what the markers of a test say, those that are nearer winning."""
-    said: dict[str, Any] = {}
+def _marker_options(item: pytest.Item) -> dict[str, Any]:
+    """Merge the arguments of a test's markers. The closest marker takes precedence."""
+    options: dict[str, Any] = {}
     for marker in item.iter_markers(MARKER):
         if len(marker.args) > 1:
             raise TypeError(f"the marker {MARKER} takes one scenario, not {len(marker.args)}")
-        said = {**({"scenario": marker.args[0]} if marker.args else {}), **marker.kwargs, **said}
-    return said
+        options = {
+            **({"scenario": marker.args[0]} if marker.args else {}),
+            **marker.kwargs,
+            **options,
+        }
+    return options
 
 
 # ----------------------------------------------------------------------------------------- reports
@@ -129,22 +133,22 @@ def _marked(item: pytest.Item) -> dict[str, Any]:
 def pytest_runtest_makereport(
     item: pytest.Item,
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Show calls and log of the drivers that a failed test has used."""
+    """Add the calls and log of each driver that a failed test used to its report."""
     report = yield
-    # Nobody can have used a driver without this module.
+    # If this module was never imported, the test cannot have used a driver.
     if report.failed and "mockdriver.testing.driver" in sys.modules:
         from mockdriver.testing.report import sections
 
-        for driver in _used(item):
+        for driver in _used_drivers(item):
             report.sections += sections(driver)
     if report.when == "teardown" and _FACTORIES in item.stash:
-        # Items live as long as the session.
+        # Items live until the session ends, so drop their references to the drivers.
         del item.stash[_FACTORIES]
     return report
 
 
-def _used(item: pytest.Item) -> Iterable[Driver]:
-    """Return the drivers of our fixtures, and those that fixtures of others have started."""
+def _used_drivers(item: pytest.Item) -> Iterable[Driver]:
+    """Return the drivers that a test got from this plugin's fixtures or from its own."""
     from mockdriver.testing.driver import Driver
 
     arguments: Mapping[str, object] = getattr(item, "funcargs", {})

@@ -1,4 +1,4 @@
-"""CSI calls to a running mock, on each of its sockets."""
+"""CSI stubs for the sockets of a running driver."""
 
 from __future__ import annotations
 
@@ -28,40 +28,40 @@ class CsiStubs:
     """Typed stubs for a driver's CSI services."""
 
     def __init__(self, endpoint: Path, nodes: Callable[[], Mapping[str, Path]]) -> None:
-        """Take the endpoint's socket, and a function that returns those of other nodes.
+        """Create stubs for the socket `endpoint`. `nodes` returns the node sockets by node ID.
 
-        Raises CsiStubsConflict.
+        Raises CsiStubsConflict if the process has loaded another csi.proto.
         """
         module: Any = _csi_module()
         self._module = module
         self._nodes = nodes
         self._connections: dict[str, Connection] = {}
-        here = self._connected("", endpoint)
-        self.identity: csi_rpcs.Identity = module.Identity(here)
-        self.controller: csi_rpcs.Controller = module.Controller(here)
-        self.group_controller: csi_rpcs.GroupController = module.GroupController(here)
-        self.snapshot_metadata: csi_rpcs.SnapshotMetadata = module.SnapshotMetadata(here)
-        self.node: csi_rpcs.Node = module.Node(here)
+        connection = self._connection("", endpoint)
+        self.identity: csi_rpcs.Identity = module.Identity(connection)
+        self.controller: csi_rpcs.Controller = module.Controller(connection)
+        self.group_controller: csi_rpcs.GroupController = module.GroupController(connection)
+        self.snapshot_metadata: csi_rpcs.SnapshotMetadata = module.SnapshotMetadata(connection)
+        self.node: csi_rpcs.Node = module.Node(connection)
         """The Node service at the endpoint."""
 
     def node_of(self, node_id: str) -> csi_rpcs.Node:
         """Return a node's Node service. Raises LookupError if the node has no socket."""
         path = socket_of(node_id, self._nodes())
-        node: csi_rpcs.Node = self._module.Node(self._connected(node_id, path))
+        node: csi_rpcs.Node = self._module.Node(self._connection(node_id, path))
         return node
 
     def close(self) -> None:
         for connection in self._connections.values():
             connection.channel.close()
 
-    def _connected(self, node_id: str, path: Path) -> Connection:
+    def _connection(self, node_id: str, path: Path) -> Connection:
         if node_id not in self._connections:
             self._connections[node_id] = Connection(path, DEADLINE_SECONDS, CsiError)
         return self._connections[node_id]
 
 
 def socket_of(node_id: str, nodes: Mapping[str, Path]) -> Path:
-    """Return the socket of a node; raises LookupError that tells which there are."""
+    """Return a node's socket, or raise a LookupError that lists the nodes that have one."""
     if node_id not in nodes:
         known = (
             ", ".join(list(nodes)[:20]) or "none; start the driver with nodes=[...] or nodes='*'"

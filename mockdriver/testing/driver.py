@@ -41,7 +41,7 @@ from mockdriver.testing.options import (
 from mockdriver.testing.process import ServerProcess
 
 _FLUSH_SECONDS = 5.0
-"""How long the log of a server that hangs is waited for."""
+"""The timeout for flushing the log, in case the server hangs."""
 
 Part = Literal["cloud", "driver", "faults", "journal", "clock"]
 """A part of the state that can be reset separately."""
@@ -87,7 +87,7 @@ class Driver(ServerProcess):
             self._remove()
             raise
 
-    # ------------------------------------------------------------------------------- where it is
+    # ------------------------------------------------------------------------------------ endpoints
 
     @property
     def endpoint(self) -> str:
@@ -97,17 +97,17 @@ class Driver(ServerProcess):
     @property
     def control_endpoint(self) -> str:
         """The control API endpoint. It equals `endpoint` unless `own_control_socket` is set."""
-        own = self._options.get("own_control_socket", False)
-        return f"unix://{self._folder / CONTROL_SOCKET}" if own else self.endpoint
+        separate = self._options.get("own_control_socket", False)
+        return f"unix://{self._directory / CONTROL_SOCKET}" if separate else self.endpoint
 
     @property
     def node_sockets(self) -> Mapping[str, Path]:
         """The socket of each node that the `nodes` option selects, by node ID."""
         if "nodes" not in self._options:
             return {}
-        index = self._folder / NODE_SOCKETS / "index.json"
-        named = json.loads(index.read_text(encoding="utf-8"))
-        return {str(id): Path(path) for id, path in named.items()}
+        index = self._directory / NODE_SOCKETS / "index.json"
+        paths = json.loads(index.read_text(encoding="utf-8"))
+        return {str(id): Path(path) for id, path in paths.items()}
 
     def channel(self, node_id: str | None = None) -> grpc.Channel:
         """Open a gRPC channel to the endpoint or to a node's socket, for your own stubs.
@@ -118,7 +118,7 @@ class Driver(ServerProcess):
         self._channels.append(open_channel(path))
         return self._channels[-1]
 
-    # ---------------------------------------------------------------------------- asking, steering
+    # ------------------------------------------------------------------------ CSI calls and control
 
     @property
     def csi(self) -> CsiStubs:
@@ -209,9 +209,9 @@ class Driver(ServerProcess):
     """The name in earlier releases."""
 
     def _flush_log(self) -> None:
-        """Have the server write what it has still to log, if it can."""
+        """Make the server flush its log, if it is running and reachable."""
         if self.is_running:
-            # By a client of its own: the test may have closed the driver's.
+            # Use a separate client, because the test may have closed `self.control`.
             with (
                 suppress(ControlError),
                 ControlClient(self.control_endpoint, deadline_seconds=_FLUSH_SECONDS) as control,
@@ -223,12 +223,12 @@ class Driver(ServerProcess):
 
         To restart only the driver and keep the cloud, call `driver.control.state.RestartDriver()`.
         """
-        self._finish()
+        self._shut_down()
         self._start()
 
     def stop(self) -> None:
         """Stop the process and remove its directory. This method is idempotent."""
-        self._finish()
+        self._shut_down()
         self._remove()
 
     def __enter__(self) -> Self:
@@ -241,15 +241,15 @@ class Driver(ServerProcess):
         return f"<mockdriver {self._source} at {self.endpoint}>"
 
     def _start(self) -> None:
-        words = arguments(self._options, self._folder)
+        flags = arguments(self._options, self._directory)
         file = self._source.name or self._source.file
         if file is None:
-            file = self._folder / "scenario.yaml"
+            file = self._directory / "scenario.yaml"
             file.write_text(self._source.yaml, encoding="utf-8")
         timeout = self._options.get("start_timeout_seconds", START_TIMEOUT_SECONDS)
-        self._launch([*words, "--scenario", str(file)], timeout)
+        self._launch([*flags, "--scenario", str(file)], timeout)
 
-    def _finish(self) -> None:
+    def _shut_down(self) -> None:
         for connection in (self._control, self._csi, *self._channels):
             if connection is not None:
                 connection.close()

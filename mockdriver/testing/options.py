@@ -12,17 +12,17 @@ GRACE_SECONDS = 1.0
 
 NODE_SOCKETS = "nodes"
 CONTROL_SOCKET = "control.sock"
-"""Names in the folder of the process."""
+"""`NODE_SOCKETS` and `CONTROL_SOCKET` are relative to the driver's temporary directory."""
 
 Scenario = str | Path | Mapping[str, object]
 """The name of a built-in scenario, a path, a YAML string or a dict."""
 
 DEFAULT_SCENARIO = "kep-6011-example"
-"""That of `mockdriver serve` too."""
+"""The same default as in `mockdriver serve`."""
 
 
 class ScenarioSource(NamedTuple):
-    """The name of a built-in scenario, or a text, perhaps that of a file."""
+    """A built-in scenario's name, or YAML content and the file that it came from, if any."""
 
     name: str = ""
     yaml: str = ""
@@ -33,15 +33,17 @@ class ScenarioSource(NamedTuple):
 
 
 def scenario_source(scenario: Scenario, folder: Path | None = None) -> ScenarioSource:
-    """Return what is meant by `scenario`; paths of files are relative to `folder`.
+    """Resolve a scenario argument. File paths are relative to the directory `folder`.
 
-    A text is a scenario if it has several lines or begins with a bracket, a file if it has a slash
-    or ends with .yaml, .yml or .json, else a name. Raises OSError for an unreadable file, and
-    TypeError for a value that no scenario can hold.
+    A string is YAML if it has several lines or starts with `{` or `scenario:`. It is a path if it
+    contains a slash or ends in .yaml, .yml or .json. Any other string is a built-in name. Raises
+    OSError for an unreadable file, and TypeError for a value that a scenario cannot contain.
     """
     if isinstance(scenario, Mapping):
-        # JSON is YAML, but for the pairs of \\u that it would make of an emoji.
-        return ScenarioSource(yaml=json.dumps(scenario, ensure_ascii=False, default=_plain))
+        # JSON is valid YAML, except for the surrogate pairs that `ensure_ascii` would produce.
+        return ScenarioSource(
+            yaml=json.dumps(scenario, ensure_ascii=False, default=_mapping_to_dict)
+        )
     if isinstance(scenario, str):
         if "\n" in scenario or scenario.lstrip().startswith(("{", "scenario:")):
             return ScenarioSource(yaml=scenario)
@@ -53,7 +55,7 @@ def scenario_source(scenario: Scenario, folder: Path | None = None) -> ScenarioS
     return ScenarioSource(yaml=file.read_text(encoding="utf-8"), file=file)
 
 
-def _plain(value: object) -> object:
+def _mapping_to_dict(value: object) -> object:
     if isinstance(value, Mapping):
         return dict(value)
     raise TypeError(f"a scenario cannot contain {value!r}; use JSON-compatible values")
@@ -86,11 +88,11 @@ class ServeOptions(TypedDict, total=False):
     """The startup timeout. Defaults to 60."""
 
 
-_AS_THEY_ARE = ("driver_name", "node", "node_info_reply", "node_mounts", "seed", "grace_seconds")
+_PASS_THROUGH = ("driver_name", "node", "node_info_reply", "node_mounts", "seed", "grace_seconds")
 
 
 def known_options(options: Mapping[str, object]) -> ServeOptions:
-    """Return the options; raises TypeError that tells the known ones if there are others."""
+    """Return the options unchanged. Raises TypeError if one is unknown."""
     known = ServeOptions.__annotations__
     if unknown := sorted(options.keys() - known.keys()):
         raise TypeError(f"unknown option {unknown[0]}; valid options: scenario, {', '.join(known)}")
@@ -98,19 +100,19 @@ def known_options(options: Mapping[str, object]) -> ServeOptions:
 
 
 def arguments(options: ServeOptions, folder: Path) -> list[str]:
-    """Return the options as `mockdriver serve` takes them; sockets are made in `folder`."""
-    given: Mapping[str, object] = {"grace_seconds": GRACE_SECONDS, **options}
-    words = []
-    for name in _AS_THEY_ARE:
-        if given.get(name) is not None:
-            words += [f"--{name.replace('_', '-')}", str(given[name])]
-    for capability, is_on in options.get("capabilities", {}).items():
-        words += ["--capability", f"{capability}={'on' if is_on else 'off'}"]
+    """Convert options to `mockdriver serve` flags, with sockets in the directory `folder`."""
+    values: Mapping[str, object] = {"grace_seconds": GRACE_SECONDS, **options}
+    flags = []
+    for name in _PASS_THROUGH:
+        if values.get(name) is not None:
+            flags += [f"--{name.replace('_', '-')}", str(values[name])]
+    for capability, enabled in options.get("capabilities", {}).items():
+        flags += ["--capability", f"{capability}={'on' if enabled else 'off'}"]
     if "nodes" in options:
         nodes = options["nodes"]
-        words += ["--node-socket-dir", str(folder / NODE_SOCKETS)]
+        flags += ["--node-socket-dir", str(folder / NODE_SOCKETS)]
         for pattern in [nodes] if isinstance(nodes, str) else nodes:
-            words += ["--nodes", pattern]
+            flags += ["--nodes", pattern]
     if options.get("own_control_socket", False):
-        words += ["--control-endpoint", str(folder / CONTROL_SOCKET)]
-    return [*words, *options.get("serve_options", ())]
+        flags += ["--control-endpoint", str(folder / CONTROL_SOCKET)]
+    return [*flags, *options.get("serve_options", ())]

@@ -1,4 +1,4 @@
-"""Processes that are lent to one test after the other, each time as if they were new."""
+"""A pool of driver processes that tests reuse. Each driver is reset between tests."""
 
 from __future__ import annotations
 
@@ -7,25 +7,25 @@ from mockdriver.testing.driver import Driver
 from mockdriver.testing.options import ScenarioSource, ServeOptions
 
 MAX_IDLE = 8
-"""How many processes wait for another test that wants their options."""
+"""The maximum number of idle drivers that are kept for reuse."""
 
-_WITNESS = "as lent to a test"
-"""The name of a snapshot. It is gone when a test has loaded another scenario."""
+_MARKER_SNAPSHOT = "as lent to a test"
+"""The name of a marker snapshot. If it is missing, a test has loaded another scenario."""
 
 
 class Pool:
-    """Lends out drivers; close it to stop them."""
+    """Lends drivers to tests. `close` stops the idle ones."""
 
     def __init__(self) -> None:
         self._idle: list[Driver] = []
 
     def lend(self, source: ScenarioSource, options: ServeOptions) -> Driver:
-        """Return a driver in the state in which this scenario and these options put a new one.
+        """Return a driver with these options, in the initial state of the scenario.
 
-        One that was started with the options before is used again, and takes another scenario
-        without a new process. Raises StartFailed; ControlError for a scenario that is not right.
+        An idle driver with the same options is reused, and loads the scenario without a restart.
+        Raises StartFailed, or ControlError if a reused driver rejects the scenario.
         """
-        # A process cannot change any more which nodes it serves, and they are the scenario's.
+        # A process selects its nodes from the scenario at startup, and cannot change them later.
         serves_nodes = options.keys() & {"nodes", "node", "serve_options"}
         for driver in reversed(self._idle):
             if driver._options == options and (not serves_nodes or driver._source == source):
@@ -33,18 +33,18 @@ class Pool:
                 try:
                     _prepare(driver, source)
                 except ControlError as error:
-                    # It has died, or cannot be reset: a new one does better.
+                    # The driver has exited or cannot be reset, so replace it.
                     driver.stop()
                     if error.rpc == "LoadScenario" and error.error:
                         raise
                 else:
                     return driver
         driver = Driver(source, options)
-        driver.control.state.SaveSnapshot(name=_WITNESS)
+        driver.control.state.SaveSnapshot(name=_MARKER_SNAPSHOT)
         return driver
 
     def give_back(self, driver: Driver) -> None:
-        """Take a driver back: calls that it still holds go on, its state stays to be looked at."""
+        """Return a driver to the pool. Held calls are released, and its state stays readable."""
         try:
             driver.control.faults.ClearFaults()
         except ControlError:
@@ -60,15 +60,15 @@ class Pool:
 
 
 def _prepare(driver: Driver, source: ScenarioSource) -> None:
-    """Put a driver back to the start of a scenario; raises ControlError."""
+    """Reset a driver to the initial state of a scenario. Raises ControlError."""
     driver.clear_log()
     state = driver.control.state
     state.Reset()
     snapshots = [snapshot.name for snapshot in state.ListSnapshots().snapshots]
-    if _WITNESS in snapshots and driver._source == source:
+    if _MARKER_SNAPSHOT in snapshots and driver._source == source:
         for name in snapshots:
-            if name != _WITNESS:
+            if name != _MARKER_SNAPSHOT:
                 state.DeleteSnapshot(name=name)
     else:
         driver.load(source)
-        state.SaveSnapshot(name=_WITNESS)
+        state.SaveSnapshot(name=_MARKER_SNAPSHOT)

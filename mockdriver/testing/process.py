@@ -15,12 +15,12 @@ from pathlib import Path
 from mockdriver.endpoint import socket_temp_root
 
 STOP_SECONDS = 5.0
-"""How long it may take to end, beyond the grace that calls in flight have."""
+"""How long the server may take to exit after the grace period for calls in flight."""
 
-_LONGEST_FOLDER = 60
-"""A folder of more bytes leaves too few of the 107 that a Unix socket's path has."""
+_MAX_TEMP_ROOT_BYTES = 60
+"""A longer directory path leaves too little of the 107-byte limit for Unix socket paths."""
 
-_SHOWN_CHARACTERS = 4_000
+_LOG_TAIL_CHARACTERS = 4_000
 _READ_BYTES = 65536
 
 
@@ -29,26 +29,27 @@ class StartFailed(RuntimeError):
 
 
 class ServerProcess:
-    """`mockdriver serve` in a private folder, which goes when nobody holds this object any more.
+    """Runs `mockdriver serve` in a temporary directory. Garbage collection removes both.
 
-    Nothing here polls: what the process prints tells when it is ready, and the end of its output
-    when it has ended.
+    This class does not poll. The first line on stdout signals readiness, and EOF signals exit.
     """
 
     def __init__(self) -> None:
-        place = socket_temp_root(_LONGEST_FOLDER)
-        self._folder = Path(tempfile.mkdtemp(prefix="mockdriver-", dir=place))
-        self.socket = self._folder / "csi.sock"
+        parent = socket_temp_root(_MAX_TEMP_ROOT_BYTES)
+        self._directory = Path(tempfile.mkdtemp(prefix="mockdriver-", dir=parent))
+        self.socket = self._directory / "csi.sock"
         """The path of the CSI socket."""
         self._log_start = 0
-        """From which byte on `log` tells."""
-        self._log = self._folder / "log"
+        """The byte offset in the log file at which `log` starts."""
+        self._log = self._directory / "log"
         self._log.touch()
-        self._started: list[subprocess.Popen[bytes]] = []
-        self._end = weakref.finalize(self, _clean_up, self._started, self._folder, os.getpid())
+        self._processes: list[subprocess.Popen[bytes]] = []
+        self._finalizer = weakref.finalize(
+            self, _clean_up, self._processes, self._directory, os.getpid()
+        )
 
     def _launch(self, arguments: Sequence[str], timeout_seconds: float) -> None:
-        """Start it, and return once it is ready; raises StartFailed."""
+        """Start the server and wait until it is ready. Raises StartFailed."""
         with self._log.open("ab") as log:
             process = subprocess.Popen(  # noqa: S603 - our own program
                 [
@@ -57,29 +58,29 @@ class ServerProcess:
                     "--until-stdin-closes",
                     *arguments,
                 ],
-                # A folder of the user's may hold a module with the name of one that we import.
-                cwd=self._folder,
+                # A module in the user's working directory could shadow one of the server's imports.
+                cwd=self._directory,
                 env=environment_without_settings(),
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=log,
-                bufsize=0,  # poll() knows nothing of what Python has read already
-                # Ctrl-C at the terminal is for the tests; what they do then may need the server.
+                bufsize=0,  # poll() cannot see data in Python's read buffer
+                # Ctrl-C must reach only the tests, whose teardown may still need the server.
                 process_group=0,
             )
-        self._started[:] = [process]
-        printed = b""
-        while b"\n" not in printed:
-            piece = self._read(timeout_seconds)
-            if not piece:
+        self._processes[:] = [process]
+        output = b""
+        while b"\n" not in output:
+            chunk = self._read(timeout_seconds)
+            if not chunk:
                 self.kill()
                 problem = "exited before it was ready"
-                if piece is None:
+                if chunk is None:
                     problem = f"was not ready within {timeout_seconds:g} s"
                 raise StartFailed(
-                    f"mockdriver serve {problem}; its log:\n{self.log[-_SHOWN_CHARACTERS:]}"
+                    f"mockdriver serve {problem}; its log:\n{self.log[-_LOG_TAIL_CHARACTERS:]}"
                 )
-            printed += piece
+            output += chunk
 
     @property
     def is_running(self) -> bool:
@@ -89,16 +90,16 @@ class ServerProcess:
     @property
     def pid(self) -> int:
         """The process ID."""
-        return self._started[0].pid
+        return self._processes[0].pid
 
     @property
     def exit_code(self) -> int | None:
         """The exit code, or None while the process runs. -N means that signal N killed it."""
-        return self._started[0].poll()
+        return self._processes[0].poll()
 
     @property
     def log(self) -> str:
-        """What it has logged, from `_log_start` on."""
+        """The server's log, starting at `_log_start`."""
         try:
             with self._log.open("rb") as log:
                 log.seek(self._log_start)
@@ -108,29 +109,29 @@ class ServerProcess:
 
     def wait(self, timeout_seconds: float = 10.0) -> int | None:
         """Wait for the process to exit and return its exit code, or None on timeout."""
-        while piece := self._read(timeout_seconds):
-            del piece  # what else it prints is for people at a terminal
-        if piece is not None:
-            self._started[0].wait()
+        while chunk := self._read(timeout_seconds):
+            del chunk  # discard the rest of the startup banner
+        if chunk is not None:
+            self._processes[0].wait()
         return self.exit_code
 
     def kill(self) -> None:
         """Simulate a crash with SIGKILL, which leaves a stale socket. See `restart`."""
-        _kill(self._started)
+        _kill(self._processes)
 
     def _terminate(self, grace_seconds: float) -> None:
-        """Have it end as by SIGTERM; kill it if it takes too long."""
-        self._started[0].terminate()
+        """Send SIGTERM, and then SIGKILL if the server does not exit in time."""
+        self._processes[0].terminate()
         self.wait(grace_seconds + STOP_SECONDS)
         self.kill()
 
     def _remove(self) -> None:
-        """Kill it, if it has not ended, and remove its folder."""
-        self._end()
+        """Kill the server if it is still running, and remove its directory."""
+        self._finalizer()
 
     def _read(self, timeout_seconds: float) -> bytes | None:
-        """Return what it prints next; empty at the end, None if there is nothing in time."""
-        out = self._started[0].stdout
+        """Return the next chunk of stdout, b"" at EOF, or None on timeout."""
+        out = self._processes[0].stdout
         assert out is not None
         if out.closed:
             return b""
@@ -139,8 +140,8 @@ class ServerProcess:
         return os.read(out.fileno(), _READ_BYTES) if poll.poll(timeout_seconds * 1000) else None
 
 
-def _kill(started: Sequence[subprocess.Popen[bytes]]) -> None:
-    for process in started:
+def _kill(processes: Sequence[subprocess.Popen[bytes]]) -> None:
+    for process in processes:
         process.kill()
         process.wait()
         for pipe in (process.stdin, process.stdout):
@@ -148,15 +149,17 @@ def _kill(started: Sequence[subprocess.Popen[bytes]]) -> None:
                 pipe.close()
 
 
-def _clean_up(started: Sequence[subprocess.Popen[bytes]], folder: Path, owner: int) -> None:
-    # A fork of the process that started it has its copy of the object, and it is not theirs to end.
-    if os.getpid() == owner:
-        _kill(started)
-        shutil.rmtree(folder, ignore_errors=True)
+def _clean_up(
+    processes: Sequence[subprocess.Popen[bytes]], directory: Path, owner_pid: int
+) -> None:
+    # A forked child inherits the finalizer, but must not stop its parent's server.
+    if os.getpid() == owner_pid:
+        _kill(processes)
+        shutil.rmtree(directory, ignore_errors=True)
 
 
 def environment_without_settings() -> dict[str, str]:
-    """Return our environment without what would steer a server behind the test's back."""
+    """Return the current environment without the variables that configure the server."""
     return {
         name: value
         for name, value in os.environ.items()

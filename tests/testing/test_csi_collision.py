@@ -1,4 +1,4 @@
-"""A project may have CSI stubs of its own, and protobuf holds one csi.proto in an interpreter."""
+"""A project may have its own CSI stubs, but protobuf allows only one csi.proto per process."""
 
 from __future__ import annotations
 
@@ -16,21 +16,21 @@ import mockdriver.testing
 assert "csi_spec.csi_pb2" not in sys.modules
 with mockdriver.testing.start() as driver:
     print(driver.control.endpoint == driver.endpoint)
-    ask = driver.channel().unary_unary(
+    node_get_info = driver.channel().unary_unary(
         "/csi.v1.Node/NodeGetInfo",
         request_serializer=lambda message: message.SerializeToString(),
         response_deserializer=their_csi_pb2.NodeGetInfoResponse.FromString,
     )
-    print(ask(their_csi_pb2.NodeGetInfoRequest(), timeout=60).node_id)
+    print(node_get_info(their_csi_pb2.NodeGetInfoRequest(), timeout=60).node_id)
     for _ in range(2):
         try:
             driver.csi
         except mockdriver.testing.CsiStubsConflict as error:
             print(error)
 """
-"""What still works for such a project, and what it is told of the rest."""
+"""Uses the project's own stubs, and prints the error from `driver.csi`."""
 
-THEIR_CSI = """
+PROJECT_STUBS = """
 from google.protobuf import descriptor_pb2, descriptor_pool
 from google.protobuf.message_factory import GetMessageClass
 file = descriptor_pb2.FileDescriptorProto(name={name!r}, package="csi.v1", syntax="proto3")
@@ -46,13 +46,13 @@ NodeGetInfoResponse = GetMessageClass(DESCRIPTOR.message_types_by_name["NodeGetI
 
 @pytest.mark.parametrize("name", ["csi.proto", "github.com/their/fork/csi.proto"])
 @pytest.mark.parametrize("implementation", ["upb", "python"])
-def test_their_stubs_work_and_ours_say_why_they_do_not(
+def test_project_stubs_work_and_driver_csi_explains_the_conflict(
     name: str, implementation: str, tmp_path: Path
 ) -> None:
-    (tmp_path / "their_csi_pb2.py").write_text(THEIR_CSI.format(name=name))
+    (tmp_path / "their_csi_pb2.py").write_text(PROJECT_STUBS.format(name=name))
     (tmp_path / "program.py").write_text(PROGRAM)
 
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "program.py"],
         cwd=tmp_path,
         env={"PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION": implementation},
@@ -61,8 +61,8 @@ def test_their_stubs_work_and_ours_say_why_they_do_not(
         check=False,
     )
 
-    assert done.returncode == 0, done.stderr
-    same_endpoint, node_id, first, second = done.stdout.splitlines()
+    assert result.returncode == 0, result.stderr
+    same_endpoint, node_id, first, second = result.stdout.splitlines()
     assert (same_endpoint, node_id) == ("True", "i-worker-1")
     assert first == second
     assert "another csi.proto" in first

@@ -1,4 +1,4 @@
-"""A mock as a process that a test holds: it starts, answers, stops, dies and starts again."""
+"""The lifecycle of a driver subprocess: start, stop, crash and restart."""
 
 from __future__ import annotations
 
@@ -20,26 +20,26 @@ from tests.waiting import TIMEOUT_SECONDS, wait_until
 TWO_NODES = {"scenario": "two", "cloud": {"instances": [{"id": "i-1"}, {"id": "i-2"}]}}
 
 
-def test_it_answers_when_it_has_started_and_leaves_nothing_when_it_has_stopped() -> None:
+def test_driver_serves_after_start_and_cleans_up_after_stop() -> None:
     with start() as driver:
         info = driver.csi.controller.ControllerGetNodeInfo(node_id="i-worker-1")
-        folder = driver.socket.parent
+        directory = driver.socket.parent
 
     assert info.max_volumes_per_node == 23
-    assert not folder.exists()
+    assert not directory.exists()
     assert not driver.is_running
     assert driver.exit_code == 0
 
 
-@pytest.mark.parametrize("kind", ["name", "file", "path", "text", "dict"])
-def test_a_scenario_is_a_name_a_file_a_text_or_a_dict(kind: str, tmp_path: Path) -> None:
-    text = 'scenario: odd\ncloud: {instances: [{id: "ü-\U0001f4be"}]}\n'
-    (tmp_path / "odd.yaml").write_text(text, encoding="utf-8")
+@pytest.mark.parametrize("kind", ["name", "file", "path", "yaml", "dict"])
+def test_scenario_can_be_a_name_path_yaml_string_or_dict(kind: str, tmp_path: Path) -> None:
+    content = 'scenario: odd\ncloud: {instances: [{id: "ü-\U0001f4be"}]}\n'
+    (tmp_path / "odd.yaml").write_text(content, encoding="utf-8")
     scenarios: dict[str, Scenario] = {
         "name": "csi-sanity",
         "file": str(tmp_path / "odd.yaml"),
         "path": tmp_path / "odd.yaml",
-        "text": text,
+        "yaml": content,
         "dict": {"scenario": "odd", "cloud": {"instances": [{"id": "ü-\U0001f4be"}]}},
     }
 
@@ -49,7 +49,7 @@ def test_a_scenario_is_a_name_a_file_a_text_or_a_dict(kind: str, tmp_path: Path)
     assert node_id == ("i-sanity" if kind == "name" else "ü-\U0001f4be")
 
 
-def test_options_are_those_of_serve() -> None:
+def test_options_are_passed_to_serve() -> None:
     with start(
         TWO_NODES,
         capabilities={"GET_NODE_INFO": False},
@@ -66,7 +66,7 @@ def test_options_are_those_of_serve() -> None:
     assert "controller.GET_NODE_INFO, which is off" in caught.value.message
 
 
-def test_the_control_api_can_have_a_socket_of_its_own() -> None:
+def test_control_api_can_use_a_separate_socket() -> None:
     with start(own_control_socket=True) as driver:
         assert driver.control_endpoint != driver.endpoint
         assert driver.control.state.GetServer().driver_name == "mock.csi.example.com"
@@ -77,21 +77,21 @@ def test_the_control_api_can_have_a_socket_of_its_own() -> None:
     assert caught.value.code is grpc.StatusCode.UNIMPLEMENTED
 
 
-def test_a_server_without_the_control_api_answers_csi() -> None:
+def test_csi_works_with_the_control_api_disabled() -> None:
     with start(serve_options=["--control-endpoint", "off"]) as driver:
         assert driver.csi.identity.Probe().ready.value
         with pytest.raises(ControlError, match="has no control API"):
             driver.reset()
 
 
-def test_an_option_that_does_not_exist_is_refused_with_the_known_ones() -> None:
+def test_unknown_option_error_lists_the_valid_options() -> None:
     with pytest.raises(
         TypeError, match="unknown option nodez; valid options: scenario, capabilities, "
     ):
         start(TWO_NODES, nodez="*")  # type: ignore[call-arg]
 
 
-def test_variables_of_the_environment_do_not_steer_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_environment_variables_do_not_configure_the_driver(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("MOCKDRIVER_DRIVER_NAME", "surprise.example.com")
     monkeypatch.setenv("CSI_ENDPOINT", "unix:///nowhere/csi.sock")
 
@@ -99,18 +99,18 @@ def test_variables_of_the_environment_do_not_steer_it(monkeypatch: pytest.Monkey
         assert driver.csi.identity.GetPluginInfo().name == "mock.csi.example.com"
 
 
-def test_other_nodes_have_sockets_of_their_own() -> None:
+def test_nodes_option_gives_each_node_a_socket() -> None:
     with start(TWO_NODES, nodes="*") as driver:
         assert set(driver.node_sockets) == {"i-1", "i-2"}
         assert driver.csi.node_of("i-2").NodeGetInfo().node_id == "i-2"
         stub = csi_pb2_grpc.NodeStub(driver.channel("i-2"))
-        answer = stub.NodeGetInfo(csi_pb2.NodeGetInfoRequest(), timeout=TIMEOUT_SECONDS)
-        assert answer.node_id == "i-2"
+        response = stub.NodeGetInfo(csi_pb2.NodeGetInfoRequest(), timeout=TIMEOUT_SECONDS)
+        assert response.node_id == "i-2"
         with pytest.raises(LookupError, match=r"node 'i-3' has no socket; .*: i-1, i-2"):
             driver.csi.node_of("i-3")
 
 
-def test_a_scenario_with_mistakes_fails_with_all_of_them() -> None:
+def test_invalid_scenario_raises_start_failed_with_the_error() -> None:
     with pytest.raises(StartFailed) as caught:
         start({"scenario": "wrong", "cloud": {"instances": [{"id": "i", "type": "t", "zon": 1}]}})
 
@@ -118,42 +118,42 @@ def test_a_scenario_with_mistakes_fails_with_all_of_them() -> None:
     assert "zon" in str(caught.value)
 
 
-def test_a_server_that_is_not_ready_in_time_fails_and_is_gone(
+def test_startup_timeout_raises_and_removes_the_directory(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    with tempfile.TemporaryDirectory(prefix="mockdriver-test-") as folder:
-        monkeypatch.setattr(tempfile, "tempdir", folder)
+    with tempfile.TemporaryDirectory(prefix="mockdriver-test-") as directory:
+        monkeypatch.setattr(tempfile, "tempdir", directory)
 
         with pytest.raises(StartFailed, match=r"was not ready within 0\.001 s"):
             start(start_timeout_seconds=0.001)
 
-        assert list(Path(folder).iterdir()) == []
+        assert list(Path(directory).iterdir()) == []
 
 
-def test_the_log_has_a_line_a_call() -> None:
+def test_log_includes_csi_calls() -> None:
     with start() as driver:
         driver.csi.controller.ControllerGetNodeInfo(node_id="i-worker-1")
         assert "ControllerGetNodeInfo OK" in driver.log
 
 
-def test_a_killed_server_starts_again_at_the_same_socket() -> None:
+def test_killed_server_restarts_on_the_same_socket() -> None:
     with start(TWO_NODES, nodes="*") as driver:
-        endpoint, first = driver.endpoint, driver.pid
+        endpoint, previous_pid = driver.endpoint, driver.pid
         driver.kill()
         assert driver.exit_code == -signal.SIGKILL
         assert not driver.is_running
 
-        for _ in range(2):  # the second time it runs
+        for _ in range(2):  # the second restart replaces a running server
             driver.restart()
 
             assert driver.endpoint == endpoint
-            assert driver.pid != first
+            assert driver.pid != previous_pid
             assert driver.csi.node_of("i-2").NodeGetInfo().node_id == "i-2"
-            first = driver.pid
-    driver.stop()  # twice is no mistake
+            previous_pid = driver.pid
+    driver.stop()  # stop() is idempotent
 
 
-def test_the_end_of_a_server_that_ends_by_itself_can_be_waited_for() -> None:
+def test_wait_returns_the_exit_code_or_none_on_timeout() -> None:
     with start() as driver:
         assert driver.wait(0.001) is None
         assert driver.pid is not None
@@ -162,26 +162,26 @@ def test_the_end_of_a_server_that_ends_by_itself_can_be_waited_for() -> None:
         assert driver.wait(TIMEOUT_SECONDS) == 0
 
 
-def test_a_mock_that_nobody_holds_any_more_is_gone() -> None:
+def test_garbage_collection_stops_the_driver() -> None:
     driver = start()
-    folder, pid = driver.socket.parent, driver.pid
+    directory, pid = driver.socket.parent, driver.pid
     assert pid is not None
 
     del driver
 
-    assert not folder.exists()
+    assert not directory.exists()
     with pytest.raises(ProcessLookupError):
         os.kill(pid, 0)
 
 
-HOLDER = """
+PARENT_PROGRAM = """
 import os, sys
 import mockdriver.testing
 driver = mockdriver.testing.start()
 print(driver.socket, flush=True)
 if sys.argv[1] == "fork":
     if os.fork() == 0:
-        sys.exit()  # its end must not be that of the parent's driver
+        sys.exit()  # this must not stop the parent's driver
     os.wait()
     print(driver.csi.identity.Probe().ready.value, flush=True)
 if sys.argv[1] != "exit":
@@ -189,44 +189,46 @@ if sys.argv[1] != "exit":
 """
 
 
-@pytest.mark.parametrize("how", ["exit", "kill"])
-def test_a_mock_ends_with_the_process_that_started_it(how: str) -> None:
-    holder = subprocess.Popen(
-        [sys.executable, "-c", HOLDER, how], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+@pytest.mark.parametrize("ending", ["exit", "kill"])
+def test_driver_stops_when_its_parent_process_ends(ending: str) -> None:
+    parent = subprocess.Popen(
+        [sys.executable, "-c", PARENT_PROGRAM, ending],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
     )
-    assert holder.stdout is not None
-    path = Path(holder.stdout.readline().decode().strip())
-    if how == "kill":
+    assert parent.stdout is not None
+    path = Path(parent.stdout.readline().decode().strip())
+    if ending == "kill":
         assert path.is_socket()
-        holder.kill()
-    holder.communicate()
+        parent.kill()
+    parent.communicate()
 
-    wait_until(lambda: not path.exists(), "the end of the server")
-    assert path.parent.exists() == (how == "kill")  # nobody was left to remove it
-    if how == "kill":
+    wait_until(lambda: not path.exists(), "the server to exit")
+    assert path.parent.exists() == (ending == "kill")  # a killed parent cannot remove it
+    if ending == "kill":
         (path.parent / "log").unlink()
         path.parent.rmdir()
 
 
-def test_a_mock_does_not_end_with_a_fork_of_the_process_that_started_it() -> None:
+def test_driver_survives_the_exit_of_a_forked_child() -> None:
     with subprocess.Popen(
-        [sys.executable, "-W", "ignore", "-c", HOLDER, "fork"],
+        [sys.executable, "-W", "ignore", "-c", PARENT_PROGRAM, "fork"],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         env={**os.environ, "GRPC_ENABLE_FORK_SUPPORT": "0"},
-    ) as holder:
-        assert holder.stdout is not None
-        holder.stdout.readline()
+    ) as parent:
+        assert parent.stdout is not None
+        parent.stdout.readline()
 
-        assert holder.stdout.readline() == b"True\n"
+        assert parent.stdout.readline() == b"True\n"
 
 
-def test_a_long_name_of_the_temporary_folder_leaves_room_for_sockets(
+def test_sockets_work_with_a_long_temporary_directory_path(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    long = tmp_path / ("x" * 100)
-    long.mkdir()
-    monkeypatch.setattr(tempfile, "tempdir", str(long))
+    long_directory = tmp_path / ("x" * 100)
+    long_directory.mkdir()
+    monkeypatch.setattr(tempfile, "tempdir", str(long_directory))
 
     with start(TWO_NODES, nodes="*") as driver:
         assert driver.csi.node_of("i-2").NodeGetInfo().node_id == "i-2"

@@ -1,4 +1,4 @@
-"""The fixtures for pytest, in projects of their own."""
+"""The pytest fixtures, exercised in sample projects."""
 
 from __future__ import annotations
 
@@ -8,25 +8,25 @@ Pytester = pytest.Pytester
 
 
 @pytest.fixture(autouse=True)
-def _without_plugins_that_start_slowly(monkeypatch: pytest.MonkeyPatch) -> None:
+def _disable_slow_plugins(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PYTEST_ADDOPTS", "-p no:cacheprovider -p no:hypothesispytest")
 
 
-def passes(pytester: Pytester, count: int, *options: str) -> pytest.RunResult:
-    """Run the project's tests, all of which pass."""
+def assert_passes(pytester: Pytester, count: int, *options: str) -> pytest.RunResult:
+    """Run the sample project and assert that `count` tests pass and none fail."""
     result = pytester.runpytest(*options)
     result.assert_outcomes(passed=count)
     return result
 
 
-def fails(pytester: Pytester, *options: str) -> str:
-    """Run the project's one test, which fails; return what is printed."""
+def failure_output(pytester: Pytester, *options: str) -> str:
+    """Run the sample project, assert that exactly one test fails, and return the output."""
     result = pytester.runpytest(*options)
     assert result.parseoutcomes().get("failed", 0) + result.parseoutcomes().get("errors", 0) == 1
     return result.stdout.str()
 
 
-def test_the_next_test_finds_the_same_driver_as_new(pytester: Pytester) -> None:
+def test_driver_is_reused_and_reset_between_tests(pytester: Pytester) -> None:
     pytester.makepyfile("""
         import pytest
         pids = set()
@@ -51,14 +51,14 @@ def test_the_next_test_finds_the_same_driver_as_new(pytester: Pytester) -> None:
             if nth == 2:
                 control.state.LoadScenario(name="three-zones")
 
-        def test_one_process_was_enough():
+        def test_all_tests_shared_one_process():
             assert len(pids) == 1
     """)
 
-    passes(pytester, 4)
+    assert_passes(pytester, 4)
 
 
-def test_a_marker_says_which_scenario(pytester: Pytester) -> None:
+def test_closest_marker_selects_the_scenario(pytester: Pytester) -> None:
     pytester.makepyfile("""
         import pathlib
         import pytest
@@ -70,16 +70,16 @@ def test_a_marker_says_which_scenario(pytester: Pytester) -> None:
             pids.add(driver.pid)
             return [instance.id for instance in driver.cloud.ListInstances().instances]
 
-        def test_of_the_module(mockdriver):
+        def test_module_marker(mockdriver):
             assert nodes(mockdriver) == ["i-sanity"]
 
         @pytest.mark.mockdriver(scenario="three-zones")
-        class TestOfTheClass:
+        class TestClassMarker:
             def test_it(self, mockdriver):
                 assert nodes(mockdriver) == ["i-a", "i-b", "i-c"]
 
             @pytest.mark.mockdriver(scenario="scenario: x\\ncloud: {instances: [{id: i-text}]}")
-            def test_of_its_own(self, mockdriver):
+            def test_function_marker(self, mockdriver):
                 assert nodes(mockdriver) == ["i-text"]
 
         @pytest.mark.mockdriver({"scenario": "x", "cloud": {"instances": [{"id": "i-dict"}]}})
@@ -94,16 +94,16 @@ def test_a_marker_says_which_scenario(pytester: Pytester) -> None:
         def test_a_file_beside_the_test(mockdriver):
             assert nodes(mockdriver) == ["i-file"]
 
-        def test_one_process_was_enough():
+        def test_all_tests_shared_one_process():
             assert len(pids) == 1
     """)
     pytester.makefile(".yaml", beside="scenario: beside\ncloud: {instances: [{id: i-file}]}")
     pytester.mkdir("elsewhere")
 
-    passes(pytester, 7, "--strict-markers")
+    assert_passes(pytester, 7, "--strict-markers")
 
 
-def test_a_marker_says_with_which_options(pytester: Pytester) -> None:
+def test_marker_sets_driver_options(pytester: Pytester) -> None:
     pytester.makepyfile("""
         import pytest
 
@@ -124,10 +124,10 @@ def test_a_marker_says_with_which_options(pytester: Pytester) -> None:
             assert "controller.PUBLISH_UNPUBLISH_VOLUME" in enabled
     """)
 
-    passes(pytester, 3)
+    assert_passes(pytester, 3)
 
 
-def test_a_mistake_in_a_marker_is_told_with_what_is_allowed(pytester: Pytester) -> None:
+def test_unknown_marker_option_error_lists_the_valid_options(pytester: Pytester) -> None:
     pytester.makepyfile("""
         import pytest
 
@@ -136,10 +136,12 @@ def test_a_mistake_in_a_marker_is_told_with_what_is_allowed(pytester: Pytester) 
             pass
     """)
 
-    assert "unknown option nodez; valid options: scenario, capabilities, " in fails(pytester)
+    assert "unknown option nodez; valid options: scenario, capabilities, " in failure_output(
+        pytester
+    )
 
 
-def test_a_scenario_with_mistakes_is_told_and_the_driver_goes_on(pytester: Pytester) -> None:
+def test_invalid_scenario_fails_only_its_own_test(pytester: Pytester) -> None:
     pytester.makepyfile("""
         import pytest
 
@@ -147,7 +149,7 @@ def test_a_scenario_with_mistakes_is_told_and_the_driver_goes_on(pytester: Pytes
             pass
 
         @pytest.mark.mockdriver(scenario="{scenario: x, clowd: {}}")
-        def test_with_a_mistake(mockdriver):
+        def test_invalid_scenario(mockdriver):
             pass
 
         def test_after(mockdriver):
@@ -160,7 +162,7 @@ def test_a_scenario_with_mistakes_is_told_and_the_driver_goes_on(pytester: Pytes
     assert "clowd" in result.stdout.str()
 
 
-def test_a_factory_gives_as_many_drivers_as_are_asked_for(pytester: Pytester) -> None:
+def test_factory_returns_a_separate_driver_for_each_call(pytester: Pytester) -> None:
     pytester.makepyfile("""
         pids = []
 
@@ -174,7 +176,7 @@ def test_a_factory_gives_as_many_drivers_as_are_asked_for(pytester: Pytester) ->
             a.cloud.attach("i-worker-1", "vol-by-hand")
             pids.extend([a.pid, b.pid])
 
-        def test_the_same_again_as_new(mockdriver_factory):
+        def test_reused_driver_is_reset(mockdriver_factory):
             a = mockdriver_factory(driver_name="a.example.com")
             same = mockdriver_factory(driver_name="a.example.com")
             assert a.pid in pids
@@ -183,10 +185,10 @@ def test_a_factory_gives_as_many_drivers_as_are_asked_for(pytester: Pytester) ->
     """)
     pytester.makefile(".yaml", beside="scenario: beside\ncloud: {instances: [{id: i-file}]}")
 
-    passes(pytester, 2)
+    assert_passes(pytester, 2)
 
 
-def test_calls_and_log_of_the_drivers_are_in_the_report_of_a_failure(pytester: Pytester) -> None:
+def test_failure_report_includes_calls_and_log_of_each_driver(pytester: Pytester) -> None:
     pytester.makepyfile("""
         def test_before(mockdriver):
             mockdriver.csi.identity.GetPluginInfo()
@@ -198,17 +200,17 @@ def test_calls_and_log_of_the_drivers_are_in_the_report_of_a_failure(pytester: P
             assert False
     """)
 
-    printed = fails(pytester)
+    output = failure_output(pytester)
 
-    assert printed.count("- calls of <mockdriver kep-6011-example at unix:") == 2
-    assert printed.count("- log of <mockdriver kep-6011-example at unix:") == 2
-    assert 'NodeGetInfo at node i-worker-1 {} -> OK {"accessible' in printed
-    assert "NodeGetInfo OK" in printed
-    assert "GetPluginCapabilities {} -> OK" in printed
-    assert "GetPluginInfo" not in printed  # it is of another test
+    assert output.count("- calls of <mockdriver kep-6011-example at unix:") == 2
+    assert output.count("- log of <mockdriver kep-6011-example at unix:") == 2
+    assert 'NodeGetInfo at node i-worker-1 {} -> OK {"accessible' in output
+    assert "NodeGetInfo OK" in output
+    assert "GetPluginCapabilities {} -> OK" in output
+    assert "GetPluginInfo" not in output  # that call belongs to test_before
 
 
-def test_a_fixture_that_fails_after_the_test_has_the_report_too(pytester: Pytester) -> None:
+def test_teardown_failure_report_includes_the_calls(pytester: Pytester) -> None:
     pytester.makepyfile("""
         import pytest
 
@@ -222,25 +224,25 @@ def test_a_fixture_that_fails_after_the_test_has_the_report_too(pytester: Pytest
             pass
     """)
 
-    assert "NodeGetInfo at node i-worker-1 {} -> OK" in fails(pytester)
+    assert "NodeGetInfo at node i-worker-1 {} -> OK" in failure_output(pytester)
 
 
-def test_a_driver_that_has_died_is_told_with_its_log(pytester: Pytester) -> None:
+def test_failure_report_shows_exit_code_and_log_of_a_dead_driver(pytester: Pytester) -> None:
     pytester.makepyfile("""
         def test_it(mockdriver):
             mockdriver.csi.node.NodeGetInfo()
-            mockdriver.log  # which waits until it is written
+            mockdriver.log  # reading the log flushes it
             mockdriver.kill()
             assert False
     """)
 
-    printed = fails(pytester)
+    output = failure_output(pytester)
 
-    assert "unavailable: the driver exited with code -9" in printed
-    assert "NodeGetInfo OK" in printed
+    assert "unavailable: the driver exited with code -9" in output
+    assert "NodeGetInfo OK" in output
 
 
-def test_a_driver_that_a_test_has_killed_is_replaced(pytester: Pytester) -> None:
+def test_killed_driver_is_replaced_for_the_next_test(pytester: Pytester) -> None:
     pytester.makepyfile("""
         import pytest
 
@@ -250,10 +252,10 @@ def test_a_driver_that_a_test_has_killed_is_replaced(pytester: Pytester) -> None
             mockdriver.kill()
     """)
 
-    passes(pytester, 2)
+    assert_passes(pytester, 2)
 
 
-def test_calls_that_a_failed_test_leaves_held_do_not_hold_up_the_next(pytester: Pytester) -> None:
+def test_held_calls_are_released_after_a_failed_test(pytester: Pytester) -> None:
     pytester.makepyfile("""
         calls = []
 
@@ -273,7 +275,7 @@ def test_calls_that_a_failed_test_leaves_held_do_not_hold_up_the_next(pytester: 
     result.assert_outcomes(passed=1, failed=1)
 
 
-def test_workers_of_xdist_have_drivers_of_their_own(pytester: Pytester) -> None:
+def test_each_xdist_worker_has_its_own_driver(pytester: Pytester) -> None:
     pytester.makepyfile("""
         import pathlib
         import pytest
@@ -298,7 +300,7 @@ def test_workers_of_xdist_have_drivers_of_their_own(pytester: Pytester) -> None:
     assert len(set(pids)) == len(set(workers)) == len(pairs)
 
 
-def test_who_uses_no_fixture_pays_nothing(pytester: Pytester) -> None:
+def test_plugin_does_not_import_grpc_unless_a_fixture_is_used(pytester: Pytester) -> None:
     pytester.makepyfile("""
         import sys
 

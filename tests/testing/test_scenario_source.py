@@ -1,4 +1,4 @@
-"""What a test gives as its scenario, checked where it is given."""
+"""Conversion and validation of the `scenario` argument."""
 
 from __future__ import annotations
 
@@ -12,15 +12,19 @@ from mockdriver.scenario.loader import loads
 from mockdriver.testing.options import scenario_source
 
 
-def test_a_dict_becomes_a_file_that_says_the_same() -> None:
-    given = {"scenario": "ä😀", "about": "1e5", "cloud": MappingProxyType({"zones": ("no", "2")})}
-    loaded = loads(scenario_source(given).yaml)
+def test_dict_is_converted_to_equivalent_yaml() -> None:
+    scenario = {
+        "scenario": "ä😀",
+        "about": "1e5",
+        "cloud": MappingProxyType({"zones": ("no", "2")}),
+    }
+    loaded = loads(scenario_source(scenario).yaml)
     assert (loaded.name, loaded.about) == ("ä😀", "1e5")
     assert [zone.name for zone in loaded.start.store.zones] == ["no", "2"]
 
 
 @pytest.mark.parametrize(
-    ("given", "problem"),
+    ("scenario", "problem"),
     [
         (
             {"cloud": {"zones": {"a"}}},
@@ -31,6 +35,6 @@ def test_a_dict_becomes_a_file_that_says_the_same() -> None:
         (None, "invalid scenario None"),
     ],
 )
-def test_what_no_scenario_can_hold_is_told_by_its_value(given: Any, problem: str) -> None:
+def test_unsupported_value_is_named_in_the_error(scenario: Any, problem: str) -> None:
     with pytest.raises(TypeError, match=problem):
-        scenario_source(given)
+        scenario_source(scenario)

@@ -1,4 +1,4 @@
-"""mypy finds a user's mistakes in calls of the public API."""
+"""mypy detects incorrect calls to the public API."""
 
 import subprocess
 import sys
@@ -17,8 +17,8 @@ follow_imports_for_stubs = true
 
 
 @pytest.mark.slow
-def test_mistakes_are_found_without_grpc_stubs(tmp_path, request):
+def test_mypy_detects_incorrect_calls_without_grpc_stubs(tmp_path, request):
     (tmp_path / "mypy.ini").write_text(CONFIG)
-    command = [sys.executable, "-m", "mypy", request.path.with_name("typing_facts.py")]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stdout
+    command = [sys.executable, "-m", "mypy", request.path.with_name("typing_examples.py")]
+    result = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stdout

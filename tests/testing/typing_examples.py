@@ -1,6 +1,6 @@
-"""What a type checker knows of a mock: nothing here is run, mypy reads it.
+"""Correct and incorrect uses of the public API. mypy checks this file, and nothing runs it.
 
-A wrong use has a `type: ignore`; mypy reports one that hides nothing, so each of them is found.
+Each incorrect use has a `type: ignore`. mypy reports unused ignores, so it must detect every one.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from mockdriver.control.v1 import cloud_pb2, faults_pb2
 from mockdriver.testing import Driver, start
 
 
-def answers_have_types(driver: Driver) -> None:
+def responses_are_typed(driver: Driver) -> None:
     info = driver.csi.controller.ControllerGetNodeInfo(node_id="i")
     assert_type(info, csi_pb2.ControllerGetNodeInfoResponse)
     request = csi_pb2.NodeGetInfoRequest(controller_get_node_info=True)
@@ -27,7 +27,7 @@ def answers_have_types(driver: Driver) -> None:
     assert_type(driver.calls("NodeGetInfo").count, int)
 
 
-def fields_of_requests_are_known(driver: Driver) -> None:
+def request_fields_are_checked(driver: Driver) -> None:
     controller = driver.csi.controller
     controller.ControllerGetNodeInfo(nodeid="i")  # type: ignore[call-overload]
     controller.ControllerGetNodeInfo(node_id=1)  # type: ignore[call-overload]
@@ -35,7 +35,7 @@ def fields_of_requests_are_known(driver: Driver) -> None:
     controller.CreateVolume.begin(names="x")  # type: ignore[call-overload]
 
 
-def words_of_faults_and_calls_are_known(driver: Driver) -> None:
+def fault_and_filter_arguments_are_checked(driver: Driver) -> None:
     driver.fail("NodeGetInfo", code="ABORTED", timez=2)  # type: ignore[call-arg]
     driver.fail("NodeGetInfo", code="ABORTED", times="two")  # type: ignore[arg-type]
     driver.hold("NodeGetInfo", when="later")  # type: ignore[arg-type]
@@ -50,7 +50,7 @@ def words_of_faults_and_calls_are_known(driver: Driver) -> None:
     driver.cloud.Attach(instance="i", disc="d")  # type: ignore[call-overload]
 
 
-def options_are_known() -> None:
+def start_options_are_checked() -> None:
     start("three-zones", nodez="*")  # type: ignore[call-arg]
     start("three-zones", node_mounts="real")  # type: ignore[arg-type]
     start(3)  # type: ignore[arg-type]
