@@ -11,7 +11,7 @@ import pytest
 from csi_spec import csi_pb2
 from mockdriver.co.calling import call
 from mockdriver.co.csi_client import CsiClient
-from mockdriver.co.registration import MAX_RETRIES, NodeView, refresh, register
+from mockdriver.co.registration import MAX_RETRIES, NodeView, node_side_info, refresh, register
 from mockdriver.co.volume_records import VolumeRecords
 from tests.requests import volumes
 from tests.waiting import TIMEOUT_SECONDS
@@ -65,10 +65,14 @@ class Co:
     def refresh(self):
         self._lookup = in_background(refresh, "i-1", self.client, self.records, call)
 
+    def node_side_info(self):
+        self._lookup = in_background(node_side_info, self.client, call)
+
     def respond(self, name, code="OK", **fields):
         """Finish the pending call of an RPC and return its request."""
         pending = in_background(self.channel.take_unary_unary, METHODS[name])
         _, request, rpc = pending.result(TIMEOUT_SECONDS)
+        assert isinstance(request, getattr(csi_pb2, f"{name}Request"))
         response = getattr(csi_pb2, f"{name}Response")(**RESPONSES[name] | fields)
         rpc.terminate(response, (), grpc.StatusCode[code], "")
         return request
@@ -117,7 +121,9 @@ def test_registration_fails_if_the_controller_lacks_the_capability(co):
 
     lookup = co.result()
     assert (lookup.result.code, lookup.view) == ("UNIMPLEMENTED", None)
-    assert "GET_NODE_INFO" in lookup.result.message
+    assert lookup.result.message == (
+        "the node has NODE_INFO_FROM_CONTROLLER, but the controller lacks GET_NODE_INFO"
+    )
 
 
 @pytest.mark.parametrize("types", [(), ("NODE_INFO_FROM_CONTROLLER",)])
@@ -128,7 +134,7 @@ def test_registration_fails_without_a_node_id(co, types):
 
     lookup = co.result()
     assert (lookup.result.code, lookup.view) == ("INVALID_ARGUMENT", None)
-    assert "empty node_id" in lookup.result.message
+    assert lookup.result.message == "NodeGetInfo returned an empty node_id"
 
 
 @pytest.mark.parametrize("types", [(), ("STAGE_UNSTAGE_VOLUME", 77)])
@@ -178,6 +184,17 @@ def test_permanent_errors_are_not_retried(co, rpc, code):
 
     lookup = co.result()
     assert (lookup.result.code, lookup.view, co.backoff) == (code, None, [])
+
+
+@pytest.mark.parametrize(("reported", "effective"), [(20, 20), (0, None)])
+def test_node_side_info_uses_the_reported_limit_unchanged(co, reported, effective):
+    co.node_side_info()
+    request = co.respond("NodeGetInfo", max_volumes_per_node=reported)
+
+    lookup = co.result()
+    assert not request.controller_get_node_info
+    assert lookup.result.code == "OK"
+    assert lookup.view == NodeView("i-1", reported, {}, None, effective)
 
 
 def test_refresh_does_not_retry(co):
