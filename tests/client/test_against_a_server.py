@@ -55,13 +55,15 @@ def test_client_reads_and_changes_the_cloud(control: ControlClient) -> None:
 
 def test_disks_are_attached_and_detached(control: ControlClient) -> None:
     cloud = control.cloud
-    cloud.SetTransitions(attach="held", detach="after 20ms")
+    cloud.SetTransitions(attach="held", detach="held")
     assert cloud.attach("i-1", "vol-1").state == "attaching"
     assert cloud.Release(instance="i-1").released == 1
     assert cloud.attach("i-2", "vol-2", immediately=True, published=True).state == "attached"
 
     attachment = cloud.detach("i-1", "vol-1")
-    assert attachment is None or attachment.state == "detaching"
+    assert attachment is not None
+    assert attachment.state == "detaching"
+    cloud.SetTransitions(detach="after 20ms")
     assert cloud.detach("i-2", "vol-2", force=True, wait=True) is None
 
 

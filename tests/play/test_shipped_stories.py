@@ -20,6 +20,7 @@ def test_built_in_story_passes(file: Path) -> None:
     results = list(play(load(str(file))))
     failures = [result for result in results if not result.passed]
 
+    assert results
     assert [(item.step.line, item.step.verb, item.mismatches) for item in failures] == []
 
 

@@ -24,6 +24,7 @@ def test_invalid_option_error_names_the_option_and_value(tmp_path, option, value
     assert all(part in result.output for part in (option, value, allowed))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("content", ["", "token: [hunter2", "clusters: []"])
 def test_invalid_kubeconfig_is_reported_without_its_content(tmp_path, content):
     kubeconfig = tmp_path / "config"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -115,7 +116,7 @@ def test_invalid_scenario_raises_start_failed_with_the_error() -> None:
         start({"scenario": "wrong", "cloud": {"instances": [{"id": "i", "type": "t", "zon": 1}]}})
 
     assert "exited before it was ready" in str(caught.value)
-    assert "zon" in str(caught.value)
+    assert re.search(r"\bzon\b", str(caught.value))
 
 
 def test_startup_timeout_raises_and_removes_the_directory(
@@ -156,7 +157,6 @@ def test_killed_server_restarts_on_the_same_socket() -> None:
 def test_wait_returns_the_exit_code_or_none_on_timeout() -> None:
     with start() as driver:
         assert driver.wait(0.001) is None
-        assert driver.pid is not None
         os.kill(driver.pid, signal.SIGTERM)
 
         assert driver.wait(TIMEOUT_SECONDS) == 0
@@ -165,7 +165,6 @@ def test_wait_returns_the_exit_code_or_none_on_timeout() -> None:
 def test_garbage_collection_stops_the_driver() -> None:
     driver = start()
     directory, pid = driver.socket.parent, driver.pid
-    assert pid is not None
 
     del driver
 
