@@ -202,7 +202,7 @@ class Store:
         store = Store()
         store.last_id = self.last_id
         for table, other in zip(store.tables, self.tables, strict=True):
-            table.copy_from(other)
+            table.take(other)
         return store
 
     def continue_numbering_from(self, previous: Store) -> None:

@@ -199,7 +199,7 @@ class Table(Generic[_Key, _Record]):
         for index in self._indexes:
             index.replace(position, previous, record)
 
-    def copy_from(self, other: Table[_Key, _Record]) -> None:
+    def take(self, other: Table[_Key, _Record]) -> None:
         """Replace the contents with a shallow copy of another table of the same type."""
         self._records, self._positions = other._records.copy(), other._positions.copy()
         for index, other_index in zip(self._indexes, other._indexes, strict=True):

@@ -140,7 +140,7 @@ class SmallRegion:
         return name
 
     def add_disks(self, disk_count: int, prefix: str = "vol") -> list[str]:
-        """Add `number` disks; return their ids."""
+        """Add `disk_count` disks; return their ids."""
         return [self.add_disk(f"{prefix}-{n}") for n in range(1, disk_count + 1)]
 
     def add_fresh_disk(self) -> str:
@@ -153,7 +153,7 @@ class SmallRegion:
         return self.api.attach(disk, instance, self.caller, judge=judge, tags=CO_TAGS)
 
     def attach_new(self, disk_count: int, instance: str = "i-1", prefix: str = "vol") -> list[str]:
-        """Add `number` disks and publish them; return their ids."""
+        """Add `disk_count` disks and publish them; return their ids."""
         disks = self.add_disks(disk_count, prefix)
         for disk in disks:
             self.publish(disk, instance)
