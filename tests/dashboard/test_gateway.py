@@ -12,6 +12,7 @@ import pytest
 
 from mockdriver.control.services import DESCRIPTORS
 from mockdriver.dashboard.app import MAX_BATCH, MAX_BODY_BYTES
+from mockdriver.web.http_server import MAX_CONNECTIONS
 from tests.dashboard.client import PACKAGE, Dashboard, serve_dashboard
 from tests.requests import begin_publish, published_ids
 from tests.waiting import wait_until
@@ -225,7 +226,7 @@ def test_blocked_calls_do_not_starve_other_calls(dashboard: Dashboard) -> None:
 def test_blocked_call_is_cancelled_when_the_client_disconnects(dashboard: Dashboard) -> None:
     """Otherwise, every closed browser tab would leak a thread."""
     wait_request = {"filter": {"rpc": "DeleteVolume"}, "timeout": "8760h"}
-    for _ in range(3):
+    for _ in range(MAX_CONNECTIONS + 1):
         with closing(dashboard.connect()) as connection:
             connection.request(
                 "POST",
@@ -233,6 +234,8 @@ def test_blocked_call_is_cancelled_when_the_client_disconnects(dashboard: Dashbo
                 json.dumps(wait_request),
                 {"Content-Type": "application/json"},
             )
+            # This call hangs if the abandoned ones still occupy every thread.
+            assert dashboard.call("Cloud/GetCloud").status == 200
 
     assert dashboard.server.stop() == 0
 

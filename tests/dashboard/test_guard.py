@@ -46,14 +46,14 @@ def test_every_response_has_security_headers(path: str, dashboard: Dashboard) ->
 def test_unsupported_http_methods_are_rejected(dashboard: Dashboard) -> None:
     assert dashboard.request("OPTIONS", "/api/batch").status == 405
     assert dashboard.request("PUT", "/").status == 405
-    assert dashboard.request("GET", "/api/batch").status in (404, 405)
+    assert dashboard.request("GET", "/api/batch").status == 405
 
 
 @pytest.mark.parametrize(
     "path", ["/static/../app.py", "/static/..%2fapp.py", "/static//etc/passwd", "/static/"]
 )
 def test_static_route_serves_only_static_files(path: str, dashboard: Dashboard) -> None:
-    assert dashboard.request("GET", path).status in (404, 405)
+    assert dashboard.request("GET", path).status == 404
 
 
 def test_requests_without_a_valid_token_are_rejected(protected: Dashboard) -> None:

@@ -81,9 +81,5 @@ def test_cloud_calls_are_counted_by_api_and_outcome() -> None:
 def test_created_timestamp_series_are_not_exported() -> None:
     families = registry_with(completed_call("OK", 1)).collect()
 
-    assert not [
-        sample.name
-        for family in families
-        for sample in family.samples
-        if sample.name.endswith("_created")
-    ]
+    suffixes = {sample.name.rpartition("_")[2] for family in families for sample in family.samples}
+    assert suffixes == {"bucket", "count", "sum"}

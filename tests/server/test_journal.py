@@ -93,4 +93,4 @@ def test_kubernetes_e2e_log_has_json_calls_and_text_messages(
     }
     assert (calls[1]["Error"], calls[1]["FullError"]) == ("", None)
     assert (calls[2]["Response"], calls[2]["FullError"]["code"]) == (None, 5)
-    assert all(" INFO " in line for line in lines[3:])
+    assert [line.split()[1] for line in lines[3:]] == ["INFO", "INFO"]

@@ -100,7 +100,8 @@ def test_start_deletes_volumes_only_on_request(tmp_path, owner, flags, starts, k
     (volumes / ".mockdriver").write_text(resolved(owner))
     options = ["--node-mounts", "bind", "--volumes-dir", volumes, *map(resolved, flags.split())]
     with serving(*options, ready=starts) as server:
-        assert starts or server.exit_code() in (1, 2)
+        if not starts:
+            assert server.exit_code() == (1 if "--metrics" in flags else 2)
     assert (volumes / "vol-1/files").exists() == keeps
     assert (volumes / "notes/mine").exists()
     expected_owner = "a.db" if starts and flags else owner
@@ -122,5 +123,5 @@ def test_volumes_of_a_server_without_state_are_set_aside(tmp_path, state):
 def test_failed_start_leaves_no_volumes_directory(tmp_path):
     flags = ("--node-mounts", "bind", "--volumes-dir", tmp_path / "a/b", "--metrics", "invalid")
     with serving(*flags, ready=False) as server:
-        assert server.exit_code() in (1, 2)
+        assert server.exit_code() == 1
     assert list(tmp_path.iterdir()) == []

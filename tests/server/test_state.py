@@ -74,20 +74,20 @@ def test_acknowledged_changes_survive_20_kills() -> None:
 
 @pytest.mark.parametrize("state", ["old.db", "new.db"])
 @pytest.mark.parametrize(
-    "flags",
+    ("flags", "exit_code"),
     [
-        ("--nodes", "unknown"),
-        ("--endpoint", "missing/csi.sock"),
-        ("--control-endpoint", "stdout"),
-        ("--metrics", "127.0.0.1"),
-        ("--ready-file", "missing/ready.json"),
-        ("--journal", "missing/calls.jsonl"),
-        ("--journal", "STATE"),
-        ("--kubelet-registration-dir", "stdout/{node}"),
+        (("--nodes", "unknown"), 1),
+        (("--endpoint", "missing/csi.sock"), 1),
+        (("--control-endpoint", "stdout"), 1),
+        (("--metrics", "127.0.0.1"), 1),
+        (("--ready-file", "missing/ready.json"), 1),
+        (("--journal", "missing/calls.jsonl"), 2),
+        (("--journal", "STATE"), 2),
+        (("--kubelet-registration-dir", "stdout/{node}"), 1),
     ],
-    ids=" ".join,
+    ids=lambda value: " ".join(value) if isinstance(value, tuple) else None,
 )
-def test_failed_start_changes_no_files(tmp_path, state, flags):
+def test_failed_start_changes_no_files(tmp_path, state, flags, exit_code):
     PersistedServer(tmp_path / "old.db").state.close()
     before = (tmp_path / "old.db").read_bytes()
     with serving(
@@ -96,7 +96,7 @@ def test_failed_start_changes_no_files(tmp_path, state, flags):
         *(tmp_path / state if flag == "STATE" else flag for flag in flags),
         ready=False,
     ) as server:
-        assert server.exit_code() in (1, 2)
+        assert server.exit_code() == exit_code
         assert server.log().splitlines()[-1].startswith("Error: ")
         assert {path.name for path in server.folder.iterdir()} == {"stdout", "stderr"}
     assert {path.name: path.read_bytes() for path in tmp_path.iterdir()} == {"old.db": before}
