@@ -78,7 +78,7 @@ class Serving:
             lambda: "\n" in self.stdout() or self.process.poll() is not None, "the ready line"
         )
         assert ready
-        assert self.process.poll() is None, f"ended with {self.process.returncode}: {self.log()}"
+        assert self.process.poll() is None, f"exited with {self.process.poll()}: {self.log()}"
 
 
 @contextmanager
