@@ -28,17 +28,17 @@ def local_agent(cluster, name):
     return cluster.agent(name, *bind(cluster.directory / name), variables=NOT_FORKED)
 
 
-def mounted_file(node, volume, kind="folder"):
+def mounted_file(node, volume, kind="directory"):
     target = node.mount(volume, wanted(kind))
     return target if kind == "block" else target / "file"
 
 
-def clone(cluster, volume, kind="folder"):
+def clone(cluster, volume, kind="directory"):
     source = {"volume": {"volume_id": volume}}
     return cluster.create(f"{volume}-clone", wanted(kind), volume_content_source=source)
 
 
-@pytest.mark.parametrize("kind", ["folder", "ext4", "block"])
+@pytest.mark.parametrize("kind", ["directory", "ext4", "block"])
 def test_data_survives_restarts_of_the_agent_and_the_pod(cluster, kind):
     cluster.start()
     node, volume = local_agent(cluster, "a"), cluster.create("pvc", wanted(kind))
@@ -56,8 +56,8 @@ def test_data_survives_restarts_of_the_agent_and_the_pod(cluster, kind):
 
 def test_space_is_reclaimed_on_a_node_that_was_down(cluster, tmp_path):
     cluster.start("--state", tmp_path / "state.db")
-    node, deleted, kept = local_agent(cluster, "a"), cluster.create("1"), cluster.create("2")
-    for volume in (deleted, kept):
+    node, deleted, remaining = local_agent(cluster, "a"), cluster.create("1"), cluster.create("2")
+    for volume in (deleted, remaining):
         node.mount(volume)
         node.unmount(volume)
     kill(node.server)
@@ -68,7 +68,7 @@ def test_space_is_reclaimed_on_a_node_that_was_down(cluster, tmp_path):
     local_agent(cluster, "a")
 
     wait_until(lambda: not (tmp_path / "a" / deleted).exists(), "the data is removed")
-    assert (tmp_path / "a" / kept).exists()
+    assert (tmp_path / "a" / remaining).exists()
 
 
 def test_agent_rejoins_and_keeps_its_data_when_the_controller_loses_its_state(cluster):
@@ -109,7 +109,7 @@ def test_shared_data_follows_a_move_and_appears_in_a_clone(cluster, tmp_path):
     cluster.start(*flags, scenario=None)
     a, b = (cluster.agent(name, *flags, "--shared-volumes", variables=NOT_FORKED) for name in "ab")
 
-    for kind in ("folder", "ext4", "block"):
+    for kind in ("directory", "ext4", "block"):
         volume = cluster.create(kind, wanted(kind))
         write(mounted_file(a, volume, kind), "hello")
         assert read(mounted_file(b, clone(cluster, volume, kind), kind)) == "hello"

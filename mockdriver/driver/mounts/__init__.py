@@ -1,1 +1,1 @@
-"""The node side of volumes: what is staged and published where, and what that does to files."""
+"""Node-side storage: the mount tables, target paths and volume data."""

@@ -10,9 +10,9 @@ from csi_spec import csi_pb2
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.errors import DriverError, InvalidField
 from mockdriver.driver.mounts import file_systems, loop_devices, mount_api, mount_options
-from mockdriver.driver.mounts.directory_targets import DirectoryTargets, group_number, real_path
-from mockdriver.driver.mounts.file_tree import give_to_group
-from mockdriver.driver.mounts.safe_path import Place, closing, opened
+from mockdriver.driver.mounts.directory_targets import DirectoryTargets, parse_group_id, real_path
+from mockdriver.driver.mounts.file_tree import grant_group_access
+from mockdriver.driver.mounts.safe_path import PathEntry, closing, opened
 from mockdriver.driver.mounts.targets import Amount, Identity, Target, VolumeAccess
 from mockdriver.driver.mounts.volume_data import (
     BLOCK,
@@ -38,85 +38,85 @@ class BindTargets(DirectoryTargets):
             super().stage(target)
 
     def is_published(self, target: Target) -> bool:
-        return self._volumes.is_mounted(real_path(target), self._data(target).folder)
+        return self._volumes.is_mounted(real_path(target), self._data(target).directory)
 
     def publish(self, target: Target) -> Identity | None:
         if self.is_published(target):
             return target.made
         try:
             with self._mounted(target) as (mount, attributes), ExitStack() as undo:
-                made = super().publish(
+                identity = super().publish(
                     target._replace(use=VolumeAccess(b"", 0, block=target.use.block))
                 )
-                undo.callback(super().unpublish, target._replace(made=made))
+                undo.callback(super().unpublish, target._replace(made=identity))
                 undo.callback(self._volumes.release_device, real_path(target))
                 self._attach(target, mount, attributes)
                 undo.pop_all()
         except DriverError:
             if target.use.ephemeral:
                 with suppress(OSError):  # It is not empty if an earlier call created the volume.
-                    self._data(target).folder.rmdir()
+                    self._data(target).directory.rmdir()
             raise
-        return made
+        return identity
 
     def _attach(self, target: Target, mount: int, attributes: int) -> None:
         path, use = real_path(target), target.use
-        group = group_number(use.mount_group)
+        group = parse_group_id(use.mount_group)
         if use.block:
-            image = self._data(target).folder / BLOCK
+            image = self._data(target).directory / BLOCK
             loop_devices.flush(image)
             self._volumes.release_device(path)
-            self._volumes.held[path] = loop_devices.opened(image, not use.writable)
+            self._volumes.open_devices[path] = loop_devices.opened(image, not use.writable)
         elif group is not None and not attributes & mount_options.READ_ONLY:
             with file_systems.opened(mount) as root:
-                give_to_group(root, group)
+                grant_group_access(root, group)
         mount_api.set_attributes(mount, attributes)
         with (
-            opened("target_path", path) as place,
-            closing(os.open(place.name, mount_api.PLACE, dir_fd=place.parent_fd)) as point,
+            opened("target_path", path) as entry,
+            closing(os.open(entry.name, mount_api.PATH_ONLY, dir_fd=entry.parent_fd)) as point,
         ):
             mount_api.attach(mount, point)
 
     def unpublish(self, target: Target) -> bool:
-        folder = self._data(target).folder
-        unmounted = self._volumes.unmount(real_path(target), folder)
+        directory = self._data(target).directory
+        unmounted = self._volumes.unmount(real_path(target), directory)
         removed = super().unpublish(target)
-        if folder.suffix == INLINE_SUFFIX:
+        if directory.suffix == INLINE_SUFFIX:
             with reporting_errors(target.volume_id):
-                if not self._volumes.of_volume(folder):
-                    remove(folder)
+                if not self._volumes.mounts_of(directory):
+                    remove(directory)
         return removed or unmounted
 
     def usage(self, target: Target) -> list[Amount]:
         volume = self._data(target)
         if volume.image is None:
             return super().usage(
-                target._replace(path=str(volume.folder / FILES), follow_symlinks=True)
+                target._replace(path=str(volume.directory / FILES), follow_symlinks=True)
             )
         if volume.kind == BLOCK:
             return [Amount(volume.image.stat().st_size)]
         with reporting_errors(target.volume_id), file_systems.mounted(volume.image) as mount:
-            told = os.fstatvfs(mount)
+            stats = os.fstatvfs(mount)
         return [
             Amount(
-                told.f_blocks * told.f_frsize,
-                (told.f_blocks - told.f_bfree) * told.f_frsize,
-                told.f_bavail * told.f_frsize,
+                stats.f_blocks * stats.f_frsize,
+                (stats.f_blocks - stats.f_bfree) * stats.f_frsize,
+                stats.f_bavail * stats.f_frsize,
             ),
-            Amount(told.f_files, told.f_files - told.f_ffree, told.f_favail),
+            Amount(stats.f_files, stats.f_files - stats.f_ffree, stats.f_favail),
         ]
 
     def grow(self, target: Target) -> None:
         with reporting_errors(target.volume_id):
             self._data(target).grow(target.size_bytes)
 
-    def _remove_folder(self, place: Place) -> None:
-        os.rmdir(place.name, dir_fd=place.parent_fd)  # a target is empty below its mount
+    def _remove_directory(self, entry: PathEntry) -> None:
+        os.rmdir(entry.name, dir_fd=entry.parent_fd)  # The mount point itself is empty.
 
     def _data(self, target: Target) -> VolumeData:
         volume = self._volumes.data(target.volume_id)
-        inline = volume.folder.with_suffix(INLINE_SUFFIX)
-        # The use is unknown for a target that an earlier process published.
+        inline = volume.directory.with_suffix(INLINE_SUFFIX)
+        # The access type is unknown for a target that an earlier process published.
         if target.use.ephemeral or (not target.use.capability and inline.exists()):
             return VolumeData(inline)
         return volume
@@ -129,7 +129,7 @@ class BindTargets(DirectoryTargets):
         volume, readonly = self._data(target), not target.use.writable
         with reporting_errors(target.volume_id):
             kind = volume.kind_for(capability)
-            if kind in file_systems.KINDS and not (volume.kind or file_systems.can_make(kind)):
+            if kind in file_systems.KINDS and not (volume.kind or file_systems.can_format(kind)):
                 raise InvalidField(
                     "volume_capability.mount.fs_type",
                     f"{kind} requires mkfs.{kind}, which is not installed on this node",

@@ -1,4 +1,4 @@
-"""Which parts of files hold data, and where two files differ: offset and size, in bytes."""
+"""Finds the allocated and the changed extents of image files, as (offset, size) in bytes."""
 
 from __future__ import annotations
 
@@ -16,20 +16,20 @@ Extent = tuple[int, int]
 
 
 def allocated(image: Path | None, start: int) -> Iterator[Extent]:
-    """Yield what holds data from `start` on; nothing without a file."""
+    """Yield the allocated extents from `start` onward. A missing image has none."""
     if image is not None:
         with image.open("rb") as file:
-            yield from data_of(file.fileno(), start - start % BLOCK_BYTES)
+            yield from data_extents(file.fileno(), start - start % BLOCK_BYTES)
 
 
-def data_of(file: int, start: int = 0) -> Iterator[Extent]:
-    """Yield what an opened file holds from `start` on, without the holes."""
+def data_extents(file: int, start: int = 0) -> Iterator[Extent]:
+    """Yield the extents of an open file from `start` onward, skipping holes."""
     end = start
     while True:
         try:
             begin = os.lseek(file, end, os.SEEK_DATA)
         except OSError as error:
-            if error.errno == errno.ENXIO:  # there is no more
+            if error.errno == errno.ENXIO:  # There is no more data.
                 return
             raise
         end = os.lseek(file, begin, os.SEEK_HOLE)
@@ -39,7 +39,7 @@ def data_of(file: int, start: int = 0) -> Iterator[Extent]:
 def checksum(file: int) -> int:
     """Return a checksum of an open file, skipping holes and data appended during the call."""
     size, total = os.fstat(file).st_size, 0
-    for begin, length in data_of(file):
+    for begin, length in data_extents(file):
         if begin >= size:
             break
         for offset in range(begin, begin + length, _READ_BYTES):
@@ -48,7 +48,7 @@ def checksum(file: int) -> int:
 
 
 def changed(base: Path | None, target: Path | None, start: int) -> Iterator[Extent]:
-    """Yield what differs between two files from `start` on. One that is not there has no data."""
+    """Yield the extents that differ from `start` onward. A missing image counts as empty."""
     if base is None or target is None:
         yield from allocated(base or target, start)
         return
@@ -65,15 +65,15 @@ def changed(base: Path | None, target: Path | None, start: int) -> Iterator[Exte
 
 
 def _blocks_that_differ(base: Path, target: Path, start: int) -> Iterator[int]:
-    read = start
-    with base.open("rb") as former, target.open("rb") as present:
+    position = start
+    with base.open("rb") as base_file, target.open("rb") as target_file:
         for begin, size in merge(allocated(base, start), allocated(target, start)):
-            for first in range(max(read, begin), begin + size, _READ_BYTES):
-                read = min(first + _READ_BYTES, begin + size)
+            for first in range(max(position, begin), begin + size, _READ_BYTES):
+                position = min(first + _READ_BYTES, begin + size)
                 old, new = (
-                    os.pread(file.fileno(), read - first, first).ljust(read - first, b"\0")
-                    for file in (former, present)
+                    os.pread(file.fileno(), position - first, first).ljust(position - first, b"\0")
+                    for file in (base_file, target_file)
                 )
-                for at in range(0, read - first, BLOCK_BYTES) if old != new else ():
-                    if old[at : at + BLOCK_BYTES] != new[at : at + BLOCK_BYTES]:
-                        yield first + at
+                for index in range(0, position - first, BLOCK_BYTES) if old != new else ():
+                    if old[index : index + BLOCK_BYTES] != new[index : index + BLOCK_BYTES]:
+                        yield first + index

@@ -15,15 +15,22 @@ _ATTEMPTS = 3
 def copy_all(copies: Mapping[Path, Path]) -> None:
     """Copy each source directory (key) to its destination, unless that exists. Raises OSError."""
     # Sorting gives concurrent calls the same lock order.
-    pending = {VolumeData(source): to for source, to in sorted(copies.items()) if not to.exists()}
-    partial = {source: to.with_name(f".{to.name}") for source, to in pending.items()}
+    pending = {
+        VolumeData(source): destination
+        for source, destination in sorted(copies.items())
+        if not destination.exists()
+    }
+    partial = {
+        source: destination.with_name(f".{destination.name}")
+        for source, destination in pending.items()
+    }
     with ExitStack() as stack:
         for source, path in partial.items():
-            stack.enter_context(source.at_rest())
+            stack.enter_context(source.quiesced())
             stack.callback(remove, path)
         _copy_consistently(partial)
-        for source, to in pending.items():
-            partial[source].rename(to)
+        for source, destination in pending.items():
+            partial[source].rename(destination)
 
 
 def _copy_consistently(copies: Mapping[VolumeData, Path]) -> None:

@@ -1,4 +1,4 @@
-"""Targets that are plain directories or files (`--node-mounts directory`). Needs no privileges.
+"""Targets that are ordinary directories or files (`--node-mounts directory`). Needs no privileges.
 
 Each target is marked with its volume ID in an extended attribute, so a restarted driver recognizes
 it. On file systems without extended attributes, the driver remembers the inode instead.
@@ -15,9 +15,9 @@ from pathlib import Path
 
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.errors import InvalidField, PathInTheWay
-from mockdriver.driver.mounts.removal import remove_folder
+from mockdriver.driver.mounts.removal import remove_directory
 from mockdriver.driver.mounts.safe_path import (
-    Place,
+    PathEntry,
     create_directory,
     is_link,
     missing_directory,
@@ -26,33 +26,33 @@ from mockdriver.driver.mounts.safe_path import (
 from mockdriver.driver.mounts.targets import Amount, Identity, Target, Targets, amounts
 
 MARK = "user.mockdriver.volume"
-_COUNTED_ENTRIES = 10_000
-_COUNTED_DEPTH = 50
-"""A walk over a volume's files ends here: a workload can make as many as it likes, and as deep."""
+_MAX_COUNTED_ENTRIES = 10_000
+_MAX_COUNTED_DEPTH = 50
+"""Limits for measuring usage, because a workload can create any number of files at any depth."""
 
 _GROUP = re.compile(r"[0-9]{1,10}")
 _MAX_GROUP = 2**32 - 2
-"""The number above it means "no group" to the kernel."""
+"""The kernel reserves the next number, (gid_t) -1, to mean "no group"."""
 
-_NO_MARK = {errno.ENODATA, errno.ENOTSUP, getattr(errno, "ENOATTR", errno.ENODATA)}
+_NO_MARK_ERRORS = {errno.ENODATA, errno.ENOTSUP, getattr(errno, "ENOATTR", errno.ENODATA)}
 
 
 class DirectoryTargets(Targets):
-    """A published volume is a folder, or for block access a file."""
+    """Publishes a volume as a directory, or as a regular file for block access."""
 
     def __init__(self, *, for_kubelet: bool = False) -> None:
-        """Refuse block volumes `for_kubelet`: it wants a device, and never ends a pod without."""
+        """`for_kubelet` rejects block volumes: without a real device, pod deletion would hang."""
         self._for_kubelet = for_kubelet
 
     def stage(self, target: Target) -> None:
         field, create = "staging_target_path", target.create_missing_directories
-        with opened(field, real_path(target), create_parents=create) as place:
+        with opened(field, real_path(target), create_parents=create) as entry:
             if create:
-                create_directory(place.name, place.parent_fd)
-            found = _look_at_no_link(field, place)
-            if found is None:
+                create_directory(entry.name, entry.parent_fd)
+            status = _lstat_rejecting_symlink(field, entry)
+            if status is None:
                 raise missing_directory(field, target.path)
-            if not stat.S_ISDIR(found.st_mode):
+            if not stat.S_ISDIR(status.st_mode):
                 raise PathInTheWay(field, f"{quoted(target.path)} is not a directory")
 
     def publish(self, target: Target) -> Identity | None:
@@ -63,56 +63,56 @@ class DirectoryTargets(Targets):
                 "the kubelet requires a real block device; use --node-mounts bind",
             )
         field = "target_path"
-        with opened(field, path, create_parents=target.create_missing_directories) as place:
-            found = _look_at_no_link(field, place)
-            if found is not None:
-                if _is_kind(found, use.block) and _mark_of(place) == volume_id:
-                    return None  # made by this driver before it was started again
-                _clear(field, place, found, use.block)
-            fd = _make(place, use.block)
+        with opened(field, path, create_parents=target.create_missing_directories) as entry:
+            status = _lstat_rejecting_symlink(field, entry)
+            if status is not None:
+                if _has_expected_type(status, use.block) and _mark_of(entry) == volume_id:
+                    return None  # This driver created it before a restart.
+                _remove_if_empty(field, entry, status, use.block)
+            fd = _create(entry, use.block)
             try:
                 marked = _mark(fd, volume_id)
-                if not use.writable:  # only now: a mark needs the permission to write
+                if not use.writable:  # After marking, which requires write permission.
                     os.fchmod(fd, 0o440 if use.block else 0o550)
                 if use.mount_group and not use.block:
-                    _give_to_group(fd, use.mount_group, readonly=not use.writable)
-                made = os.fstat(fd)
+                    _grant_group_access(fd, use.mount_group, readonly=not use.writable)
+                created = os.fstat(fd)
             finally:
                 os.close(fd)
-        return None if marked else (made.st_dev, made.st_ino)
+        return None if marked else (created.st_dev, created.st_ino)
 
     def is_published(self, target: Target) -> bool:
         with (
             suppress(InvalidField, PathInTheWay),
-            opened("target_path", real_path(target)) as place,
+            opened("target_path", real_path(target)) as entry,
         ):
-            found = place.look()
-            return found is not None and _is_own(place, found, target)
+            status = entry.lstat()
+            return status is not None and _belongs_to_volume(entry, status, target)
         return False
 
     def unpublish(self, target: Target) -> bool:
         try:
-            with opened("target_path", real_path(target)) as place:
-                found = place.look()
-                if found is None or not _is_own(place, found, target):
+            with opened("target_path", real_path(target)) as entry:
+                status = entry.lstat()
+                if status is None or not _belongs_to_volume(entry, status, target):
                     return False
-                if stat.S_ISDIR(found.st_mode):
-                    self._remove_folder(place)
+                if stat.S_ISDIR(status.st_mode):
+                    self._remove_directory(entry)
                 else:
-                    os.unlink(place.name, dir_fd=place.parent_fd)
+                    os.unlink(entry.name, dir_fd=entry.parent_fd)
                 return True
-        except PathInTheWay as problem:
-            if problem.missing:
-                return False  # a parent has gone, and the target with it
+        except PathInTheWay as error:
+            if error.missing:
+                return False  # A parent directory was removed, so the target is gone too.
             raise
 
-    def _remove_folder(self, place: Place) -> None:
-        remove_folder(place.name, parent_fd=place.parent_fd)
+    def _remove_directory(self, entry: PathEntry) -> None:
+        remove_directory(entry.name, parent_fd=entry.parent_fd)
 
     def usage(self, target: Target) -> list[Amount]:
         if not target.use.capability and Path(target.path).is_file():  # From an earlier process.
             return [Amount(target.size_bytes)]
-        return amounts(target, *_used(real_path(target)))
+        return amounts(target, *_measure_usage(real_path(target)))
 
 
 def real_path(target: Target) -> str:
@@ -123,89 +123,89 @@ def real_path(target: Target) -> str:
     return str(Path(os.path.realpath(path.parent), path.name))
 
 
-def _used(path: str) -> tuple[int, int]:
+def _measure_usage(path: str) -> tuple[int, int]:
     """Count the bytes and inodes below a path, without following links."""
     used_bytes = used_inodes = 0
-    with suppress(PathInTheWay, InvalidField), opened("volume_path", path) as place:
-        found = place.look()
-        if found is None or is_link(found):
+    with suppress(PathInTheWay, InvalidField), opened("volume_path", path) as entry:
+        status = entry.lstat()
+        if status is None or is_link(status):
             return 0, 0
-        if not stat.S_ISDIR(found.st_mode):
-            return found.st_size, 1
-        walk = os.fwalk(place.name, dir_fd=place.parent_fd, follow_symlinks=False)
-        for folder, folders, files, fd in walk:
-            used_inodes += len(folders) + len(files)
+        if not stat.S_ISDIR(status.st_mode):
+            return status.st_size, 1
+        walk = os.fwalk(entry.name, dir_fd=entry.parent_fd, follow_symlinks=False)
+        for directory, directories, files, fd in walk:
+            used_inodes += len(directories) + len(files)
             for name in files:
                 with suppress(OSError):
                     used_bytes += os.stat(name, dir_fd=fd, follow_symlinks=False).st_size
-            if used_inodes > _COUNTED_ENTRIES:
+            if used_inodes > _MAX_COUNTED_ENTRIES:
                 break
-            if folder.count(b"/") >= _COUNTED_DEPTH:
-                folders.clear()
+            if directory.count(b"/") >= _MAX_COUNTED_DEPTH:
+                directories.clear()
     return used_bytes, used_inodes
 
 
-def _look_at_no_link(field: str, place: Place) -> os.stat_result | None:
-    found = place.look()
-    if found is not None and is_link(found):
+def _lstat_rejecting_symlink(field: str, entry: PathEntry) -> os.stat_result | None:
+    status = entry.lstat()
+    if status is not None and is_link(status):
         raise InvalidField(
             field,
-            f"{quoted(place.path)} is a symbolic link; the last path component must not be one",
+            f"{quoted(entry.path)} is a symbolic link; the last path component must not be one",
         )
-    return found
+    return status
 
 
-def _is_kind(found: os.stat_result, block: bool) -> bool:
-    return stat.S_ISREG(found.st_mode) if block else stat.S_ISDIR(found.st_mode)
+def _has_expected_type(status: os.stat_result, block: bool) -> bool:
+    return stat.S_ISREG(status.st_mode) if block else stat.S_ISDIR(status.st_mode)
 
 
-def _clear(field: str, place: Place, found: os.stat_result, block: bool) -> None:
-    """Remove an empty target of the right kind; raises PathInTheWay for anything else.
+def _remove_if_empty(field: str, entry: PathEntry, status: os.stat_result, block: bool) -> None:
+    """Remove an existing empty target of the expected type. Raises PathInTheWay for any other.
 
-    It is made anew rather than taken: what cannot be removed now could not be removed when the
-    volume is unpublished (a mount point, a file of /proc).
+    The target is recreated rather than reused. This detects paths that NodeUnpublishVolume could
+    not remove later, such as a mount point or a file in /proc.
     """
     try:
-        if _is_kind(found, block):
+        if _has_expected_type(status, block):
             if not block:
-                os.rmdir(place.name, dir_fd=place.parent_fd)
+                os.rmdir(entry.name, dir_fd=entry.parent_fd)
                 return
-            if found.st_size == 0:
-                os.unlink(place.name, dir_fd=place.parent_fd)
+            if status.st_size == 0:
+                os.unlink(entry.name, dir_fd=entry.parent_fd)
                 return
     except OSError as error:
         if error.errno not in (errno.ENOTEMPTY, errno.EEXIST):
             raise
-    wanted = "file" if block else "directory"
-    raise PathInTheWay(field, f"{quoted(place.path)} already exists and is not an empty {wanted}")
+    expected = "file" if block else "directory"
+    raise PathInTheWay(field, f"{quoted(entry.path)} already exists and is not an empty {expected}")
 
 
-def _make(place: Place, block: bool) -> int:
-    """Make the target where nothing is, and return it opened."""
+def _create(entry: PathEntry, block: bool) -> int:
+    """Create the target, which must not exist, and return an open descriptor for it."""
     if block:
         flags = os.O_CREAT | os.O_EXCL | os.O_RDWR | os.O_NOFOLLOW | os.O_CLOEXEC
-        return os.open(place.name, flags, 0o660, dir_fd=place.parent_fd)
-    os.mkdir(place.name, 0o770, dir_fd=place.parent_fd)
-    return _open(place)
+        return os.open(entry.name, flags, 0o660, dir_fd=entry.parent_fd)
+    os.mkdir(entry.name, 0o770, dir_fd=entry.parent_fd)
+    return _open(entry)
 
 
-def _open(place: Place) -> int:
-    """Open a folder or a file to look at it. It cannot be a link, nor block."""
+def _open(entry: PathEntry) -> int:
+    """Open a directory or file for inspection, without following a symlink or blocking."""
     flags = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
-    return os.open(place.name, flags, dir_fd=place.parent_fd)
+    return os.open(entry.name, flags, dir_fd=entry.parent_fd)
 
 
-def _is_own(place: Place, found: os.stat_result, target: Target) -> bool:
-    if not (stat.S_ISDIR(found.st_mode) or stat.S_ISREG(found.st_mode)):
+def _belongs_to_volume(entry: PathEntry, status: os.stat_result, target: Target) -> bool:
+    if not (stat.S_ISDIR(status.st_mode) or stat.S_ISREG(status.st_mode)):
         return False
-    mark = _mark_of(place)
+    mark = _mark_of(entry)
     if mark is None:
-        return (found.st_dev, found.st_ino) == target.made
+        return (status.st_dev, status.st_ino) == target.made
     return mark == target.volume_id
 
 
 def _mark(fd: int, volume_id: str) -> bool:
-    """Put the volume's id on what was made; False where there are no extended attributes."""
+    """Mark a target with its volume ID. Return False if extended attributes are unsupported."""
     try:
         os.setxattr(fd, MARK, volume_id.encode())
     except (OSError, AttributeError):
@@ -213,41 +213,41 @@ def _mark(fd: int, volume_id: str) -> bool:
     return True
 
 
-def _mark_of(place: Place) -> str | None:
-    """Return the id of the volume that a folder or a file was made for, None without a mark."""
-    fd = _open(place)
+def _mark_of(entry: PathEntry) -> str | None:
+    """Return the volume ID that a target is marked with, or None if it has no mark."""
+    fd = _open(entry)
     try:
         return os.getxattr(fd, MARK).decode(errors="replace")
-    except AttributeError:  # this platform has no extended attributes
+    except AttributeError:  # This platform has no extended attributes.
         return None
     except OSError as error:
-        if error.errno in _NO_MARK:
+        if error.errno in _NO_MARK_ERRORS:
             return None
         raise
     finally:
         os.close(fd)
 
 
-def group_number(mount_group: str) -> int | None:
-    """Return the group that volume_mount_group means; None if it is no number of a group.
+def parse_group_id(mount_group: str) -> int | None:
+    """Return `volume_mount_group` as a numeric group ID, or None if it is not a valid one.
 
-    The identifier is opaque to CSI.
+    CSI treats the field as opaque, so other values are not errors.
     """
     number = int(mount_group) if _GROUP.fullmatch(mount_group) else -1
     return number if 0 <= number <= _MAX_GROUP else None
 
 
-def _give_to_group(fd: int, mount_group: str, *, readonly: bool) -> None:
-    """Let a group use an opened folder, as far as this process may; what it may not is left out.
+def _grant_group_access(fd: int, mount_group: str, *, readonly: bool) -> None:
+    """Give a group access to an open directory, if this process has permission to do so.
 
-    The folder gets the group, and so does what is made in it (setgid); the group may write there
-    unless it is `readonly` (CSI spec, VolumeCapability.MountVolume.volume_mount_group).
+    The group owns the directory, and new files inherit it (setgid). It gets write access unless
+    `readonly` is set (CSI spec, VolumeCapability.MountVolume.volume_mount_group).
     """
-    group = group_number(mount_group)
+    group = parse_group_id(mount_group)
     if group is None:
         return
-    more = stat.S_ISGID if readonly else stat.S_ISGID | stat.S_IRWXG
-    # Who is neither root nor a member may not. To open the folder to another group would be wrong.
+    extra_mode = stat.S_ISGID if readonly else stat.S_ISGID | stat.S_IRWXG
+    # Only root or a member can set the group. If that fails, do not widen the old group's access.
     with suppress(OSError):
         os.fchown(fd, -1, group)
-        os.fchmod(fd, stat.S_IMODE(os.fstat(fd).st_mode) | more)
+        os.fchmod(fd, stat.S_IMODE(os.fstat(fd).st_mode) | extra_mode)

@@ -1,4 +1,4 @@
-"""File systems in images, which are named for their kind: made by mkfs, grown with the image."""
+"""Formats, mounts, freezes and grows images. An image is named after its file system type."""
 
 from __future__ import annotations
 
@@ -16,35 +16,37 @@ from mockdriver.driver.mounts import loop_devices, mount_api, mount_options
 from mockdriver.driver.mounts.safe_path import closing
 
 KINDS = {
-    # A sparse file is full of zeros already.
+    # A sparse file already reads as zeros.
     "ext4": ["-F", "-E", "lazy_itable_init=1,lazy_journal_init=1"],
     "xfs": [],
 }
-"""The kinds there are, with options of their mkfs."""
+"""The supported file system types, each with its mkfs options."""
 
 MIN_BYTES = {"ext4": 256 * 1024, "xfs": 300 * 1024**2}
 """Images of smaller volumes get this size, so that mkfs accepts them."""
 
 _MAGIC = {"ext4": (1_080, b"\x53\xef"), "xfs": (0, b"XFSB")}
 
-_OWN_OPTIONS = {"xfs": ["nouuid"]}
-"""xfs takes a clone for its original, and mounts one of them only."""
+_EXTRA_MOUNT_OPTIONS = {"xfs": ["nouuid"]}
+"""An xfs clone has the same UUID as its source, and by default only one of them can be mounted."""
 
-_PROGRAMS = f"{os.environ.get('PATH', '')}:/usr/sbin:/sbin"
+_SEARCH_PATH = f"{os.environ.get('PATH', '')}:/usr/sbin:/sbin"
 _FREEZE, _THAW = 0xC0045877, 0xC0045878
 _FROZEN_MARKER = "frozen"
 _XFS_GROW = 0x4010586E
 
 
-def can_make(kind: str) -> bool:
-    return shutil.which(f"mkfs.{kind}", path=_PROGRAMS) is not None
+def can_format(kind: str) -> bool:
+    return shutil.which(f"mkfs.{kind}", path=_SEARCH_PATH) is not None
 
 
 def detect(image: Path) -> str | None:
     """Return the type of the file system in an image, if it is a supported one."""
     with image.open("rb") as file:
         head = file.read(2_048)
-    return next((kind for kind, (at, magic) in _MAGIC.items() if head.startswith(magic, at)), None)
+    return next(
+        (kind for kind, (offset, magic) in _MAGIC.items() if head.startswith(magic, offset)), None
+    )
 
 
 def make(kind: str, image: Path) -> None:
@@ -55,14 +57,14 @@ def make(kind: str, image: Path) -> None:
 
 @contextmanager
 def mounted(image: Path, options: Sequence[str] | None = None) -> Iterator[int]:
-    """Mount an image, detached; raises UnknownOption.
+    """Yield a detached mount of an image. Raises UnknownOption.
 
     The driver's own temporary mounts pass no `options`. They reuse the workload's SELinux context,
     which must be the same for all mounts of a file system.
     """
     if options is None:
         options = _selinux_options(image)
-    options = [*_OWN_OPTIONS.get(image.name, ()), *options]
+    options = [*_EXTRA_MOUNT_OPTIONS.get(image.name, ()), *options]
     with (
         closing(loop_devices.opened(image)) as device,
         mount_api.mounted(image.name, loop_devices.name_of(device), options) as mount,
@@ -84,7 +86,7 @@ def opened(mount: int) -> AbstractContextManager[int]:
 
 @contextmanager
 def frozen(image: Path) -> Iterator[None]:
-    """Block writes to a mounted image. One that the CO has already frozen stays frozen."""
+    """Block writes to a mounted image. If the CO has already frozen it, it stays frozen."""
     marker = image.with_name(_FROZEN_MARKER)
     with mounted(image) as mount, opened(mount) as root, ExitStack() as undo:
         marker.touch()
@@ -110,23 +112,25 @@ def thaw(image: Path) -> None:
 
 
 def grow(image: Path) -> None:
-    """Let a file system fill its image; raises OSError. What it fills now is in its superblock."""
+    """Grow a file system if its superblock shows that the image is larger. Raises OSError."""
     with image.open("rb") as file:
         head = file.read(2_048)
     if image.name == "xfs":
         block_bytes, blocks = struct.unpack_from(">IQ", head, 4)
     else:
-        low, exponent, high = (struct.unpack_from("<I", head, 1_024 + at)[0] for at in (4, 24, 336))
+        low, exponent, high = (
+            struct.unpack_from("<I", head, 1_024 + offset)[0] for offset in (4, 24, 336)
+        )
         block_bytes, blocks = 1_024 << exponent, high << 32 | low
-    wanted = image.stat().st_size // block_bytes
-    if blocks >= wanted:
+    image_blocks = image.stat().st_size // block_bytes
+    if blocks >= image_blocks:
         return
-    # xfs grows while it is mounted. ext4 does, too, or while it is not; but then resize2fs must
-    # find no journal with things to do, as a crash of the machine leaves it. Mounting does them.
+    # xfs grows only while mounted. ext4 is resized below, but resize2fs rejects a journal that
+    # needs recovery, as after a machine crash. Mounting replays the journal.
     with mounted(image) as mount, opened(mount) as root:
         if image.name == "xfs":
             inodes_percent = head[127]
-            fcntl.ioctl(root, _XFS_GROW, struct.pack("QI4x", wanted, inodes_percent))
+            fcntl.ioctl(root, _XFS_GROW, struct.pack("QI4x", image_blocks, inodes_percent))
     if image.name == "ext4":
         with closing(loop_devices.opened(image)) as device:
             _run("resize2fs", "-f", loop_devices.name_of(device), target=device)
@@ -138,14 +142,14 @@ def _run(program: str, *arguments: str, target: int) -> None:
     The program inherits the descriptor because it can outlive a killed driver. A path or loop
     device number alone could refer to other data by the time the program opens it.
     """
-    path = shutil.which(program, path=_PROGRAMS)
+    path = shutil.which(program, path=_SEARCH_PATH)
     if path is None:
         raise OSError(errno.ENOENT, f"{program} is not installed")
-    command = [path, *arguments]  # of names that are this driver's own
-    done = subprocess.run(  # noqa: S603
+    command = [path, *arguments]  # No argument comes from a request.
+    result = subprocess.run(  # noqa: S603
         command, pass_fds=[target], capture_output=True, text=True, check=False
     )
-    if done.returncode:
-        said = done.stderr.strip().splitlines() or [f"exit code {done.returncode}"]
-        code = errno.ENOSPC if os.strerror(errno.ENOSPC) in done.stderr else errno.EIO
-        raise OSError(code, f"{program} failed: {said[-1]}")
+    if result.returncode:
+        lines = result.stderr.strip().splitlines() or [f"exit code {result.returncode}"]
+        code = errno.ENOSPC if os.strerror(errno.ENOSPC) in result.stderr else errno.EIO
+        raise OSError(code, f"{program} failed: {lines[-1]}")

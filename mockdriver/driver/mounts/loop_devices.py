@@ -1,7 +1,7 @@
-"""Loop devices: files as block devices, for as long as somebody has them open or mounted.
+"""Exposes image files as loop devices.
 
-Each is made with LO_FLAGS_AUTOCLEAR, so the kernel frees it after its last user. No process has to
-live for that.
+Each device has LO_FLAGS_AUTOCLEAR, so the kernel frees it when it is no longer open or mounted,
+even if the driver was killed.
 """
 
 from __future__ import annotations
@@ -20,20 +20,20 @@ from mockdriver.driver.mounts.safe_path import closing
 _GET_FREE, _CONFIGURE, _GET_STATUS, _SET_CAPACITY = 0x4C82, 0x4C0A, 0x4C05, 0x4C07
 _READ_ONLY, _AUTOCLEAR = 1, 4
 
-_FREED = {errno.ENOENT, errno.ENODEV, errno.ENXIO}
-"""What is said of a device that its last user leaves while we look."""
+_FREED_ERRORS = {errno.ENOENT, errno.ENODEV, errno.ENXIO}
+"""The errors that occur when a device is freed concurrently."""
 
-# struct loop_info64 of linux/loop.h: device and inode of the file, and flags. Around it, struct
-# loop_config.
+# From linux/loop.h: struct loop_info64 (the backing file's device and inode, and the flags), and
+# struct loop_config, which embeds it.
 _INFO = struct.Struct("=QQ36xI176x")
 _CONFIG = struct.Struct(f"=II{_INFO.size}s64x")
 
 
 def opened(image: Path, readonly: bool = False, number: int | None = None) -> int:
-    """Open the device of a file, which is made if there is none; raises OSError.
+    """Open an image's loop device, creating it if necessary. Raises OSError.
 
-    One that is `readonly` takes no writes. With `number` it is that one; raises OSError if another
-    file is behind it.
+    A `readonly` device rejects writes. `number` selects a specific device, and the call fails if
+    that device is backed by another file.
     """
     for device in _devices(image):
         _, _, flags = _file_and_flags(device)
@@ -49,23 +49,23 @@ def opened(image: Path, readonly: bool = False, number: int | None = None) -> in
             except OSError as error:
                 os.close(device)
                 if error.errno != errno.EBUSY or number is not None:
-                    raise  # else somebody else was quicker
+                    raise  # Otherwise another process took the free device first, so retry.
             else:
                 return device
 
 
 def name_of(device: int) -> str:
-    """Return the path of an opened device."""
+    """Return the path of an open loop device."""
     return f"/dev/loop{_number(device)}"
 
 
 def numbers(image: Path) -> list[int]:
-    """Return N of each /dev/loopN that a file is behind."""
+    """Return the N of each /dev/loopN that is backed by the image."""
     return list(map(_number, _devices(image)))
 
 
 def grow(image: Path) -> None:
-    """Let the devices of a file have its new size."""
+    """Update the capacity of an image's loop devices to the image's size."""
     for device in _devices(image):
         fcntl.ioctl(device, _SET_CAPACITY)
 
@@ -79,35 +79,35 @@ def flush(image: Path) -> None:
 
 
 def require() -> None:
-    """Raise OSError where there are no loop devices."""
+    """Raise OSError if loop devices are unavailable."""
     os.close(_open_control())
 
 
 def _devices(image: Path) -> Iterator[int]:
-    """Yield each device that a file is behind, opened."""
-    wanted = image.stat()
+    """Yield an open descriptor for each loop device that is backed by the image."""
+    status = image.stat()
     for path in Path("/sys/block").glob("loop*/loop/backing_file"):
         try:
-            # The path in it is that of whoever made the device, perhaps in another container. So
-            # its end is compared, to open no device of others, and what decides is the inode.
+            # The recorded path can come from another mount namespace. Comparing its suffix avoids
+            # opening unrelated devices, and the inode check below is authoritative.
             if not path.read_text().strip().endswith(f"/{image.parent.name}/{image.name}"):
                 continue
-            found = _open(int(path.parts[3].removeprefix("loop")))
+            fd = _open(int(path.parts[3].removeprefix("loop")))
         except OSError as error:
-            if error.errno not in _FREED:
+            if error.errno not in _FREED_ERRORS:
                 raise
             continue
-        with closing(found) as device:
-            if _file_and_flags(device)[:2] == (wanted.st_dev, wanted.st_ino):
+        with closing(fd) as device:
+            if _file_and_flags(device)[:2] == (status.st_dev, status.st_ino):
                 yield device
 
 
 def _file_and_flags(device: int) -> tuple[int, int, int]:
-    """Return device and inode of the file behind a device, and its flags; zeros if it is free."""
+    """Return the backing file's device and inode, and the loop flags. All are 0 if it is free."""
     try:
         status = fcntl.ioctl(device, _GET_STATUS, bytes(_INFO.size))
     except OSError as error:
-        if error.errno not in _FREED:
+        if error.errno not in _FREED_ERRORS:
             raise
         return 0, 0, 0
     file_device, inode, flags = _INFO.unpack(status)
@@ -127,13 +127,13 @@ def _open_control() -> int:
     return _open_node("/dev/loop-control", stat.S_IFCHR, os.makedev(10, 237), os.O_RDWR)
 
 
-def _open(number: int, how: int = os.O_RDONLY) -> int:
-    return _open_node(f"/dev/loop{number}", stat.S_IFBLK, os.makedev(7, number), how)
+def _open(number: int, flags: int = os.O_RDONLY) -> int:
+    return _open_node(f"/dev/loop{number}", stat.S_IFBLK, os.makedev(7, number), flags)
 
 
-def _open_node(path: str, kind: int, device: int, how: int) -> int:
-    """Open a device. A container's /dev lacks those that are younger than it."""
+def _open_node(path: str, kind: int, device: int, flags: int) -> int:
+    """Open a device node. A container's /dev lacks devices added after it started, so create it."""
     if not Path(path).exists():
         with suppress(FileExistsError):
             os.mknod(path, kind | 0o600, device)
-    return os.open(path, how | os.O_CLOEXEC)
+    return os.open(path, flags | os.O_CLOEXEC)

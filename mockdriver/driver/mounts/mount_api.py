@@ -1,8 +1,8 @@
-"""Linux' calls for mounts, by file descriptors, and the kernel's table of what is mounted.
+"""Wraps the Linux mount API (5.12 or newer) and reads the kernel's mount table.
 
-A mount is made detached: it is nowhere yet, gets all its attributes, and goes with its descriptor.
-Only then it is attached, to an opened place. So nobody can put a link in between, and nobody sees a
-mount that is half made, whenever this process ends. Linux 5.12 or newer has all of this.
+A mount starts detached: it has no mount point, and disappears when its descriptor is closed. It is
+fully configured before it is attached to an open descriptor. This prevents symlink races, and a
+killed process never leaves a partly configured mount.
 """
 
 from __future__ import annotations
@@ -19,10 +19,10 @@ from typing import NamedTuple
 from mockdriver.driver.mounts.safe_path import closing
 
 _OPEN_TREE, _MOVE_MOUNT, _FSOPEN, _FSCONFIG, _FSMOUNT, _MOUNT_SETATTR = 428, 429, 430, 431, 432, 442
-"""Numbers of system calls. Python has no names for them, and C libraries only since 2022."""
+"""System call numbers. Python has no wrappers for these calls, and glibc only since 2022."""
 
-PLACE = getattr(os, "O_PATH", 0) | os.O_NOFOLLOW | os.O_CLOEXEC
-"""Flags that open what is at a name, even a link itself, and do nothing to it."""
+PATH_ONLY = getattr(os, "O_PATH", 0) | os.O_NOFOLLOW | os.O_CLOEXEC
+"""Flags that obtain a handle to a path, even to a symlink, without opening the file for I/O."""
 
 _AT_FDCWD, _AT_EMPTY_PATH, _CLONE, _CLOEXEC = -100, 0x1000, 1, 1
 _MOVE_FROM_AND_TO_DESCRIPTORS = 0x4 | 0x40
@@ -35,7 +35,7 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 class Mount(NamedTuple):
-    """A line of the kernel's table. `device` is as in 7:0, `root` the path in that file system."""
+    """A line of mountinfo. `device` is MAJOR:MINOR, and `root` is a path in that file system."""
 
     id: str
     device: str
@@ -45,12 +45,12 @@ class Mount(NamedTuple):
 
 
 class UnknownOption(Exception):
-    """A file system does not take this option of a mount."""
+    """The file system rejected a mount option."""
 
 
 def call(number: int, *arguments: int | bytes | None) -> int:
-    words = [ctypes.c_long(item) if isinstance(item, int) else item for item in arguments]
-    return _checked(_libc.syscall(ctypes.c_long(number), *words))
+    c_arguments = [ctypes.c_long(item) if isinstance(item, int) else item for item in arguments]
+    return _checked(_libc.syscall(ctypes.c_long(number), *c_arguments))
 
 
 def _checked(result: int) -> int:
@@ -62,19 +62,19 @@ def _checked(result: int) -> int:
 
 @contextmanager
 def bound(source: Path) -> Iterator[int]:
-    """Make another mount of what is at `source`, detached."""
+    """Yield a detached bind mount of `source`."""
     fd = call(_OPEN_TREE, _AT_FDCWD, os.fsencode(source), _CLONE | os.O_CLOEXEC)
     with closing(fd) as mount:
-        # Not those of the mount that the source is in: it may be a /tmp with nodev.
+        # Clear the attributes inherited from the source's mount, such as nodev on /tmp.
         set_attributes(mount, 0)
         yield mount
 
 
 @contextmanager
 def mounted(kind: str, device: str, options: Iterable[str]) -> Iterator[int]:
-    """Mount a device's file system, detached; raises UnknownOption.
+    """Yield a detached mount of a device's file system. Raises UnknownOption.
 
-    A device that is mounted elsewhere shows the same files here.
+    All mounts of a device share the same files.
     """
     with closing(call(_FSOPEN, kind.encode(), _CLOEXEC)) as context:
         call(_FSCONFIG, context, _SET_STRING, b"source", device.encode(), 0)
@@ -87,8 +87,8 @@ def mounted(kind: str, device: str, options: Iterable[str]) -> Iterator[int]:
                     call(_FSCONFIG, context, _SET_FLAG, name.encode(), None, 0)
             except OSError:
                 # The kernel's own message can contain the value, which may be a secret.
-                what = f"{name!r} or its value" if equals else repr(name)
-                raise UnknownOption(f"{kind} does not support the option {what}") from None
+                description = f"{name!r} or its value" if equals else repr(name)
+                raise UnknownOption(f"{kind} does not support the option {description}") from None
         call(_FSCONFIG, context, _CREATE, None, None, 0)
         fd = call(_FSMOUNT, context, _CLOEXEC, 0)
     with closing(fd) as mount:
@@ -96,25 +96,25 @@ def mounted(kind: str, device: str, options: Iterable[str]) -> Iterator[int]:
 
 
 def set_attributes(mount: int, attributes: int) -> None:
-    """Let a mount have these attributes, and no others."""
-    wanted = struct.pack("QQQQ", attributes, _ALL_ATTRIBUTES, 0, 0)
-    call(_MOUNT_SETATTR, mount, b"", _AT_EMPTY_PATH, wanted, len(wanted))
+    """Set exactly these attributes on a mount, clearing all others."""
+    mount_attr = struct.pack("QQQQ", attributes, _ALL_ATTRIBUTES, 0, 0)
+    call(_MOUNT_SETATTR, mount, b"", _AT_EMPTY_PATH, mount_attr, len(mount_attr))
 
 
-def attach(mount: int, place: int) -> None:
-    """Let a detached mount appear on a place that was opened."""
-    call(_MOVE_MOUNT, mount, b"", place, b"", _MOVE_FROM_AND_TO_DESCRIPTORS)
+def attach(mount: int, mount_point: int) -> None:
+    """Attach a detached mount to an open mount point."""
+    call(_MOVE_MOUNT, mount, b"", mount_point, b"", _MOVE_FROM_AND_TO_DESCRIPTORS)
 
 
-def unmount(folder: int, name: bytes, *, in_use: bool = False) -> None:
-    """Unmount what is at a name in an opened folder; with `in_use` even if it is in use."""
-    path = b"/proc/self/fd/%d/%s" % (folder, name)
+def unmount(directory: int, name: bytes, *, in_use: bool = False) -> None:
+    """Unmount `name` in an open directory. `in_use` unmounts lazily, so it works when busy."""
+    path = b"/proc/self/fd/%d/%s" % (directory, name)
     flags = _UMOUNT_NOFOLLOW | (_UMOUNT_DETACH if in_use else 0)
     _checked(_libc.umount2(path, flags))
 
 
 def mounts() -> list[Mount]:
-    """Return the kernel's table."""
+    """Return the kernel's mount table."""
     table = Path("/proc/self/mountinfo").read_bytes().splitlines()
     fields = [list(map(_unescaped, line.split(b" "))) for line in table]
     return [
@@ -123,25 +123,25 @@ def mounts() -> list[Mount]:
     ]
 
 
-def mount_at(folder: int, name: bytes) -> str | None:
-    """Return the id of what is mounted at a name in an opened folder, None if nothing is."""
-    with closing(os.open(name, PLACE, dir_fd=folder)) as place:
-        id = _mount_of(place)
-    return None if id == _mount_of(folder) else id
+def mount_at(directory: int, name: bytes) -> str | None:
+    """Return the ID of the mount at `name` in an open directory, or None if there is none."""
+    with closing(os.open(name, PATH_ONLY, dir_fd=directory)) as mount_point:
+        id = _mount_of(mount_point)
+    return None if id == _mount_of(directory) else id
 
 
-def place_in_file_system(folder: Path) -> tuple[str, Path]:
-    """Return the device that a folder is on, and its path there, as the table names them."""
-    with closing(os.open(folder, PLACE)) as place:
-        id = _mount_of(place)
+def locate_in_file_system(directory: Path) -> tuple[str, Path]:
+    """Return a directory's device and its path in that file system, as mountinfo shows them."""
+    with closing(os.open(directory, PATH_ONLY)) as mount_point:
+        id = _mount_of(mount_point)
     mount = next(mount for mount in mounts() if mount.id == id)
-    below = folder.resolve().relative_to(mount.point)
-    return mount.device, mount.root / below
+    relative = directory.resolve().relative_to(mount.point)
+    return mount.device, mount.root / relative
 
 
 def _mount_of(fd: int) -> str:
-    facts = Path(f"/proc/self/fdinfo/{fd}").read_text(encoding="ascii")
-    return facts.partition("mnt_id:")[2].split()[0]
+    fdinfo = Path(f"/proc/self/fdinfo/{fd}").read_text(encoding="ascii")
+    return fdinfo.partition("mnt_id:")[2].split()[0]
 
 
 def _unescaped(field: bytes) -> str:

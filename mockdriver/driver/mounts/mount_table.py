@@ -1,4 +1,4 @@
-"""What is staged and published on one node: the simulated machine's mount table."""
+"""Records the staged and published volumes of each node."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from mockdriver.runtime import Lock, Runtime
 
 
 class Published(NamedTuple):
-    """A volume at a target path. `made` is what appeared there."""
+    """A volume at a target path. `made` is the result of `Targets.publish`."""
 
     volume_id: str
     use: VolumeAccess
@@ -33,19 +33,19 @@ _Index = Callable[[Any, Any, Any], None]
 
 
 class _Entries(dict[_Key, _Entry]):
-    """Saves each change with `keep` (None removes), then reports it to `index` and applies it."""
+    """Persists each change (None is a removal), then updates the index and applies the change."""
 
     def __init__(self, keep: Callable[[_Key, _Entry | None], None], index: _Index) -> None:
         super().__init__()
-        self._keep = keep
+        self._persist = keep
         self._index = index
 
     def __setitem__(self, key: _Key, entry: _Entry) -> None:
-        self._keep(key, entry)
+        self._persist(key, entry)
         self._apply(key, entry)
 
     def __delitem__(self, key: _Key) -> None:
-        self._keep(key, None)
+        self._persist(key, None)
         self._apply(key, None)
 
     @contextmanager
@@ -54,12 +54,12 @@ class _Entries(dict[_Key, _Entry]):
 
         The change is saved first, so a full disk rejects the call before it touches any file.
         """
-        self._keep(key, entry)
+        self._persist(key, entry)
         try:
             yield
         except BaseException:
             with suppress(ChangeNotKept):
-                self._keep(key, self.get(key))
+                self._persist(key, self.get(key))
             raise
         self._apply(key, entry)
 
@@ -67,7 +67,7 @@ class _Entries(dict[_Key, _Entry]):
         """Update an entry after its files have changed, even if it cannot be saved."""
         self._apply(key, entry)
         with suppress(ChangeNotKept):
-            self._keep(key, entry)
+            self._persist(key, entry)
 
     def _apply(self, key: _Key, entry: _Entry | None) -> None:
         self._index(key, self.get(key), entry)
@@ -78,7 +78,7 @@ class _Entries(dict[_Key, _Entry]):
 
 
 class MountTable:
-    """Staged volumes by (volume_id, path), published ones by path. Whoever looks holds `lock`."""
+    """Staged volumes by (volume_id, path) and published volumes by path, guarded by `lock`."""
 
     def __init__(self, lock: Lock, keep: Callable[[str, Any, Any], None], index: _Index) -> None:
         self.lock = lock
@@ -86,14 +86,14 @@ class MountTable:
         self.published = _Entries[str, Published](partial(keep, "published"), index)
 
     def targets_of(self, volume_id: str) -> list[str]:
-        # Listing a dict is one step: who only wants to know needs no lock.
-        return [path for path, found in list(self.published.items()) if found[0] == volume_id]
+        # Copying a dict's items is atomic, so this needs no lock.
+        return [path for path, entry in list(self.published.items()) if entry[0] == volume_id]
 
 
 TableState = tuple[dict[tuple[str, str], VolumeAccess], dict[str, Published]]
 
 MountsState = Mapping[str, TableState]
-"""What was staged and published at one moment, by node_id."""
+"""A copy of all mount tables, by node ID."""
 
 
 class MountTables:
@@ -105,18 +105,18 @@ class MountTables:
         self._tables: dict[str, MountTable] = {}
         self._by_volume: dict[str, set[tuple[str, Any]]] = {}
         self.keep: Callable[[str, str, Any, Any], None] | None = None
-        """Makes each change last, before it counts: node, part of its table, key and entry."""
+        """Persists a change before it is applied. Takes the node ID, table part, key and entry."""
 
     def of_node(self, node_id: str) -> MountTable:
         with self._lock:
             if node_id not in self._tables:
-                keep = partial(self._keep, node_id)
+                keep = partial(self._persist, node_id)
                 self._tables[node_id] = MountTable(
                     self._runtime.lock(), keep, partial(self._index, node_id)
                 )
             return self._tables[node_id]
 
-    def _keep(self, node_id: str, part: str, key: Any, entry: Any) -> None:
+    def _persist(self, node_id: str, part: str, key: Any, entry: Any) -> None:
         if self.keep is not None:
             self.keep(node_id, part, key, entry)
 
@@ -139,7 +139,7 @@ class MountTables:
         table = self._tables.get(node_id)
         if table is None:
             return []
-        staged = [volume for volume, at in list(table.staged) if at == path]
+        staged = [volume for volume, staging_path in list(table.staged) if staging_path == path]
         published = table.published.get(path)
         return staged if published is None else [*staged, published.volume_id]
 
@@ -148,10 +148,10 @@ class MountTables:
             return list(self._tables)
 
     def paths_of(self, volume_id: str, node_id: str | None) -> tuple[list[str], list[str]]:
-        """Return where a volume is published, and where it is staged, on a node.
+        """Return a volume's target paths and staging paths on a node.
 
-        It takes no lock, since a table's is held while files are made and removed. A node without a
-        table, which anybody can name, gets none.
+        This takes no lock, because a table's lock is held during slow file operations. It creates
+        no table for an unknown node, because requests can contain any node ID.
         """
         table = self._tables.get(node_id or "")
         if table is None:
@@ -160,45 +160,50 @@ class MountTables:
         return table.targets_of(volume_id), staged
 
     def state(self) -> MountsState:
-        found = {}
+        tables = {}
         for node_id in self.node_ids():
             table = self.of_node(node_id)
             with table.lock:
                 if table.staged or table.published:
-                    found[node_id] = dict(table.staged), dict(table.published)
-        return found
+                    tables[node_id] = dict(table.staged), dict(table.published)
+        return tables
 
     def restore(
         self, state: MountsState, targets: Targets, size_of: Callable[[str], int] = lambda _: 0
     ) -> None:
-        """Let be staged and published what `state` says, and nothing else, on the disk too.
+        """Replace all mount tables with `state`, and update the target paths to match.
 
-        What was unpublished since is made again, as an empty target. Where that cannot be, since
-        its parent has gone for one, it is not published any more.
+        A target that was unpublished in the meantime is recreated empty. If that fails, for example
+        because its parent directory was removed, it is dropped from the table.
         """
         for node_id in {*self.node_ids(), *state}:
-            _put_back(
+            _restore_table(
                 self.of_node(node_id),
                 state.get(node_id, ({}, {})),
-                self._for(node_id, targets),
+                self._targets_for(node_id, targets),
                 size_of,
             )
 
     def forget_node(self, node_id: str, targets: Targets) -> None:
-        """Unstage and unpublish all on a node, as the end of a machine does."""
+        """Unpublish and unstage every volume on a node whose instance was terminated."""
         if node_id in self.node_ids():
-            _put_back(self.of_node(node_id), ({}, {}), self._for(node_id, targets))
+            _restore_table(self.of_node(node_id), ({}, {}), self._targets_for(node_id, targets))
 
     def remote_nodes_with_mounts(self) -> list[str]:
-        """Take no table's lock, because a call that waits for an agent holds it."""
-        tables = list(self._tables.items())
-        return [id for id, it in tables if id in self._remote and (it.staged or it.published)]
+        """Return the remote nodes that have mounts.
 
-    def _for(self, node_id: str, targets: Targets) -> Targets:
+        This takes no table lock, because a call holds that lock while it waits for an agent.
+        """
+        tables = list(self._tables.items())
+        return [
+            id for id, table in tables if id in self._remote and (table.staged or table.published)
+        ]
+
+    def _targets_for(self, node_id: str, targets: Targets) -> Targets:
         return Targets() if node_id in self._remote else targets
 
 
-def _put_back(
+def _restore_table(
     table: MountTable,
     state: TableState,
     targets: Targets,
@@ -206,21 +211,21 @@ def _put_back(
 ) -> None:
     staged, published = state
     with table.lock:
-        for path, present in list(table.published.items()):
-            if published.get(path) != present:
+        for path, current in list(table.published.items()):
+            if published.get(path) != current:
                 with suppress(DriverError, CloudError):
-                    targets.unpublish(present.at(path))
+                    targets.unpublish(current.at(path))
                 del table.published[path]
-        for path, wanted in published.items():
+        for path, desired in published.items():
             if path not in table.published:
                 with suppress(DriverError, CloudError):
                     size = (
                         inline_volumes.SIZE_BYTES
-                        if wanted.use.ephemeral
-                        else size_of(wanted.volume_id)
+                        if desired.use.ephemeral
+                        else size_of(desired.volume_id)
                     )
-                    made = targets.publish(wanted.at(path, size))
-                    table.published[path] = wanted._replace(made=made)
+                    identity = targets.publish(desired.at(path, size))
+                    table.published[path] = desired._replace(made=identity)
         for key in table.staged.keys() - staged.keys():
             del table.staged[key]
         for key, use in staged.items():

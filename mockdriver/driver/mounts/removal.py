@@ -1,4 +1,4 @@
-"""Removing a folder with all that is in it: whatever a workload, or somebody hostile, put there."""
+"""Recursively removes a directory whose contents are untrusted."""
 
 from __future__ import annotations
 
@@ -7,22 +7,22 @@ from collections.abc import Iterator
 from itertools import count
 
 MOVED_PREFIX = ".removed-"
-"""Starts the names of the entries that an interrupted removal leaves behind."""
+"""The name prefix of the entries that an interrupted removal leaves behind."""
 
 _OPEN = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
-def remove_folder(name: bytes, *, parent_fd: int) -> None:
-    """Remove a folder from its opened parent, and its content; raises OSError.
+def remove_directory(name: bytes, *, parent_fd: int) -> None:
+    """Remove a directory and its contents from an open parent. Raises OSError.
 
-    Links are removed, never followed, and nothing is removed from another file system that is
-    mounted inside. What lies in a folder is moved up before that folder goes, so that a depth of
-    thousands needs neither a deep stack nor an open file for each level.
+    Symlinks are removed but never followed, and nested mounts are left untouched. The entries of
+    each subdirectory are first moved to the top level, so that even thousands of levels need
+    neither recursion nor a descriptor per level.
     """
     fd = os.open(name, _OPEN, dir_fd=parent_fd)
     try:
         free_names = (f"{MOVED_PREFIX}{number}".encode() for number in count())
-        while entries := os.listdir(fd):  # noqa: PTH208 - pathlib has no open folders
+        while entries := os.listdir(fd):  # noqa: PTH208 - pathlib has no open directories
             for entry in entries:
                 _remove(os.fsencode(entry), fd, free_names)
     finally:
@@ -31,16 +31,16 @@ def remove_folder(name: bytes, *, parent_fd: int) -> None:
 
 
 def _remove(name: bytes, fd: int, free_names: Iterator[bytes]) -> None:
-    """Remove a file or a link, or a folder whose content moves to the folder `fd` first."""
+    """Remove one entry of the directory `fd`. A subdirectory's entries move to `fd` first."""
     try:
         os.unlink(name, dir_fd=fd)
-    except (IsADirectoryError, PermissionError) as refused:  # Linux' answer, and that of POSIX
+    except (IsADirectoryError, PermissionError) as error:  # EISDIR on Linux, EPERM in POSIX.
         try:
             inner_fd = os.open(name, _OPEN, dir_fd=fd)
         except NotADirectoryError:
-            raise refused from None
+            raise error from None
         try:
-            for entry in os.listdir(inner_fd):  # noqa: PTH208 - pathlib has no open folders
+            for entry in os.listdir(inner_fd):  # noqa: PTH208 - pathlib has no open directories
                 _move_up(os.fsencode(entry), inner_fd, fd, free_names)
         finally:
             os.close(inner_fd)

@@ -1,8 +1,8 @@
-"""Paths that a peer names, walked without following a single symbolic link.
+"""Validates and opens the paths in requests without following symlinks.
 
-A path is untrusted: between a look at it and its use somebody could put a link in the place of a
-folder. So each folder is opened relative to the one before it, and the last name is used relative
-to its opened parent. Names are bytes here, UTF-8 as in CSI, whatever the locale says.
+These paths are untrusted: a directory can be replaced with a symlink between check and use. Each
+component is therefore opened relative to the previous one, and the last component is used relative
+to its open parent. Names are encoded as UTF-8, as in CSI, regardless of the locale.
 """
 
 from __future__ import annotations
@@ -20,20 +20,19 @@ from mockdriver.driver.errors import InvalidField, PathInTheWay
 NAME_BYTES = 255
 """The maximum length of a path component on Linux."""
 
-# Where there is O_PATH, the permission to pass through a folder is enough; elsewhere it has to be
-# readable too.
+# With O_PATH, search permission on a directory is enough. Other platforms also need read access.
 _WALK = getattr(os, "O_PATH", os.O_RDONLY) | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
-class Place(NamedTuple):
-    """The last name of a path, in its opened parent folder."""
+class PathEntry(NamedTuple):
+    """The last component of a path, with a descriptor for its parent directory."""
 
     parent_fd: int
     name: bytes
     path: str
 
-    def look(self) -> os.stat_result | None:
-        """Return what is at the place, a link itself and not its target; None if nothing is."""
+    def lstat(self) -> os.stat_result | None:
+        """Return the entry's status without following a symlink, or None if it does not exist."""
         try:
             return os.stat(self.name, dir_fd=self.parent_fd, follow_symlinks=False)
         except FileNotFoundError:
@@ -41,10 +40,10 @@ class Place(NamedTuple):
 
 
 def validate(field: str, path: str) -> str:
-    """Return `path` without what means nothing in it (`//`, `/./`, a slash at the end).
+    """Return the normalized path.
 
-    Raises InvalidField unless it is absolute, has no `..`, no zero byte and no name that is too
-    long for any folder, and is not the root.
+    Raises InvalidField if the path is relative or the root, or if it contains `..`, a NUL byte or
+    a component that is too long.
     """
     if not path.startswith("/"):
         raise InvalidField(field, f"must be an absolute path, got {quoted(path)}")
@@ -64,28 +63,28 @@ def validate(field: str, path: str) -> str:
 
 
 def normalize(path: str) -> str:
-    """Return an absolute path without what means nothing in it; any other one as it is."""
+    """Remove `//`, `/./` and a trailing slash from an absolute path. Return others unchanged."""
     return "/" + "/".join(_names(path)) if path.startswith("/") else path
 
 
 @contextmanager
-def opened(field: str, path: str, *, create_parents: bool = False) -> Iterator[Place]:
-    """Open the parent folder of a checked path for the length of the block.
+def opened(field: str, path: str, *, create_parents: bool = False) -> Iterator[PathEntry]:
+    """Open the parent directory of a validated path for the duration of the block.
 
-    Raises InvalidField if a folder on the way is a symbolic link, PathInTheWay if one is missing,
-    is no folder, or cannot be used, and for any OSError of the block.
+    Raises InvalidField if a parent is a symlink. Raises PathInTheWay if a parent is missing, not a
+    directory or inaccessible, and for any OSError in the block.
     """
-    *folders, name = _names(path)
+    *directories, name = _names(path)
     try:
         fd = os.open("/", _WALK)
         try:
             walked = ""
-            for folder in folders:
-                walked += f"/{folder}"
+            for directory in directories:
+                walked += f"/{directory}"
                 if create_parents:
-                    create_directory(folder.encode(), fd)
-                fd = _enter(field, walked, folder.encode(), fd)
-            yield Place(fd, name.encode(), path)
+                    create_directory(directory.encode(), fd)
+                fd = _enter(field, walked, directory.encode(), fd)
+            yield PathEntry(fd, name.encode(), path)
         finally:
             os.close(fd)
     except OSError as error:
@@ -115,18 +114,18 @@ def missing_directory(field: str, path: str) -> PathInTheWay:
     )
 
 
-def is_link(found: os.stat_result) -> bool:
-    return stat.S_ISLNK(found.st_mode)
+def is_link(status: os.stat_result) -> bool:
+    return stat.S_ISLNK(status.st_mode)
 
 
 def _names(path: str) -> list[str]:
     return [name for name in path.split("/") if name not in ("", ".")]
 
 
-def _enter(field: str, walked: str, folder: bytes, fd: int) -> int:
-    """Open a folder in another one, which is closed then."""
+def _enter(field: str, walked: str, directory: bytes, fd: int) -> int:
+    """Open a subdirectory of `fd`. On success, close `fd`."""
     try:
-        entered = os.open(folder, _WALK, dir_fd=fd)
+        entered = os.open(directory, _WALK, dir_fd=fd)
     except FileNotFoundError:
         raise missing_directory(field, walked) from None
     except OSError as error:
@@ -134,7 +133,7 @@ def _enter(field: str, walked: str, folder: bytes, fd: int) -> int:
             raise PathInTheWay(
                 field, f"the directory {quoted(walked)} cannot be used: {_reason(error)}"
             ) from None
-        if is_link(os.stat(folder, dir_fd=fd, follow_symlinks=False)):
+        if is_link(os.stat(directory, dir_fd=fd, follow_symlinks=False)):
             raise InvalidField(
                 field,
                 f"{quoted(walked)} is a symbolic link; to allow it, set "

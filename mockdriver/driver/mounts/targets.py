@@ -1,6 +1,6 @@
 """The interface between the Node service and a node's file system.
 
-Every operation takes one `Target` and returns plain data, so it can run in another process.
+Every operation takes one `Target` and returns serializable data, so it can run in another process.
 """
 
 from __future__ import annotations

@@ -17,54 +17,54 @@ from pathlib import Path
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.errors import InvalidField, NotUsable, OutOfSpace, PathInTheWay
 from mockdriver.driver.mounts import file_systems, loop_devices, mount_api, mount_options
-from mockdriver.driver.mounts.safe_path import Place, opened
-from mockdriver.driver.mounts.volume_data import BLOCK, INLINE_SUFFIX, VolumeData, name_of
+from mockdriver.driver.mounts.safe_path import PathEntry, opened
+from mockdriver.driver.mounts.volume_data import BLOCK, INLINE_SUFFIX, VolumeData, directory_name
 
 _log = logging.getLogger("mockdriver.driver")
 
 
 class CannotMount(ValueError):
-    """This process cannot mount anything, or cannot keep volumes where it was told to."""
+    """This process cannot mount, or cannot use the volumes directory."""
 
 
 class VolumeMounts:
-    """Several nodes can each have one of these for the same directory."""
+    """The mounts of the volumes in one directory. Several nodes can share that directory."""
 
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
-        self._device, self._root = mount_api.place_in_file_system(folder)
-        self.held: dict[str, int] = {}
-        """Opened loop devices of block volumes, by target: the kernel frees one without a user."""
-        for found in volume_directories(folder):
-            self._reopen_devices(found)
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
+        self._device, self._root = mount_api.locate_in_file_system(directory)
+        self.open_devices: dict[str, int] = {}
+        """One open loop device per block target path, because the kernel frees unused devices."""
+        for path in volume_directories(directory):
+            self._reopen_devices(path)
         try:
             loop_devices.require()
         except OSError as error:
             _log.warning(
                 "loop devices are unavailable, so block, ext4 and xfs volumes will fail: %s",
-                reason_of(error),
+                describe_error(error),
             )
 
     def data(self, id: str) -> VolumeData:
-        return VolumeData(self._folder / name_of(id))
+        return VolumeData(self._directory / directory_name(id))
 
-    def is_mounted(self, path: str, folder: Path) -> bool:
-        with suppress(InvalidField, PathInTheWay), opened("target_path", path) as place:
-            return _mount_at(place) in self.of_volume(folder)
+    def is_mounted(self, path: str, directory: Path) -> bool:
+        with suppress(InvalidField, PathInTheWay), opened("target_path", path) as entry:
+            return _mount_at(entry) in self.mounts_of(directory)
         return False
 
-    def unmount(self, path: str, folder: Path, *, in_use: bool = False) -> bool:
-        """Unmount what shows a volume at a path; return whether there was something."""
+    def unmount(self, path: str, directory: Path, *, in_use: bool = False) -> bool:
+        """Unmount a volume from a path, and return whether it was mounted there."""
         unmounted = False
         try:
-            with opened("target_path", path) as place:
-                while _mount_at(place) in self.of_volume(folder):
-                    mount_api.unmount(place.parent_fd, place.name, in_use=in_use)
+            with opened("target_path", path) as entry:
+                while _mount_at(entry) in self.mounts_of(directory):
+                    mount_api.unmount(entry.parent_fd, entry.name, in_use=in_use)
                     unmounted = True
-        except PathInTheWay as problem:
-            if not problem.missing:
+        except PathInTheWay as error:
+            if not error.missing:
                 raise
-        if path in {mount.point for mount in self.of_volume(folder).values()}:
+        if path in {mount.point for mount in self.mounts_of(directory).values()}:
             raise PathInTheWay(
                 "target_path", f"another mount covers {quoted(path)}; unmount it first"
             )
@@ -74,35 +74,35 @@ class VolumeMounts:
         return unmounted
 
     def release_device(self, path: str) -> None:
-        if path in self.held:
-            os.close(self.held.pop(path))
+        if path in self.open_devices:
+            os.close(self.open_devices.pop(path))
 
-    def of_volume(self, folder: Path) -> dict[str | None, mount_api.Mount]:
-        """Return the mounts that show what is in a volume's folder, by id."""
-        volume, loops = VolumeData(folder), list[str]()
+    def mounts_of(self, directory: Path) -> dict[str | None, mount_api.Mount]:
+        """Return the mounts of the volume that is stored in `directory`, by mount ID."""
+        volume, loops = VolumeData(directory), list[str]()
         if volume.kind in file_systems.KINDS:
-            loops = [f"7:{number}" for number in loop_devices.numbers(folder / volume.kind)]
+            loops = [f"7:{number}" for number in loop_devices.numbers(directory / volume.kind)]
         return {
             mount.id: mount
             for mount in mount_api.mounts()
             if mount.device in loops
-            or (mount.device == self._device and self._root / folder.name in mount.root.parents)
+            or (mount.device == self._device and self._root / directory.name in mount.root.parents)
         }
 
-    def unmount_all(self, folder: Path) -> None:
+    def unmount_all(self, directory: Path) -> None:
         """Unmount every target of a volume, even those in use."""
-        for mount in self.of_volume(folder).values():
+        for mount in self.mounts_of(directory).values():
             with suppress(PathInTheWay, InvalidField):
-                self.unmount(mount.point, folder, in_use=True)
+                self.unmount(mount.point, directory, in_use=True)
 
-    def _reopen_devices(self, folder: Path) -> None:
+    def _reopen_devices(self, directory: Path) -> None:
         """Hold the loop devices of the block targets that an earlier process left mounted."""
-        volume = VolumeData(folder)
-        for mount in self.of_volume(folder).values() if volume.kind == BLOCK else ():
+        volume = VolumeData(directory)
+        for mount in self.mounts_of(directory).values() if volume.kind == BLOCK else ():
             try:
-                self.held[mount.point] = volume.device_again(mount.root.name)
-            except OSError:  # somebody else has a device of this number now, and not to be shown
-                self.unmount(mount.point, folder, in_use=True)
+                self.open_devices[mount.point] = volume.reopen_device(mount.root.name)
+            except OSError:  # The device now has another backing file, which must not be exposed.
+                self.unmount(mount.point, directory, in_use=True)
 
 
 def require_mounts() -> None:
@@ -110,7 +110,7 @@ def require_mounts() -> None:
     if sys.platform != "linux":
         raise CannotMount("bind mode requires Linux")
     try:
-        with mount_api.bound(Path("/")):  # it is nowhere, and goes at once
+        with mount_api.bound(Path("/")):  # A detached mount, discarded immediately.
             pass
     except PermissionError:
         raise CannotMount(
@@ -120,17 +120,17 @@ def require_mounts() -> None:
         raise CannotMount(f"bind mode requires Linux 5.12 or newer: {error.strerror}") from None
 
 
-def volume_directories(folder: Path) -> list[Path]:
+def volume_directories(directory: Path) -> list[Path]:
     """Return the directories of disks and snapshots. Inline volumes belong to their node."""
     return [
         path
-        for path in folder.iterdir()
+        for path in directory.iterdir()
         if path.is_dir() and path.name != "lost+found" and path.suffix != INLINE_SUFFIX
     ]
 
 
-def _mount_at(place: Place) -> str | None:
-    return None if place.look() is None else mount_api.mount_at(place.parent_fd, place.name)
+def _mount_at(entry: PathEntry) -> str | None:
+    return None if entry.lstat() is None else mount_api.mount_at(entry.parent_fd, entry.name)
 
 
 @contextmanager
@@ -138,15 +138,15 @@ def reporting_errors(id: str) -> Iterator[None]:
     """Convert operating system errors to driver errors."""
     try:
         yield
-    except mount_api.UnknownOption as problem:
-        raise InvalidField(mount_options.FIELD, str(problem)) from None
+    except mount_api.UnknownOption as error:
+        raise InvalidField(mount_options.FIELD, str(error)) from None
     except OSError as error:
         if error.errno in {errno.ENOSPC, errno.EDQUOT}:
             raise OutOfSpace(
                 f"the volumes directory has no space left for the data of {quoted(id)}"
             ) from None
-        raise NotUsable(f"volume {quoted(id)} cannot be used: {reason_of(error)}") from None
+        raise NotUsable(f"volume {quoted(id)} cannot be used: {describe_error(error)}") from None
 
 
-def reason_of(error: OSError) -> str:
+def describe_error(error: OSError) -> str:
     return f"{error.strerror}: {error.filename}" if error.filename else str(error.strerror)

@@ -22,13 +22,13 @@ from mockdriver.driver.mounts.volume_data import (
     FILES,
     VolumeData,
     check_fs_type,
-    name_of,
+    directory_name,
     remove,
 )
 from mockdriver.driver.mounts.volume_mounts import (
     CannotMount,
     VolumeMounts,
-    reason_of,
+    describe_error,
     reporting_errors,
     require_mounts,
     volume_directories,
@@ -42,15 +42,15 @@ _log = logging.getLogger("mockdriver.driver")
 class VolumesDirectory(Contents):
     """Keeps one subdirectory for each disk and snapshot."""
 
-    def __init__(self, folder: Path) -> None:
-        """Find again what is mounted; raises CannotMount."""
+    def __init__(self, directory: Path) -> None:
+        """Claim the directory and recover an earlier process's mounts. Raises CannotMount."""
         require_mounts()
-        folder = folder.absolute()
-        self._lock = _claim(folder)
-        self.path = folder
-        self.mounts = VolumeMounts(folder)
-        for found in volume_directories(folder):
-            if image := VolumeData(found).image:
+        directory = directory.absolute()
+        self._lock = _claim(directory)
+        self.path = directory
+        self.mounts = VolumeMounts(directory)
+        for path in volume_directories(directory):
+            if image := VolumeData(path).image:
                 file_systems.thaw(image)
 
     def check(
@@ -73,37 +73,42 @@ class VolumesDirectory(Contents):
 
     def copy(self, copies: Mapping[str, str]) -> None:
         with reporting_errors(", ".join(copies)):
-            copy_all({self._of(source): self._of(to) for source, to in copies.items()})
+            copy_all(
+                {
+                    self._path_of(source): self._path_of(destination)
+                    for source, destination in copies.items()
+                }
+            )
 
     def remove(self, id: str) -> None:
         with reporting_errors(id):
-            self._remove(self._of(id))
+            self._remove(self._path_of(id))
 
     def image(self, id: str) -> Path | None:
         return self.mounts.data(id).image
 
     def keep_only(self, ids: Collection[str]) -> None:
-        for folder in self.others(ids):
-            self._discard(folder)
+        for directory in self.others(ids):
+            self._discard(directory)
 
     def others(self, ids: Collection[str]) -> list[Path]:
-        """Return the volumes that have none of these IDs. A user's own directories do not count."""
-        names = set(map(name_of, ids))
-        found = volume_directories(self.path)
-        return [folder for folder in found if folder.name not in names and _is_volume(folder)]
+        """Return the volume directories of all other IDs. A user's own directories are ignored."""
+        names = set(map(directory_name, ids))
+        paths = volume_directories(self.path)
+        return [path for path in paths if path.name not in names and _is_volume(path)]
 
-    def set_aside(self, folders: Collection[Path]) -> Path:
+    def set_aside(self, directories: Collection[Path]) -> Path:
         """Unmount volumes and move them to a new subdirectory that only the user removes."""
         destination = Path(tempfile.mkdtemp(prefix="orphaned.", dir=self.path))
-        for folder in folders:
-            self.mounts.unmount_all(folder)
-            folder.rename(destination / folder.name)
+        for directory in directories:
+            self.mounts.unmount_all(directory)
+            directory.rename(destination / directory.name)
         return destination
 
     def remove_partial_copies(self) -> None:
-        for folder in self.others(()):
-            if folder.name.startswith("."):
-                self._discard(folder)
+        for directory in self.others(()):
+            if directory.name.startswith("."):
+                self._discard(directory)
 
     def owner(self) -> str:
         return os.fsdecode((self.path / _CLAIM).read_bytes())
@@ -117,29 +122,31 @@ class VolumesDirectory(Contents):
         if not self.owner() and len(_entries(self.path)) == 1:
             (self.path / _CLAIM).unlink()
 
-    def _discard(self, folder: Path) -> None:
+    def _discard(self, directory: Path) -> None:
         try:
-            self._remove(folder)
+            self._remove(directory)
         except OSError as error:
-            _log.warning("cannot remove the volume data in %s: %s", folder, reason_of(error))
+            _log.warning(
+                "cannot remove the volume data in %s: %s", directory, describe_error(error)
+            )
 
-    def _of(self, id: str) -> Path:
-        return self.path / name_of(id)
+    def _path_of(self, id: str) -> Path:
+        return self.path / directory_name(id)
 
-    def _remove(self, folder: Path) -> None:
-        """Remove what a volume held. Nobody could tell later on whose its mounts are."""
-        self.mounts.unmount_all(folder)
-        remove(folder)
+    def _remove(self, directory: Path) -> None:
+        """Unmount a volume, then remove its data, without which its mounts cannot be identified."""
+        self.mounts.unmount_all(directory)
+        remove(directory)
 
 
-def _is_volume(folder: Path) -> bool:
+def _is_volume(directory: Path) -> bool:
     """Return whether a directory holds only what VolumeData creates, such as .ext4 or loop3."""
     kinds = (FILES, BLOCK, *file_systems.KINDS)
     return all(
         item.name.lstrip(".") in kinds
         or item.name.startswith(MOVED_PREFIX)
         or item.is_block_device()
-        for item in folder.iterdir()
+        for item in directory.iterdir()
     )
 
 
@@ -153,29 +160,30 @@ def is_claimed(directory: Path) -> bool:
     return False
 
 
-def _claim(folder: Path) -> int:
-    """Take a folder for as long as this process lives, by a locked file in it.
+def _claim(directory: Path) -> int:
+    """Claim a directory for the lifetime of this process by locking a marker file in it.
 
-    What else is there will be removed, so it must be new or have that file. Raises CannotMount.
+    The server deletes data there, so the directory must be empty or already have the marker.
+    Raises CannotMount.
     """
-    what = f"the volumes directory {quoted(str(folder))}"
+    subject = f"the volumes directory {quoted(str(directory))}"
     try:
-        folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-        found = folder.lstat()
-        if not stat.S_ISDIR(found.st_mode) or found.st_uid != os.geteuid() or found.st_mode & 0o022:
-            raise CannotMount(f"{what} must be owned by this user and not writable by others")
-        file = folder / _CLAIM
-        if not file.exists() and _entries(folder):
-            raise CannotMount(f"{what} is not empty and was not created by mockdriver")
+        directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        info = directory.lstat()
+        if not stat.S_ISDIR(info.st_mode) or info.st_uid != os.geteuid() or info.st_mode & 0o022:
+            raise CannotMount(f"{subject} must be owned by this user and not writable by others")
+        file = directory / _CLAIM
+        if not file.exists() and _entries(directory):
+            raise CannotMount(f"{subject} is not empty and was not created by mockdriver")
         fd = os.open(file, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
-        raise CannotMount(f"{what} is used by another server") from None
+        raise CannotMount(f"{subject} is used by another server") from None
     except OSError as error:
-        raise CannotMount(f"{what}: {error.strerror}") from None
+        raise CannotMount(f"{subject}: {error.strerror}") from None
     return fd
 
 
-def _entries(folder: Path) -> list[Path]:
-    """Return what is in a folder, which may be the root of a disk that is there for it."""
-    return [path for path in folder.iterdir() if path.name != "lost+found"]
+def _entries(directory: Path) -> list[Path]:
+    """List a directory, ignoring lost+found because it can be the root of a dedicated disk."""
+    return [path for path in directory.iterdir() if path.name != "lost+found"]

@@ -1,4 +1,4 @@
-"""A small node with real mounts, in a mount namespace that goes with the test."""
+"""A test node with real bind mounts, and a private mount namespace to run it in."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ _NEW_MOUNTS, _PRIVATE, _RECURSIVE = 0x00020000, 1 << 18, 1 << 14
 
 @contextmanager
 def own_mounts() -> Iterator[None]:
-    """Give this thread, and processes that it starts, mounts that nobody else sees.
+    """Move this thread, and the processes that it starts, to a private mount namespace.
 
-    All that is mounted in the block goes at its end, whatever has gone wrong.
+    Mounts created in the block disappear when it ends, even if it fails.
     """
     libc = ctypes.CDLL(None, use_errno=True)
-    folder, before = Path.cwd(), os.open("/proc/thread-self/ns/mnt", os.O_RDONLY)
+    directory, before = Path.cwd(), os.open("/proc/thread-self/ns/mnt", os.O_RDONLY)
     try:
         if libc.unshare(_NEW_MOUNTS) != 0 or libc.mount(b"", b"/", b"", _PRIVATE | _RECURSIVE, b""):
             raise PermissionError("this test makes real mounts: run it as root with CAP_SYS_ADMIN")
@@ -36,37 +36,41 @@ def own_mounts() -> Iterator[None]:
         libc.unshare(_CLONE_FS)
         restored = libc.setns(before, _NEW_MOUNTS) == 0
         os.close(before)
-        os.chdir(folder)
+        os.chdir(directory)
     assert restored, os.strerror(ctypes.get_errno())
 
 
 class BoundNode(SmallNode):
-    """The nodes `i-1` and `i-2`, whose volumes are kept in `volumes`."""
+    """The nodes `i-1` and `i-2`, which store their volumes in the `volumes` subdirectory."""
 
-    def __init__(self, folder: Path, region: SmallRegion | None = None) -> None:
+    def __init__(self, directory: Path, region: SmallRegion | None = None) -> None:
         first = region is None
         if region is None:
             region = SmallRegion()
             region.add_instance("i-1", slots=9)
             region.add_instance("i-2", slots=9)
-        self.contents = VolumesDirectory(folder / "volumes")
+        self.contents = VolumesDirectory(directory / "volumes")
         self.targets = BindTargets(self.contents.mounts)
         driver = SmallDriver(region, targets=self.targets, contents=self.contents)
-        super().__init__(folder, driver=driver, with_volume=first)
+        super().__init__(directory, driver=driver, with_volume=first)
 
-    def end(self) -> None:
-        """Close what the kernel closes when a process is killed."""
-        for fd in (self.contents._lock, *self.contents.mounts.held.values()):
+    def close(self) -> None:
+        """Close the descriptors that the kernel would close if the process were killed."""
+        for fd in (self.contents._lock, *self.contents.mounts.open_devices.values()):
             os.close(fd)
 
     def restarted(self) -> BoundNode:
-        self.end()
+        self.close()
         return BoundNode(self.folder, self.driver.region)
 
     def mounts(self) -> list[str]:
-        """Return where something is mounted, in the folder of the node."""
+        """Return the mount points below the node's directory, relative to it."""
         points = [line.split()[4] for line in Path("/proc/self/mountinfo").read_text().splitlines()]
-        return [str(Path(it).relative_to(self.folder)) for it in points if str(self.folder) in it]
+        return [
+            str(Path(point).relative_to(self.folder))
+            for point in points
+            if str(self.folder) in point
+        ]
 
 
 def wanted(
@@ -75,14 +79,14 @@ def wanted(
     group: str = "",
     mode: AccessMode = Mode.SINGLE_NODE_WRITER,
 ) -> csi_pb2.VolumeCapability:
-    """Return a capability: for "block", for a plain "folder", or for a file system by name."""
+    """Return a capability for `kind`: "block", "directory" or a file system type."""
     capability = csi_pb2.VolumeCapability(
         access_mode=csi_pb2.VolumeCapability.AccessMode(mode=mode),
     )
     if kind == "block":
         capability.block.SetInParent()
     else:
-        capability.mount.fs_type = "" if kind == "folder" else kind
+        capability.mount.fs_type = "" if kind in {"directory", "folder"} else kind
         capability.mount.mount_flags.extend(mount_flags)
         capability.mount.volume_mount_group = group
     return capability

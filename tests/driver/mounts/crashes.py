@@ -1,7 +1,7 @@
-"""`python -m tests.driver.mounts.crashes FOLDER KIND`: a driver is killed at each of its steps.
+"""Kills a driver at every step: `python -m tests.driver.mounts.crashes DIRECTORY KIND`.
 
-A step is a call of the system that changes something. After each kill another process has to find a
-volume that can be used, and to leave nothing when that is over. Prints the number of steps.
+A step is a system call that changes state. After each kill, a new process must be able to use the
+volume and then clean up completely. Prints the number of steps.
 """
 
 from __future__ import annotations
@@ -21,18 +21,18 @@ from mockdriver.driver.mounts.targets import Target, VolumeAccess
 from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
 from tests.driver.mounts.bound_node import own_mounts, wanted
 
-CHANGING = {
+MUTATING_CALLS = {
     *("mkdir", "rmdir", "rename", "unlink", "mknod", "truncate", "ftruncate", "ioctl", "flock"),
     *("chmod", "fchmod", "setxattr", "copy_file_range", "fork_exec", "close", "dup"),
 }
 
 
-def killed_at(step: int) -> Callable[[FrameType, str, object], None]:
-    """Return a profiler that kills this process before its change of this number."""
+def kill_at(step: int) -> Callable[[FrameType, str, object], None]:
+    """Return a profile function that kills this process at the given step."""
     steps = count(1)
 
-    def profile(frame: FrameType, event: str, what: object) -> None:
-        by_python = event == "c_call" and getattr(what, "__name__", "") in CHANGING
+    def profile(frame: FrameType, event: str, function: object) -> None:
+        by_python = event == "c_call" and getattr(function, "__name__", "") in MUTATING_CALLS
         by_ctypes = event == "call" and frame.f_code.co_name == "_checked"
         if (by_python or by_ctypes) and next(steps) == step:
             os.kill(os.getpid(), signal.SIGKILL)
@@ -40,8 +40,8 @@ def killed_at(step: int) -> Callable[[FrameType, str, object], None]:
     return profile
 
 
-def in_a_process(work: Callable[[], None]) -> int:
-    """Do something in another process; return its exit code, or less than 0 for a signal."""
+def run_in_child(work: Callable[[], None]) -> int:
+    """Run `work` in a child process. Return its exit code, or the negated signal number."""
     pid = os.fork()
     if pid == 0:
         try:
@@ -53,8 +53,8 @@ def in_a_process(work: Callable[[], None]) -> int:
     return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
 
 
-def main(folder: Path, kind: str) -> None:
-    volumes, target = folder / "volumes", folder / "pods" / "target"
+def main(directory: Path, kind: str) -> None:
+    volumes, target = directory / "volumes", directory / "pods" / "target"
     target.parent.mkdir()
     capability = wanted(kind, group="77")
     use = VolumeAccess(capability.SerializeToString(), 1, mount_group="77", block=kind == "block")
@@ -69,7 +69,7 @@ def main(folder: Path, kind: str) -> None:
         targets.unpublish(Target(str(target), "vol"))
         contents.remove("vol")
 
-    def go_on() -> None:
+    def recover() -> None:
         contents = VolumesDirectory(volumes)
         targets = BindTargets(contents.mounts)
         targets.publish(Target(str(target), "vol", use, 2**30))
@@ -81,19 +81,19 @@ def main(folder: Path, kind: str) -> None:
 
     for step in count(1):
 
-        def be_killed(step: int = step) -> None:
-            sys.setprofile(killed_at(step))
+        def run_until_killed(step: int = step) -> None:
+            sys.setprofile(kill_at(step))
             cycle()
 
-        ended = in_a_process(be_killed)
+        exit_code = run_in_child(run_until_killed)
         images = [path for path in volumes.glob("*/*") if path.name == kind]
-        assert ended in {0, -signal.SIGKILL}
-        assert in_a_process(go_on) == 0, f"after step {step}"
+        assert exit_code in {0, -signal.SIGKILL}
+        assert run_in_child(recover) == 0, f"after step {step}"
         assert not any(map(loop_devices.numbers, filter(Path.exists, images)))
-        assert str(folder) not in Path("/proc/self/mountinfo").read_text(), f"after step {step}"
+        assert str(directory) not in Path("/proc/self/mountinfo").read_text(), f"after step {step}"
         assert list(target.parent.iterdir()) == [], f"after step {step}"
         assert [path.name for path in volumes.iterdir()] == [".mockdriver"], f"after step {step}"
-        if ended == 0:
+        if exit_code == 0:
             sys.stdout.write(f"{step}\n")
             return
 

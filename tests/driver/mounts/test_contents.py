@@ -1,4 +1,4 @@
-"""What volumes hold can be copied, grown and removed: for snapshots, clones and expansion."""
+"""Copying, growing and removing volume data, for snapshots, clones and expansion."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ from tests.driver.small_driver import GIB, assert_ok
 
 pytestmark = pytest.mark.mounts
 
-every_kind = pytest.mark.parametrize("kind", ["folder", "ext4", "xfs", "block"])
+every_kind = pytest.mark.parametrize("kind", ["directory", "ext4", "xfs", "block"])
 
 
-def use(node: BoundNode, kind: str, volume: str = "vol-1") -> Path:
+def mount_volume(node: BoundNode, kind: str, volume: str = "vol-1") -> Path:
     """Stage and publish a volume, and return a path to write to."""
     target = node.pods / volume
     assert_ok(node.stage(volume, wanted=wanted(kind)))
@@ -28,7 +28,7 @@ def use(node: BoundNode, kind: str, volume: str = "vol-1") -> Path:
     return target if kind == "block" else target / "file"
 
 
-def put_away(node: BoundNode, volume: str = "vol-1") -> None:
+def unmount_volume(node: BoundNode, volume: str = "vol-1") -> None:
     assert_ok(node.unpublish(volume, node.pods / volume))
     assert_ok(node.unstage(volume))
 
@@ -37,30 +37,30 @@ def put_away(node: BoundNode, volume: str = "vol-1") -> None:
 
 
 @every_kind
-def test_a_copy_is_that_of_its_moment(kind: str, node: BoundNode) -> None:
-    file = use(node, kind)
-    write(file, "hello")  # and no sync, nor is it unmounted
+def test_copy_is_independent_of_later_writes(kind: str, node: BoundNode) -> None:
+    file = mount_volume(node, kind)
+    write(file, "hello")  # Neither synced nor unmounted before the copy.
     node.contents.copy({"vol-1": "snap-1"})
     write(file, "other")
     node.contents.copy({"snap-1": "vol-2"})
-    copy = use(node, kind, "vol-2")
+    copy = mount_volume(node, kind, "vol-2")
     assert (read(file), read(copy)) == ("other", "hello")
     write(copy, "third")
     assert read(file) == "other"
 
 
-def test_a_copy_of_what_nobody_has_used_stays_empty(node: BoundNode) -> None:
+def test_repeated_copy_of_an_unused_volume_stays_empty(node: BoundNode) -> None:
     node.contents.copy({"vol-1": "vol-2"})
-    write(use(node, "folder"), "hello")
-    node.contents.copy({"vol-1": "vol-2"})  # somebody asks again
-    assert list(use(node, "folder", "vol-2").parent.iterdir()) == []
+    write(mount_volume(node, "directory"), "hello")
+    node.contents.copy({"vol-1": "vol-2"})  # A retry of the same request.
+    assert list(mount_volume(node, "directory", "vol-2").parent.iterdir()) == []
 
 
-def test_a_copy_of_a_folder_has_all_that_a_file_can_have(node: BoundNode) -> None:
-    root = use(node, "folder").parent
-    (root / "folder").mkdir()
-    (root / "folder" / "file").write_text("hello")
-    os.link(root / "folder" / "file", root / "same")
+def test_directory_copy_preserves_metadata_links_and_holes(node: BoundNode) -> None:
+    root = mount_volume(node, "directory").parent
+    (root / "directory").mkdir()
+    (root / "directory" / "file").write_text("hello")
+    os.link(root / "directory" / "file", root / "same")
     (root / "link").symlink_to("/etc/passwd")
     os.mkfifo(root / "pipe")
     with (root / "holes").open("wb") as file:
@@ -68,30 +68,37 @@ def test_a_copy_of_a_folder_has_all_that_a_file_can_have(node: BoundNode) -> Non
         file.write(b"end")
     for path in root.rglob("*"):
         os.chown(path, 11, 22, follow_symlinks=False)
-    (root / "folder").chmod(0o3751)
+    (root / "directory").chmod(0o3751)
     (root / "same").chmod(0o6555)
     os.setxattr(root / "same", "user.some", b"thing")
-    os.utime(root / "folder", (1, 2))
+    os.utime(root / "directory", (1, 2))
     node.contents.copy({"vol-1": "vol-2"})
-    copy = use(node, "folder", "vol-2").parent
+    copy = mount_volume(node, "directory", "vol-2").parent
 
-    def state(folder: Path) -> dict[str, tuple[object, ...]]:
-        found = {path: path.lstat() for path in sorted(folder.rglob("*"))}
+    def state(directory: Path) -> dict[str, tuple[object, ...]]:
+        statuses = {path: path.lstat() for path in sorted(directory.rglob("*"))}
         return {
-            str(path.relative_to(folder)): (
-                *(it.st_mode, it.st_uid, it.st_gid, it.st_nlink, it.st_blocks, it.st_mtime_ns),
+            str(path.relative_to(directory)): (
+                *(
+                    status.st_mode,
+                    status.st_uid,
+                    status.st_gid,
+                    status.st_nlink,
+                    status.st_blocks,
+                    status.st_mtime_ns,
+                ),
                 path.read_bytes()[-5:] if path.is_file() and not path.is_symlink() else None,
             )
-            for path, it in found.items()
+            for path, status in statuses.items()
         }
 
     assert state(copy) == state(root)
-    assert (copy / "same").samefile(copy / "folder" / "file")
+    assert (copy / "same").samefile(copy / "directory" / "file")
     assert os.getxattr(copy / "same", "user.some") == b"thing"
     assert (copy / "link").readlink() == Path("/etc/passwd")
 
 
-def test_a_copy_shares_what_is_on_the_disk_where_the_file_system_can(tmp_path: Path) -> None:
+def test_copy_uses_reflinks_on_xfs(tmp_path: Path) -> None:
     with own_mounts():
         image, disk = tmp_path / "image", tmp_path / "disk"
         with image.open("wb") as file:
@@ -100,30 +107,30 @@ def test_a_copy_shares_what_is_on_the_disk_where_the_file_system_can(tmp_path: P
         subprocess.run(["mkfs.xfs", "-q", image], check=True)
         subprocess.run(["mount", "-o", "loop", image, disk], check=True)
         node = BoundNode(disk)
-        use(node, "folder").write_bytes(os.urandom(100_000_000))
+        mount_volume(node, "directory").write_bytes(os.urandom(100_000_000))
         before = os.statvfs(disk).f_bfree
         node.contents.copy({"vol-1": "vol-2"})
         assert (before - os.statvfs(disk).f_bfree) * 4096 < 1_000_000
-        node.end()
+        node.close()
 
 
-def test_a_workload_cannot_lead_a_copy_out_of_its_volume(
+def test_symlink_race_cannot_copy_files_from_outside_the_volume(
     node: BoundNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     secret = node.folder / "secret"
     secret.mkdir()
     (secret / "key").write_text("hunter2")
-    root = use(node, "folder").parent
+    root = mount_volume(node, "directory").parent
     (root / "a").mkdir()
-    real = os.mkdir
+    original = os.mkdir
 
-    def swapping(path: Any, *arguments: Any, **options: Any) -> None:
+    def swap_in_symlink(path: Any, *arguments: Any, **options: Any) -> None:
         if path == b"./a":
             (root / "a").rmdir()
             (root / "a").symlink_to(secret)
-        real(path, *arguments, **options)
+        original(path, *arguments, **options)
 
-    monkeypatch.setattr(os, "mkdir", swapping)
+    monkeypatch.setattr(os, "mkdir", swap_in_symlink)
     node.contents.copy({"vol-1": "vol-2"})
     assert not any(path.name == "key" for path in (node.folder / "volumes").rglob("*"))
 
@@ -135,13 +142,13 @@ def size_of(path: Path, kind: str) -> int:
     if kind == "block":
         with path.open("rb") as device:
             return device.seek(0, os.SEEK_END)
-    told = os.statvfs(path.parent)
-    return told.f_blocks * told.f_frsize
+    stats = os.statvfs(path.parent)
+    return stats.f_blocks * stats.f_frsize
 
 
 @pytest.mark.parametrize("kind", ["xfs", "block"])
-def test_a_volume_grows_while_it_is_used(kind: str, node: BoundNode) -> None:
-    file = use(node, kind)
+def test_published_volume_can_be_expanded(kind: str, node: BoundNode) -> None:
+    file = mount_volume(node, kind)
     write(file, "hello")
     node.targets.grow(Target(str(node.pods / "vol-1"), "vol-1", size_bytes=5 * 2**30))
     assert 4.8 * GIB < size_of(file, kind) <= 5 * GIB
@@ -149,33 +156,33 @@ def test_a_volume_grows_while_it_is_used(kind: str, node: BoundNode) -> None:
 
 
 @every_kind
-def test_a_volume_grows_while_it_is_staged(kind: str, node: BoundNode) -> None:
-    write(use(node, kind), "hello")
-    put_away(node)
+def test_staged_volume_can_be_expanded(kind: str, node: BoundNode) -> None:
+    write(mount_volume(node, kind), "hello")
+    unmount_volume(node)
     assert_ok(node.stage(wanted=wanted(kind)))
     node.targets.grow(Target(str(node.staging), "vol-1", size_bytes=5 * 2**30))
-    file = use(node, kind)
-    if kind != "folder":
+    file = mount_volume(node, kind)
+    if kind != "directory":
         assert 4.8 * GIB < size_of(file, kind) <= 5 * GIB
     assert read(file) == "hello"
 
 
 @every_kind
-def test_a_clone_on_a_larger_disk_has_its_size(kind: str, node: BoundNode) -> None:
-    write(use(node, kind), "hello")
+def test_clone_grows_to_the_size_of_its_disk(kind: str, node: BoundNode) -> None:
+    write(mount_volume(node, kind), "hello")
     node.contents.copy({"vol-1": "vol-large"})
     node.driver.operator.add_disk(Disk(id="vol-large", zone=ZONE, size_gib=6))
     node.driver.operator.attach("vol-large", "i-1")
-    file = use(node, kind, "vol-large")
-    if kind != "folder":
+    file = mount_volume(node, kind, "vol-large")
+    if kind != "directory":
         assert 5.8 * GIB < size_of(file, kind) <= 6 * GIB
     assert read(file) == "hello"
 
 
-def test_a_clone_of_what_a_machine_was_writing_when_it_crashed_grows_too(node: BoundNode) -> None:
-    write(use(node, "ext4"), "hello")
+def test_clone_with_an_unclean_ext4_journal_mounts_on_a_larger_disk(node: BoundNode) -> None:
+    write(mount_volume(node, "ext4"), "hello")
     os.sync()
-    # As the disk is then: with a journal of what is to be done.
+    # Copying a mounted image leaves a journal that needs recovery, as a machine crash does.
     image = node.contents.image("vol-1")
     assert image is not None
     after = node.folder / "volumes" / "vol-large" / "ext4"
@@ -183,16 +190,16 @@ def test_a_clone_of_what_a_machine_was_writing_when_it_crashed_grows_too(node: B
     subprocess.run(["cp", "--sparse=always", image, after], check=True)
     node.driver.operator.add_disk(Disk(id="vol-large", zone=ZONE, size_gib=6))
     node.driver.operator.attach("vol-large", "i-1")
-    assert read(use(node, "ext4", "vol-large")) == "hello"
+    assert read(mount_volume(node, "ext4", "vol-large")) == "hello"
 
 
 # ----------------------------------------------------------------------------------------- images
 
 
-def test_what_is_behind_a_volume_is_a_file_unless_it_is_a_folder(node: BoundNode) -> None:
+def test_block_volumes_have_an_image_and_directory_volumes_do_not(node: BoundNode) -> None:
     assert node.contents.image("vol-1") is None
-    write(use(node, "block"), "hello")
-    use(node, "folder", "vol-2")
+    write(mount_volume(node, "block"), "hello")
+    mount_volume(node, "directory", "vol-2")
     node.contents.copy({"vol-1": "snap-1"})
     image = node.contents.image("snap-1")
     assert image is not None
@@ -204,8 +211,8 @@ def test_what_is_behind_a_volume_is_a_file_unless_it_is_a_folder(node: BoundNode
 
 
 @every_kind
-def test_a_disk_that_goes_while_it_is_mounted_leaves_nothing(kind: str, node: BoundNode) -> None:
-    with use(node, kind).open("r+b" if kind == "block" else "wb"):
+def test_removing_a_mounted_volume_unmounts_it(kind: str, node: BoundNode) -> None:
+    with mount_volume(node, kind).open("r+b" if kind == "block" else "wb"):
         node.contents.remove("vol-1")
         node.contents.remove("vol-1")
         assert node.mounts() == []
@@ -213,22 +220,22 @@ def test_a_disk_that_goes_while_it_is_mounted_leaves_nothing(kind: str, node: Bo
     assert list(node.pods.iterdir()) == []
 
 
-def test_only_what_the_cloud_knows_is_kept(node: BoundNode) -> None:
+def test_keep_only_removes_other_volumes_and_partial_copies(node: BoundNode) -> None:
     for volume in ("vol-1", "vol-2"):
-        write(use(node, "folder", volume), "hello")
-    (node.folder / "volumes" / ".vol-3").mkdir()  # a copy that was never completed
+        write(mount_volume(node, "directory", volume), "hello")
+    (node.folder / "volumes" / ".vol-3").mkdir()  # An interrupted copy.
     node.contents.keep_only(["vol-2"])
     assert {path.name for path in (node.folder / "volumes").iterdir()} == {".mockdriver", "vol-2"}
     assert read(node.pods / "vol-2" / "file") == "hello"
 
 
 @pytest.mark.parametrize("id", ["..", ".", ".mockdriver", "a/b", "\u0434" * 64, "%2E", "x" * 255])
-def test_any_id_has_a_folder_of_its_own(id: str, node: BoundNode) -> None:
+def test_unusual_volume_ids_get_separate_directories(id: str, node: BoundNode) -> None:
     before = sorted(node.folder.iterdir())
-    use = VolumeAccess(b"", 0)
+    access = VolumeAccess(b"", 0)
     node.attach(id)
     for volume in (id, "vol-2"):
-        node.targets.publish(Target(str(node.pods / "x"), volume, use))
+        node.targets.publish(Target(str(node.pods / "x"), volume, access))
         assert list((node.pods / "x").iterdir()) == []
         (node.pods / "x" / "file").touch()
         assert node.targets.unpublish(Target(str(node.pods / "x"), volume))

@@ -8,8 +8,8 @@ from mockdriver.driver.mounts import file_systems
 from mockdriver.driver.mounts.volume_data import VolumeData
 from mockdriver.testing import ControlError, start
 from tests.driver.mounts.bound_node import BoundNode, own_mounts, read, wanted, write
-from tests.driver.mounts.test_contents import use
-from tests.driver.mounts.test_snapshots import ask, restored, snapshot
+from tests.driver.mounts.test_contents import mount_volume
+from tests.driver.mounts.test_snapshots import call_ok, publish_copy, snapshot
 from tests.driver.small_driver import GIB, assert_ok
 
 pytestmark = pytest.mark.mounts
@@ -26,28 +26,28 @@ def clone(node, kind):
     return node.driver.create("c", volume_capabilities=[wanted(kind)], volume_content_source=source)
 
 
-def stored(node):
+def stored_volumes(node):
     return sorted(path.name for path in (node.folder / "volumes").iterdir() if path.is_dir())
 
 
-@pytest.mark.parametrize("kind", ["folder", "block"])
+@pytest.mark.parametrize("kind", ["directory", "block"])
 def test_copy_on_a_full_disk_leaves_nothing(tmp_path, kind):
     with own_mounts():
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "none", tmp_path], check=True)
         node = BoundNode(tmp_path)
         node.attach("vol-2")
-        write(use(node, kind), "x" * 700_000)
+        write(mount_volume(node, kind), "x" * 700_000)
         single = node.driver.ask("CreateSnapshot", name="s", source_volume_id="vol-1")
         assert {single.code, clone(node, kind).code, snapshot_group(node).code} == {
             "RESOURCE_EXHAUSTED"
         }
-        assert stored(node) == ["vol-1"]
-        node.end()
+        assert stored_volumes(node) == ["vol-1"]
+        node.close()
 
 
 @pytest.mark.parametrize("kind", ["ext4", "xfs"])
 def test_file_system_frozen_by_the_co_stays_frozen(node, kind):
-    file = use(node, kind)
+    file = mount_volume(node, kind)
     write(file, "hello")
     subprocess.run(["fsfreeze", "--freeze", file.parent], check=True)
     try:
@@ -55,11 +55,11 @@ def test_file_system_frozen_by_the_co_stays_frozen(node, kind):
         file_systems.thaw(node.contents.image("vol-1"))  # As a restarted driver does.
     finally:
         subprocess.run(["fsfreeze", "--unfreeze", file.parent], check=True)  # Fails if thawed.
-    assert read(restored(node, kind, snapshot={"snapshot_id": id})) == "hello"
+    assert read(publish_copy(node, kind, snapshot={"snapshot_id": id})) == "hello"
 
 
 def write_after_each_copy(node, kind, monkeypatch, times):
-    files, numbers = [use(node, kind, id) for id in ("vol-1", "vol-2")], list(range(times))
+    files, numbers = [mount_volume(node, kind, id) for id in ("vol-1", "vol-2")], list(range(times))
     copy_to = VolumeData.copy_to
 
     def copy_and_write(self, new):
@@ -72,46 +72,46 @@ def write_after_each_copy(node, kind, monkeypatch, times):
     monkeypatch.setattr(VolumeData, "copy_to", copy_and_write)
 
 
-@pytest.mark.parametrize("kind", ["folder", "block"])
+@pytest.mark.parametrize("kind", ["directory", "block"])
 def test_group_snapshot_is_retried_after_a_write(node, kind, monkeypatch):
     write_after_each_copy(node, kind, monkeypatch, times=1)
     first, second = (
-        read(restored(node, kind, snapshot={"snapshot_id": member.snapshot_id}))
+        read(publish_copy(node, kind, snapshot={"snapshot_id": member.snapshot_id}))
         for member in assert_ok(snapshot_group(node)).group_snapshot.snapshots
     )
     assert first == second == "n=000"
 
 
-@pytest.mark.parametrize("kind", ["folder", "block"])
+@pytest.mark.parametrize("kind", ["directory", "block"])
 def test_group_snapshot_fails_under_constant_writes(node, kind, monkeypatch):
     write_after_each_copy(node, kind, monkeypatch, times=100)
     assert snapshot_group(node).code == "FAILED_PRECONDITION"
-    assert stored(node) == ["vol-1", "vol-2"]
+    assert stored_volumes(node) == ["vol-1", "vol-2"]
 
 
 @pytest.mark.parametrize("kind", ["ext4", "xfs"])
 def test_file_system_can_be_restored_as_a_device_and_back(node, kind):
-    write(use(node, kind), "hello")
-    device = restored(node, "block", snapshot={"snapshot_id": snapshot(node, "s")})
+    write(mount_volume(node, kind), "hello")
+    device = publish_copy(node, "block", snapshot={"snapshot_id": snapshot(node, "s")})
     assert device.is_block_device()
     assert file_systems.detect(device) == kind
-    assert read(restored(node, kind, volume={"volume_id": device.name})) == "hello"
+    assert read(publish_copy(node, kind, volume={"volume_id": device.name})) == "hello"
 
 
 @pytest.mark.parametrize(
     ("source", "kind"),
     [
         ("ext4", "xfs"),
-        ("folder", "ext3"),
-        ("folder", "block"),
-        ("folder", "ext4"),
+        ("directory", "ext3"),
+        ("directory", "block"),
+        ("directory", "ext4"),
         ("block", "ext4"),
     ],
 )
 def test_incompatible_capability_is_rejected_by_the_controller(node, source, kind):
-    write(use(node, source), "hello")
+    write(mount_volume(node, source), "hello")
     assert clone(node, kind).code == "INVALID_ARGUMENT"
-    response = ask(
+    response = call_ok(
         node, "ValidateVolumeCapabilities", volume_id="vol-1", volume_capabilities=[wanted(kind)]
     )
     assert not response.HasField("confirmed")
@@ -122,21 +122,23 @@ def test_unsupported_file_system_is_rejected_at_creation(node):
 
 
 def test_directory_snapshots_require_a_full_backup(node):
-    write(use(node, "folder"), "hello")
+    write(mount_volume(node, "directory"), "hello")
     base, target = snapshot(node, "a"), snapshot(node, "b")
     delta = node.driver.ask("GetMetadataDelta", base_snapshot_id=base, target_snapshot_id=target)
     assert delta.code == "FAILED_PRECONDITION"
-    (extent,) = ask(node, "GetMetadataAllocated", snapshot_id=target).block_metadata
+    (extent,) = call_ok(node, "GetMetadataAllocated", snapshot_id=target).block_metadata
     assert (extent.byte_offset, extent.size_bytes) == (0, 3 * GIB)
 
 
 def test_unaligned_offset_returns_whole_blocks_inside_the_volume(node):
-    device, base = use(node, "block"), snapshot(node, "a")
+    device, base = mount_volume(node, "block"), snapshot(node, "a")
     with device.open("r+b") as file:
         file.seek(3 * GIB - 1)
         file.write(b"x")
     ids = {"base_snapshot_id": base, "target_snapshot_id": snapshot(node, "b")}
-    (extent,) = ask(node, "GetMetadataDelta", **ids, starting_offset=3 * GIB - 100).block_metadata
+    (extent,) = call_ok(
+        node, "GetMetadataDelta", **ids, starting_offset=3 * GIB - 100
+    ).block_metadata
     assert (extent.byte_offset, extent.size_bytes) == (3 * GIB - 4096, 4096)
 
 

@@ -1,4 +1,4 @@
-"""Whatever path a peer names, nothing changes but what lies at the path of a successful call."""
+"""For any path in a request, only the target of a successful call changes on disk."""
 
 from __future__ import annotations
 
@@ -13,15 +13,16 @@ from hypothesis import strategies as st
 from tests.driver.mounts.watched_tree import canaries, state_of
 from tests.driver.small_driver import assert_ok
 from tests.driver.small_node import BLOCK, SmallNode
+from tests.seeds import examples
 
-ALLOWED = {
+ALLOWED_CODES = {
     "OK",
     "INVALID_ARGUMENT",
     "NOT_FOUND",
     "ALREADY_EXISTS",
     "FAILED_PRECONDITION",
 }
-"""What the error tables of the node RPCs allow; UNKNOWN and INTERNAL are not among them."""
+"""The codes in the Node RPCs' error tables, which exclude UNKNOWN and INTERNAL."""
 
 NAMES = st.sampled_from(
     [
@@ -30,20 +31,18 @@ NAMES = st.sampled_from(
         *("%s%n", "$(touch pwned)", "`id`", "\u202e", "\U0001f600", "x" * 255, "x" * 256, "a" * 40),
     ]
 )
-ROOTED = st.sampled_from(
-    ["", "{}", "{}/canaries", "{}/pods", "{}/pods/..", "/{}", "{}//", "/", "."]
-)
+ROOTS = st.sampled_from(["", "{}", "{}/canaries", "{}/pods", "{}/pods/..", "/{}", "{}//", "/", "."])
 PATHS = st.builds(
     lambda root, names, end: "/".join([root, *names]) + end,
-    ROOTED,
+    ROOTS,
     st.lists(NAMES, max_size=6),
     st.sampled_from(["", "/", "/.", "/.."]),
 )
 
 
 @pytest.fixture(scope="module")
-def watched(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SmallNode]:
-    """Return a node in a watched folder, with `vol-1` staged and `vol-block` staged for block."""
+def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SmallNode]:
+    """Return a node with `vol-1` staged as a file system and `vol-block` as a block volume."""
     node = SmallNode(tmp_path_factory.mktemp("watched"))
     assert_ok(node.stage())
     assert_ok(node.stage(node.attach("vol-block"), wanted=BLOCK))
@@ -52,8 +51,8 @@ def watched(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SmallNode]:
     assert node.driver.keys_in_flight() == 0
 
 
-def changed(node: SmallNode, before: object) -> list[str]:
-    """Return the paths at which something has changed."""
+def changed_paths(node: SmallNode, before: object) -> list[str]:
+    """Return the paths that differ from the state `before`."""
     now = state_of(node.folder)
     assert isinstance(before, dict)
     return [path for path in {**before, **now} if before.get(path) != now.get(path)]
@@ -64,12 +63,12 @@ def is_inside(path: str, node: SmallNode) -> bool:
 
     The tests send no path that could do harm elsewhere if the driver were wrong.
     """
-    folder = str(node.folder)
+    directory = str(node.folder)
     normal = os.path.normpath("/" + path)
-    return not path.startswith("/") or normal.lstrip("/").startswith(folder.lstrip("/") + "/")
+    return not path.startswith("/") or normal.lstrip("/").startswith(directory.lstrip("/") + "/")
 
 
-@settings(max_examples=400, deadline=None)
+@settings(max_examples=examples(400), deadline=None)
 @example(template="{}/canaries/to-the-full/new", volume="vol-1")
 @example(template="{}/canaries/to-the-full/deep/bird", volume="vol-block")
 @example(template="{}/canaries/to-a-bird", volume="vol-block")
@@ -78,49 +77,47 @@ def is_inside(path: str, node: SmallNode) -> bool:
 @example(template="{}/pods/../canaries/new", volume="vol-1")
 @example(template="{}/staging", volume="vol-1")
 @given(template=PATHS, volume=st.sampled_from(["vol-1", "vol-block"]))
-def test_publishing_changes_nothing_but_its_target(
-    template: str, volume: str, watched: SmallNode
-) -> None:
-    path = template.replace("{}", str(watched.folder))
-    if not is_inside(path, watched):
+def test_publish_changes_only_its_target(template: str, volume: str, node: SmallNode) -> None:
+    path = template.replace("{}", str(node.folder))
+    if not is_inside(path, node):
         return
-    wanted = BLOCK if volume == "vol-block" else None
-    before = state_of(watched.folder)
-    published = watched.publish(volume, path, wanted=wanted)
-    assert published.code in ALLOWED
+    capability = BLOCK if volume == "vol-block" else None
+    before = state_of(node.folder)
+    published = node.publish(volume, path, wanted=capability)
+    assert published.code in ALLOWED_CODES
     if published.ok:
-        # What was empty and of the right kind has given way; nothing else has changed.
-        assert changed(watched, before) == [os.path.normpath("/" + path.lstrip("/"))]
+        # Only the target changed. It may have replaced an empty directory or file.
+        assert changed_paths(node, before) == [os.path.normpath("/" + path.lstrip("/"))]
     else:
-        assert changed(watched, before) == []
-    assert watched.unpublish(volume, path).code in ALLOWED
+        assert changed_paths(node, before) == []
+    assert node.unpublish(volume, path).code in ALLOWED_CODES
     if published.ok:
-        gone = Path(os.path.normpath("/" + path.lstrip("/")))
-        assert not os.path.lexists(gone)
-        if str(gone) in before:  # an empty folder or file of ours gave way: put it back
-            gone.touch() if volume == "vol-block" else gone.mkdir()
+        target = Path(os.path.normpath("/" + path.lstrip("/")))
+        assert not os.path.lexists(target)
+        if str(target) in before:  # Recreate the empty directory or file that the target replaced.
+            target.touch() if volume == "vol-block" else target.mkdir()
     else:
-        assert changed(watched, before) == []
+        assert changed_paths(node, before) == []
 
 
-@settings(max_examples=400, deadline=None)
+@settings(max_examples=examples(400), deadline=None)
 @example(template="{}/canaries/to-the-full")
 @example(template="{}/canaries/bird")
 @example(template="{}")
 @given(template=PATHS)
-def test_no_other_call_changes_anything(template: str, watched: SmallNode) -> None:
-    path = template.replace("{}", str(watched.folder))
-    before = state_of(watched.folder)
-    for answer in (
-        watched.stage(path=path),
-        watched.unpublish(path=path) if is_inside(path, watched) else watched.stage(path=path),
-        watched.stats(path=path),
-        watched.publish(path=watched.target, staging=path + "/no-such"),
-        watched.unstage(path=path),
+def test_other_node_rpcs_change_no_files(template: str, node: SmallNode) -> None:
+    path = template.replace("{}", str(node.folder))
+    before = state_of(node.folder)
+    for response in (
+        node.stage(path=path),
+        node.unpublish(path=path) if is_inside(path, node) else node.stage(path=path),
+        node.stats(path=path),
+        node.publish(path=node.target, staging=path + "/no-such"),
+        node.unstage(path=path),
     ):
-        assert answer.code in ALLOWED
-    assert state_of(watched.folder) == before
-    assert_ok(watched.stage())
+        assert response.code in ALLOWED_CODES
+    assert state_of(node.folder) == before
+    assert_ok(node.stage())
 
 
 @pytest.mark.parametrize(
@@ -131,9 +128,9 @@ def test_no_other_call_changes_anything(template: str, watched: SmallNode) -> No
         *("/dev/stdin/x", "/dev/fd/0/x", "/", "//", "/.", "/..", "file:///etc", "C:\\x", " /etc"),
     ],
 )
-def test_paths_of_the_textbook_are_refused(path: str, watched: SmallNode) -> None:
-    before = state_of(watched.folder)
-    answer = watched.publish(path=path)
-    assert answer.code in {"INVALID_ARGUMENT", "FAILED_PRECONDITION"}
-    assert answer.message.startswith("target_path: ")
-    assert state_of(watched.folder) == before
+def test_publish_rejects_common_path_traversal_patterns(path: str, node: SmallNode) -> None:
+    before = state_of(node.folder)
+    response = node.publish(path=path)
+    assert response.code in {"INVALID_ARGUMENT", "FAILED_PRECONDITION"}
+    assert response.message.startswith("target_path: ")
+    assert state_of(node.folder) == before

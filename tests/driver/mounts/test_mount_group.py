@@ -1,4 +1,4 @@
-"""volume_mount_group: recorded, compared, and given to the target where the process may."""
+"""`volume_mount_group` is recorded, compared on retries, and applied if permissions allow."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.driver.small_driver import AccessMode, Mode, assert_ok
 from tests.driver.small_node import SmallNode
 
 GROUP = 54_321 if os.geteuid() == 0 else max(os.getgroups())
-"""A group that this process may give its files to: any for root, else one of its own."""
+"""A group that this process can chown to: any group for root, otherwise one that it belongs to."""
 
 
 @pytest.fixture
@@ -31,98 +31,111 @@ def _umask(request: pytest.FixtureRequest) -> Iterator[None]:
     os.umask(before)
 
 
-def for_group(
+def group_capability(
     group: str | int, mode: AccessMode = Mode.SINGLE_NODE_WRITER
 ) -> csi_pb2.VolumeCapability:
-    """Return the capability of a mount for a group."""
+    """Return a mount capability with `volume_mount_group` set."""
     mount = csi_pb2.VolumeCapability.MountVolume(volume_mount_group=str(group))
     access_mode = csi_pb2.VolumeCapability.AccessMode(mode=mode)
     return csi_pb2.VolumeCapability(mount=mount, access_mode=access_mode)
 
 
-def published(node: SmallNode, group: str | int, **fields: Any) -> os.stat_result:
-    """Publish a volume for a group and look at the target."""
-    assert_ok(node.stage(wanted=for_group(group)))
-    assert_ok(node.publish(wanted=for_group(group), **fields))
+def publish_with_group(node: SmallNode, group: str | int, **fields: Any) -> os.stat_result:
+    """Publish a volume with a mount group, and return the status of the target."""
+    assert_ok(node.stage(wanted=group_capability(group)))
+    assert_ok(node.publish(wanted=group_capability(group), **fields))
     return node.target.stat()
 
 
-def modes_of(node: SmallNode) -> tuple[int, int]:
+def default_mode_and_group(node: SmallNode) -> tuple[int, int]:
     """Return the permissions and the group that a target has without any volume_mount_group."""
     assert_ok(node.stage())
     assert_ok(node.publish())
-    found = node.target.stat()
+    status = node.target.stat()
     assert_ok(node.unpublish())
     assert_ok(node.unstage())
-    return stat.S_IMODE(found.st_mode), found.st_gid
+    return stat.S_IMODE(status.st_mode), status.st_gid
 
 
 # ------------------------------------------------------------------------------------------ applied
 
 
 @pytest.mark.usefixtures("_umask")
-def test_the_target_is_the_groups_to_write_in(node: SmallNode) -> None:
-    found = published(node, GROUP)
+def test_target_is_group_owned_and_writable_under_any_umask(node: SmallNode) -> None:
+    status = publish_with_group(node, GROUP)
 
-    assert found.st_gid == GROUP
-    assert stat.S_IMODE(found.st_mode) == 0o2770
+    assert status.st_gid == GROUP
+    assert stat.S_IMODE(status.st_mode) == 0o2770
 
 
-def test_what_a_workload_makes_belongs_to_the_group(node: SmallNode) -> None:
-    published(node, GROUP)
-    (node.target / "folder").mkdir()
-    (node.target / "folder" / "file").touch()
+def test_new_files_inherit_the_mount_group(node: SmallNode) -> None:
+    publish_with_group(node, GROUP)
+    (node.target / "directory").mkdir()
+    (node.target / "directory" / "file").touch()
 
-    assert (node.target / "folder" / "file").stat().st_gid == GROUP
+    assert (node.target / "directory" / "file").stat().st_gid == GROUP
     assert_ok(node.unpublish())
     assert not node.target.exists()
 
 
-def test_where_the_process_may_not_all_stays_and_the_answer_is_ok(
+def test_publish_succeeds_without_permission_to_set_the_group(
     node: SmallNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    usual = modes_of(node)
+    expected = default_mode_and_group(node)
 
-    def refuse(fd: int, user: int, group: int) -> None:
+    def deny(fd: int, user: int, group: int) -> None:
         assert (user, group) == (-1, GROUP)
         raise PermissionError
 
-    monkeypatch.setattr(os, "fchown", refuse)
-    found = published(node, GROUP)
+    monkeypatch.setattr(os, "fchown", deny)
+    status = publish_with_group(node, GROUP)
 
-    assert (stat.S_IMODE(found.st_mode), found.st_gid) == usual
-
-
-NO_NUMBERS = ["staff", "-1", "+1", " 1", "1 ", "1\n", "0x1", "1e3", "1_0", "\u0661", "4294967295"]
-NO_NUMBERS += ["4294967296", "9" * 128, "x" * 128, "\0", "../../etc"]
+    assert (stat.S_IMODE(status.st_mode), status.st_gid) == expected
 
 
-@pytest.mark.parametrize("identifier", NO_NUMBERS)
-def test_what_is_no_number_of_a_group_is_recorded_and_not_applied(
-    identifier: str, node: SmallNode
-) -> None:
-    usual = modes_of(node)
-    found = published(node, identifier)
+INVALID_GROUPS = [
+    "staff",
+    "-1",
+    "+1",
+    " 1",
+    "1 ",
+    "1\n",
+    "0x1",
+    "1e3",
+    "1_0",
+    "\u0661",
+    "4294967295",
+]
+INVALID_GROUPS += ["4294967296", "9" * 128, "x" * 128, "\0", "../../etc"]
 
-    assert (stat.S_IMODE(found.st_mode), found.st_gid) == usual
-    assert node.publish(wanted=for_group(identifier)).ok
-    assert node.publish(wanted=for_group("other")).code == "ALREADY_EXISTS"
+
+@pytest.mark.parametrize("identifier", INVALID_GROUPS)
+def test_non_numeric_group_is_recorded_but_not_applied(identifier: str, node: SmallNode) -> None:
+    expected = default_mode_and_group(node)
+    status = publish_with_group(node, identifier)
+
+    assert (stat.S_IMODE(status.st_mode), status.st_gid) == expected
+    assert node.publish(wanted=group_capability(identifier)).ok
+    assert node.publish(wanted=group_capability("other")).code == "ALREADY_EXISTS"
 
 
-# ---------------------------------------------------------------------------------------------- off
+# ----------------------------------------------------------------------------- capability disabled
 
 
 @pytest.fixture
-def without(tmp_path: Path) -> SmallNode:
+def node_without_capability(tmp_path: Path) -> SmallNode:
     return SmallNode(tmp_path, switches={VOLUME_MOUNT_GROUP: False})
 
 
 @pytest.mark.parametrize("other", ["", "7", str(GROUP)])
-def test_without_the_capability_the_field_makes_no_other_mount(
-    other: str, without: SmallNode
+def test_mount_group_is_ignored_without_the_capability(
+    other: str, node_without_capability: SmallNode
 ) -> None:
-    published(without, GROUP)
+    publish_with_group(node_without_capability, GROUP)
 
-    assert without.stage(wanted=for_group(other)).ok
-    assert without.publish(wanted=for_group(other)).ok
-    assert without.publish(wanted=for_group(GROUP), readonly=True).code == "ALREADY_EXISTS"
+    assert node_without_capability.stage(wanted=group_capability(other)).ok
+    assert node_without_capability.publish(wanted=group_capability(other)).ok
+    assert (
+        node_without_capability.publish(wanted=group_capability(GROUP), readonly=True).code
+        == "ALREADY_EXISTS"
+    )

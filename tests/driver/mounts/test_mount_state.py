@@ -1,4 +1,4 @@
-"""What is mounted on all nodes is kept and put back, on the disk too."""
+"""Restoring the mount tables also updates the target paths on disk."""
 
 from __future__ import annotations
 
@@ -11,26 +11,26 @@ from mockdriver.driver.mounts.mount_table import MountTables, Published
 from mockdriver.driver.mounts.targets import Target, VolumeAccess
 from mockdriver.runtime import VirtualRuntime
 
-FOLDER = VolumeAccess(b"", 1)
-FILE = VolumeAccess(b"block", 1, block=True)
+MOUNT = VolumeAccess(b"", 1)
+BLOCK = VolumeAccess(b"block", 1, block=True)
 
 
 class Node:
     """The mount table of `i-1`, with real files."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
         self.tables = MountTables(VirtualRuntime())
         self.targets = DirectoryTargets()
 
-    def mount(self, name: str, volume_id: str = "vol", use: VolumeAccess = FOLDER) -> Path:
-        path = self.folder / name
-        made = self.targets.publish(Target(str(path), volume_id, use))
-        self.tables.of_node("i-1").published[str(path)] = Published(volume_id, use, made)
+    def mount(self, name: str, volume_id: str = "vol", use: VolumeAccess = MOUNT) -> Path:
+        path = self.directory / name
+        identity = self.targets.publish(Target(str(path), volume_id, use))
+        self.tables.of_node("i-1").published[str(path)] = Published(volume_id, use, identity)
         return path
 
     def unmount(self, name: str) -> None:
-        table, path = self.tables.of_node("i-1"), str(self.folder / name)
+        table, path = self.tables.of_node("i-1"), str(self.directory / name)
         published = table.published[path]
         self.targets.unpublish(Target(path, published.volume_id, made=published.made))
         del table.published[path]
@@ -45,9 +45,9 @@ def node(tmp_path: Path) -> Node:
     return Node(tmp_path)
 
 
-def test_what_was_mounted_since_is_gone_from_table_and_disk(node: Node) -> None:
+def test_restore_removes_targets_published_since_the_snapshot(node: Node) -> None:
     state = node.tables.state()
-    paths = [node.mount("a"), node.mount("b", use=FILE)]
+    paths = [node.mount("a"), node.mount("b", use=BLOCK)]
     (paths[0] / "data").write_text("x")
     node.tables.restore(state, node.targets)
     assert node.published() == {}
@@ -55,31 +55,31 @@ def test_what_was_mounted_since_is_gone_from_table_and_disk(node: Node) -> None:
     assert node.tables.of_node("i-1").targets_of("vol") == []
 
 
-def test_what_was_unmounted_since_is_there_again(node: Node) -> None:
-    folder, file = node.mount("a"), node.mount("b", use=FILE)
+def test_restore_recreates_targets_unpublished_since_the_snapshot(node: Node) -> None:
+    directory, file = node.mount("a"), node.mount("b", use=BLOCK)
     state = node.tables.state()
     node.unmount("a")
     node.unmount("b")
     node.tables.restore(state, node.targets)
     assert node.published() == {"a": "vol", "b": "vol"}
-    assert (folder.is_dir(), file.is_file()) == (True, True)
+    assert (directory.is_dir(), file.is_file()) == (True, True)
     node.unmount("a")
-    assert not folder.exists()
+    assert not directory.exists()
 
 
-def test_what_cannot_be_mounted_again_is_forgotten(node: Node) -> None:
+def test_restore_drops_a_target_that_cannot_be_recreated(node: Node) -> None:
     node.mount("a")
     state = node.tables.state()
     node.unmount("a")
-    (node.folder / "a").write_text("somebody else's")
+    (node.directory / "a").write_text("foreign")
     node.tables.restore(state, node.targets)
     assert node.published() == {}
-    assert (node.folder / "a").read_text() == "somebody else's"
+    assert (node.directory / "a").read_text() == "foreign"
 
 
-def test_one_node_can_be_forgotten(node: Node) -> None:
+def test_forget_node_removes_only_that_nodes_mounts(node: Node) -> None:
     path = node.mount("a")
-    node.tables.of_node("i-2").staged["vol", "/staging"] = FOLDER
+    node.tables.of_node("i-2").staged["vol", "/staging"] = MOUNT
     node.tables.forget_node("i-1", node.targets)
     node.tables.forget_node("none", node.targets)
     assert not path.exists()

@@ -25,7 +25,7 @@ def orphaned(program, operation, directory):
     wrapper = directory / program
     wrapper.write_text(
         "#!/bin/sh\nkill -KILL $PPID\nread _ <resume\n"
-        f'{shutil.which(program, path=file_systems._PROGRAMS)} "$@" >/dev/null 2>&1\n'
+        f'{shutil.which(program, path=file_systems._SEARCH_PATH)} "$@" >/dev/null 2>&1\n'
         "echo $? >status\n"
     )
     wrapper.chmod(0o755)
@@ -45,7 +45,7 @@ def orphaned(program, operation, directory):
     assert exit_code == "0\n"
 
 
-def test_mkfs_does_not_format_a_new_image_at_the_same_path(tmp_path):
+def test_orphaned_mkfs_does_not_format_a_replacement_image(tmp_path):
     image = tmp_path / "ext4"
     image.write_bytes(bytes(SIZE))
     with orphaned("mkfs.ext4", "make('ext4', image)", tmp_path):
@@ -54,7 +54,7 @@ def test_mkfs_does_not_format_a_new_image_at_the_same_path(tmp_path):
     assert image.read_bytes().count(b"x") == SIZE
 
 
-def test_resize2fs_keeps_its_loop_device_from_being_reused(tmp_path):
+def test_orphaned_resize2fs_keeps_its_loop_device_reserved(tmp_path):
     image = tmp_path / "ext4"
     image.write_bytes(bytes(SIZE))
     file_systems.make("ext4", image)

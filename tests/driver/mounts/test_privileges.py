@@ -1,4 +1,4 @@
-"""Targets are made and removed without privileges: by somebody who is not root."""
+"""Directory targets work without root, and bind mode reports that it needs root."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from tests.packaging.tree import ROOT
 
 NOBODY = 65_534
 
-PROGRAM = """
+PUBLISH_PROGRAM = """
 import os, sys
 from pathlib import Path
 from mockdriver.driver.mounts.directory_targets import DirectoryTargets
-from mockdriver.driver.mounts.targets import Target, Use
+from mockdriver.driver.mounts.targets import Target, VolumeAccess
 
 pods, foreign = map(Path, sys.argv[1:])
 if os.getuid() == 0:
@@ -29,20 +29,20 @@ if os.getuid() == 0:
 for block in (False, True):
     for readonly in (False, True):
         target = str(pods / f"target-{{block}}-{{readonly}}")
-        use = Use(b"", 1, readonly=readonly, block=block)
-        made = DirectoryTargets().publish(Target(target, "vol-1", use))
+        use = VolumeAccess(b"", 1, readonly=readonly, block=block)
+        identity = DirectoryTargets().publish(Target(target, "vol-1", use))
         assert os.path.exists(target)
-        # By the mark alone, as after a restart, where there are marks.
-        assert DirectoryTargets().unpublish(Target(target, "vol-1", made=made)), target
+        # Where xattrs are supported, the mark alone identifies the target, as after a restart.
+        assert DirectoryTargets().unpublish(Target(target, "vol-1", made=identity)), target
         assert not os.path.exists(target)
 try:
-    DirectoryTargets().publish(Target(str(foreign / "target"), "vol-1", Use(b"", 1)))
+    DirectoryTargets().publish(Target(str(foreign / "target"), "vol-1", VolumeAccess(b"", 1)))
 except Exception as error:
     print(type(error).__name__, error)
 """
 
 
-REAL_MOUNTS = """
+SERVE_PROGRAM = """
 import os, sys
 # Python may be installed where only root can read it.
 import encodings.utf_8_sig, importlib.metadata, mockdriver.cli.serve
@@ -57,25 +57,25 @@ main(["serve", "--endpoint", sys.argv[1] + "/csi.sock", "--node-mounts", "bind"]
 
 
 @pytest.fixture
-def folder() -> Iterator[Path]:
-    """Make a folder that everybody may pass through and nobody may read, with one for NOBODY.
+def directory() -> Iterator[Path]:
+    """Create a searchable but unreadable directory, with a `pods` subdirectory for NOBODY.
 
-    Not below pytest's own, which only its owner may pass through.
+    It is not below tmp_path, which only its owner can enter.
     """
     with tempfile.TemporaryDirectory(prefix="mockdriver-test-") as name:
-        folder = Path(name)
-        (folder / "pods").mkdir()
-        (folder / "foreign").mkdir()
+        directory = Path(name)
+        (directory / "pods").mkdir()
+        (directory / "foreign").mkdir()
         if os.getuid() == 0:
-            os.chown(folder / "pods", NOBODY, NOBODY)
-        (folder / "foreign").chmod(0o555)
-        folder.chmod(0o311)
-        yield folder
-        folder.chmod(0o700)
+            os.chown(directory / "pods", NOBODY, NOBODY)
+        (directory / "foreign").chmod(0o555)
+        directory.chmod(0o311)
+        yield directory
+        directory.chmod(0o700)
 
 
 def run(program: str, *arguments: Path) -> subprocess.CompletedProcess[str]:
-    """Run a program that gives up root's rights, if these tests have them."""
+    """Run a program that drops root privileges if it has them."""
     return subprocess.run(
         [sys.executable, "-c", program.format(nobody=NOBODY), *arguments],
         cwd=ROOT,
@@ -86,20 +86,21 @@ def run(program: str, *arguments: Path) -> subprocess.CompletedProcess[str]:
     )
 
 
-def test_whoever_may_write_to_the_parent_can_publish_there(folder: Path) -> None:
-    done = run(PROGRAM, folder / "pods", folder / "foreign")
-    assert done.stderr == ""
-    assert done.stdout == (
-        f"PathInTheWay target_path: '{folder}/foreign/target' cannot be used: Permission denied\n"
+def test_unprivileged_publish_needs_only_a_writable_parent(directory: Path) -> None:
+    result = run(PUBLISH_PROGRAM, directory / "pods", directory / "foreign")
+    assert result.stderr == ""
+    assert result.stdout == (
+        f"PathInTheWay target_path: '{directory}/foreign/target' cannot be used: "
+        "Permission denied\n"
     )
 
 
-def test_without_privileges_for_real_mounts_a_server_says_so_and_does_not_start(
-    folder: Path,
+def test_bind_mode_fails_to_start_without_privileges(
+    directory: Path,
 ) -> None:
-    done = run(REAL_MOUNTS, folder / "pods")
-    assert done.returncode == 2
-    assert done.stderr.splitlines()[-1] == (
+    result = run(SERVE_PROGRAM, directory / "pods")
+    assert result.returncode == 2
+    assert result.stderr.splitlines()[-1] == (
         "Error: Invalid value for --node-mounts: bind mode requires "
         + (
             "root with CAP_SYS_ADMIN (`privileged: true` in a container)"
@@ -107,4 +108,4 @@ def test_without_privileges_for_real_mounts_a_server_says_so_and_does_not_start(
             else "Linux"
         )
     )
-    assert list((folder / "pods").iterdir()) == []
+    assert list((directory / "pods").iterdir()) == []

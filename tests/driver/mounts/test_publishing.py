@@ -10,17 +10,17 @@ import pytest
 from mockdriver.driver.mounts.safe_path import closing
 from mockdriver.driver.mounts.targets import Target, VolumeAccess
 from tests.driver.mounts.bound_node import BoundNode, own_mounts, read, wanted, write
-from tests.driver.mounts.test_bound_files import put_away, use
+from tests.driver.mounts.test_bind_mounts import mount_volume, unmount_volume
 from tests.driver.small_driver import Mode, assert_ok
 from tests.driver.test_inline_volumes import publish_inline
 
 pytestmark = pytest.mark.mounts
 
-kinds = pytest.mark.parametrize("kind", ["folder", "ext4", "block"])
+every_kind = pytest.mark.parametrize("kind", ["directory", "ext4", "block"])
 READ_ONLY = "Read-only file system|Operation not permitted"
 
 
-@kinds
+@every_kind
 @pytest.mark.parametrize("mode", [Mode.SINGLE_NODE_READER_ONLY, Mode.MULTI_NODE_READER_ONLY])
 def test_reader_modes_reject_writes(node, kind, mode):
     volume, capability = node.attach_shared(), wanted(kind, "rw", mode=mode)
@@ -33,7 +33,7 @@ def test_reader_modes_reject_writes(node, kind, mode):
 def test_readonly_attachment_rejects_writes(node):
     assert_ok(node.driver.publish("vol-1", readonly=True))
     with pytest.raises(OSError, match=READ_ONLY):
-        write(use(node, "folder"), "hello")
+        write(mount_volume(node, "directory"), "hello")
 
 
 def test_readonly_device_sees_new_data_with_direct_io_or_at_a_new_target(node):
@@ -53,27 +53,29 @@ def test_readonly_device_sees_new_data_with_direct_io_or_at_a_new_target(node):
 
 
 @pytest.mark.parametrize(("readonly", "expected"), [(True, (0, 0o4755)), (False, (77, 0o4775))])
-def test_group_skips_readonly_volumes_and_keeps_setuid(node, readonly, expected):
-    file = use(node, "folder")
+def test_mount_group_skips_readonly_volumes_and_keeps_setuid(node, readonly, expected):
+    file = mount_volume(node, "directory")
     file.touch()
     file.chmod(0o4755)
-    put_away(node)
-    found = use(node, "folder", group="77", readonly=readonly).stat()
-    assert (found.st_gid, stat.S_IMODE(found.st_mode)) == expected
+    unmount_volume(node)
+    status = mount_volume(node, "directory", group="77", readonly=readonly).stat()
+    assert (status.st_gid, stat.S_IMODE(status.st_mode)) == expected
 
 
-@pytest.mark.parametrize("kind", ["folder", "ext4", "xfs"])
+@pytest.mark.parametrize("kind", ["directory", "ext4", "xfs"])
 def test_selinux_mount_and_userspace_options_are_accepted(node, kind):
     context = 'context="system_u:object_r:container_file_t:s0:c15,c25"'
-    write(use(node, kind, "atime,_netdev", "nofail", "x-a.b=1", "dirsync", context), "hello")
+    write(
+        mount_volume(node, kind, "atime,_netdev", "nofail", "x-a.b=1", "dirsync", context), "hello"
+    )
     assert node.stats().ok
 
 
-@kinds
-def test_repeated_publish_mounts_again(node, kind):
-    write(use(node, kind), "hello")
+@every_kind
+def test_repeated_publish_restores_a_missing_mount(node, kind):
+    write(mount_volume(node, kind), "hello")
     subprocess.run(["umount", node.target], check=True)
-    assert read(use(node, kind)) == "hello"
+    assert read(mount_volume(node, kind)) == "hello"
     assert node.mounts() == ["pods/target"]
 
 
@@ -85,16 +87,16 @@ def test_rejected_stage_does_not_format_the_volume(node):
 
 
 def test_rejected_publish_changes_no_data(node):
-    use(node, "folder")
+    mount_volume(node, "directory")
     assert_ok(node.unpublish())
     node.target.write_text("occupied")
-    assert node.publish(wanted=wanted("folder", group="77")).code == "FAILED_PRECONDITION"
+    assert node.publish(wanted=wanted("directory", group="77")).code == "FAILED_PRECONDITION"
     assert publish_inline(node).code == "FAILED_PRECONDITION"
     assert (node.folder / "volumes/vol-1/files").stat().st_gid == 0
     assert list(node.folder.glob("volumes/csi-*")) == []
 
 
-@pytest.mark.parametrize("kind", ["folder", "ext4"])
+@pytest.mark.parametrize("kind", ["directory", "ext4"])
 def test_inline_data_survives_a_restart_and_is_deleted_by_unpublish(tmp_path, kind):
     with own_mounts():
         node = BoundNode(tmp_path)
@@ -106,18 +108,18 @@ def test_inline_data_survives_a_restart_and_is_deleted_by_unpublish(tmp_path, ki
         assert node.stats("csi-abc").ok
         assert_ok(node.unpublish("csi-abc"))
         assert node.mounts() == list(tmp_path.glob("volumes/csi-*")) == []
-        node.end()
+        node.close()
 
 
 @pytest.mark.parametrize("kind", ["ext4", "xfs", "block"])
 @pytest.mark.parametrize("size", [1, 2**30 + 1, 10**10])
 def test_any_size_can_be_mounted_below_a_symlink(node, kind, size):
     (node.folder / "link").symlink_to(node.pods)
-    how = VolumeAccess(wanted(kind).SerializeToString(), 1, block=kind == "block")
-    target = Target(f"{node.folder}/link/target", "v", how, size, follow_symlinks=True)
+    access = VolumeAccess(wanted(kind).SerializeToString(), 1, block=kind == "block")
+    target = Target(f"{node.folder}/link/target", "v", access, size, follow_symlinks=True)
     node.targets.publish(target)
     node.targets.grow(target)
-    write(node.target if how.block else node.target / "file", "hello")
+    write(node.target if access.block else node.target / "file", "hello")
     assert node.contents.image("v").stat().st_size >= size
     assert node.targets.unpublish(target)
     assert node.mounts() == []

@@ -1,4 +1,4 @@
-"""Removing a folder with whatever is in it, and nothing that is not."""
+"""Recursive removal deletes everything in a directory and nothing outside it."""
 
 from __future__ import annotations
 
@@ -12,34 +12,35 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from mockdriver.driver.mounts.removal import remove_folder
+from mockdriver.driver.mounts.removal import remove_directory
 from tests.driver.mounts.watched_tree import canaries, state_of
+from tests.seeds import examples
 
 
 def remove(path: Path) -> None:
     parent = os.open(path.parent, os.O_RDONLY)
     try:
-        remove_folder(os.fsencode(path.name), parent_fd=parent)
+        remove_directory(os.fsencode(path.name), parent_fd=parent)
     finally:
         os.close(parent)
 
 
-def test_links_go_and_what_they_point_to_stays(tmp_path: Path) -> None:
-    folder, birds = tmp_path / "a", canaries(tmp_path)
-    (folder / "deep" / "er").mkdir(parents=True)
-    before = state_of(birds)
-    for place in (folder, folder / "deep", folder / "deep" / "er"):
-        (place / "to-a-folder").symlink_to(birds)
-        (place / "to-a-file").symlink_to(birds / "bird")
-        (place / "up").symlink_to("../..")
-        (place / "to-the-root").symlink_to("/")
-        (place / "hard-link").hardlink_to(birds / "bird")
-    remove(folder)
-    assert state_of(birds) == before
-    assert not folder.exists()
+def test_symlinks_are_removed_but_not_followed(tmp_path: Path) -> None:
+    directory, protected = tmp_path / "a", canaries(tmp_path)
+    (directory / "deep" / "er").mkdir(parents=True)
+    before = state_of(protected)
+    for path in (directory, directory / "deep", directory / "deep" / "er"):
+        (path / "to-a-folder").symlink_to(protected)
+        (path / "to-a-file").symlink_to(protected / "bird")
+        (path / "up").symlink_to("../..")
+        (path / "to-the-root").symlink_to("/")
+        (path / "hard-link").hardlink_to(protected / "bird")
+    remove(directory)
+    assert state_of(protected) == before
+    assert not directory.exists()
 
 
-def test_a_folder_deeper_than_the_stack_goes_without_many_open_files(tmp_path: Path) -> None:
+def test_tree_deeper_than_the_recursion_limit_is_removed(tmp_path: Path) -> None:
     deep = os.open(tmp_path, os.O_RDONLY)
     for _ in range(sys.getrecursionlimit() + 100):
         os.mkdir("d", dir_fd=deep)
@@ -51,37 +52,35 @@ def test_a_folder_deeper_than_the_stack_goes_without_many_open_files(tmp_path: P
     assert list(tmp_path.iterdir()) == []
 
 
-def test_a_folder_that_becomes_a_link_meanwhile_is_not_followed(
+def test_directory_replaced_by_a_symlink_is_not_followed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    folder, birds = tmp_path / "a", canaries(tmp_path)
-    (folder / "inner" / "x").mkdir(parents=True)
-    before = state_of(birds)
-    real = os.open
+    directory, protected = tmp_path / "a", canaries(tmp_path)
+    (directory / "inner" / "x").mkdir(parents=True)
+    before = state_of(protected)
+    original = os.open
 
-    def swapping(path: Any, *arguments: Any, **options: Any) -> int:
-        if path == b"inner" and not (folder / "inner").is_symlink():
-            (folder / "inner").rename(tmp_path / "moved")
-            (folder / "inner").symlink_to(birds)
-        return real(path, *arguments, **options)
+    def swap_in_symlink(path: Any, *arguments: Any, **options: Any) -> int:
+        if path == b"inner" and not (directory / "inner").is_symlink():
+            (directory / "inner").rename(tmp_path / "moved")
+            (directory / "inner").symlink_to(protected)
+        return original(path, *arguments, **options)
 
-    monkeypatch.setattr(os, "open", swapping)
+    monkeypatch.setattr(os, "open", swap_in_symlink)
     with pytest.raises(OSError, match="directory"):
-        remove(folder)
-    assert state_of(birds) == before
+        remove(directory)
+    assert state_of(protected) == before
 
 
-def test_another_file_system_inside_is_not_emptied(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_nested_mount_is_not_emptied(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     inner = tmp_path / "a" / "mounted"
     inner.mkdir(parents=True)
     (inner / "bird").write_text("sings")
 
-    def crossing(*_: object, **__: object) -> None:
+    def fail_with_exdev(*_: object, **__: object) -> None:
         raise OSError(errno.EXDEV, "Invalid cross-device link")
 
-    monkeypatch.setattr(os, "rename", crossing)
+    monkeypatch.setattr(os, "rename", fail_with_exdev)
     with pytest.raises(OSError, match="cross-device"):
         remove(tmp_path / "a")
     assert (inner / "bird").read_text() == "sings"
@@ -95,27 +94,27 @@ TREES = st.recursive(
 )
 
 
-def grow(place: Path, tree: Any, birds: Path) -> None:
+def create_tree(path: Path, tree: Any, protected: Path) -> None:
     if isinstance(tree, dict):
-        place.mkdir()
+        path.mkdir()
         for name, inner in tree.items():
-            grow(place / name, inner, birds)
+            create_tree(path / name, inner, protected)
     elif tree == "file":
-        place.write_text("content")
+        path.write_text("content")
     elif tree == "link":
-        place.symlink_to(birds)
+        path.symlink_to(protected)
     else:
-        os.mkfifo(place)
+        os.mkfifo(path)
 
 
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=examples(60), deadline=None)
 @given(tree=st.dictionaries(NAMES, TREES, max_size=5))
-def test_every_tree_goes_and_nothing_else(
+def test_random_tree_is_removed_without_touching_other_files(
     tree: Any, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     root = tmp_path_factory.mktemp("tree")
-    birds = canaries(root)
+    protected = canaries(root)
     before = state_of(root)
-    grow(root / "tree", tree, birds)
+    create_tree(root / "tree", tree, protected)
     remove(root / "tree")
     assert state_of(root) == before

@@ -1,4 +1,4 @@
-"""A driver that was killed leaves mounts; the next one knows its own, and no others."""
+"""A restarted driver recovers the mounts that a killed driver left, and no others."""
 
 from __future__ import annotations
 
@@ -27,21 +27,21 @@ def _own_mounts() -> Iterator[None]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("kind", ["folder", "block", "ext4"])
-def test_a_driver_can_be_killed_between_any_two_steps(kind: str, tmp_path: Path) -> None:
-    done = subprocess.run(
+@pytest.mark.parametrize("kind", ["directory", "block", "ext4"])
+def test_driver_recovers_from_a_kill_at_any_step(kind: str, tmp_path: Path) -> None:
+    result = subprocess.run(
         [sys.executable, "-m", "tests.driver.mounts.crashes", tmp_path, kind],
         cwd=ROOT,
         capture_output=True,
         text=True,
         check=False,
     )
-    assert done.stderr == ""
-    assert int(done.stdout) > 50
+    assert result.stderr == ""
+    assert int(result.stdout) > 50
 
 
-@pytest.mark.parametrize("kind", ["folder", "block", "ext4"])
-def test_a_new_driver_finds_what_is_published(kind: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize("kind", ["directory", "block", "ext4"])
+def test_restarted_driver_finds_published_volumes(kind: str, tmp_path: Path) -> None:
     node = BoundNode(tmp_path)
     capability = wanted(kind)
     assert_ok(node.stage(wanted=capability))
@@ -57,93 +57,95 @@ def test_a_new_driver_finds_what_is_published(kind: str, tmp_path: Path) -> None
     node = node.restarted()
     assert_ok(node.unpublish())
     assert (node.mounts(), node.target.exists()) == ([], False)
-    node.end()
+    node.close()
 
 
-def test_a_device_that_is_somebody_else_s_by_now_is_shown_no_more(tmp_path: Path) -> None:
+def test_restart_unmounts_a_target_whose_loop_device_was_reused(tmp_path: Path) -> None:
     node = BoundNode(tmp_path)
     assert_ok(node.stage(wanted=wanted("block")))
     assert_ok(node.publish(wanted=wanted("block")))
     image = node.contents.image("vol-1")
     assert image is not None
     (number,) = loop_devices.numbers(image)
-    node.end()
+    node.close()
     foreign = tmp_path / "foreign"
     foreign.write_bytes(b"bird" * 1_024)
     command = ["losetup", f"/dev/loop{number}", str(foreign)]
-    taken = subprocess.run(command, check=False).returncode == 0  # else another test has it
+    taken = subprocess.run(command, check=False).returncode == 0  # Or another test took it.
     try:
         node = BoundNode(tmp_path, node.driver.region)
         assert node.mounts() == []
         assert_ok(node.stage(wanted=wanted("block")))
         assert_ok(node.publish(wanted=wanted("block")))
         assert read(node.target) == "\0" * 5
-        node.end()
+        node.close()
     finally:
         if taken:
             subprocess.run(["losetup", "--detach", f"/dev/loop{number}"], check=True)
 
 
-# -------------------------------------------------------------------------------------- the folder
+# ------------------------------------------------------------------------------- volumes directory
 
 
-def refusal(folder: Path) -> str:
-    with pytest.raises(CannotMount) as refused:
-        VolumesDirectory(folder)
-    return str(refused.value)
+def claim_error(directory: Path) -> str:
+    with pytest.raises(CannotMount) as caught:
+        VolumesDirectory(directory)
+    return str(caught.value)
 
 
-def test_two_servers_do_not_share_a_folder(tmp_path: Path) -> None:
+def test_two_servers_cannot_share_a_volumes_directory(tmp_path: Path) -> None:
     node = BoundNode(tmp_path)
-    folder = tmp_path / "volumes"
-    assert refusal(folder) == f"the volumes directory '{folder}' is used by another server"
-    node.end()
-
-
-def test_a_folder_with_something_else_in_it_is_left_alone(tmp_path: Path) -> None:
-    (tmp_path / "bird").touch()
-    problem = refusal(tmp_path)
+    directory = tmp_path / "volumes"
     assert (
-        problem
+        claim_error(directory) == f"the volumes directory '{directory}' is used by another server"
+    )
+    node.close()
+
+
+def test_foreign_non_empty_directory_is_rejected_unchanged(tmp_path: Path) -> None:
+    (tmp_path / "bird").touch()
+    message = claim_error(tmp_path)
+    assert (
+        message
         == f"the volumes directory '{tmp_path}' is not empty and was not created by mockdriver"
     )
     assert [path.name for path in tmp_path.iterdir()] == ["bird"]
 
 
-def test_a_disk_that_is_there_for_volumes_is_taken(tmp_path: Path) -> None:
+def test_directory_with_only_lost_and_found_is_accepted(tmp_path: Path) -> None:
     (tmp_path / "volumes" / "lost+found").mkdir(parents=True)
     node = BoundNode(tmp_path)
     node.contents.keep_only(())
     assert (tmp_path / "volumes" / "lost+found").is_dir()
-    node.end()
+    node.close()
 
 
-def test_a_folder_that_others_can_change_is_refused(tmp_path: Path) -> None:
-    folder, link = tmp_path / "folder", tmp_path / "link"
-    folder.mkdir()
-    folder.chmod(0o777)
+def test_world_writable_or_symlinked_directory_is_rejected(tmp_path: Path) -> None:
+    directory, link = tmp_path / "directory", tmp_path / "link"
+    directory.mkdir()
+    directory.chmod(0o777)
     link.symlink_to(tmp_path / "other")
     (tmp_path / "other").mkdir()
-    for path in (folder, link):
-        assert refusal(path) == (
+    for path in (directory, link):
+        assert claim_error(path) == (
             f"the volumes directory '{path}' must be owned by this user and not writable by others"
         )
 
 
-def test_a_machine_without_loop_devices_says_so_at_the_start(
+def test_missing_loop_devices_cause_a_warning_at_startup(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    def refuse(*_: object) -> int:
+    def fail(*_: object) -> int:
         raise FileNotFoundError(2, "No such file or directory", "/dev/loop-control")
 
-    monkeypatch.setattr(loop_devices, "_open_node", refuse)
+    monkeypatch.setattr(loop_devices, "_open_node", fail)
     with caplog.at_level(logging.WARNING):
         node = BoundNode(tmp_path)
-    problem = "No such file or directory: /dev/loop-control"
+    message = "No such file or directory: /dev/loop-control"
     assert caplog.messages == [
-        f"loop devices are unavailable, so block, ext4 and xfs volumes will fail: {problem}"
+        f"loop devices are unavailable, so block, ext4 and xfs volumes will fail: {message}"
     ]
-    answer = node.stage(wanted=wanted("block"))
-    assert answer.message == f"volume 'vol-1' cannot be used: {problem}"
+    response = node.stage(wanted=wanted("block"))
+    assert response.message == f"volume 'vol-1' cannot be used: {message}"
     assert node.stage().ok
-    node.end()
+    node.close()

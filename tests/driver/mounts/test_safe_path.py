@@ -1,4 +1,4 @@
-"""Paths that a peer names: which are refused unread, and how the others are walked."""
+"""Validation of request paths, and opening them without following symlinks."""
 
 from __future__ import annotations
 
@@ -18,16 +18,16 @@ MISSING = (
 FIELD = "target_path"
 
 
-def looked_at(path: Path | str) -> os.stat_result | None:
-    with opened(FIELD, str(path)) as place:
-        return place.look()
+def lstat(path: Path | str) -> os.stat_result | None:
+    with opened(FIELD, str(path)) as entry:
+        return entry.lstat()
 
 
-# ------------------------------------------------------------------------------ refused unread
+# -------------------------------------------------------------------------------------- validation
 
 
 @pytest.mark.parametrize(
-    ("path", "problem"),
+    ("path", "message"),
     [
         ("", "must be an absolute path, got ''"),
         ("a/b", "must be an absolute path, got 'a/b'"),
@@ -50,33 +50,33 @@ def looked_at(path: Path | str) -> os.stat_result | None:
     ],
     ids=lambda value: value[:20] if value.startswith(("/", "\0")) else None,
 )
-def test_a_path_that_cannot_be_meant_is_refused(path: str, problem: str) -> None:
-    with pytest.raises(InvalidField) as refused:
+def test_invalid_path_is_rejected(path: str, message: str) -> None:
+    with pytest.raises(InvalidField) as caught:
         validate(FIELD, path)
-    assert str(refused.value).startswith(f"{FIELD}: {problem}")
+    assert str(caught.value).startswith(f"{FIELD}: {message}")
 
 
 @pytest.mark.parametrize("path", ["/a/b", "//a/b", "/a//b", "/a/b/", "/./a/./b/.", "/a/b//./"])
-def test_what_means_nothing_is_left_out(path: str) -> None:
+def test_redundant_slashes_and_dots_are_removed(path: str) -> None:
     assert validate(FIELD, path) == normalize(path) == "/a/b"
 
 
-# ------------------------------------------------------------------------------------- the walk
+# ----------------------------------------------------------------------------------------- opening
 
 
 @pytest.mark.parametrize("target", [".", "/", "no-such", "link"])
-def test_a_link_on_the_way_is_refused_wherever_it_points(target: str, tmp_path: Path) -> None:
+def test_symlink_in_a_parent_is_rejected_for_any_destination(target: str, tmp_path: Path) -> None:
     (tmp_path / "link").symlink_to(target)
-    with pytest.raises(InvalidField) as refused:
-        looked_at(tmp_path / "link" / "a" / "b")
-    assert str(refused.value) == (
+    with pytest.raises(InvalidField) as caught:
+        lstat(tmp_path / "link" / "a" / "b")
+    assert str(caught.value) == (
         f"{FIELD}: '{tmp_path}/link' is a symbolic link; to allow it, "
         "set driver.follow_symlinks: true in the scenario"
     )
 
 
 @pytest.mark.parametrize(
-    ("path", "problem"),
+    ("path", "message"),
     [
         ("no-such/a", MISSING),
         ("no-such/b/c/a", MISSING),
@@ -84,45 +84,47 @@ def test_a_link_on_the_way_is_refused_wherever_it_points(target: str, tmp_path: 
         ("pipe/a/b", "'{}/pipe' is not a directory"),
     ],
 )
-def test_a_folder_that_is_missing_or_none_is_named(path: str, problem: str, tmp_path: Path) -> None:
+def test_missing_or_non_directory_parent_is_named_in_the_error(
+    path: str, message: str, tmp_path: Path
+) -> None:
     (tmp_path / "file").touch()
     os.mkfifo(tmp_path / "pipe")
-    with pytest.raises(PathInTheWay) as refused:
-        looked_at(tmp_path / path)
-    assert str(refused.value) == f"{FIELD}: {problem.format(tmp_path)}"
-    assert refused.value.missing
+    with pytest.raises(PathInTheWay) as caught:
+        lstat(tmp_path / path)
+    assert str(caught.value) == f"{FIELD}: {message.format(tmp_path)}"
+    assert caught.value.missing
 
 
-# --------------------------------------------------------------------------------- races with links
+# ----------------------------------------------------------------------------------- symlink races
 
 
-def test_a_folder_that_becomes_a_link_after_it_was_opened_is_still_that_folder(
+def test_open_parent_is_unaffected_by_a_later_symlink_swap(
     tmp_path: Path,
 ) -> None:
     (tmp_path / "a").mkdir()
     (tmp_path / "a" / "file").touch()
     (tmp_path / "elsewhere").mkdir()
-    with opened(FIELD, f"{tmp_path}/a/file") as place:
+    with opened(FIELD, f"{tmp_path}/a/file") as entry:
         (tmp_path / "a").rename(tmp_path / "moved")
         (tmp_path / "a").symlink_to(tmp_path / "elsewhere")
-        found = place.look()
-    assert found is not None
-    assert found.st_ino == (tmp_path / "moved" / "file").stat().st_ino
+        status = entry.lstat()
+    assert status is not None
+    assert status.st_ino == (tmp_path / "moved" / "file").stat().st_ino
 
 
-def test_a_folder_that_becomes_a_link_during_the_walk_is_refused(
+def test_parent_replaced_by_a_symlink_while_opening_is_rejected(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "a" / "b").mkdir(parents=True)
     (tmp_path / "elsewhere" / "b").mkdir(parents=True)
-    real = os.open
+    original = os.open
 
-    def swapping(path: Any, *arguments: Any, **options: Any) -> int:
+    def swap_in_symlink(path: Any, *arguments: Any, **options: Any) -> int:
         if path == b"a":
             (tmp_path / "a").rename(tmp_path / "moved")
             (tmp_path / "a").symlink_to(tmp_path / "elsewhere")
-        return real(path, *arguments, **options)
+        return original(path, *arguments, **options)
 
-    monkeypatch.setattr(os, "open", swapping)
+    monkeypatch.setattr(os, "open", swap_in_symlink)
     with pytest.raises(InvalidField, match="is a symbolic link"):
-        looked_at(tmp_path / "a" / "b" / "c")
+        lstat(tmp_path / "a" / "b" / "c")

@@ -1,4 +1,4 @@
-"""What NodePublishVolume makes at its target, and what NodeUnpublishVolume leaves there."""
+"""How NodePublishVolume creates directory targets, and how NodeUnpublishVolume removes them."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from csi_spec import csi_pb2
 from mockdriver.driver.mounts import directory_targets
 from mockdriver.driver.mounts.directory_targets import DirectoryTargets
 from mockdriver.driver.mounts.targets import Target, VolumeAccess
-from tests.driver.mounts import marks
+from tests.driver.mounts import xattrs
 from tests.driver.mounts.watched_tree import canaries, state_of
 from tests.driver.small_driver import assert_ok, capability
 from tests.driver.small_node import BLOCK, SmallNode
@@ -22,26 +22,26 @@ from tests.driver.small_node import BLOCK, SmallNode
 MOUNT = capability()
 
 
-@pytest.fixture(params=["marks", "no marks", "no such functions"])
+@pytest.fixture(params=["xattrs", "no-xattrs", "no-xattr-functions"])
 def node(
     request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> SmallNode:
-    """Return a node with `vol-1` staged, on a file system with and without attributes."""
-    if request.param == "marks":
-        marks.provide(monkeypatch, tmp_path)
-    elif request.param == "no marks":
-        marks.take_away(monkeypatch)
+    """Return a node with `vol-1` staged, with and without support for extended attributes."""
+    if request.param == "xattrs":
+        xattrs.enable(monkeypatch, tmp_path)
+    elif request.param == "no-xattrs":
+        xattrs.disable(monkeypatch)
     else:
-        marks.remove_functions(monkeypatch)
+        xattrs.remove_functions(monkeypatch)
     node = SmallNode(tmp_path)
     assert_ok(node.stage())
     return node
 
 
 @pytest.fixture
-def marked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SmallNode:
-    """Return a node with `vol-1` staged, on a file system with attributes."""
-    marks.provide(monkeypatch, tmp_path)
+def xattr_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> SmallNode:
+    """Return a node with `vol-1` staged, with support for extended attributes."""
+    xattrs.enable(monkeypatch, tmp_path)
     node = SmallNode(tmp_path)
     assert_ok(node.stage())
     return node
@@ -57,10 +57,10 @@ def staged_for_block(node: SmallNode) -> SmallNode:
     return node
 
 
-# -------------------------------------------------------------------------------- made and removed
+# ---------------------------------------------------------------------------- creation and removal
 
 
-def test_publish_makes_a_folder_and_unpublish_removes_it(node: SmallNode) -> None:
+def test_publish_creates_a_directory_and_unpublish_removes_it(node: SmallNode) -> None:
     before = state_of(node.folder)
     assert_ok(node.publish())
     assert node.target.is_dir()
@@ -69,7 +69,7 @@ def test_publish_makes_a_folder_and_unpublish_removes_it(node: SmallNode) -> Non
     assert state_of(node.folder) == before
 
 
-def test_for_block_access_it_is_an_empty_file(node: SmallNode) -> None:
+def test_block_target_is_an_empty_file(node: SmallNode) -> None:
     staged_for_block(node)
     before = state_of(node.folder)
     assert_ok(node.publish(wanted=BLOCK))
@@ -79,41 +79,41 @@ def test_for_block_access_it_is_an_empty_file(node: SmallNode) -> None:
     assert state_of(node.folder) == before
 
 
-@pytest.mark.parametrize("wanted", [MOUNT, BLOCK], ids=["mount", "block"])
-def test_a_readonly_target_cannot_be_written_to(
-    wanted: csi_pb2.VolumeCapability, node: SmallNode
+@pytest.mark.parametrize("requested", [MOUNT, BLOCK], ids=["mount", "block"])
+def test_readonly_target_has_no_write_permission(
+    requested: csi_pb2.VolumeCapability, node: SmallNode
 ) -> None:
     assert_ok(node.unstage())
-    assert_ok(node.stage(wanted=wanted))
-    assert_ok(node.publish(wanted=wanted, readonly=True))
+    assert_ok(node.stage(wanted=requested))
+    assert_ok(node.publish(wanted=requested, readonly=True))
     assert mode_of(node.target) & 0o222 == 0
     assert_ok(node.unpublish())
-    assert_ok(node.publish(wanted=wanted))
+    assert_ok(node.publish(wanted=requested))
     assert mode_of(node.target) & 0o200
     assert_ok(node.unpublish())
     assert not node.target.exists()
 
 
-def test_a_kubelet_gets_no_file_for_a_device_but_a_reason(tmp_path: Path) -> None:
+def test_block_volume_is_rejected_when_serving_a_kubelet(tmp_path: Path) -> None:
     node = SmallNode(tmp_path, targets=DirectoryTargets(for_kubelet=True))
     assert_ok(node.stage(wanted=BLOCK))
-    answer = node.publish(wanted=BLOCK)
-    assert answer.code == "INVALID_ARGUMENT"
-    assert answer.message == (
+    response = node.publish(wanted=BLOCK)
+    assert response.code == "INVALID_ARGUMENT"
+    assert response.message == (
         "volume_capability.block: the kubelet requires a real block device; use --node-mounts bind"
     )
     assert not node.target.exists()
 
 
-# ----------------------------------------------------------------------------- what is there before
+# ---------------------------------------------------------------------------------- existing paths
 
 
-def full_folder(target: Path) -> None:
+def non_empty_directory(target: Path) -> None:
     target.mkdir()
     (target / "bird").touch()
 
 
-def full_file(target: Path) -> None:
+def non_empty_file(target: Path) -> None:
     target.write_text("sings")
 
 
@@ -121,15 +121,15 @@ def pipe(target: Path) -> None:
     os.mkfifo(target)
 
 
-@pytest.mark.parametrize("make", [full_folder, full_file, Path.touch, pipe])
-def test_nothing_else_gives_way_to_a_folder(
-    make: Callable[[Path], object], node: SmallNode
+@pytest.mark.parametrize("create", [non_empty_directory, non_empty_file, Path.touch, pipe])
+def test_publish_rejects_an_occupied_target_path(
+    create: Callable[[Path], object], node: SmallNode
 ) -> None:
-    make(node.target)
+    create(node.target)
     before = state_of(node.folder)
-    answer = node.publish()
-    assert answer.code == "FAILED_PRECONDITION"
-    assert answer.message == (
+    response = node.publish()
+    assert response.code == "FAILED_PRECONDITION"
+    assert response.message == (
         f"target_path: '{node.target}' already exists and is not an empty directory"
     )
     assert node.unpublish().ok
@@ -137,45 +137,46 @@ def test_nothing_else_gives_way_to_a_folder(
 
 
 @pytest.mark.parametrize(
-    "to", ["canaries", "canaries/empty", "canaries/nothing-in-it", "no-such", "pods/target"]
+    "destination",
+    ["canaries", "canaries/empty", "canaries/nothing-in-it", "no-such", "pods/target"],
 )
-@pytest.mark.parametrize("wanted", [MOUNT, BLOCK], ids=["mount", "block"])
-def test_a_link_at_the_target_is_refused_and_left(
-    wanted: csi_pb2.VolumeCapability, to: str, node: SmallNode
+@pytest.mark.parametrize("requested", [MOUNT, BLOCK], ids=["mount", "block"])
+def test_symlink_at_the_target_is_rejected_and_left_in_place(
+    requested: csi_pb2.VolumeCapability, destination: str, node: SmallNode
 ) -> None:
     assert_ok(node.unstage())
-    assert_ok(node.stage(wanted=wanted))
+    assert_ok(node.stage(wanted=requested))
     canaries(node.folder)
-    node.target.symlink_to(node.folder / to)
+    node.target.symlink_to(node.folder / destination)
     before = state_of(node.folder)
-    answer = node.publish(wanted=wanted)
-    assert answer.code == "INVALID_ARGUMENT"
-    assert answer.message == (
+    response = node.publish(wanted=requested)
+    assert response.code == "INVALID_ARGUMENT"
+    assert response.message == (
         f"target_path: '{node.target}' is a symbolic link; the last path component must not be one"
     )
     assert node.unpublish().ok
     assert state_of(node.folder) == before
 
 
-def test_a_link_on_the_way_to_the_target_is_refused_both_ways(node: SmallNode) -> None:
-    birds = canaries(node.folder)
+def test_symlink_in_a_parent_is_rejected_by_publish_and_unpublish(node: SmallNode) -> None:
+    protected = canaries(node.folder)
     before = state_of(node.folder)
     for link, path in (("to-the-full", "target"), ("to-nowhere", "a/b"), ("to-a-bird", "target")):
-        target = birds / link / path
-        for answer in (node.publish(path=target), node.unpublish(path=target)):
-            assert answer.code == "INVALID_ARGUMENT"
-            assert answer.message == (
-                f"target_path: '{birds / link}' is a symbolic link; to allow it, "
+        target = protected / link / path
+        for response in (node.publish(path=target), node.unpublish(path=target)):
+            assert response.code == "INVALID_ARGUMENT"
+            assert response.message == (
+                f"target_path: '{protected / link}' is a symbolic link; to allow it, "
                 "set driver.follow_symlinks: true in the scenario"
             )
     assert state_of(node.folder) == before
 
 
-# ------------------------------------------------------------------------------- the staging folder
+# ----------------------------------------------------------------------------------- staging paths
 
 
 @pytest.mark.parametrize(
-    ("make", "code", "problem"),
+    ("create", "code", "message"),
     [
         (
             None,
@@ -195,27 +196,27 @@ def test_a_link_on_the_way_to_the_target_is_refused_both_ways(node: SmallNode) -
     ],
     ids=["nothing", "file", "pipe", "link"],
 )
-def test_a_staging_path_must_be_a_folder(
-    make: Callable[[Path], object] | None, code: str, problem: str, node: SmallNode
+def test_staging_path_must_be_a_directory(
+    create: Callable[[Path], object] | None, code: str, message: str, node: SmallNode
 ) -> None:
     path = node.folder / "other-staging"
-    if make is not None:
-        make(path)
+    if create is not None:
+        create(path)
     before = state_of(node.folder)
-    answer = node.stage(path=path)
-    assert answer.code == code
-    assert answer.message == f"staging_target_path: {problem.format(path)}"
+    response = node.stage(path=path)
+    assert response.code == code
+    assert response.message == f"staging_target_path: {message.format(path)}"
     assert node.unstage(path=path).ok
     assert state_of(node.folder) == before
 
 
-# -------------------------------------------------------------------------- what is somebody else's
+# ----------------------------------------------------------------------------------- foreign files
 
 
-def test_what_took_the_place_of_a_target_is_left(node: SmallNode) -> None:
+def test_unpublish_leaves_a_directory_that_replaced_the_target(node: SmallNode) -> None:
     assert_ok(node.publish())
     node.target.rename(node.pods / "moved")
-    full_folder(node.target)
+    non_empty_directory(node.target)
     before = state_of(node.folder)
     assert node.unpublish().ok
     assert state_of(node.folder) == before
@@ -224,80 +225,80 @@ def test_what_took_the_place_of_a_target_is_left(node: SmallNode) -> None:
 # ------------------------------------------------------------------------------- after a restart
 
 
-def test_a_new_driver_removes_what_the_old_one_made(marked: SmallNode) -> None:
-    before = state_of(marked.folder)
-    assert_ok(marked.publish())
-    (marked.target / "data").touch()
-    assert_ok(marked.restarted().unpublish())
-    assert state_of(marked.folder) == before
+def test_restarted_driver_removes_an_earlier_target(xattr_node: SmallNode) -> None:
+    before = state_of(xattr_node.folder)
+    assert_ok(xattr_node.publish())
+    (xattr_node.target / "data").touch()
+    assert_ok(xattr_node.restarted().unpublish())
+    assert state_of(xattr_node.folder) == before
 
 
-def test_without_marks_a_new_driver_leaves_what_the_old_one_made(
+def test_restarted_driver_leaves_an_earlier_target_without_xattrs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    marks.take_away(monkeypatch)
+    xattrs.disable(monkeypatch)
     node = SmallNode(tmp_path).use()
     before = state_of(tmp_path)
     assert node.restarted().unpublish().ok
     assert state_of(tmp_path) == before
 
 
-# ---------------------------------------------------------------------------------------- the mark
+# --------------------------------------------------------------------------------- volume ID xattrs
 
 
-def test_the_mark_decides_and_not_the_inode_that_may_be_given_twice(
+def test_volume_id_mark_takes_precedence_over_the_inode(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    marks.provide(monkeypatch, tmp_path)
+    xattrs.enable(monkeypatch, tmp_path)
     path = tmp_path / "target"
     assert DirectoryTargets().publish(Target(str(path), "vol-1", VolumeAccess(b"", 1))) is None
-    made = (path.stat().st_dev, path.stat().st_ino)
-    assert not DirectoryTargets().unpublish(Target(str(path), "vol-2", made=made))
+    identity = (path.stat().st_dev, path.stat().st_ino)
+    assert not DirectoryTargets().unpublish(Target(str(path), "vol-2", made=identity))
     assert path.is_dir()
     assert DirectoryTargets().unpublish(Target(str(path), "vol-1"))
     assert not path.exists()
 
 
-# ----------------------------------------------------------------------------- between look and use
+# ----------------------------------------------------------------------------------- symlink races
 
 
-def test_a_parent_that_becomes_a_link_between_look_and_use_leads_nowhere(
-    marked: SmallNode, monkeypatch: pytest.MonkeyPatch
+def test_parent_replaced_by_a_symlink_does_not_redirect_publish(
+    xattr_node: SmallNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    birds, moved = canaries(marked.folder), marked.folder / "moved"
-    before = state_of(birds)
+    protected, moved = canaries(xattr_node.folder), xattr_node.folder / "moved"
+    before = state_of(protected)
 
-    real = os.mkdir
+    original = os.mkdir
 
-    def swapping(path: Any, *arguments: Any, **options: Any) -> None:
+    def swap_in_symlink(path: Any, *arguments: Any, **options: Any) -> None:
         if path == b"target":
-            marked.pods.rename(moved)
-            marked.pods.symlink_to(birds)
-        real(path, *arguments, **options)
+            xattr_node.pods.rename(moved)
+            xattr_node.pods.symlink_to(protected)
+        original(path, *arguments, **options)
 
-    monkeypatch.setattr(os, "mkdir", swapping)
-    assert_ok(marked.publish())
+    monkeypatch.setattr(os, "mkdir", swap_in_symlink)
+    assert_ok(xattr_node.publish())
     assert (moved / "target").is_dir()
-    assert state_of(birds) == before
+    assert state_of(protected) == before
 
 
-@pytest.mark.parametrize("function", ["_is_own", "remove_folder"])
-def test_a_parent_that_becomes_a_link_before_the_removal_leads_nowhere(
-    function: str, marked: SmallNode, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("function", ["_belongs_to_volume", "remove_directory"])
+def test_parent_replaced_by_a_symlink_does_not_redirect_unpublish(
+    function: str, xattr_node: SmallNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    birds, moved = canaries(marked.folder), marked.folder / "moved"
-    (birds / "target").mkdir()
-    (birds / "target" / "bird").touch()
-    before = state_of(birds)
-    assert_ok(marked.publish())
-    real = getattr(directory_targets, function)
+    protected, moved = canaries(xattr_node.folder), xattr_node.folder / "moved"
+    (protected / "target").mkdir()
+    (protected / "target" / "bird").touch()
+    before = state_of(protected)
+    assert_ok(xattr_node.publish())
+    original = getattr(directory_targets, function)
 
-    def swapping(*arguments: Any, **options: Any) -> Any:
-        marked.pods.rename(moved)
-        marked.pods.symlink_to(birds)
-        return real(*arguments, **options)
+    def swap_in_symlink(*arguments: Any, **options: Any) -> Any:
+        xattr_node.pods.rename(moved)
+        xattr_node.pods.symlink_to(protected)
+        return original(*arguments, **options)
 
-    monkeypatch.setattr(directory_targets, function, swapping)
-    assert_ok(marked.unpublish())
+    monkeypatch.setattr(directory_targets, function, swap_in_symlink)
+    assert_ok(xattr_node.unpublish())
     assert not (moved / "target").exists()
-    assert state_of(birds) == before
+    assert state_of(protected) == before

@@ -1,4 +1,4 @@
-"""A folder of which every file is known, so that a change anywhere in it is noticed."""
+"""Captures the state of a directory tree, so that tests can detect any change in it."""
 
 from __future__ import annotations
 
@@ -10,18 +10,18 @@ State = dict[str, tuple[object, ...]]
 
 
 def state_of(root: Path) -> State:
-    """Return, by path, kind, mode, inode and content of all that is in a folder, links as such."""
-    found: State = {}
-    for folder, folders, files in os.walk(root):
-        for name in (*folders, *files):
-            path = Path(folder, name)
+    """Return the mode, inode and content of every entry by path, without following symlinks."""
+    state: State = {}
+    for directory, directories, files in os.walk(root):
+        for name in (*directories, *files):
+            path = Path(directory, name)
             status = path.lstat()
-            found[str(path)] = (
+            state[str(path)] = (
                 stat.filemode(status.st_mode),
                 status.st_ino,
                 _content(path, status.st_mode),
             )
-    return found
+    return state
 
 
 def _content(path: Path, mode: int) -> object:
@@ -31,14 +31,14 @@ def _content(path: Path, mode: int) -> object:
 
 
 def canaries(root: Path) -> Path:
-    """Make a folder of things that nobody may touch: files, folders, links; return it."""
-    folder = root / "canaries"
-    (folder / "full" / "deep").mkdir(parents=True)
-    (folder / "empty").mkdir()
-    (folder / "full" / "deep" / "bird").write_text("sings")
-    (folder / "bird").write_text("sings")
-    (folder / "nothing-in-it").touch()
-    (folder / "to-the-full").symlink_to(folder / "full")
-    (folder / "to-a-bird").symlink_to("bird")
-    (folder / "to-nowhere").symlink_to("no-such")
-    return folder
+    """Create and return a directory of files and symlinks that the driver must not change."""
+    directory = root / "canaries"
+    (directory / "full" / "deep").mkdir(parents=True)
+    (directory / "empty").mkdir()
+    (directory / "full" / "deep" / "bird").write_text("sings")
+    (directory / "bird").write_text("sings")
+    (directory / "nothing-in-it").touch()
+    (directory / "to-the-full").symlink_to(directory / "full")
+    (directory / "to-a-bird").symlink_to("bird")
+    (directory / "to-nowhere").symlink_to("no-such")
+    return directory

@@ -1,4 +1,4 @@
-"""Extended attributes, on any machine: where the file system has none they are kept here."""
+"""Simulates platforms with and without extended attributes."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from mockdriver.driver.mounts.directory_targets import MARK
 Attributes = dict[tuple[int, int, str], bytes]
 
 
-def provide(monkeypatch: pytest.MonkeyPatch, folder: Path) -> None:
-    """See to it that files in `folder` can have attributes."""
-    probe = folder / "attribute-probe"
+def enable(monkeypatch: pytest.MonkeyPatch, directory: Path) -> None:
+    """Emulate extended attributes in memory if the directory's file system lacks them."""
+    probe = directory / "attribute-probe"
     probe.mkdir()
     try:
         os.setxattr(probe, MARK, b"x")
@@ -25,18 +25,18 @@ def provide(monkeypatch: pytest.MonkeyPatch, folder: Path) -> None:
         probe.rmdir()
 
 
-def take_away(monkeypatch: pytest.MonkeyPatch, number: int = errno.ENOTSUP) -> None:
-    """Answer as a file system without attributes does."""
+def disable(monkeypatch: pytest.MonkeyPatch, number: int = errno.ENOTSUP) -> None:
+    """Simulate a file system that does not support extended attributes."""
 
-    def refuse(*_: object) -> None:
+    def fail(*_: object) -> None:
         raise OSError(number, os.strerror(number))
 
     for name in ("setxattr", "getxattr"):
-        monkeypatch.setattr(os, name, refuse, raising=False)
+        monkeypatch.setattr(os, name, fail, raising=False)
 
 
 def remove_functions(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Be a platform whose Python knows no attributes."""
+    """Simulate a platform on which Python has no xattr functions."""
     for name in ("setxattr", "getxattr"):
         monkeypatch.delattr(os, name, raising=False)
 
