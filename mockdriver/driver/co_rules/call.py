@@ -12,7 +12,7 @@ Findings = Iterator[tuple[Rule, str]]
 
 
 class Call(NamedTuple):
-    """A parsed request. `node_id` is the node that it names or arrived on, or empty."""
+    """A parsed request. `node_id` comes from the request or the socket, and can be empty."""
 
     rpc: str
     request: Any

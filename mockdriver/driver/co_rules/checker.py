@@ -37,32 +37,32 @@ class RuleChecker:
     def before(self, entry: Entry, request: object) -> Call:
         """Check a request that has passed field validation."""
         call = _call(entry, request)
-        self._note(entry, fields.check(call, self._driver.config.capabilities))
+        self._record(entry, fields.check(call, self._driver.config.capabilities))
         if checks := lifecycle.CHECKS.get(call.rpc):
             with self._lock:
                 for check in checks:
-                    self._note(entry, check(call, self._history, self._driver))
+                    self._record(entry, check(call, self._history, self._driver))
                 self._history.begin(call)
         return call
 
     def succeeded(self, entry: Entry, call: Call, response: bytes) -> None:
         with self._lock:
-            self._note(entry, self._retries.check(call, entry, "OK", self._runtime.now()))
+            self._record(entry, self._retries.check(call, entry, "OK", self._runtime.now()))
             if call.rpc in RECORDED_RPCS:
                 self._history.succeed(call, entry.response_type.FromString(response))
                 self._history.end(call)
 
     def failed(self, entry: Entry, error: Exception, code: str) -> None:
         request = decoded(entry.request_type, entry.request_bytes)
-        if rule := _rule_behind(error, request, injected=bool(entry.faults)):
+        if rule := _violated_rule(error, request, injected=bool(entry.faults)):
             self._journal.note(entry, rule, truncate(str(error)))
         if request is not None and not entry.omitted_bytes:
             call = _call(entry, request)
             with self._lock:
-                self._note(entry, self._retries.check(call, entry, code, self._runtime.now()))
+                self._record(entry, self._retries.check(call, entry, code, self._runtime.now()))
                 self._history.end(call)
 
-    def _note(self, entry: Entry, findings: Findings) -> None:
+    def _record(self, entry: Entry, findings: Findings) -> None:
         for rule, detail in findings:
             self._journal.note(entry, rule, detail)
 
@@ -71,7 +71,7 @@ def _call(entry: Entry, request: object) -> Call:
     return Call(entry.rpc, request, getattr(request, "node_id", entry.node_id or ""))
 
 
-def _rule_behind(error: Exception, request: object, *, injected: bool) -> Rule | None:
+def _violated_rule(error: Exception, request: object, *, injected: bool) -> Rule | None:
     """Return the rule whose violation caused an error. Most errors are not the CO's fault."""
     if isinstance(error, ZoneMismatch | DiskSnapshotElsewhere) and not injected:
         return Rule.ACCESSIBILITY

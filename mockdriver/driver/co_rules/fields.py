@@ -33,9 +33,9 @@ def check(call: Call, capabilities: can.Capabilities) -> Findings:
         yield Rule.REQUIRED_FIELD, f"{required} is required but empty"
     for field, value in call.request.ListFields():
         name = field.name
-        needed = _GATED_FIELDS.get((call.rpc, name))
-        if needed is not None and needed not in capabilities:
-            yield Rule.CAPABILITY, f"{name} is set, but the capability {needed} is off"
+        capability = _GATED_FIELDS.get((call.rpc, name))
+        if capability is not None and capability not in capabilities:
+            yield Rule.CAPABILITY, f"{name} is set, but the capability {capability} is off"
         elif name.endswith("_path") and not value.startswith("/"):
             yield Rule.ABSOLUTE_PATH, f"{name} {quoted(value)} is not absolute"
         elif name == "accessibility_requirements" and not (value.requisite or value.preferred):

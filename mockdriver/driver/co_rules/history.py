@@ -1,8 +1,8 @@
-"""What the CO has been told about each volume.
+"""Tracks the state of each volume as the CO knows it from responses.
 
 That can differ from the actual state: a fault can replace a response, and an administrator can
-detach a disk. The CO is judged by the responses it received. Where there were none, as for volumes
-that a scenario starts with, the actual state stands in.
+detach a disk. Rules are checked against the responses that the CO received. If there were none, as
+for volumes that a scenario starts with, the actual state is used.
 """
 
 from __future__ import annotations
@@ -71,14 +71,14 @@ class VolumeHistory:
 
 
 class History:
-    """Not thread-safe."""
+    """The lifecycle history of all volumes. Not thread-safe."""
 
     def __init__(self, context: DriverContext) -> None:
         self._cloud = context.cloud
         self._mounts = context.mounts
         self.volumes: OrderedDict[str, VolumeHistory] = OrderedDict()
         self.node_ids: set[str] = set()
-        """Ids that the CO can have from NodeGetInfo. Empty until its first response."""
+        """The node IDs that the CO can know from NodeGetInfo. Empty until the first response."""
 
     def is_done(self, volume_id: str, step: Step) -> bool:
         volume = self.volumes.get(volume_id)
@@ -128,7 +128,7 @@ class History:
             self._tear_down(call)
 
     def end(self, call: Call) -> None:
-        """Drop the records that say nothing more than the actual state does."""
+        """Drop the records that are redundant with the actual state."""
         volume_id = getattr(call.request, "volume_id", "")
         volume = self.volumes.get(volume_id)
         if volume is None:
@@ -137,7 +137,9 @@ class History:
             volume.unexpanded = None
         elif call.rpc in _SETUP or call.rpc in _TEARDOWN:
             step = step_of(call)
-            if volume.steps.get(step) is False and not self._exists(volume_id, step, or_soon=True):
+            if volume.steps.get(step) is False and not self._exists(
+                volume_id, step, include_attaching=True
+            ):
                 del volume.steps[step]
             if not volume.steps and self._cloud.inspect(lambda store: volume_id not in store.disks):
                 del self.volumes[volume_id]
@@ -173,13 +175,15 @@ class History:
                 self.volumes.popitem(last=False)
         return self.volumes[volume_id]
 
-    def _exists(self, volume_id: str, step: Step, *, or_soon: bool = False) -> bool:
+    def _exists(self, volume_id: str, step: Step, *, include_attaching: bool = False) -> bool:
         if step.state != ATTACHED:
             return step in self._actual_mounts(volume_id, step.node_id)
-        found = self._cloud.inspect(lambda store: store.attachments.get((volume_id, step.node_id)))
-        if found is None or is_out_of_band(found.tags):
+        attachment = self._cloud.inspect(
+            lambda store: store.attachments.get((volume_id, step.node_id))
+        )
+        if attachment is None or is_out_of_band(attachment.tags):
             return False
-        return or_soon or found.state is not AttachmentState.ATTACHING
+        return include_attaching or attachment.state is not AttachmentState.ATTACHING
 
     def _actual_mounts(self, volume_id: str, node_id: str) -> list[Step]:
         steps: list[Step] = []

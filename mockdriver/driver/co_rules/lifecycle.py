@@ -79,7 +79,9 @@ def _unique_path(call: Call, history: History, driver: DriverContext) -> Finding
             yield Rule.UNIQUE_PATH, f"volume {quoted(other)} already uses {quoted(step.path)}"
             break
     if step.state == STAGED:
-        staged = [it for it in history.mounts(volume_id, call.node_id) if it.state == STAGED]
+        staged = [
+            mount for mount in history.mounts(volume_id, call.node_id) if mount.state == STAGED
+        ]
         if staged and step not in staged:
             yield Rule.UNIQUE_PATH, f"the volume is already staged at {quoted(staged[0].path)}"
 

@@ -35,7 +35,7 @@ class _Failure(NamedTuple):
 
 
 class Retries:
-    """Remembers requests that must not be repeated as they are. Not thread-safe."""
+    """Remembers failed requests that must not be retried unchanged. Not thread-safe."""
 
     def __init__(self) -> None:
         self._failures: dict[str, OrderedDict[int, _Failure]] = {}
@@ -47,7 +47,7 @@ class Retries:
         failures = self._failures.setdefault(call.rpc, OrderedDict())
         key = hash((call.node_id, call.request.SerializeToString(deterministic=True)))
         earlier = failures.pop(key, None)
-        # After a real error, another result shows that the cause was removed.
+        # Unless the error was injected, a different result means that its cause was fixed.
         if (
             earlier is not None
             and earlier.ended_seconds <= entry.started_seconds
