@@ -66,7 +66,7 @@ class Forwarder:
         raise AssertionError("the controller ended the call without a response or an error")
 
     def _fail(self, context: grpc.ServicerContext, error: Any) -> NoReturn:
-        """Pass on the driver's status, and report a failure of the relay itself as UNAVAILABLE.
+        """Forward the driver's status, and report a failure of the relay itself as UNAVAILABLE.
 
         A kubelet would take most other codes as proof that the operation had no effect.
         """

@@ -1,4 +1,4 @@
-"""The life cycle of an agent: listen, join, register with the kubelet, and stay joined."""
+"""The lifecycle of an agent: listen, join, register with the kubelet, and stay joined."""
 
 from __future__ import annotations
 

@@ -45,18 +45,18 @@ _Message = TypeVar("_Message")
 
 class AgentsService:
     def __init__(
-        self, world: ServerState, authenticator: Authenticator, *, shared_volumes: bool
+        self, state: ServerState, authenticator: Authenticator, *, shared_volumes: bool
     ) -> None:
-        self._world = world
+        self._state = state
         self._authenticator = authenticator
         self._shared_volumes = shared_volumes
-        self._lock = world.runtime.lock()
+        self._lock = state.runtime.lock()
         self._calls = Counter[str]()
         self._total_calls = 0
 
     def methods(self) -> dict[str, grpc.RpcMethodHandler[Any, Any]]:
         relay: Any = partial(self._relay)
-        relay.experimental_non_blocking = True  # grpcio then passes a function to send with.
+        relay.experimental_non_blocking = True  # grpcio then passes a `send` callback.
         return {
             # Declared as client-streaming so that no request is read before authentication.
             "Join": grpc.stream_unary_rpc_method_handler(
@@ -70,32 +70,32 @@ class AgentsService:
     def _join(
         self, requests: Iterator[pb.JoinRequest], context: grpc.ServicerContext
     ) -> pb.JoinResponse:
-        world = self._world
-        with self._admitted(context) as node:
+        state = self._state
+        with self._authenticated(context) as node:
             request = _first(requests)
             if request.shared_volumes != self._shared_volumes:
                 raise CannotJoin(
                     "--shared-volumes on the agent and --node-mounts bind on the controller must "
                     "be used together"
                 )
-            if request.starting or node not in world.agents.nodes:
-                world.join(node, has_agent=True)
+            if request.starting or node not in state.agents.nodes:
+                state.join(node, has_agent=True)
             if request.reclaimed_volumes:
-                world.agents.confirm_reclaimed(node, set(request.reclaimed_volumes))
+                state.agents.confirm_reclaimed(node, set(request.reclaimed_volumes))
             return pb.JoinResponse(
-                driver_name=world.driver.config.name,
-                deleted_volumes=world.agents.nodes[node].deleted[:_DELETIONS_PER_RESPONSE],
+                driver_name=state.driver.config.name,
+                deleted_volumes=state.agents.nodes[node].deleted[:_DELETIONS_PER_RESPONSE],
             )
 
     def _relay(
         self, messages: Iterator[pb.AgentMessage], context: grpc.ServicerContext, send: Send
     ) -> None:
-        world = self._world
-        with self._admitted(context) as node:
+        state = self._state
+        with self._authenticated(context) as node:
             call = _first(messages).call
             handler = self._handler(node, call.rpc)
-            registry = None if self._shared_volumes else world.agents
-            caller = RelayedContext(world.runtime, context, messages, send, node, registry)
+            registry = None if self._shared_volumes else state.agents
+            caller = RelayedContext(state.runtime, context, messages, send, node, registry)
             try:
                 response = handler(call.request, context, caller)
             except Exception:  # This is how context.abort() ends a handler.
@@ -106,28 +106,28 @@ class AgentsService:
             send(None)
 
     def _handler(self, node: str, rpc: str) -> Any:
-        if node not in self._world.agents.nodes:
+        if node not in self._state.agents.nodes:
             raise NodeUnavailable(f"node {quoted(node)} has not joined the controller yet")
-        for handlers in self._world.driver.handlers(node, Role.NODE).values():
+        for handlers in self._state.driver.handlers(node, Role.NODE).values():
             if rpc in handlers:
                 return handlers[rpc]
         raise PermissionDenied(f"agents can call only Identity and Node RPCs, not {quoted(rpc)}")
 
     @contextmanager
-    def _admitted(self, context: grpc.ServicerContext) -> Iterator[str]:
+    def _authenticated(self, context: grpc.ServicerContext) -> Iterator[str]:
         """Authenticate a call, yield its node, and report errors as a gRPC status."""
         metadata: dict[str, Any] = dict(context.invocation_metadata())
         node = metadata.get(NODE_KEY, b"").decode(errors="replace")
         token = metadata.get("authorization", "").removeprefix("Bearer ")
         try:
             self._authenticator.check(token, node)
-            with self._counted(node):
+            with self._limit_concurrency(node):
                 yield node
         except tuple(_CODES) as error:
             context.abort(_CODES[type(error)], truncate(str(error)))
 
     @contextmanager
-    def _counted(self, node: str) -> Iterator[None]:
+    def _limit_concurrency(self, node: str) -> Iterator[None]:
         with self._lock:
             if self._total_calls >= BUSY_CALLS and self._calls[node] >= CALLS_PER_NODE_WHEN_BUSY:
                 raise NodeUnavailable(f"node {quoted(node)} has too many calls in flight")

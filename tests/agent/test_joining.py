@@ -10,13 +10,13 @@ from mockdriver.scenario.build import build
 from mockdriver.scenario.joining import CannotJoin, ensure_instance
 from mockdriver.scenario.loader import loads
 from mockdriver.validation.errors import ScenarioErrors
-from tests.agent.cluster import SCENARIO, failure
+from tests.agent.cluster import SCENARIO, rpc_error
 from tests.requests import call_ok, publish, published_ids
 
 NO_TEMPLATE = "{scenario: fixed, cloud: {instances: [{id: known}]}}"
 
 
-def joined(template, *nodes):
+def store_after_joining(template, *nodes):
     loaded = loads(
         "scenario: s\ncloud:\n  zones: [x, y, z]\n  instance_types: {small: {slots: 4}}\n"
         f"  instance_template: {template}"
@@ -30,17 +30,17 @@ def joined(template, *nodes):
 def test_zone_depends_only_on_the_node_name():
     names = [f"node-{n}" for n in range(20)]
     first, second = (
-        {item.id: item.zone for item in joined("{zones: [y, z]}", *order).instances}
+        {item.id: item.zone for item in store_after_joining("{zones: [y, z]}", *order).instances}
         for order in (names, reversed(names))
     )
 
     assert first == second
     assert set(first.values()) == {"y", "z"}
-    assert {item.zone for item in joined("{}", *names).instances} == {"x"}
+    assert {item.zone for item in store_after_joining("{}", *names).instances} == {"x"}
 
 
 def test_longest_kubernetes_node_name_gets_valid_disk_ids():
-    store = joined("{boot_disk: '{node}-boot', attached: 1}", "n" * 253)
+    store = store_after_joining("{boot_disk: '{node}-boot', attached: 1}", "n" * 253)
 
     assert [len(disk.id) <= 128 for disk in store.disks] == [True, True]
 
@@ -50,7 +50,7 @@ def test_longest_kubernetes_node_name_gets_valid_disk_ids():
 )
 def test_join_is_rejected(nodes, message):
     with pytest.raises(CannotJoin, match=message):
-        joined("{max_instances: 2}", *nodes)
+        store_after_joining("{max_instances: 2}", *nodes)
 
 
 @pytest.mark.parametrize(
@@ -64,15 +64,15 @@ def test_join_is_rejected(nodes, message):
 )
 def test_invalid_template_is_reported_at_load_time(template, message):
     with pytest.raises(ScenarioErrors, match=message):
-        joined(template)
+        store_after_joining(template)
 
 
 def test_lookups_and_publishes_do_not_create_instances(cluster):
     cluster.start()
     attach = cluster.controller.ControllerPublishVolume
 
-    assert failure(published_ids, cluster, "a").code() is grpc.StatusCode.NOT_FOUND
-    assert failure(attach, publish(cluster.create(), "a")).code() is grpc.StatusCode.NOT_FOUND
+    assert rpc_error(published_ids, cluster, "a").code() is grpc.StatusCode.NOT_FOUND
+    assert rpc_error(attach, publish(cluster.create(), "a")).code() is grpc.StatusCode.NOT_FOUND
     assert cluster.instances() == []
 
 

@@ -8,7 +8,7 @@ import grpc
 import pytest
 
 from mockdriver.relay.service import BUSY_CALLS
-from tests.agent.cluster import Node, failure, kill
+from tests.agent.cluster import Node, kill, rpc_error
 from tests.requests import is_ready
 from tests.waiting import wait_until
 
@@ -18,7 +18,7 @@ UNAVAILABLE = grpc.StatusCode.UNAVAILABLE
 def test_agent_waits_for_the_controller(cluster):
     node = cluster.agent("a", ready=False)
     wait_until(lambda: "retrying" in node.server.log(), "the first attempt")
-    assert failure(node.call, "NodeGetInfo").code() is UNAVAILABLE
+    assert rpc_error(node.call, "NodeGetInfo").code() is UNAVAILABLE
     assert not is_ready(node.csi)
 
     cluster.start()
@@ -133,7 +133,7 @@ def test_driver_restart_interrupts_the_wait_for_an_agent(cluster):
 
 
 @pytest.mark.slow
-def test_controller_notices_a_silent_agent(cluster):
+def test_controller_detects_an_unresponsive_agent(cluster):
     cluster.start()
     node = cluster.agent("a")
     fields = node.stage(cluster.create())
@@ -146,12 +146,12 @@ def test_controller_notices_a_silent_agent(cluster):
 
 
 @pytest.mark.slow
-def test_agent_notices_a_silent_controller(cluster):
+def test_agent_detects_an_unresponsive_controller(cluster):
     cluster.start()
     node = cluster.agent("a")
 
     cluster.server.send(signal.SIGSTOP)
-    assert failure(node.call, "NodeGetInfo").code() is UNAVAILABLE
+    assert rpc_error(node.call, "NodeGetInfo").code() is UNAVAILABLE
 
     cluster.server.send(signal.SIGCONT)
     node.wait_until_connected()

@@ -5,7 +5,7 @@ import pytest
 
 from csi_spec import csi_pb2
 from mockdriver.client import ControlError
-from tests.agent.cluster import failure
+from tests.agent.cluster import rpc_error
 from tests.requests import call_ok, create, published_ids
 from tests.server.kubelet import Kubelet
 from tests.waiting import wait_until
@@ -33,7 +33,7 @@ def test_fault_applies_to_one_node_and_keeps_its_details(cluster):
     details = [{"@type": "type.googleapis.com/google.rpc.ErrorInfo", "reason": "ON_PURPOSE"}]
     cluster.control.faults.add("NodeGetInfo", node_id="a", code="CANCELLED", details=details)
 
-    error = failure(a.call, "NodeGetInfo")
+    error = rpc_error(a.call, "NodeGetInfo")
 
     assert error.code() is Code.CANCELLED
     assert b"ON_PURPOSE" in dict(error.trailing_metadata())["grpc-status-details-bin"]
@@ -49,7 +49,7 @@ def test_file_error_reaches_the_caller_and_the_journal(cluster):
     fields = node.stage(volume)
     node.target(volume).write_text("not a directory")
 
-    error = failure(node.call, "NodePublishVolume", **fields)
+    error = rpc_error(node.call, "NodePublishVolume", **fields)
 
     assert error.code() is Code.FAILED_PRECONDITION
     assert error.details().startswith("target_path: ")
@@ -72,7 +72,7 @@ def test_exit_fault_ends_the_agent_but_not_the_controller(cluster):
     node = cluster.agent("a")
     cluster.control.faults.add("NodeGetInfo", exit=7)
 
-    assert failure(node.call, "NodeGetInfo").code() is Code.UNAVAILABLE
+    assert rpc_error(node.call, "NodeGetInfo").code() is Code.UNAVAILABLE
     assert node.server.exit_code() == 7
     assert cluster.control.calls("NodeGetInfo").count == 1
 
@@ -84,7 +84,7 @@ def test_agent_serves_identity_but_not_controller(cluster):
     info = call_ok(csi.identity.GetPluginInfo, csi_pb2.GetPluginInfoRequest())
 
     assert info.name == "other.example.com"
-    assert failure(call_ok, csi.controller.CreateVolume, create("x")).code() is Code.UNIMPLEMENTED
+    assert rpc_error(call_ok, csi.controller.CreateVolume, create("x")).code() is Code.UNIMPLEMENTED
 
 
 def test_agent_registers_with_the_kubelet_until_it_stops(cluster):

@@ -18,7 +18,7 @@ from mockdriver.runtime import WallRuntime
 from mockdriver.server.agent_port import AgentPort
 from mockdriver.server.config import OptionError
 from tests.agent.certificates import self_signed
-from tests.agent.cluster import failure, free_address
+from tests.agent.cluster import free_address, rpc_error
 from tests.waiting import wait_until
 
 Code = grpc.StatusCode
@@ -44,23 +44,23 @@ def test_missing_or_wrong_token_is_rejected(cluster, token, tmp_path):
 
     for file in (None, tmp_path / "wrong"):
         with connect(cluster, file) as client:
-            assert failure(client.join, pb.JoinRequest()).code() is Code.UNAUTHENTICATED
-            assert failure(relay, client, "NodeGetInfo").code() is Code.UNAUTHENTICATED
+            assert rpc_error(client.join, pb.JoinRequest()).code() is Code.UNAUTHENTICATED
+            assert rpc_error(relay, client, "NodeGetInfo").code() is Code.UNAUTHENTICATED
     assert cluster.instances() == []
 
 
-def test_token_reaches_only_identity_and_node(cluster, token):
+def test_token_authorizes_only_identity_and_node_rpcs(cluster, token):
     cluster.start("--agent-token-file", token)
     with connect(cluster, token) as client:
         client.join(pb.JoinRequest())
         assert relay(client, "NodeGetInfo")[0].response
         for rpc in ("ListVolumes", "ControllerGetNodeInfo", "Reset", ""):
-            assert failure(relay, client, rpc).code() is Code.PERMISSION_DENIED
+            assert rpc_error(relay, client, rpc).code() is Code.PERMISSION_DENIED
 
     metadata = [("authorization", "Bearer correct")]
     with grpc.insecure_channel(cluster.address, [("grpc.enable_http_proxy", 0)]) as channel:
         for method in ("/csi.v1.Controller/ListVolumes", "/mockdriver.control.v1.State/Reset"):
-            error = failure(channel.unary_unary(method), b"", metadata=metadata)
+            error = rpc_error(channel.unary_unary(method), b"", metadata=metadata)
             assert error.code() is Code.UNIMPLEMENTED
 
 
@@ -97,11 +97,13 @@ def test_tls_admits_only_agents_that_trust_the_certificate(cluster, token, tmp_p
     )
 
     node = cluster.agent("a", "--token-file", token, "--tls-ca", certificate)
-    plain = cluster.agent("b", "--token-file", token, ready=False).server
-    distrusting = cluster.agent("c", "--token-file", token, "--tls-ca", other, ready=False).server
+    without_tls = cluster.agent("b", "--token-file", token, ready=False).server
+    wrong_ca = cluster.agent("c", "--token-file", token, "--tls-ca", other, ready=False).server
 
     assert node.call("NodeGetInfo").node_id == "a"
-    wait_until(lambda: all("retrying" in it.log() for it in (plain, distrusting)), "both failures")
+    wait_until(
+        lambda: all("retrying" in agent.log() for agent in (without_tls, wrong_ca)), "both failures"
+    )
     assert cluster.instances() == ["a"]
 
 
