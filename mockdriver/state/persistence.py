@@ -1,4 +1,4 @@
-"""What `serve --state` keeps: the cloud's records, and what is mounted on the nodes."""
+"""Saves and restores the cloud, the mount tables and the agent registry for `serve --state`."""
 
 from __future__ import annotations
 
@@ -19,8 +19,8 @@ from mockdriver.state.agent_registry import RECORD_TYPES, Changes
 from mockdriver.state.server_state import ServerState
 from mockdriver.state.state_file import Key, StateFile, StateFileError
 
-_MOUNTED: dict[str, Any] = {"staged": VolumeAccess, "published": Published}
-"""The parts of a node's mount table, by their names there."""
+_MOUNT_TYPES: dict[str, Any] = {"staged": VolumeAccess, "published": Published}
+"""The record type of each part of a node's mount table, by attribute name."""
 
 # Unknown fields come from a newer version, and would be lost if they were ignored.
 _JSON = ConfigDict(
@@ -30,7 +30,7 @@ _JSON = ConfigDict(
 
 @dataclass(frozen=True)
 class _Head:
-    """What is true of the whole: the clock at the last change, and the numbers that were given."""
+    """State that belongs to no record: the clock at the last change, and the ID counters."""
 
     now_seconds: float
     epoch_seconds: float
@@ -39,55 +39,59 @@ class _Head:
 
 
 class StatePersister:
-    """Begins where a former process stopped; once it follows, no change counts that is not kept."""
+    """Restores saved state and, after `follow`, persists each change before it commits."""
 
-    def __init__(self, path: Path, world: ServerState, *, start_over: bool = False) -> None:
+    def __init__(self, path: Path, state: ServerState, *, start_over: bool = False) -> None:
         """Replace the scenario's cloud with the one in the file, if there is one.
 
         Nothing on disk changes before `open`. Raises StateFileError.
         """
-        self._world = world
-        self._file = StateFile(path, world.runtime.lock(), start_over=start_over)
+        self._state = state
+        self._file = StateFile(path, state.runtime.lock(), start_over=start_over)
         self._written = Store()
         self.is_new = not self._file.head
         self._mounted: MountsState = {}
         if not self.is_new:
             try:
-                self._mounted = self._mounts()
-                self._go_on()
+                self._mounted = self._read_mounts()
+                self._restore()
             except (ValueError, TypeError, KeyError) as error:
                 text = f"{path} has a record that this version of mockdriver cannot read: {error}"
                 raise StateFileError(text) from None
 
-    def _go_on(self) -> None:
-        head, runtime = _record(_Head, self._file.head), self._world.runtime
+    def _restore(self) -> None:
+        head, runtime = _deserialize(_Head, self._file.head), self._state.runtime
         store, tables = self._written, {table.kind: table for table in self._written.tables}
-        for (kind, place), text in self._file.records.items():
+        for (kind, position), text in self._file.records.items():
             if kind in RECORD_TYPES:
-                self._world.agents.apply({(kind, str(place)): _record(RECORD_TYPES[kind], text)})
-            elif kind not in _MOUNTED:
-                tables[kind].replace(int(place), _record(tables[kind].type, text))
-        for kind, last_place in head.last_places.items():
-            tables[kind].last_place = last_place
+                self._state.agents.apply(
+                    {(kind, str(position)): _deserialize(RECORD_TYPES[kind], text)}
+                )
+            elif kind not in _MOUNT_TYPES:
+                tables[kind].replace(int(position), _deserialize(tables[kind].type, text))
+        for kind, last_position in head.last_places.items():
+            tables[kind].last_place = last_position
         store.last_id = head.last_id
-        # Time went on while nobody was there.
-        away_seconds = runtime.epoch_seconds + runtime.now() - head.epoch_seconds - head.now_seconds
-        now_seconds = head.now_seconds + max(0.0, away_seconds)
+        # The downtime counts as elapsed time, so pending transitions can become due.
+        downtime_seconds = (
+            runtime.epoch_seconds + runtime.now() - head.epoch_seconds - head.now_seconds
+        )
+        now_seconds = head.now_seconds + max(0.0, downtime_seconds)
         meters = [Meter(name) for name in API_NAMES]
-        self._world.cloud.restore(CloudSnapshot(now_seconds, store, meters))
+        self._state.cloud.restore(CloudSnapshot(now_seconds, store, meters))
 
-    def _mounts(self) -> MountsState:
-        found: dict[str, TableState] = {}
+    def _read_mounts(self) -> MountsState:
+        tables: dict[str, TableState] = {}
         for (kind, key), text in self._file.records.items():
-            if kind in _MOUNTED:
+            if kind in _MOUNT_TYPES:
                 node_id, *rest = json.loads(str(key))
-                staged, published = found.setdefault(node_id, ({}, {}))
-                entry = _record(_MOUNTED[kind], text)
+                staged, published = tables.setdefault(node_id, ({}, {}))
+                entry = _deserialize(_MOUNT_TYPES[kind], text)
                 if kind == "staged":
                     staged[rest[0], rest[1]] = entry
                 else:
                     published[rest[0]] = entry
-        return found
+        return tables
 
     def open(self) -> None:
         """Create, reset or reopen the file. Raises StateFileError."""
@@ -95,67 +99,70 @@ class StatePersister:
 
     def follow(self) -> None:
         """Restore the mounts, write the current state, and then write every change."""
-        core, mounts = self._world.cloud.core, self._world.mounts
-        core.keep = self._keep
-        with core:  # which writes what differs from what was read
+        core, mounts = self._state.cloud.core, self._state.mounts
+        core.keep = self._persist_cloud
+        with core:  # An empty transaction writes the differences from the loaded state.
             pass
-        driver = self._world.driver
+        driver = self._state.driver
         mounts.restore(self._mounted, driver.targets, driver.size_of)
-        there: dict[Key, str | None] = {}
+        current: dict[Key, str | None] = {}
         for node_id, (staged, published) in mounts.state().items():
-            for place, use in staged.items():
-                there[_mount_key(node_id, "staged", *place)] = _text(use)
+            for key, use in staged.items():
+                current[_mount_key(node_id, "staged", *key)] = _serialize(use)
             for path, entry in published.items():
-                there[_mount_key(node_id, "published", path)] = _text(entry)
-        gone = [key for key in self._file.records if key[0] in _MOUNTED and key not in there]
-        self._file.write(there | dict.fromkeys(gone))
+                current[_mount_key(node_id, "published", path)] = _serialize(entry)
+        stale = [key for key in self._file.records if key[0] in _MOUNT_TYPES and key not in current]
+        self._file.write(current | dict.fromkeys(stale))
         self._file.records.clear()
-        mounts.keep = self._keep_mount
-        self._world.agents.persist = self._keep_agents
+        mounts.keep = self._persist_mount
+        self._state.agents.persist = self._persist_agents
         # The previous process may have been killed between deleting a disk and its data.
-        self._world.agents.keep_only(self._world.content_ids())
+        self._state.agents.keep_only(self._state.content_ids())
 
     def close(self) -> None:
         self._file.close()
 
-    def _keep(self, store: Store) -> None:
-        """Write what one change of the cloud did, whose lock is held."""
+    def _persist_cloud(self, store: Store) -> None:
+        """Write one cloud transaction. The caller holds the cloud's lock."""
         changes = store.changes()
         if store is not self._written:
             changes |= self._written.changes()
-            for table, former in zip(store.tables, self._written.tables, strict=True):
-                changes |= {(table.kind, place) for place in table.places_that_differ(former)}
+            for table, previous in zip(store.tables, self._written.tables, strict=True):
+                changes |= {
+                    (table.kind, position) for position in table.places_that_differ(previous)
+                }
         if changes:
             tables = {table.kind: table for table in store.tables}
-            texts: dict[Key, str | None] = {
-                (kind, place): _text(tables[kind].at(place)) for kind, place in changes
+            records: dict[Key, str | None] = {
+                (kind, position): _serialize(tables[kind].at(position))
+                for kind, position in changes
             }
             head = _Head(
                 now_seconds=store.now_seconds,
-                epoch_seconds=self._world.runtime.epoch_seconds,
+                epoch_seconds=self._state.runtime.epoch_seconds,
                 last_id=store.last_id,
                 last_places={kind: table.last_place for kind, table in tables.items()},
             )
-            self._file.write(texts, _text(head))
+            self._file.write(records, _serialize(head))
             self._written = store
 
-    def _keep_agents(self, changes: Changes) -> None:
-        self._file.write({key: _text(record) for key, record in changes.items()})
+    def _persist_agents(self, changes: Changes) -> None:
+        self._file.write({key: _serialize(record) for key, record in changes.items()})
 
-    def _keep_mount(self, node_id: str, part: str, key: Any, entry: Any) -> None:
-        place = (key,) if isinstance(key, str) else key
-        self._file.write({_mount_key(node_id, part, *place): _text(entry)})
-
-
-def _mount_key(node_id: str, part: str, *place: str) -> Key:
-    return part, json.dumps([node_id, *place])
+    def _persist_mount(self, node_id: str, part: str, key: Any, entry: Any) -> None:
+        fields = (key,) if isinstance(key, str) else key
+        self._file.write({_mount_key(node_id, part, *fields): _serialize(entry)})
 
 
-def _text(record: Any) -> str | None:
+def _mount_key(node_id: str, part: str, *fields: str) -> Key:
+    return part, json.dumps([node_id, *fields])
+
+
+def _serialize(record: Any) -> str | None:
     return None if record is None else _adapter(record.__class__).dump_json(record).decode()
 
 
-def _record(kind: type, text: str) -> Any:
+def _deserialize(kind: type, text: str) -> Any:
     return _adapter(kind).validate_json(text)
 
 

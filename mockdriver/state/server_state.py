@@ -1,8 +1,8 @@
-"""The whole of a running mock, and what changes all of it at once.
+"""The state of a running server, and the operations that replace it.
 
-A scenario is loaded, the state is set back, a snapshot is restored, the driver is started again:
-each of these stops the driver first, so that no call of the state before acts on the one after, and
-ends with a driver that serves. They come one after the other.
+Loading a scenario, a full reset, restoring a snapshot and restarting the driver are serialized.
+Each stops the driver first, so that no earlier call can modify the new state, and starts a new
+driver afterwards.
 """
 
 from __future__ import annotations
@@ -27,13 +27,13 @@ from mockdriver.state.agent_registry import AgentRegistry
 from mockdriver.validation.errors import InvalidInput, unknown_name_error
 
 PARTS = ("cloud", "driver", "faults", "journal", "clock")
-"""What a reset can be limited to."""
+"""The parts that can be reset individually."""
 
 MAX_SNAPSHOTS = 100
-"""One of 5,000 instances takes some megabytes."""
+"""Bounds memory use: a snapshot of 5,000 instances takes several megabytes."""
 
-Switch = Callable[[Driver, LoadedScenario], None]
-"""Lets the sockets serve another driver, of the same scenario or of a new one."""
+SwitchCallback = Callable[[Driver, LoadedScenario], None]
+"""A callback that routes the sockets to a new driver, possibly for a new scenario."""
 
 _log = logging.getLogger("mockdriver")
 
@@ -52,9 +52,9 @@ class TooManySnapshots(Exception):
 
 @dataclass
 class Endpoints:
-    """Where a mock listens, as endpoints (`unix:///path`); empty where there is none.
+    """The addresses (`unix:///path`) on which a server listens. An unused address is empty.
 
-    `node_id` is the node of the Node service at the endpoint, `nodes` are the endpoints of others.
+    `endpoint` serves the Node service of `node_id`. `nodes` maps other nodes to their endpoints.
     """
 
     endpoint: str = ""
@@ -65,7 +65,7 @@ class Endpoints:
 
 @dataclass(frozen=True, slots=True)
 class StateSnapshot:
-    """Cloud, mounts and faults at one moment; `taken_seconds` is on the runtime's clock."""
+    """A copy of the cloud, mounts and faults. `taken_seconds` is on the runtime's clock."""
 
     taken_seconds: float
     cloud: CloudSnapshot
@@ -74,9 +74,9 @@ class StateSnapshot:
 
 
 class ServerState:
-    """What the control API reads and changes.
+    """The state that the control API reads and changes.
 
-    Cloud, mount tables, faults and journal outlive the driver in front of them.
+    The cloud, mount tables, faults and journal survive a restart of the driver.
     """
 
     def __init__(
@@ -99,15 +99,15 @@ class ServerState:
         self.driver = make_driver(loaded, self.mounts)
         self.endpoints = Endpoints()
         self._make_driver = make_driver
-        self._switches: list[Switch] = []
+        self._switch_callbacks: list[SwitchCallback] = []
         self._changing = runtime.lock()
         self._joining = runtime.lock()
         self._local_nodes: list[str] = []
-        self._start = self._snapshot()
+        self._initial = self._snapshot()
         self._snapshots: dict[str, StateSnapshot] = {}
 
-    def on_switch(self, switch: Switch) -> None:
-        self._switches.append(switch)
+    def on_switch(self, switch: SwitchCallback) -> None:
+        self._switch_callbacks.append(switch)
 
     def join(self, node: str, *, has_agent: bool = False) -> None:
         """Give a node an instance, now and whenever the cloud is replaced. Raises CannotJoin."""
@@ -119,7 +119,7 @@ class ServerState:
                 self._local_nodes.append(node)
 
     def load(self, loaded: LoadedScenario, caller: CallContext) -> None:
-        """Let a scenario take the place of everything: all snapshots are forgotten, too."""
+        """Load a scenario, replacing all state and deleting all state snapshots."""
         self._require_no_agent_mounts()
         with self._changing, self._driver_stopped(loaded, caller):
             self.cloud.load(loaded.start)
@@ -129,52 +129,52 @@ class ServerState:
             self.faults.load(loaded.faults)
             self.journal.clear()
             self.runtime.start_clock()
-            self._start = self._snapshot()
+            self._initial = self._snapshot()
             self._snapshots.clear()
             self._rejoin(loaded)
 
     def reset(self, parts: Collection[str], caller: CallContext) -> None:
-        """Go back to the loaded scenario, by part if any are named; raises InvalidInput.
+        """Reset `parts`, or all parts, to the loaded scenario. Raises InvalidInput.
 
-        The mount tables are part of the cloud. The clock goes on if it was stopped; it never goes
-        back.
+        The mount tables are reset with the cloud. Resetting the clock resumes it if it is stopped,
+        but never moves it backwards.
         """
         for index, part in enumerate(parts):
             if part not in PARTS:
                 raise InvalidInput(("parts", index), unknown_name_error("part", part, PARTS))
-        wanted = frozenset(parts or PARTS)
-        if "cloud" in wanted:
+        selected = frozenset(parts or PARTS)
+        if "cloud" in selected:
             self._require_no_agent_mounts()
         with self._changing, ExitStack() as stack:
-            if "driver" in wanted:
+            if "driver" in selected:
                 stack.enter_context(self._driver_stopped(self.loaded, caller))
-            if "cloud" in wanted:  # First, because writing the state file can fail.
-                self.restore_cloud(self._start.cloud, self._start.mounts)
+            if "cloud" in selected:  # First, because writing the state file can fail.
+                self.restore_cloud(self._initial.cloud, self._initial.mounts)
                 self.driver.contents.keep_only(())
-            if "faults" in wanted:
-                self.faults.restore(self._start.faults)
-            if "journal" in wanted:
+            if "faults" in selected:
+                self.faults.restore(self._initial.faults)
+            if "journal" in selected:
                 self.journal.clear()
-            if "clock" in wanted:
+            if "clock" in selected:
                 self.runtime.start_clock()
 
     def save(self, name: str) -> StateSnapshot:
-        """Keep the present state under a name; raises TooManySnapshots."""
+        """Save the current state as a named snapshot. Raises TooManySnapshots."""
         with self._changing:
             if name not in self._snapshots and len(self._snapshots) >= MAX_SNAPSHOTS:
                 text = f"the limit of {MAX_SNAPSHOTS} state snapshots is reached"
                 raise TooManySnapshots(f"{text}; delete one first")
-            self._snapshots.pop(name, None)  # the new one is the newest
+            self._snapshots.pop(name, None)  # A replaced snapshot moves to the end.
             self._snapshots[name] = self._snapshot()
             return self._snapshots[name]
 
     def restore(self, name: str, caller: CallContext) -> StateSnapshot:
-        """Put a kept state in the place of the present one; raises SnapshotNotFound.
+        """Replace the current state with a snapshot. Raises SnapshotNotFound.
 
-        The record of calls begins anew. The clock stays as it is.
+        This clears the journal and leaves the clock unchanged.
         """
         with self._changing:
-            snapshot = self._kept(name)
+            snapshot = self._find_snapshot(name)
             self._require_no_agent_mounts()
             with self._driver_stopped(self.loaded, caller):
                 self.restore_cloud(snapshot.cloud, snapshot.mounts)
@@ -183,18 +183,18 @@ class ServerState:
             return snapshot
 
     def present(self) -> tuple[StateSnapshot, LoadedScenario, DriverConfig]:
-        """Return the present state, of which scenario and with which driver it is."""
+        """Return a consistent view of the current state, scenario and driver configuration."""
         with self._changing:
             return self._snapshot(), self.loaded, self.driver.config
 
     def snapshots(self) -> dict[str, StateSnapshot]:
-        """Return what is kept, by name, oldest first."""
+        """Return the saved snapshots by name, oldest first."""
         with self._changing:
             return dict(self._snapshots)
 
     def delete(self, name: str) -> None:
         with self._changing:
-            self._kept(name)
+            self._find_snapshot(name)
             del self._snapshots[name]
 
     def restore_cloud(self, cloud: CloudSnapshot, mounts: MountsState) -> None:
@@ -207,16 +207,16 @@ class ServerState:
         self.drop_contents()
 
     def drop_contents(self) -> None:
-        """Remove what disks and snapshots held that the cloud no longer has."""
+        """Remove the data of disks and snapshots that no longer exist in the cloud."""
         self.driver.contents.keep_only(self.content_ids())
 
     def content_ids(self) -> list[str]:
         """Return the IDs of everything that can hold data."""
-        there = self.cloud.inspect(lambda store: [*store.disks, *store.snapshots])
-        return [item.id for item in there]
+        resources = self.cloud.inspect(lambda store: [*store.disks, *store.snapshots])
+        return [item.id for item in resources]
 
     def restart_driver(self, caller: CallContext) -> None:
-        """Stop the driver and start another one over the same cloud."""
+        """Stop the driver and start a new one for the same cloud."""
         with self._changing, self._driver_stopped(self.loaded, caller):
             pass
 
@@ -240,7 +240,7 @@ class ServerState:
                 f"{quoted(nodes[0])}; delete the pods first, or reset only faults and journal"
             )
 
-    def _kept(self, name: str) -> StateSnapshot:
+    def _find_snapshot(self, name: str) -> StateSnapshot:
         snapshot = self._snapshots.get(name)
         if snapshot is None:
             raise SnapshotNotFound(f"there is no state snapshot named {quoted(name)}")
@@ -256,9 +256,9 @@ class ServerState:
 
     @contextmanager
     def _driver_stopped(self, loaded: LoadedScenario, caller: CallContext) -> Iterator[None]:
-        """Stop the driver for the length of the block; then another one serves, for `loaded`.
+        """Stop the driver during the block, then start a new one for `loaded`.
 
-        If the block fails, it is for the scenario of before.
+        If the block fails, the new driver uses the previous scenario.
         """
         self.driver.stop(caller)
         try:
@@ -268,5 +268,5 @@ class ServerState:
             driver = self._make_driver(self.loaded, self.mounts)
             driver.rules.continue_from(self.driver.rules)
             self.driver = driver
-            for switch in self._switches:
+            for switch in self._switch_callbacks:
                 switch(self.driver, self.loaded)

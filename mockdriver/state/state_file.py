@@ -1,6 +1,6 @@
 """The SQLite file behind `--state`.
 
-Each change is one transaction and is checkpointed at once, so the file is complete without its
+Each change is one transaction and is checkpointed immediately, so the file is complete without its
 write-ahead log. A checksum over all records detects damage, including an interrupted checkpoint.
 Writes are not fsynced: the file survives a killed process, but not a power failure.
 """
@@ -28,7 +28,7 @@ _APPLICATION_ID_BYTES = slice(68, 72)
 _PAGE_BYTES = 4096
 
 _HEAD = ("head", "")
-_SUM_BYTES = 16
+_CHECKSUM_BYTES = 16
 
 _DAMAGED = "is damaged; restore it together with its -wal file, or discard it with --reset-state"
 _FOREIGN = "is not a mockdriver state file; choose another path"
@@ -55,19 +55,19 @@ class StateFile:
         """The records that were read. The caller may clear them."""
         self.head = ""
         self._lock = lock
-        self._sum = 0
+        self._checksum = 0
         self._start_over = start_over
-        with self._refusing():
+        with self._translating_errors():
             self._require_writable()
             if self._exists() and not start_over:
                 self._read()
 
     def open(self) -> None:
         """Create, reset or reopen the file, and lock it. Raises StateFileError."""
-        with self._refusing(), ExitStack() as on_error:
+        with self._translating_errors(), ExitStack() as on_error:
             if self._start_over and self._exists():
                 for suffix in ("", "-wal", "-shm", "-journal"):
-                    self._beside(suffix).unlink(missing_ok=True)
+                    self._path_with_suffix(suffix).unlink(missing_ok=True)
             self._database = on_error.enter_context(closing(self._connect("rwc")))
             run = self._database.execute
             run("pragma locking_mode = exclusive")
@@ -81,9 +81,11 @@ class StateFile:
                 run(f"pragma application_id = {_APPLICATION_ID}")
                 run(f"pragma user_version = {FORMAT}")
                 run("create table records (kind, key, text, primary key (kind, key)) without rowid")
-                run("insert into records values (?, ?, ?)", (*_HEAD, _signed("", 0)))
+                run("insert into records values (?, ?, ?)", (*_HEAD, _with_checksum("", 0)))
             head = run("select text from records where kind = ? and key = ?", _HEAD).fetchone()
-            if head != (_signed(self.head, self._sum),):  # It changed after it was read.
+            if head != (
+                _with_checksum(self.head, self._checksum),
+            ):  # It changed after it was read.
                 raise self._error(_IN_USE)
             run("commit")
             run("pragma wal_checkpoint")
@@ -92,26 +94,26 @@ class StateFile:
     def write(self, changes: Mapping[Key, str | None], head: str | None = None) -> None:
         """Store records atomically; None deletes one. Raises ChangeNotKept."""
         with self._lock:
-            total, run = self._sum, self._database.execute
+            total, run = self._checksum, self._database.execute
             head = self.head if head is None else head
             try:
                 run("begin")
                 for key, text in changes.items():
-                    former = run("select text from records where kind = ? and key = ?", key)
-                    for (gone,) in former.fetchall():
-                        total -= _sum_of(key, gone)
+                    previous = run("select text from records where kind = ? and key = ?", key)
+                    for (old_text,) in previous.fetchall():
+                        total -= _record_checksum(key, old_text)
                     if text is None:
                         run("delete from records where kind = ? and key = ?", key)
                     else:
-                        total += _sum_of(key, text)
+                        total += _record_checksum(key, text)
                         run("replace into records values (?, ?, ?)", (*key, text))
-                run("replace into records values (?, ?, ?)", (*_HEAD, _signed(head, total)))
+                run("replace into records values (?, ?, ?)", (*_HEAD, _with_checksum(head, total)))
                 run("commit")
             except sqlite3.Error as error:
                 with suppress(sqlite3.Error):
                     run("rollback")
                 raise ChangeNotKept(str(error)) from None
-            self._sum, self.head = total, head
+            self._checksum, self.head = total, head
 
     def close(self) -> None:
         with self._lock:
@@ -121,7 +123,7 @@ class StateFile:
         return StateFileError(f"{self.path} {problem}")
 
     @contextmanager
-    def _refusing(self) -> Iterator[None]:
+    def _translating_errors(self) -> Iterator[None]:
         try:
             yield
         except (sqlite3.Error, UnicodeDecodeError) as error:
@@ -130,7 +132,7 @@ class StateFile:
             raise self._error(f"cannot be used: {error.strerror}") from None
 
     def _require_writable(self) -> None:
-        path = self._beside("")
+        path = self._path_with_suffix("")
         if not path.parent.is_dir():
             raise self._error("cannot be created because its directory does not exist")
         if path.exists() and not path.is_file():
@@ -139,7 +141,7 @@ class StateFile:
             raise self._error("or its directory is not writable")
 
     def _exists(self) -> bool:
-        """Return whether a state file exists. Refuse one that is in use, and any other file."""
+        """Return whether a state file exists. Raise if it is in use or is another kind of file."""
         if not self.path.exists() or not (size := self.path.stat().st_size):
             return False
         with self.path.open("rb") as file:
@@ -172,17 +174,17 @@ class StateFile:
                 raise self._error(_DAMAGED)
             for kind, key, text in database.execute("select kind, key, text from records"):
                 self.records[kind, key] = text
-        signed = str(self.records.pop(_HEAD, ""))
-        self._sum = sum(_sum_of(*item) for item in self.records.items())
-        self.head = signed[2 * _SUM_BYTES :]
-        if signed != _signed(self.head, self._sum):
+        stored_head = str(self.records.pop(_HEAD, ""))
+        self._checksum = sum(_record_checksum(*item) for item in self.records.items())
+        self.head = stored_head[2 * _CHECKSUM_BYTES :]
+        if stored_head != _with_checksum(self.head, self._checksum):
             raise self._error(_DAMAGED)
 
     @contextmanager
     def _reading(self) -> Iterator[sqlite3.Connection]:
         """Connect read-only, and remove the side files that SQLite creates even for that."""
         with ExitStack() as stack:
-            for path in map(self._beside, ("-wal", "-shm")):
+            for path in map(self._path_with_suffix, ("-wal", "-shm")):
                 if not path.exists():
                     stack.callback(path.unlink, missing_ok=True)
             yield stack.enter_context(closing(self._connect("ro")))
@@ -193,7 +195,7 @@ class StateFile:
             address, uri=True, timeout=0, isolation_level=None, check_same_thread=False
         )
 
-    def _beside(self, suffix: str) -> Path:
+    def _path_with_suffix(self, suffix: str) -> Path:
         return Path(os.path.realpath(self.path) + suffix)  # SQLite follows symlinks too.
 
 
@@ -208,12 +210,12 @@ def _problem(error: Exception) -> str:
     return _IN_USE if kind == "BUSY" else _DAMAGED
 
 
-def _sum_of(key: Key, text: Any) -> int:
+def _record_checksum(key: Key, text: Any) -> int:
     content = json.dumps([*key, text], default=repr).encode()
-    return int.from_bytes(blake2b(content, digest_size=_SUM_BYTES).digest())
+    return int.from_bytes(blake2b(content, digest_size=_CHECKSUM_BYTES).digest())
 
 
-def _signed(head: str, total: int) -> str:
+def _with_checksum(head: str, total: int) -> str:
     """Prefix the head with a checksum of itself and all records."""
-    content = f"{total % 2 ** (8 * _SUM_BYTES)}:{head}".encode()
-    return blake2b(content, digest_size=_SUM_BYTES).hexdigest() + head
+    content = f"{total % 2 ** (8 * _CHECKSUM_BYTES)}:{head}".encode()
+    return blake2b(content, digest_size=_CHECKSUM_BYTES).hexdigest() + head

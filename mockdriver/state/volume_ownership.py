@@ -27,8 +27,8 @@ class ForeignVolumes(ValueError):
 class VolumeClaim:
     """A server's claim to a directory.
 
-    `ids` are the disks and snapshots of its cloud, and `resumes` tells whether that cloud was read
-    from the state file. `is_default` is true if the user did not choose the directory.
+    `ids` are the disks and snapshots of its cloud. `resumes` is true if that cloud was read from
+    the state file, and `is_default` is true if the user did not choose the directory.
     """
 
     directory: VolumesDirectory

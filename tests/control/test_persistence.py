@@ -1,4 +1,4 @@
-"""A state outlives its process: all of it, whenever that ends, or the file is refused."""
+"""Saved state survives a crash at any point, and an unusable state file is rejected."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ from mockdriver.state.persistence import StatePersister
 from mockdriver.state.state_file import FORMAT, StateFileError
 from tests.control.small_server import SCENARIO, SmallServer
 
-USE = VolumeAccess(b"\xff\x00", 1, mount_group="7")
+ACCESS = VolumeAccess(b"\xff\x00", 1, mount_group="7")
 
 
 class PersistedServer(SmallServer):
-    """A mock with a state; `crash` leaves what a killed process would leave."""
+    """A server with a state file."""
 
     def __init__(self, path: Path, scenario: str = SCENARIO, *, start_over: bool = False) -> None:
         super().__init__(scenario, VirtualRuntime())
@@ -36,17 +36,17 @@ class PersistedServer(SmallServer):
         self.state.follow()
         self._crashes = count(1)
 
-    def seen(self) -> Any:
+    def contents(self) -> Any:
         store, mounts = self.cloud.core.store, self.server.world.mounts
         records = {table.kind: table.items() for table in store.tables}
         return records, mounts.state()
 
     def crash(self) -> Path:
-        """Copy the files as they are, without closing them."""
-        left = self.path.with_name(f"left-{next(self._crashes)}")
-        for ending in ("", "-wal"):
-            shutil.copyfile(f"{self.path}{ending}", f"{left}{ending}")
-        return left
+        """Return a copy of the open state file and its log, as a killed process leaves them."""
+        copy_path = self.path.with_name(f"left-{next(self._crashes)}")
+        for suffix in ("", "-wal"):
+            shutil.copyfile(f"{self.path}{suffix}", f"{copy_path}{suffix}")
+        return copy_path
 
 
 STEPS: list[tuple[str, dict[str, Any]]] = [
@@ -71,127 +71,131 @@ STEPS: list[tuple[str, dict[str, Any]]] = [
 
 
 @pytest.fixture
-def world(tmp_path: Path) -> PersistedServer:
+def server(tmp_path: Path) -> PersistedServer:
     return PersistedServer(tmp_path / "state.db")
 
 
-def test_the_next_process_goes_on_after_any_change(world: PersistedServer) -> None:
+def test_state_is_restored_after_every_kind_of_change(server: PersistedServer) -> None:
     for rpc, fields in STEPS:
-        world.call(rpc, **fields)
-        assert PersistedServer(world.crash(), "scenario: other").seen() == world.seen(), rpc
+        server.call(rpc, **fields)
+        assert PersistedServer(server.crash(), "scenario: other").contents() == server.contents(), (
+            rpc
+        )
 
 
-def test_what_is_mounted_is_kept_too(world: PersistedServer, tmp_path: Path) -> None:
-    table, target = world.server.world.mounts.of_node("i-1"), str(tmp_path / "target")
-    table.staged["pvc", "/staging"] = USE
-    table.published[target] = Published("pvc", USE, None)
-    after = PersistedServer(world.crash())
-    assert after.seen() == world.seen()
-    assert Path(target).is_dir(), "what the table says is there"
+def test_mount_tables_are_restored(server: PersistedServer, tmp_path: Path) -> None:
+    table, target = server.server.world.mounts.of_node("i-1"), str(tmp_path / "target")
+    table.staged["pvc", "/staging"] = ACCESS
+    table.published[target] = Published("pvc", ACCESS, None)
+    after = PersistedServer(server.crash())
+    assert after.contents() == server.contents()
+    assert Path(target).is_dir(), "the restored target must exist on disk"
     del table.published[target]
-    assert PersistedServer(world.crash()).seen() == world.seen() != after.seen()
+    assert PersistedServer(server.crash()).contents() == server.contents() != after.contents()
 
 
-def test_time_goes_on_while_nobody_is_there(world: PersistedServer) -> None:
-    world.call("Cloud.SetTransitions", detach="after 10s", snapshot="after 20s")
-    world.call("Cloud.Detach", instance="i-1", disk="pvc")
-    world.call("Cloud.AddDiskSnapshot", id="snap", disk="free")
-    world.runtime.advance(4)
-    world.call("Cloud.AddZone", name="later")
-    after = PersistedServer(world.crash())
+def test_pending_transitions_keep_their_remaining_time(server: PersistedServer) -> None:
+    server.call("Cloud.SetTransitions", detach="after 10s", snapshot="after 20s")
+    server.call("Cloud.Detach", instance="i-1", disk="pvc")
+    server.call("Cloud.AddDiskSnapshot", id="snap", disk="free")
+    server.runtime.advance(4)
+    server.call("Cloud.AddZone", name="later")
+    after = PersistedServer(server.crash())
     assert after.call("Cloud.GetAttachment", instance="i-1", disk="pvc").waits_for == "6s"
     assert after.call("Cloud.GetDiskSnapshot", id="snap").waits_for == "16s"
 
 
-def test_an_id_is_never_given_twice(world: PersistedServer) -> None:
-    def new_disk(world: SmallServer) -> str:
-        caller = CallContext(world.runtime)
-        disk = world.cloud.api.create_disk("zone-a", 1, caller)
-        world.cloud.api.delete_disk(disk.id, caller)
+def test_ids_are_not_reused_after_a_reset_or_restart(server: PersistedServer) -> None:
+    def new_disk(server: SmallServer) -> str:
+        caller = CallContext(server.runtime)
+        disk = server.cloud.api.create_disk("zone-a", 1, caller)
+        server.cloud.api.delete_disk(disk.id, caller)
         return disk.id
 
-    given = [new_disk(world)]
-    world.call("State.Reset")
-    given.append(new_disk(world))
-    given.append(new_disk(PersistedServer(world.crash())))
-    assert len(set(given)) == 3, given
+    ids = [new_disk(server)]
+    server.call("State.Reset")
+    ids.append(new_disk(server))
+    ids.append(new_disk(PersistedServer(server.crash())))
+    assert len(set(ids)) == 3, ids
 
 
-def test_a_reset_goes_back_to_the_scenario(world: PersistedServer) -> None:
-    at_first = world.data("State.ExportScenario")["yaml"]
-    world.call("Cloud.Attach", instance="i-2", disk="new")
-    after = PersistedServer(world.crash())
+def test_reset_after_a_restart_returns_to_the_scenario(server: PersistedServer) -> None:
+    initial = server.data("State.ExportScenario")["yaml"]
+    server.call("Cloud.Attach", instance="i-2", disk="new")
+    after = PersistedServer(server.crash())
     after.call("State.Reset")
-    assert after.data("State.ExportScenario")["yaml"] == at_first
+    assert after.data("State.ExportScenario")["yaml"] == initial
 
 
-def test_starting_over_drops_what_was_there(world: PersistedServer) -> None:
-    at_first = world.seen()
-    world.call("Cloud.Attach", instance="i-2", disk="new")
-    left = world.crash()
-    left.write_bytes(left.read_bytes()[:5000])  # however damaged it is
-    assert PersistedServer(left, start_over=True).seen() == at_first
+def test_reset_state_discards_a_damaged_file(server: PersistedServer) -> None:
+    initial = server.contents()
+    server.call("Cloud.Attach", instance="i-2", disk="new")
+    copy_path = server.crash()
+    copy_path.write_bytes(copy_path.read_bytes()[:5000])
+    assert PersistedServer(copy_path, start_over=True).contents() == initial
 
 
-# ------------------------------------------------------------------------------- what is refused
+# ---------------------------------------------------------------------------------- unusable files
 
 
-def test_a_damaged_file_is_what_once_was_true_or_refused(world: PersistedServer) -> None:
-    once_true = [world.seen()]
-    many = [("Cloud.AddDisk", {"id": f"disk-{number}"}) for number in range(400)]
-    for rpc, fields in (*STEPS, *many):
-        world.call(rpc, **fields)
-        once_true.append(world.seen())
-    random, outcomes = Random(1), {"refused": 0, "opened": 0}
+def test_damaged_file_yields_an_earlier_state_or_is_rejected(server: PersistedServer) -> None:
+    history = [server.contents()]
+    additions = [("Cloud.AddDisk", {"id": f"disk-{number}"}) for number in range(400)]
+    for rpc, fields in (*STEPS, *additions):
+        server.call(rpc, **fields)
+        history.append(server.contents())
+    random, outcomes = Random(1), {"rejected": 0, "opened": 0}
     for number in range(200):
-        left, victims = world.crash(), ["", "-wal"]
+        copy_path, suffixes = server.crash(), ["", "-wal"]
         if number % 2:
-            PersistedServer(left).state.close()  # so all is in the file itself
-            victims = [""]
-        victim = Path(f"{left}{random.choice(victims)}")
-        content = bytearray(victim.read_bytes())
+            PersistedServer(copy_path).state.close()  # Closing removes the write-ahead log.
+            suffixes = [""]
+        damaged = Path(f"{copy_path}{random.choice(suffixes)}")
+        content = bytearray(damaged.read_bytes())
         if random.random() < 0.3:
             del content[random.randrange(len(content)) :]
         else:
             for _ in range(random.choice([1, 1, 20])):
                 content[random.randrange(len(content))] ^= 1 << random.randrange(8)
-        victim.write_bytes(content)
-        before = {path: path.read_bytes() for path in left.parent.glob(f"{left.name}*")}
+        damaged.write_bytes(content)
+        before = {path: path.read_bytes() for path in copy_path.parent.glob(f"{copy_path.name}*")}
         try:
-            seen = PersistedServer(left).seen()
+            restored = PersistedServer(copy_path).contents()
         except StateFileError:
-            outcomes["refused"] += 1
-            after = {path: path.read_bytes() for path in left.parent.glob(f"{left.name}*")}
-            assert after == before, "a refused file stays as it is"
+            outcomes["rejected"] += 1
+            after = {
+                path: path.read_bytes() for path in copy_path.parent.glob(f"{copy_path.name}*")
+            }
+            assert after == before, "a rejected file must not be modified"
         else:
             outcomes["opened"] += 1
-            assert seen in once_true, f"variant {number}"
+            assert restored in history, f"variant {number}"
     assert min(outcomes.values()) > 30, outcomes
 
 
-def _another_programs(path: Path) -> None:
+def _foreign_database(path: Path) -> None:
     sqlite3.connect(path).execute("create table t (x)").connection.commit()
 
 
-def _newer(path: Path) -> None:
+def _newer_format(path: Path) -> None:
     PersistedServer(path).state.close()
     sqlite3.connect(path).execute(f"pragma user_version = {FORMAT + 1}").connection.commit()
 
 
 @pytest.mark.parametrize(
-    ("make", "problem"),
+    ("create_file", "message"),
     [
-        (_another_programs, "is not a mockdriver state file"),
-        (_newer, f"has format {FORMAT + 1}, but .* reads format {FORMAT}"),
+        (_foreign_database, "is not a mockdriver state file"),
+        (_newer_format, f"has format {FORMAT + 1}, but .* reads format {FORMAT}"),
         (lambda path: path.write_text("scenario: x"), "is not a mockdriver state file"),
         (lambda path: path.mkdir(), "is not a regular file"),
     ],
 )
-def test_a_file_that_is_no_state_is_refused(
-    tmp_path: Path, make: Callable[[Path], object], problem: str
+def test_foreign_or_newer_file_is_rejected(
+    tmp_path: Path, create_file: Callable[[Path], object], message: str
 ) -> None:
-    make(tmp_path / "file")
-    with pytest.raises(StateFileError, match=problem):
+    create_file(tmp_path / "file")
+    with pytest.raises(StateFileError, match=message):
         PersistedServer(tmp_path / "file")
 
 
@@ -203,10 +207,11 @@ def _foreign_database_in_its_log(path):
 
 
 @pytest.mark.parametrize(
-    "make", [_another_programs, _foreign_database_in_its_log, lambda path: path.write_text("hi")]
+    "create_file",
+    [_foreign_database, _foreign_database_in_its_log, lambda path: path.write_text("hi")],
 )
-def test_reset_leaves_foreign_files_unchanged(tmp_path, make):
-    make(tmp_path / "file")
+def test_reset_leaves_foreign_files_unchanged(tmp_path, create_file):
+    create_file(tmp_path / "file")
     before = {path: path.read_bytes() for path in tmp_path.iterdir()}
     with pytest.raises(StateFileError, match="is not a mockdriver state file"):
         PersistedServer(tmp_path / "file", start_over=True)
@@ -214,62 +219,62 @@ def test_reset_leaves_foreign_files_unchanged(tmp_path, make):
 
 
 @pytest.mark.parametrize("start_over", [False, True])
-def test_database_without_tables_counts_as_new(world, tmp_path, start_over):
+def test_database_without_tables_counts_as_new(server, tmp_path, start_over):
     with closing(sqlite3.connect(tmp_path / "file")) as database:
         database.execute("pragma journal_mode = wal")
-    assert PersistedServer(tmp_path / "file", start_over=start_over).seen() == world.seen()
+    assert PersistedServer(tmp_path / "file", start_over=start_over).contents() == server.contents()
 
 
-def test_file_is_complete_without_its_log(world):
+def test_file_is_complete_without_its_log(server):
     for rpc, fields in STEPS:
-        world.call(rpc, **fields)
-        copy = world.crash()
+        server.call(rpc, **fields)
+        copy = server.crash()
         Path(f"{copy}-wal").unlink()
-        assert PersistedServer(copy).seen() == world.seen(), rpc
+        assert PersistedServer(copy).contents() == server.contents(), rpc
 
 
-def test_interrupted_checkpoint_recovers_from_the_log_or_is_refused(world):
-    before = world.path.read_bytes()
-    world.call("Cloud.AddInstance", id="i-9", attached=[f"disk-{n}" for n in range(50)])
-    after = world.path.read_bytes()
+def test_interrupted_checkpoint_recovers_from_the_log_or_is_rejected(server):
+    before = server.path.read_bytes()
+    server.call("Cloud.AddInstance", id="i-9", attached=[f"disk-{n}" for n in range(50)])
+    after = server.path.read_bytes()
     assert len(after) > len(before)
     for written in range(4096, len(after), 4096):
-        with_log, without_log = world.crash(), world.path.with_name("copy")
+        with_log, without_log = server.crash(), server.path.with_name("copy")
         for path in (with_log, without_log):
             path.write_bytes(after[:written] + before[written:])
-        assert PersistedServer(with_log).seen() == world.seen()
+        assert PersistedServer(with_log).contents() == server.contents()
         with pytest.raises(StateFileError, match="is damaged"):
             PersistedServer(without_log)
 
 
-def test_record_with_an_unknown_field_is_refused(world):
-    world.state._file.write({("zone", 1): '{"name":"zone-a","future":1}'})
+def test_record_with_an_unknown_field_is_rejected(server):
+    server.state._file.write({("zone", 1): '{"name":"zone-a","future":1}'})
     with pytest.raises(StateFileError, match=r"(?s)cannot read.*future"):
-        PersistedServer(world.crash())
+        PersistedServer(server.crash())
 
 
 @pytest.mark.parametrize("start_over", [False, True])
-def test_a_file_in_use_is_refused(world: PersistedServer, start_over: bool) -> None:
-    # SQLite knows the connections of its own process apart only by their locks.
+def test_file_in_use_is_rejected(server: PersistedServer, start_over: bool) -> None:
+    # SQLite's locks also exclude a second connection from the same process.
     with pytest.raises(StateFileError, match="is in use by another process"):
-        PersistedServer(world.path, start_over=start_over)
-    world.call("Cloud.AddZone", name="zone-c")
+        PersistedServer(server.path, start_over=start_over)
+    server.call("Cloud.AddZone", name="zone-c")
 
 
-def test_a_change_that_cannot_be_written_has_not_happened(
-    world: PersistedServer, monkeypatch: pytest.MonkeyPatch
+def test_failed_write_rolls_back_the_change(
+    server: PersistedServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def refuse(*_: object) -> None:
+    def fail_to_write(*_: object) -> None:
         raise ChangeNotKept("database or disk is full")
 
-    world.call("Cloud.SetQuota", api="attach", quota={"delay": "1s"})
-    world.call("Faults.CreateFault", fault={"rpc": "Probe", "code": "INTERNAL"})
-    before = world.seen()
-    monkeypatch.setattr(world.state._file, "write", refuse)
+    server.call("Cloud.SetQuota", api="attach", quota={"delay": "1s"})
+    server.call("Faults.CreateFault", fault={"rpc": "Probe", "code": "INTERNAL"})
+    before = server.contents()
+    monkeypatch.setattr(server.state._file, "write", fail_to_write)
     for rpc, fields in (STEPS[0], ("Cloud.SetQuota", {"api": "attach"}), STEPS[-1], STEPS[-3]):
         with pytest.raises(ChangeNotKept):
-            world.call(rpc, **fields)
+            server.call(rpc, **fields)
     monkeypatch.undo()
-    assert len(world.call("Faults.ListFaults").faults) == 1
-    assert world.seen() == before
-    assert PersistedServer(world.crash()).seen() == before
+    assert len(server.call("Faults.ListFaults").faults) == 1
+    assert server.contents() == before
+    assert PersistedServer(server.crash()).contents() == before

@@ -1,4 +1,4 @@
-"""The whole of a mock is set back, kept, put back and loaded anew, in the midst of calls."""
+"""Resets, state snapshots, scenario loads and driver restarts, also with calls in flight."""
 
 from __future__ import annotations
 
@@ -34,15 +34,15 @@ cloud:
 
 
 @pytest.fixture
-def world(tmp_path: Path) -> Iterator[LiveServer]:
-    with live_world(tmp_path) as world:
-        yield world
+def server(tmp_path: Path) -> Iterator[LiveServer]:
+    with live_world(tmp_path) as server:
+        yield server
 
 
 @pytest.fixture
-def mounting(tmp_path: Path) -> Iterator[LiveServer]:
-    with live_world(tmp_path, NO_STAGING) as world:
-        yield world
+def unstaged_server(tmp_path: Path) -> Iterator[LiveServer]:
+    with live_world(tmp_path, NO_STAGING) as server:
+        yield server
 
 
 def code_of(call: Any) -> str:
@@ -50,22 +50,22 @@ def code_of(call: Any) -> str:
     return "OK" if error is None else str(error.code().name)
 
 
-def mount(world: LiveServer, path: Path, volume_id: str = "pvc", *, block: bool = False) -> None:
+def mount(server: LiveServer, path: Path, volume_id: str = "pvc", *, block: bool = False) -> None:
     capability = csi_pb2.VolumeCapability()
     capability.CopyFrom(CAPABILITY)
     if block:
         capability.block.SetInParent()
     call_ok(
-        world.csi.node.NodePublishVolume,
+        server.csi.node.NodePublishVolume,
         csi_pb2.NodePublishVolumeRequest(
             volume_id=volume_id, target_path=str(path), volume_capability=capability
         ),
     )
 
 
-def unmount(world: LiveServer, path: Path, volume_id: str = "pvc") -> None:
+def unmount(server: LiveServer, path: Path, volume_id: str = "pvc") -> None:
     call_ok(
-        world.csi.node.NodeUnpublishVolume,
+        server.csi.node.NodeUnpublishVolume,
         csi_pb2.NodeUnpublishVolumeRequest(volume_id=volume_id, target_path=str(path)),
     )
 
@@ -73,151 +73,151 @@ def unmount(world: LiveServer, path: Path, volume_id: str = "pvc") -> None:
 # -------------------------------------------------------------------------------------- reset
 
 
-def test_a_reset_goes_back_to_the_loaded_scenario(world: LiveServer) -> None:
-    world.call("Cloud.RemoveInstance", id="i-1")
-    world.call("Cloud.AddInstance", id="i-9")
-    world.call("Cloud.SetTransitions", attach="held")
-    world.call("Faults.CreateFault", fault={"name": "f", "rpc": "Probe", "code": "INTERNAL"})
-    world.call("Clock.StopClock")
-    call_ok(world.csi.controller.CreateVolume, create("pvc-1"))
-    world.call("State.Reset")
-    assert [item.id for item in world.call("Cloud.ListInstances").instances] == [
+def test_reset_returns_to_the_loaded_scenario(server: LiveServer) -> None:
+    server.call("Cloud.RemoveInstance", id="i-1")
+    server.call("Cloud.AddInstance", id="i-9")
+    server.call("Cloud.SetTransitions", attach="held")
+    server.call("Faults.CreateFault", fault={"name": "f", "rpc": "Probe", "code": "INTERNAL"})
+    server.call("Clock.StopClock")
+    call_ok(server.csi.controller.CreateVolume, create("pvc-1"))
+    server.call("State.Reset")
+    assert [item.id for item in server.call("Cloud.ListInstances").instances] == [
         "i-1", "i-2", "i-3",
     ]  # fmt: skip
-    assert world.call("Cloud.GetTransitions").attach == "immediately"
-    assert list(world.call("Faults.ListFaults").faults) == []
-    assert not world.call("Clock.GetClock").stopped
-    assert world.call("Journal.CountCalls").count == 0
-    assert published_ids(world.csi, "i-1") == ["boot-1", "manual", "pvc"]
+    assert server.call("Cloud.GetTransitions").attach == "immediately"
+    assert list(server.call("Faults.ListFaults").faults) == []
+    assert not server.call("Clock.GetClock").stopped
+    assert server.call("Journal.CountCalls").count == 0
+    assert published_ids(server.csi, "i-1") == ["boot-1", "manual", "pvc"]
 
 
 @pytest.mark.parametrize("part", ["cloud", "driver", "faults", "journal", "clock"])
-def test_a_reset_can_be_of_one_part(world: LiveServer, part: str) -> None:
-    world.call("Cloud.RemoveInstance", id="i-2")
-    world.call("Faults.CreateFault", fault={"name": "f", "rpc": "GetCapacity", "code": "INTERNAL"})
-    is_ready(world.csi)
-    world.call("Clock.StopClock")
-    driver = world.server.world.driver
-    world.call("State.Reset", parts=[part])
-    assert (world.call("Cloud.GetCloud").instances == 3) == (part == "cloud")
-    assert (len(world.call("Faults.ListFaults").faults) == 0) == (part == "faults")
-    assert (world.call("Journal.CountCalls").count == 0) == (part == "journal")
-    assert (not world.call("Clock.GetClock").stopped) == (part == "clock")
-    assert (world.server.world.driver is not driver) == (part == "driver")
+def test_partial_reset_affects_only_the_named_part(server: LiveServer, part: str) -> None:
+    server.call("Cloud.RemoveInstance", id="i-2")
+    server.call("Faults.CreateFault", fault={"name": "f", "rpc": "GetCapacity", "code": "INTERNAL"})
+    is_ready(server.csi)
+    server.call("Clock.StopClock")
+    driver = server.server.world.driver
+    server.call("State.Reset", parts=[part])
+    assert (server.call("Cloud.GetCloud").instances == 3) == (part == "cloud")
+    assert (len(server.call("Faults.ListFaults").faults) == 0) == (part == "faults")
+    assert (server.call("Journal.CountCalls").count == 0) == (part == "journal")
+    assert (not server.call("Clock.GetClock").stopped) == (part == "clock")
+    assert (server.server.world.driver is not driver) == (part == "driver")
 
 
-def test_an_unknown_part_is_refused_and_nothing_is_reset(world: LiveServer) -> None:
-    world.call("Cloud.RemoveInstance", id="i-2")
-    code, message, name = world.refused("State.Reset", parts=["cloud", "clok"])
+def test_reset_with_an_unknown_part_changes_nothing(server: LiveServer) -> None:
+    server.call("Cloud.RemoveInstance", id="i-2")
+    code, message, name = server.refused("State.Reset", parts=["cloud", "clok"])
     assert (code, name) == ("INVALID_ARGUMENT", "InvalidInput")
     assert message.startswith('InvalidInput: parts[1]: unknown part "clok", did you mean "clock"')
     assert 'did you mean "clock"?' in message
-    assert world.call("Cloud.GetCloud").instances == 2
+    assert server.call("Cloud.GetCloud").instances == 2
 
 
 # ----------------------------------------------------------------------------- calls in flight
 
 
-def test_a_reset_ends_the_calls_that_wait(world: LiveServer) -> None:
-    world.call("Cloud.SetTransitions", attach="held")
-    calls = [begin_publish(world.csi, "free", "i-2")]
-    world.wait_until_in_flight("ControllerPublishVolume")
-    world.call("State.Reset")
+def test_reset_ends_waiting_calls_with_unavailable(server: LiveServer) -> None:
+    server.call("Cloud.SetTransitions", attach="held")
+    calls = [begin_publish(server.csi, "free", "i-2")]
+    server.wait_until_in_flight("ControllerPublishVolume")
+    server.call("State.Reset")
     assert [code_of(call) for call in calls] == ["UNAVAILABLE"]
     assert "try again" in calls[0].exception().details()
-    assert published_ids(world.csi, "i-2") == []
+    assert published_ids(server.csi, "i-2") == []
 
 
-def test_calls_held_at_a_barrier_do_nothing_to_the_state_after(world: LiveServer) -> None:
+def test_call_held_at_a_barrier_has_no_effect_after_a_reset(server: LiveServer) -> None:
     fault = {"name": "f", "rpc": "ControllerPublishVolume", "hold": "gate"}
-    world.call("Faults.CreateFault", fault=fault)
-    call = begin_publish(world.csi, "free", "i-2")
-    world.call("Faults.WaitForHeld", barrier="gate")
-    world.call("State.Reset")
+    server.call("Faults.CreateFault", fault=fault)
+    call = begin_publish(server.csi, "free", "i-2")
+    server.call("Faults.WaitForHeld", barrier="gate")
+    server.call("State.Reset")
     assert code_of(call) == "UNAVAILABLE"
-    assert published_ids(world.csi, "i-2") == []
-    assert [entry.rpc for entry in world.entries()] == ["ControllerGetNodeInfo"]
+    assert published_ids(server.csi, "i-2") == []
+    assert [entry.rpc for entry in server.entries()] == ["ControllerGetNodeInfo"]
 
 
-def test_an_operators_wait_ends_with_the_state(world: LiveServer) -> None:
-    world.call("Cloud.SetTransitions", attach="held", detach="held")
-    attaching = world.begin("Cloud.Attach", instance="i-2", disk="new", wait=True)
-    detaching = world.begin("Cloud.Detach", instance="i-1", disk="pvc", wait=True)
+def test_cloud_reset_ends_waiting_attach_and_detach_requests(server: LiveServer) -> None:
+    server.call("Cloud.SetTransitions", attach="held", detach="held")
+    attaching = server.begin("Cloud.Attach", instance="i-2", disk="new", wait=True)
+    detaching = server.begin("Cloud.Detach", instance="i-1", disk="pvc", wait=True)
 
-    def both_are_under_way() -> bool:
-        found = world.call("Cloud.ListAttachments").attachments
-        return len([item for item in found if item.state != "attached"]) == 2
+    def both_are_pending() -> bool:
+        attachments = server.call("Cloud.ListAttachments").attachments
+        return len([item for item in attachments if item.state != "attached"]) == 2
 
-    wait_until(both_are_under_way, "both transitions")
-    world.call("State.Reset", parts=["cloud"])
+    wait_until(both_are_pending, "both transitions")
+    server.call("State.Reset", parts=["cloud"])
     assert code_of(attaching) == "ABORTED"
-    answered = detaching.result().attachment
-    assert answered.state == "attached"
+    attachment = detaching.result().attachment
+    assert attachment.state == "attached"
 
 
 # ------------------------------------------------------------------------------------- driver
 
 
-def test_calls_in_flight_of_the_old_driver_end_with_unavailable(world: LiveServer) -> None:
-    world.call("Cloud.SetTransitions", attach="held")
-    calls = [begin_publish(world.csi, f"d-{n}", "i-3") for n in range(5)]
+def test_driver_restart_ends_calls_in_flight_with_unavailable(server: LiveServer) -> None:
+    server.call("Cloud.SetTransitions", attach="held")
+    calls = [begin_publish(server.csi, f"d-{n}", "i-3") for n in range(5)]
     for n in range(5):
-        world.call("Cloud.AddDisk", id=f"e-{n}", zone="zone-b")
-    calls += [begin_publish(world.csi, f"e-{n}", "i-3") for n in range(5)]
-    world.wait_until_in_flight("ControllerPublishVolume", 5)
-    world.call("State.RestartDriver")
+        server.call("Cloud.AddDisk", id=f"e-{n}", zone="zone-b")
+    calls += [begin_publish(server.csi, f"e-{n}", "i-3") for n in range(5)]
+    server.wait_until_in_flight("ControllerPublishVolume", 5)
+    server.call("State.RestartDriver")
     assert sorted(code_of(call) for call in calls) == ["NOT_FOUND"] * 5 + ["UNAVAILABLE"] * 5
-    # The cloud goes on with what was begun, and a repeat of a call is no second one at once.
-    again = begin_publish(world.csi, "e-0", "i-3")
-    world.wait_until_in_flight("ControllerPublishVolume")
-    assert world.call("Cloud.Release").released == 5
+    # The cloud continues the attachments, and a retry is not rejected as a concurrent duplicate.
+    again = begin_publish(server.csi, "e-0", "i-3")
+    server.wait_until_in_flight("ControllerPublishVolume")
+    assert server.call("Cloud.Release").released == 5
     assert code_of(again) == "OK"
 
 
-def test_a_call_that_waits_for_nothing_is_answered_while_the_driver_restarts(
-    world: LiveServer,
+def test_probe_during_a_driver_restart_does_not_hang(
+    server: LiveServer,
 ) -> None:
     for _ in range(20):
-        restart = world.begin("State.RestartDriver")
-        method: Any = world.csi.identity.Probe
+        restart = server.begin("State.RestartDriver")
+        method: Any = server.csi.identity.Probe
         code = code_of(method.future(csi_pb2.ProbeRequest(), timeout=60))
         assert code in ("OK", "UNAVAILABLE")
         restart.result()
-        assert is_ready(world.csi)
+        assert is_ready(server.csi)
 
 
 # ---------------------------------------------------------------------------------- snapshots
 
 
-def test_a_snapshot_is_put_back_whole(world: LiveServer) -> None:
-    world.call("Faults.CreateFault", fault={"name": "f", "rpc": "GetCapacity", "code": "INTERNAL"})
-    saved = world.call("State.SaveSnapshot", name="before")
-    call_ok(world.csi.controller.ControllerPublishVolume, publish("free", "i-2"))
-    world.call("Cloud.RemoveInstance", id="i-1")
-    world.call("Faults.ClearFaults")
-    restored = world.call("State.RestoreSnapshot", name="before")
+def test_snapshot_restores_cloud_and_faults_and_clears_the_journal(server: LiveServer) -> None:
+    server.call("Faults.CreateFault", fault={"name": "f", "rpc": "GetCapacity", "code": "INTERNAL"})
+    saved = server.call("State.SaveSnapshot", name="before")
+    call_ok(server.csi.controller.ControllerPublishVolume, publish("free", "i-2"))
+    server.call("Cloud.RemoveInstance", id="i-1")
+    server.call("Faults.ClearFaults")
+    restored = server.call("State.RestoreSnapshot", name="before")
     assert restored == saved
-    assert published_ids(world.csi, "i-1") == ["boot-1", "manual", "pvc"]
-    assert published_ids(world.csi, "i-2") == []
-    assert [fault.name for fault in world.call("Faults.ListFaults").faults] == ["f"]
-    assert world.call("Journal.CountCalls").count == 2
+    assert published_ids(server.csi, "i-1") == ["boot-1", "manual", "pvc"]
+    assert published_ids(server.csi, "i-2") == []
+    assert [fault.name for fault in server.call("Faults.ListFaults").faults] == ["f"]
+    assert server.call("Journal.CountCalls").count == 2
 
 
-def test_snapshots_have_names_and_a_new_one_replaces_the_old(world: LiveServer) -> None:
-    world.call("State.SaveSnapshot", name="a")
-    world.call("State.SaveSnapshot", name="b")
-    world.call("Cloud.RemoveInstance", id="i-1")
-    world.call("State.SaveSnapshot", name="a")
-    listed = world.call("State.ListSnapshots").snapshots
+def test_snapshots_can_be_listed_replaced_restored_and_deleted(server: LiveServer) -> None:
+    server.call("State.SaveSnapshot", name="a")
+    server.call("State.SaveSnapshot", name="b")
+    server.call("Cloud.RemoveInstance", id="i-1")
+    server.call("State.SaveSnapshot", name="a")
+    listed = server.call("State.ListSnapshots").snapshots
     assert [item.name for item in listed] == ["b", "a"]
     assert listed[0].taken.ToNanoseconds() <= listed[1].taken.ToNanoseconds()
-    world.call("State.RestoreSnapshot", name="b")
-    assert world.call("Cloud.GetCloud").instances == 3
-    world.call("State.RestoreSnapshot", name="a")
-    assert world.call("Cloud.GetCloud").instances == 2
-    world.call("State.DeleteSnapshot", name="a")
+    server.call("State.RestoreSnapshot", name="b")
+    assert server.call("Cloud.GetCloud").instances == 3
+    server.call("State.RestoreSnapshot", name="a")
+    assert server.call("Cloud.GetCloud").instances == 2
+    server.call("State.DeleteSnapshot", name="a")
     for rpc in ("State.RestoreSnapshot", "State.DeleteSnapshot"):
-        assert world.refused(rpc, name="a") == (
+        assert server.refused(rpc, name="a") == (
             "NOT_FOUND",
             "SnapshotNotFound: there is no state snapshot named 'a'",
             "SnapshotNotFound",
@@ -227,39 +227,43 @@ def test_snapshots_have_names_and_a_new_one_replaces_the_old(world: LiveServer) 
 # -------------------------------------------------------------------------------------- mounts
 
 
-def test_a_reset_leaves_no_mount_and_no_folder_behind(mounting: LiveServer, tmp_path: Path) -> None:
+def test_reset_removes_mounts_and_target_directories(
+    unstaged_server: LiveServer, tmp_path: Path
+) -> None:
     target = tmp_path / "target"
-    mount(mounting, target)
+    mount(unstaged_server, target)
     (target / "data").write_text("x")
-    mounting.call("State.Reset")
+    unstaged_server.call("State.Reset")
     assert not target.exists()
-    mount(mounting, target)  # nothing is in the way of the same again
+    mount(unstaged_server, target)  # The path can be reused.
     assert target.is_dir()
 
 
-def test_a_restore_unmounts_what_is_new_and_mounts_what_has_gone(
-    mounting: LiveServer, tmp_path: Path
+def test_restore_removes_new_targets_and_recreates_old_ones(
+    unstaged_server: LiveServer, tmp_path: Path
 ) -> None:
     old, new = tmp_path / "old", tmp_path / "new"
-    mount(mounting, old)
-    mounting.call("State.SaveSnapshot", name="a")
-    unmount(mounting, old)
-    call_ok(mounting.csi.controller.ControllerPublishVolume, publish("vol", "i-1"))
-    mount(mounting, new, "vol")
-    mounting.call("State.RestoreSnapshot", name="a")
+    mount(unstaged_server, old)
+    unstaged_server.call("State.SaveSnapshot", name="a")
+    unmount(unstaged_server, old)
+    call_ok(unstaged_server.csi.controller.ControllerPublishVolume, publish("vol", "i-1"))
+    mount(unstaged_server, new, "vol")
+    unstaged_server.call("State.RestoreSnapshot", name="a")
     assert (old.is_dir(), new.exists()) == (True, False)
-    unmount(mounting, old)
+    unmount(unstaged_server, old)
     assert not old.exists()
 
 
-def test_a_machine_that_goes_takes_its_mounts_with_it(mounting: LiveServer, tmp_path: Path) -> None:
-    mount(mounting, tmp_path / "target")
-    mounting.call("Cloud.RemoveInstance", id="i-1")
+def test_removing_an_instance_removes_its_targets(
+    unstaged_server: LiveServer, tmp_path: Path
+) -> None:
+    mount(unstaged_server, tmp_path / "target")
+    unstaged_server.call("Cloud.RemoveInstance", id="i-1")
     assert not (tmp_path / "target").exists()
 
 
-class Holding(Contents):
-    """Knows which disks hold something, as real mounts do."""
+class FakeContents(Contents):
+    """Tracks which disks have data, as the volumes directory does."""
 
     def __init__(self, *ids: str) -> None:
         super().__init__()
@@ -272,77 +276,77 @@ class Holding(Contents):
         self.ids &= set(ids)
 
 
-def test_what_volumes_hold_goes_with_their_disks(tmp_path: Path) -> None:
-    files = Holding("pvc", "vol", "new", "of-a-former-cloud")
-    with live_world(tmp_path, NO_STAGING, overrides=DriverOverrides(contents=files)) as world:
-        world.server.world.drop_contents()
+def test_volume_data_is_removed_with_its_disk(tmp_path: Path) -> None:
+    files = FakeContents("pvc", "vol", "new", "of-a-former-cloud")
+    with live_world(tmp_path, NO_STAGING, overrides=DriverOverrides(contents=files)) as server:
+        server.server.world.drop_contents()
         assert files.ids == {"pvc", "vol"}
-        world.call("State.SaveSnapshot", name="a")
-        world.call("Cloud.RemoveDisk", id="vol")
+        server.call("State.SaveSnapshot", name="a")
+        server.call("Cloud.RemoveDisk", id="vol")
         assert files.ids == {"pvc"}
         files.ids.add("new")
-        world.call("State.RestoreSnapshot", name="a")
+        server.call("State.RestoreSnapshot", name="a")
         assert files.ids == {"pvc"}
-        world.call("State.Reset", parts=["faults"])
+        server.call("State.Reset", parts=["faults"])
         assert files.ids == {"pvc"}
-        world.call("State.Reset")
-        assert files.ids == set()  # a scenario's disks are new ones again
+        server.call("State.Reset")
+        assert files.ids == set()  # The scenario's own disks are empty again too.
 
 
 # ------------------------------------------------------------------------------------ scenarios
 
 
-def test_a_scenario_takes_the_place_of_everything(world: LiveServer) -> None:
-    world.call("State.SaveSnapshot", name="a")
-    is_ready(world.csi)
-    world.call("Clock.StopClock")
+def test_loading_a_scenario_replaces_all_state(server: LiveServer) -> None:
+    server.call("State.SaveSnapshot", name="a")
+    is_ready(server.csi)
+    server.call("Clock.StopClock")
     text = "scenario: other\ncloud: {instances: [{id: n-1, published: 2}]}\n"
-    loaded = world.call("State.LoadScenario", yaml=text)
+    loaded = server.call("State.LoadScenario", yaml=text)
     assert (loaded.name, list(loaded.warnings)) == ("other", [])
-    scenario = world.call("State.GetScenario")
+    scenario = server.call("State.GetScenario")
     assert (scenario.name, scenario.yaml) == ("other", text)
-    assert published_ids(world.csi, "n-1") == ["n-1-published-1", "n-1-published-2"]
-    assert list(world.call("State.ListSnapshots").snapshots) == []
-    assert not world.call("Clock.GetClock").stopped
-    assert world.call("Journal.CountCalls").count == 1
-    world.call("Cloud.RemoveInstance", id="n-1")
-    world.call("State.Reset")
-    assert world.call("Cloud.GetCloud").instances == 1
+    assert published_ids(server.csi, "n-1") == ["n-1-published-1", "n-1-published-2"]
+    assert list(server.call("State.ListSnapshots").snapshots) == []
+    assert not server.call("Clock.GetClock").stopped
+    assert server.call("Journal.CountCalls").count == 1
+    server.call("Cloud.RemoveInstance", id="n-1")
+    server.call("State.Reset")
+    assert server.call("Cloud.GetCloud").instances == 1
 
 
-def test_the_driver_follows_the_scenario_and_so_does_its_node(world: LiveServer) -> None:
+def test_loading_a_scenario_updates_driver_config_and_node_id(server: LiveServer) -> None:
     request = csi_pb2.NodeGetInfoRequest()
-    assert call_ok(world.csi.node.NodeGetInfo, request).node_id == "i-1"
-    world.call(
+    assert call_ok(server.csi.node.NodeGetInfo, request).node_id == "i-1"
+    server.call(
         "State.LoadScenario",
         yaml="scenario: other\n"
         "driver: {name: other.example.com, capabilities: {controller: {GET_CAPACITY: false}}}\n"
         "cloud: {instances: [{id: n-1}]}\n",
     )
-    info = call_ok(world.csi.identity.GetPluginInfo, csi_pb2.GetPluginInfoRequest())
+    info = call_ok(server.csi.identity.GetPluginInfo, csi_pb2.GetPluginInfoRequest())
     assert info.name == "other.example.com"
-    assert call_ok(world.csi.node.NodeGetInfo, request).node_id == "n-1"
-    with pytest.raises(grpc.RpcError) as refusal:
-        call_ok(world.csi.controller.GetCapacity, csi_pb2.GetCapacityRequest())
-    assert refusal.value.code() is grpc.StatusCode.UNIMPLEMENTED
-    server = world.call("State.GetServer")
-    assert (server.driver_name, server.scenario, server.node_id) == (
+    assert call_ok(server.csi.node.NodeGetInfo, request).node_id == "n-1"
+    with pytest.raises(grpc.RpcError) as caught:
+        call_ok(server.csi.controller.GetCapacity, csi_pb2.GetCapacityRequest())
+    assert caught.value.code() is grpc.StatusCode.UNIMPLEMENTED
+    actual = server.call("State.GetServer")
+    assert (actual.driver_name, actual.scenario, actual.node_id) == (
         "other.example.com", "other", "n-1",
     )  # fmt: skip
-    assert "controller.GET_CAPACITY" not in server.capabilities
+    assert "controller.GET_CAPACITY" not in actual.capabilities
 
 
-def test_the_command_line_keeps_beating_the_scenario(tmp_path: Path) -> None:
+def test_command_line_flags_override_a_loaded_scenario(tmp_path: Path) -> None:
     overrides = DriverOverrides(name="mine.example.com")
-    with live_world(tmp_path, follow=False, overrides=overrides) as world:
-        loaded = world.call(
+    with live_world(tmp_path, follow=False, overrides=overrides) as server:
+        loaded = server.call(
             "State.LoadScenario",
             yaml="scenario: other\ndriver: {name: other}\ncloud: {instances: [{id: n-1}]}\n",
         )
-        assert world.call("State.GetServer").driver_name == "mine.example.com"
-        with pytest.raises(grpc.RpcError) as refusal:
-            call_ok(world.csi.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest())
-        assert refusal.value.code() is grpc.StatusCode.NOT_FOUND
+        assert server.call("State.GetServer").driver_name == "mine.example.com"
+        with pytest.raises(grpc.RpcError) as caught:
+            call_ok(server.csi.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest())
+        assert caught.value.code() is grpc.StatusCode.NOT_FOUND
         assert loaded.name == "other"
         assert list(loaded.warnings) == [
             "the scenario must define instance 'i-1', which this server serves"
@@ -350,7 +354,7 @@ def test_the_command_line_keeps_beating_the_scenario(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("given", "name", "problem"),
+    ("fields", "name", "expected"),
     [
         ({}, "InvalidInput", "name: exactly one of name and yaml is required, got neither"),
         (
@@ -367,50 +371,54 @@ def test_the_command_line_keeps_beating_the_scenario(tmp_path: Path) -> None:
         ({"yaml": "a" * 34_000_000}, "ScenarioRefused", "the limit of 32 MiB"),
     ],
 )
-def test_a_scenario_with_mistakes_changes_nothing(
-    world: LiveServer, given: dict[str, Any], name: str, problem: str
+def test_invalid_scenario_is_rejected_and_changes_nothing(
+    server: LiveServer, fields: dict[str, Any], name: str, expected: str
 ) -> None:
-    code, message, error = world.refused("State.LoadScenario", **given)
+    code, message, error = server.refused("State.LoadScenario", **fields)
     assert (code, error) == ("INVALID_ARGUMENT", name)
-    assert problem in message
-    assert world.call("State.GetScenario").name == "small"
-    assert published_ids(world.csi, "i-1") == ["boot-1", "manual", "pvc"]
+    assert expected in message
+    assert server.call("State.GetScenario").name == "small"
+    assert published_ids(server.csi, "i-1") == ["boot-1", "manual", "pvc"]
 
 
 # --------------------------------------------------------------------------------------- export
 
 
-def test_an_exported_state_is_loaded_again_and_equals(world: LiveServer, tmp_path: Path) -> None:
-    call_ok(world.csi.controller.CreateVolume, create('pvc "1"\n'))
-    call_ok(world.csi.controller.ControllerPublishVolume, publish("free", "i-2"))
-    world.call("Cloud.SetTransitions", attach="held", detach="after 2s")
-    world.call("Cloud.Attach", instance="i-3", disk="slow")
-    world.call("Cloud.SetQuota", api="attach", quota={"burst": 9, "per_second": 0.25})
-    world.call(
+def test_exported_scenario_loads_to_the_same_state(server: LiveServer, tmp_path: Path) -> None:
+    call_ok(server.csi.controller.CreateVolume, create('pvc "1"\n'))
+    call_ok(server.csi.controller.ControllerPublishVolume, publish("free", "i-2"))
+    server.call("Cloud.SetTransitions", attach="held", detach="after 2s")
+    server.call("Cloud.Attach", instance="i-3", disk="slow")
+    server.call("Cloud.SetQuota", api="attach", quota={"burst": 9, "per_second": 0.25})
+    server.call(
         "Faults.CreateFault",
         fault={"name": "f", "rpc": "Probe", "code": "INTERNAL", "times": 3, "lifetime": "1h"},
     )
-    exported = world.call("State.ExportScenario", name="again")
+    exported = server.call("State.ExportScenario", name="again")
     assert exported.name == "again"
-    world.call("State.LoadScenario", yaml=exported.yaml)
-    second = world.call("State.ExportScenario", name="again")
+    server.call("State.LoadScenario", yaml=exported.yaml)
+    second = server.call("State.ExportScenario", name="again")
     first_lines = [line for line in exported.yaml.splitlines() if "lifetime" not in line]
     assert (
         first_lines[1:] == [line for line in second.yaml.splitlines() if "lifetime" not in line][1:]
     )
-    again = call_ok(world.csi.controller.CreateVolume, create('pvc "1"\n')).volume
+    again = call_ok(server.csi.controller.CreateVolume, create('pvc "1"\n')).volume
     assert again.volume_id == "vol-00000001"
-    assert world.call("Cloud.GetAttachment", instance="i-3", disk="slow").waits_for == "held"
+    assert server.call("Cloud.GetAttachment", instance="i-3", disk="slow").waits_for == "held"
 
 
-def test_an_export_says_what_it_cannot_keep(mounting: LiveServer, tmp_path: Path) -> None:
-    mount(mounting, tmp_path / "target")
-    mounting.call("Faults.CreateFault", fault={"name": "f", "rpc": "Probe", "code": "INTERNAL"})
+def test_export_lists_omitted_state_in_comments(
+    unstaged_server: LiveServer, tmp_path: Path
+) -> None:
+    mount(unstaged_server, tmp_path / "target")
+    unstaged_server.call(
+        "Faults.CreateFault", fault={"name": "f", "rpc": "Probe", "code": "INTERNAL"}
+    )
     with pytest.raises(grpc.RpcError):
-        is_ready(mounting.csi)
+        is_ready(unstaged_server.csi)
     comments = [
         line
-        for line in mounting.call("State.ExportScenario").yaml.splitlines()
+        for line in unstaged_server.call("State.ExportScenario").yaml.splitlines()
         if line.startswith("#")
     ]
     assert comments[-2:] == [
@@ -419,11 +427,11 @@ def test_an_export_says_what_it_cannot_keep(mounting: LiveServer, tmp_path: Path
     ]
 
 
-def test_a_state_that_no_file_can_say_is_refused(world: LiveServer) -> None:
+def test_export_fails_if_no_scenario_can_express_the_state(server: LiveServer) -> None:
     long_id = "i" * 256
-    world.call("Cloud.AddInstance", id=long_id, network_interface_count=2)
-    world.call("Cloud.RemoveNetworkInterface", instance=long_id, id=f"{long_id}-eni-1")
-    code, message, name = world.refused("State.ExportScenario")
+    server.call("Cloud.AddInstance", id=long_id, network_interface_count=2)
+    server.call("Cloud.RemoveNetworkInterface", instance=long_id, id=f"{long_id}-eni-1")
+    code, message, name = server.refused("State.ExportScenario")
     assert (code, name) == ("FAILED_PRECONDITION", "StateNotSayable")
     assert "network_interfaces[0]" in message
 
@@ -431,21 +439,21 @@ def test_a_state_that_no_file_can_say_is_refused(world: LiveServer) -> None:
 # ---------------------------------------------------------------------------------------- clock
 
 
-def test_a_stopped_clock_keeps_waits_waiting_until_it_is_moved(world: LiveServer) -> None:
-    world.call("Clock.StopClock")
-    world.call("Cloud.SetTransitions", attach="after 1h")
-    call = begin_publish(world.csi, "free", "i-2")
-    world.wait_until_in_flight("ControllerPublishVolume")
-    reading = world.call("Clock.AdvanceClock", by="59m")
+def test_stopped_clock_blocks_a_transition_until_advanced(server: LiveServer) -> None:
+    server.call("Clock.StopClock")
+    server.call("Cloud.SetTransitions", attach="after 1h")
+    call = begin_publish(server.csi, "free", "i-2")
+    server.wait_until_in_flight("ControllerPublishVolume")
+    reading = server.call("Clock.AdvanceClock", by="59m")
     assert reading.stopped
-    assert world.call("Cloud.GetAttachment", instance="i-2", disk="free").waits_for == "60s"
-    world.call("Clock.AdvanceClock", by="1m")
+    assert server.call("Cloud.GetAttachment", instance="i-2", disk="free").waits_for == "60s"
+    server.call("Clock.AdvanceClock", by="1m")
     assert code_of(call) == "OK"
 
 
-def test_a_duration_that_is_none_is_refused(world: LiveServer) -> None:
+def test_advance_clock_rejects_invalid_durations(server: LiveServer) -> None:
     for by in ("", "1", "-1s", "9000h", "x" * 10_000):
-        code, message, name = world.refused("Clock.AdvanceClock", by=by)
+        code, message, name = server.refused("Clock.AdvanceClock", by=by)
         assert (code, name) == ("INVALID_ARGUMENT", "InvalidInput")
         assert message.startswith("InvalidInput: by: ")
         assert len(message) < 400

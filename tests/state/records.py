@@ -58,7 +58,7 @@ def value_of(kind, random, scalars=EXTREME, /, **fixed):
 
 
 def consistent_store(random):
-    """Return a random cloud. Only references and fields with a grammar are chosen by hand."""
+    """Return a random cloud. Only references and fields with a fixed syntax are set explicitly."""
 
     def make(kind, **fixed):
         return value_of(kind, random, ORDINARY, **fixed)
@@ -66,10 +66,10 @@ def consistent_store(random):
     def pick(*options):
         return random.choice(options)
 
-    def some(items):
+    def sample(items):
         return tuple(random.sample(items, random.randint(0, min(2, len(items)))))
 
-    def wait():
+    def slow_transition():
         return pick(Transition(held=True), Transition(after_reads=2), Transition(after_seconds=1.5))
 
     def quota():
@@ -81,8 +81,8 @@ def consistent_store(random):
     region = make(
         r.Region,
         default_zone=pick(*zones),
-        transitions=Transitions(*(pick(Transition(), wait()) for _ in range(3))),
-        quotas={name: quota() for name in some(API_NAMES)},
+        transitions=Transitions(*(pick(Transition(), slow_transition()) for _ in range(3))),
+        quotas={name: quota() for name in sample(API_NAMES)},
         provider=r.GENERIC_PROVIDER,
         id_formats=r.GENERIC_IDS,
         default_disk_type=pick(None, *disk_types),
@@ -91,10 +91,10 @@ def consistent_store(random):
     for zone, disk_type, name in zip(zones, disk_types, types, strict=True):
         store.zones.add(make(r.Zone, name=zone))
         store.disk_types.add(make(r.DiskType, name=disk_type))
-        limits = {key: pick(0, 4) for key in some(disk_types)}
+        limits = {key: pick(0, 4) for key in sample(disk_types)}
         store.instance_types.add(make(r.InstanceType, name=name, disk_types=limits))
     for id in instances:
-        health = dict.fromkeys(some(STRINGS), "STORAGE_DEGRADED: slow")
+        health = dict.fromkeys(sample(STRINGS), "STORAGE_DEGRADED: slow")
         fields = {"zone": pick(*zones), "type": pick(None, *types), "health": health}
         store.instances.add(make(r.Instance, id=id, **fields))
         store.network_interfaces.add(make(r.NetworkInterface, id=id, instance=pick(*instances)))
@@ -105,9 +105,9 @@ def consistent_store(random):
             id=id,
             zone=zone,
             size_gib=pick(*sizes),
-            health=dict.fromkeys(some(STRINGS), "DATA_LOSS"),
+            health=dict.fromkeys(sample(STRINGS), "DATA_LOSS"),
             type=pick(None, *disk_types),
-            replica_zones=some(other_zones),
+            replica_zones=sample(other_zones),
         )
         store.disks.add(disk)
         for instance in random.sample(instances, pick(1, 1, 2) if id != disks[0] else 0):
@@ -118,7 +118,7 @@ def consistent_store(random):
                 instance=instance,
                 state=state,
                 tags=pick({}, make(dict[str, str])) | pick({}, PUBLISHED_TAGS),
-                pending=None if state is AttachmentState.ATTACHED else wait().begin(0.0),
+                pending=None if state is AttachmentState.ATTACHED else slow_transition().begin(0.0),
                 boot=disk.boot,
             )
             store.attachments.add(attachment)
@@ -127,8 +127,8 @@ def consistent_store(random):
             id=f"snapshot-{id}",
             size_gib=pick(*sizes),
             created="2026-01-02T03:04:05.678Z",
-            zones=some(zones),
-            pending=pick(None, wait().begin(0.0)),
+            zones=sample(zones),
+            pending=pick(None, slow_transition().begin(0.0)),
         )
         store.snapshots.add(snapshot)
     return store
