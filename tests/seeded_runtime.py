@@ -1,4 +1,4 @@
-"""The runtime of race tests: one thread at a time, in an order that a seed chooses."""
+"""The runtime for race tests: it runs one thread at a time, in an order that a seed determines."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from mockdriver.runtime.virtual import EPOCH_SECONDS
 
 
 class Deadlock(Exception):
-    """Every thread waits, and neither an event nor the clock can wake one."""
+    """All threads are blocked, and neither an event nor the clock can wake any of them."""
 
 
 class _Task:
-    """A thread that runs only while it holds the baton."""
+    """A thread that runs only when the scheduler releases its semaphore."""
 
     def __init__(self, name: str) -> None:
         self.name = name
-        self.baton = threading.Semaphore(0)
+        self.semaphore = threading.Semaphore(0)
         self.finished = False
         self.blocked_on: object | None = None
         self.until: float | None = None
@@ -76,10 +76,10 @@ class _SeededLock:
 
 
 class SeededRuntime:
-    """Threads take turns; every lock, event, wait and start is a place where the turn may change.
+    """A cooperative scheduler. Every lock, event, wait and thread start is a scheduling point.
 
-    The same seed and the same program give the same order, so a race that was found once is found
-    again. The clock is virtual and jumps when every thread waits.
+    The same seed and program give the same schedule, so races are reproducible. The clock is
+    virtual and skips to the next deadline when all threads are blocked.
     """
 
     def __init__(self, seed: int) -> None:
@@ -94,13 +94,13 @@ class SeededRuntime:
         self._error: BaseException | None = None
 
     def run(self, *targets: Callable[[], None]) -> None:
-        """Run `targets` as threads until all of them, and all that they started, have ended.
+        """Run `targets` as threads until they, and all threads that they start, have finished.
 
-        Raises what a thread raised first, and `Deadlock` when no thread can go on.
+        Raises the first exception from any thread, or `Deadlock` if no thread can run.
         """
         for number, target in enumerate(targets):
             self.start(target, f"task-{number}")
-        self._hand_on()
+        self._schedule_next()
         self._idle.acquire()
         self._current = None
         if self._error is not None:
@@ -108,38 +108,32 @@ class SeededRuntime:
             raise error
 
     def now(self) -> float:
-        """Return the virtual seconds since the start."""
         return self._now
 
     def advance(self, seconds: float) -> None:
-        """Move the clock and wake the waits that this ends."""
         self._now += max(0.0, seconds)
         self._switch()
 
     def stop_clock(self) -> None:
-        """Let the clock stand still: it jumps no more, and who waits for it alone is stuck."""
+        """Stop the clock. A thread that waits only for a deadline then stays blocked."""
         self._stopped = True
         self._switch()
 
     def start_clock(self) -> None:
-        """Let the clock jump again."""
         self._stopped = False
         self._switch()
 
     def clock_is_stopped(self) -> bool:
-        """Tell whether the clock stands still."""
         return self._stopped
 
     def lock(self) -> Lock:
-        """Make a lock whose taking and giving back are turning points."""
         return _SeededLock(self)
 
     def event(self) -> Event:
-        """Make an event whose setting is a turning point."""
         return _SeededEvent(self)
 
     def wait(self, event: Event, until: float | None = None) -> bool:
-        """Give the turn away until the event's flag is up or the clock reads `until`."""
+        """Yield to other threads until the event is set or the clock reaches `until`."""
         assert isinstance(event, _SeededEvent)
         self._switch()
         self._block_while(
@@ -148,20 +142,20 @@ class SeededRuntime:
         return event.flag
 
     def start(self, target: Callable[[], None], name: str) -> Thread:
-        """Add a thread that gets its first turn when the seed says so."""
+        """Add a thread. The seed determines when it first runs."""
         task = _Task(name)
         self._tasks.append(task)
 
         def body() -> None:
-            task.baton.acquire()
+            task.semaphore.acquire()
             try:
                 target()
-            except BaseException as error:  # run() raises it again
+            except BaseException as error:  # run() re-raises it.
                 self._error = self._error or error
             task.finished = True
             self._tasks.remove(task)
             self._unblock(task)
-            self._hand_on()
+            self._schedule_next()
 
         threading.Thread(target=body, name=name, daemon=True).start()
         self._switch()
@@ -169,19 +163,18 @@ class SeededRuntime:
 
     @contextmanager
     def working(self) -> Iterator[None]:
-        """Count nothing: this runtime knows each thread."""
+        """Do nothing, because this runtime already tracks every thread."""
         yield
 
     def random(self, purpose: str) -> Random:
-        """Return a seeded source for `purpose`."""
         return Random(f"{self._seed}:{purpose}")
 
     def _switch(self) -> None:
-        """Let the seed choose who goes on."""
+        """Yield to the scheduler, which may pick this thread again."""
         task = self._current
         if task is not None:
-            self._hand_on()
-            task.baton.acquire()
+            self._schedule_next()
+            task.semaphore.acquire()
 
     def _block_while(
         self, condition: Callable[[], bool], on: object, until: float | None = None
@@ -191,16 +184,16 @@ class SeededRuntime:
             if task is None:
                 raise Deadlock("a wait outside run() would never end")
             task.blocked_on, task.until = on, until
-            self._hand_on()
-            task.baton.acquire()
+            self._schedule_next()
+            task.semaphore.acquire()
 
     def _unblock(self, on: object) -> None:
         for task in self._tasks:
             if task.blocked_on is on:
                 task.blocked_on = task.until = None
 
-    def _hand_on(self) -> None:
-        """Give the baton to a thread that can run; move the clock if only time can help."""
+    def _schedule_next(self) -> None:
+        """Resume a runnable thread. If there is none, first skip to the next deadline."""
         if not self._tasks:
             self._idle.release()
             return
@@ -209,7 +202,7 @@ class SeededRuntime:
             times = [task.until for task in self._tasks if task.until is not None]
             if not times or self._stopped:
                 waiting = ", ".join(task.name for task in self._tasks)
-                self._error = self._error or Deadlock(f"no thread can go on: {waiting}")
+                self._error = self._error or Deadlock(f"all threads are blocked: {waiting}")
                 self._idle.release()
                 return
             self._now = max(self._now, min(times))
@@ -217,7 +210,7 @@ class SeededRuntime:
         task = self._order.choice(ready)
         task.blocked_on = task.until = None
         self._current = task
-        task.baton.release()
+        task.semaphore.release()
 
     def _can_run(self, task: _Task) -> bool:
         due = task.until is not None and task.until <= self._now

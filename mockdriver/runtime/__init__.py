@@ -1,11 +1,11 @@
-"""Clock, waiting, locks, threads and randomness: the only package that touches them.
+"""The only package that uses the system's clock, locks, threads and randomness.
 
-Everything below the composition root receives a `Runtime`:
+All other code receives a `Runtime` from the composition root:
 
-* `WallRuntime`: the wall clock and free threads; what ``mockdriver serve`` uses.
-* `VirtualRuntime`: free threads, a clock that jumps when all of them wait; what stories use.
+* `WallRuntime` uses real time. `mockdriver serve` runs on it.
+* `VirtualRuntime` skips ahead to the next deadline when all work is waiting. Stories run on it.
 
-Tests of races have a third one, `tests/seeded_runtime.py`.
+Race tests use a third implementation, in `tests/seeded_runtime.py`.
 """
 
 from mockdriver.runtime.contract import Event, Lock, Runtime, Thread

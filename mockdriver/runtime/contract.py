@@ -1,4 +1,4 @@
-"""What a runtime offers to the code that it is injected into."""
+"""The interfaces that every runtime implements."""
 
 from __future__ import annotations
 
@@ -8,20 +8,20 @@ from random import Random
 from typing import Protocol
 
 Lock = AbstractContextManager[object]
-"""A lock that is held for the length of a ``with`` block and is not reentrant."""
+"""A non-reentrant lock, held for the duration of a ``with`` block."""
 
 
 class Event(Protocol):
-    """A flag that one thread waits for and others raise."""
+    """A flag that threads can wait for, like `threading.Event`."""
 
     def set(self) -> None:
-        """Raise the flag and wake whoever waits for it."""
+        """Set the flag and wake all waiting threads."""
 
     def clear(self) -> None:
-        """Lower the flag, so that the next wait really waits."""
+        """Clear the flag, so that the next wait blocks."""
 
     def is_set(self) -> bool:
-        """Tell whether the flag is up."""
+        """Return whether the flag is set."""
 
 
 class Thread(Protocol):
@@ -33,43 +33,43 @@ class Runtime(Protocol):
     """Clock, waiting, locks, threads and randomness for all code below the composition root."""
 
     epoch_seconds: float
-    """UTC seconds since 1970 at the moment that `now` calls 0."""
+    """The Unix time at which `now` returned 0."""
 
     def now(self) -> float:
-        """Return the seconds since this runtime began; never goes backwards."""
+        """Return the monotonic seconds since this runtime was created."""
 
     def advance(self, seconds: float) -> None:
-        """Move the clock forward by `seconds` and wake the waits that this ends."""
+        """Move the clock forward by `seconds`, and wake the threads whose deadlines have passed."""
 
     def stop_clock(self) -> None:
-        """Let the clock stand still, but for `advance`: waits for a later time go on waiting."""
+        """Stop the clock. Only `advance` moves it, so timed waits do not expire on their own."""
 
     def start_clock(self) -> None:
-        """Let the clock go on from where it stands."""
+        """Resume the clock from its current reading."""
 
     def clock_is_stopped(self) -> bool:
-        """Tell whether the clock stands still."""
+        """Return whether the clock is stopped."""
 
     def lock(self) -> Lock:
-        """Make a lock."""
+        """Create a lock."""
 
     def event(self) -> Event:
-        """Make an event, with its flag down."""
+        """Create an event that is not set."""
 
     def wait(self, event: Event, until: float | None = None) -> bool:
-        """Wait until the event's flag is up or the clock reads `until` (seconds, as `now`).
+        """Block until the event is set or `now` reaches `until`. Return whether it is set.
 
-        Without `until` only the event ends the wait. Returns whether the flag is up.
+        Without `until`, there is no deadline.
         """
 
     def start(self, target: Callable[[], None], name: str) -> Thread:
-        """Start a thread that runs `target` and does not keep the process alive."""
+        """Start a daemon thread that runs `target`."""
 
     def working(self) -> AbstractContextManager[None]:
-        """Count a piece of work as under way for the length of the block.
+        """Mark the block as active work.
 
-        A virtual clock stands still while work is under way that does not wait.
+        A virtual clock does not skip ahead until all active work is waiting or has finished.
         """
 
     def random(self, purpose: str) -> Random:
-        """Return a source of randomness of its own for `purpose`, fixed by the runtime's seed."""
+        """Return a new random generator, seeded with the runtime's seed and `purpose`."""

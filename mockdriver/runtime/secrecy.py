@@ -1,6 +1,6 @@
-"""Chance that nobody can guess: for secrets between a server and its users, and nothing else.
+"""Generates unpredictable secrets that a server shares with its users.
 
-It is not fixed by the seed, and no behaviour may depend on it.
+They do not derive from the seed, so no simulated behavior may depend on them.
 """
 
 from __future__ import annotations

@@ -1,14 +1,14 @@
-"""Moments as text."""
+"""Formats UTC timestamps."""
 
 from __future__ import annotations
 
 from datetime import UTC, datetime
 
 LAST_SECOND = 253_402_300_799
-"""Of the year 9999, where timestamps end. The clock of a mock can be moved beyond it."""
+"""The end of the year 9999, the latest valid timestamp. The server's clock can be moved past it."""
 
 
 def timestamp(utc_seconds: float, timespec: str = "milliseconds") -> str:
-    """Return a moment as RFC 3339 writes it."""
-    moment = datetime.fromtimestamp(min(utc_seconds, LAST_SECOND), UTC)
-    return f"{moment.replace(tzinfo=None).isoformat(timespec=timespec)}Z"
+    """Format a Unix time as RFC 3339, clamped to LAST_SECOND."""
+    seconds = datetime.fromtimestamp(min(utc_seconds, LAST_SECOND), UTC)
+    return f"{seconds.replace(tzinfo=None).isoformat(timespec=timespec)}Z"

@@ -1,4 +1,4 @@
-"""The runtime of stories: free threads, and a clock that jumps when all work waits for it."""
+"""The runtime for stories: real threads, and a clock that skips ahead when all work is waiting."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class _VirtualEvent:
     waiters: list[_Waiter] = field(default_factory=list)
 
     def set(self) -> None:
-        self.runtime._raise(self)
+        self.runtime._set_event(self)
 
     def clear(self) -> None:
         self.flag = False
@@ -38,13 +38,16 @@ class _VirtualEvent:
 
 
 class VirtualRuntime:
-    """A clock that stands still while any work runs, and jumps to the next time waited for.
+    """A clock that is paused while any work runs, and otherwise skips to the next deadline.
 
-    Work is what is inside a `working` block. Each wait hands one piece of work back for as long as
-    it lasts, so the clock moves exactly when nothing else can happen. The piece may have been
-    counted by another thread, such as the client of a call whose handler waits; a thread that waits
-    for nobody's work would take the piece of somebody else. The jump and the waking are one step:
-    two waits that end at the same moment are both awake before either runs.
+    Each `working` block increments a counter of active work, and each wait decrements it while it
+    blocks. The clock therefore moves only when nothing else can happen.
+
+    Every waiting thread must be covered by a `working` block, or it would cancel out the count of
+    unrelated work. The block can be in another thread, such as the client of a blocked handler.
+
+    Moving the clock and waking threads is atomic: two threads with the same deadline both count
+    as active before either runs.
     """
 
     def __init__(self, seed: int = 0) -> None:
@@ -52,7 +55,7 @@ class VirtualRuntime:
         self._seed = seed
         self._mutex = threading.Lock()
         self._now = 0.0
-        self._work = 0
+        self._active_work = 0
         self._stopped = False
         self._waiters: dict[_Waiter, None] = {}
         self._settling: list[threading.Event] = []
@@ -83,7 +86,7 @@ class VirtualRuntime:
         return _VirtualEvent(self)
 
     def wait(self, event: Event, until: float | None = None) -> bool:
-        """Wait for the event or the virtual clock; no real time passes for the latter."""
+        """Wait for the event or the deadline. Reaching the deadline takes no real time."""
         assert isinstance(event, _VirtualEvent)
         with self._mutex:
             if event.flag or (until is not None and until <= self._now):
@@ -91,46 +94,46 @@ class VirtualRuntime:
             waiter = _Waiter(event, until)
             event.waiters.append(waiter)
             self._waiters[waiter] = None
-            self._work -= 1
+            self._active_work -= 1
             self._jump_if_idle()
         waiter.woken.wait()
         return event.flag
 
     def settle(self) -> None:
-        """Wait until no other work goes on: all of it waits, or has ended.
+        """Block until all other work is waiting or has finished.
 
-        The caller is itself a piece of work, so the clock does not jump before it waits or ends.
+        The caller must count as active work, so the clock does not move until it waits or finishes.
         """
         with self._mutex:
-            if self._work <= 1:
+            if self._active_work <= 1:
                 return
             settled = threading.Event()
             self._settling.append(settled)
-            self._work -= 1
+            self._active_work -= 1
         settled.wait()
 
     def start(self, target: Callable[[], None], name: str) -> Thread:
-        """Start a daemon thread; it is not work until it enters `working`."""
+        """Start a daemon thread. It counts as active work only inside a `working` block."""
         thread = threading.Thread(target=target, name=name, daemon=True)
         thread.start()
         return thread
 
     @contextmanager
     def working(self) -> Iterator[None]:
-        """Keep the clock from moving while the block runs and does not wait."""
+        """Keep the clock paused during the block, except while the block waits."""
         with self._mutex:
-            self._work += 1
+            self._active_work += 1
         try:
             yield
         finally:
             with self._mutex:
-                self._work -= 1
+                self._active_work -= 1
                 self._jump_if_idle()
 
     def random(self, purpose: str) -> Random:
         return Random(f"{self._seed}:{purpose}")
 
-    def _raise(self, event: _VirtualEvent) -> None:
+    def _set_event(self, event: _VirtualEvent) -> None:
         with self._mutex:
             event.flag = True
             for waiter in tuple(event.waiters):
@@ -139,15 +142,15 @@ class VirtualRuntime:
     def _wake(self, waiter: _Waiter) -> None:
         del self._waiters[waiter]
         waiter.event.waiters.remove(waiter)
-        # The work is counted before the thread runs: else the clock could jump past it.
-        self._work += 1
+        # Count the thread as active before it runs, or the clock could skip ahead in between.
+        self._active_work += 1
         waiter.woken.set()
 
     def _jump_if_idle(self) -> None:
-        if self._work > 0 or self._stopped:
+        if self._active_work > 0 or self._stopped:
             return
         if self._settling:
-            self._work += len(self._settling)
+            self._active_work += len(self._settling)
             for settled in self._settling:
                 settled.set()
             self._settling.clear()
@@ -156,8 +159,8 @@ class VirtualRuntime:
         if times:
             self._move_to(min(times))
 
-    def _move_to(self, moment: float) -> None:
-        self._now = max(self._now, moment)
+    def _move_to(self, seconds: float) -> None:
+        self._now = max(self._now, seconds)
         for waiter in tuple(self._waiters):
             if waiter.until is not None and waiter.until <= self._now:
                 self._wake(waiter)

@@ -1,4 +1,4 @@
-"""The runtime of a real server: the wall clock, free threads."""
+"""The runtime for a real server: real time and real threads."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from mockdriver.runtime.contract import Event, Lock, Thread
 
 
 class _WallEvent:
-    """An event whose waiters are woken one by one, so that a thousand of them cost nothing."""
+    """An event with one wakeup signal per waiter, so a clock change wakes only timed waits."""
 
     __slots__ = ("flag", "waiters")
 
@@ -34,34 +34,34 @@ class _WallEvent:
 
 
 class WallRuntime:
-    """Real time that `advance` can push forward and that can be stopped; threads run freely."""
+    """Real time that can also be stopped and advanced."""
 
     def __init__(self, seed: int = 0) -> None:
         self.epoch_seconds = time.time()
         self.id = os.urandom(3).hex()
-        """What no other run has, whatever the seed."""
+        """Identifies this run. It is random and independent of the seed."""
         self._start = time.monotonic()
         self._offset = 0.0
         self._stopped_at: float | None = None
-        self._changes = 0  # of the two above; odd while one is under way
+        self._changes = 0  # A seqlock for the two fields above: odd during an update.
         self._seed = seed
         self._mutex = threading.Lock()
-        self._timed: set[threading.Event] = set()
-        self._nothing: AbstractContextManager[None] = nullcontext()
+        self._timed_waiters: set[threading.Event] = set()
+        self._null_context: AbstractContextManager[None] = nullcontext()
 
     def now(self) -> float:
-        """Return the seconds since this runtime was made, plus what was advanced, less stops.
+        """Return the seconds since this runtime was created, adjusted for advances and stops.
 
-        Without the lock, since every call asks several times; with it only if the clock was changed
-        meanwhile: a reading from before the change must not be seen after one from behind it.
+        Every RPC reads the clock several times, so the fast path takes no lock. A read that
+        overlaps a clock change is repeated under the lock, which keeps readings monotonic.
         """
-        changes, moment = self._changes, self._stopped_at
-        if moment is None:  # as in _read(): a call of it more would cost as much as the clock
-            moment = time.monotonic() - self._start + self._offset
+        changes, seconds = self._changes, self._stopped_at
+        if seconds is None:  # Inlines _read(), whose call would cost as much as the reading.
+            seconds = time.monotonic() - self._start + self._offset
         if changes & 1 or changes != self._changes:
             with self._mutex:
                 return self._read()
-        return moment
+        return seconds
 
     def advance(self, seconds: float) -> None:
         with self._changing():
@@ -89,14 +89,14 @@ class WallRuntime:
 
     @contextmanager
     def _changing(self) -> Iterator[None]:
-        """Change the clock, and wake the timed waits afterwards."""
+        """Guard a change to the clock, then wake timed waits so that they recheck it."""
         with self._mutex:
             self._changes += 1
             try:
                 yield
             finally:
                 self._changes += 1
-            timed = tuple(self._timed)
+            timed = tuple(self._timed_waiters)
         for waiter in timed:
             waiter.set()
 
@@ -112,9 +112,9 @@ class WallRuntime:
         event.waiters.append(waiter)
         if until is not None:
             with self._mutex:
-                self._timed.add(waiter)
+                self._timed_waiters.add(waiter)
         try:
-            # The flag is looked at after the waiter is listed: a set() in between wakes it.
+            # The waiter is registered before the flag is checked, so no set() can be missed.
             while not event.flag:
                 remaining = None if until is None else until - self.now()
                 if remaining is not None and remaining <= 0:
@@ -129,7 +129,7 @@ class WallRuntime:
             event.waiters.remove(waiter)
             if until is not None:
                 with self._mutex:
-                    self._timed.discard(waiter)
+                    self._timed_waiters.discard(waiter)
 
     def start(self, target: Callable[[], None], name: str) -> Thread:
         thread = threading.Thread(target=target, name=name, daemon=True)
@@ -137,8 +137,8 @@ class WallRuntime:
         return thread
 
     def working(self) -> AbstractContextManager[None]:
-        """Count nothing: real time passes by itself."""
-        return self._nothing
+        """Do nothing, because real time passes regardless of active work."""
+        return self._null_context
 
     def random(self, purpose: str) -> Random:
         return Random(f"{self._seed}:{purpose}")

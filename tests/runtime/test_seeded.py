@@ -1,4 +1,4 @@
-"""The seeded runtime: one thread at a time, in an order that the seed chooses."""
+"""SeededRuntime runs one thread at a time, in an order that the seed determines."""
 
 from __future__ import annotations
 
@@ -8,19 +8,21 @@ from functools import partial
 import pytest
 
 from tests.seeded_runtime import Deadlock, SeededRuntime
+from tests.seeds import seeds
 
-SEEDS = range(20)
+SEEDS = seeds(20)
 MANY_SEEDS = range(50)
+"""For tests that must observe every possible outcome, so `make check` cannot use a sample."""
 
 
 def trace(seed: int) -> list[str]:
-    """Run three threads that meet at locks, events, waits and starts; return who did what when."""
+    """Run three threads that use every synchronization primitive, and return a log of steps."""
     runtime = SeededRuntime(seed)
     lock, event = runtime.lock(), runtime.event()
     steps: list[str] = []
 
-    def step(name: str, what: str) -> None:
-        steps.append(f"{runtime.now():g} {name} {what}")
+    def step(name: str, action: str) -> None:
+        steps.append(f"{runtime.now():g} {name} {action}")
 
     def worker(name: str) -> Callable[[], None]:
         def work() -> None:
@@ -47,12 +49,12 @@ def trace(seed: int) -> list[str]:
 # ----------------------------------------------------------------------------------------- order
 
 
-@pytest.mark.parametrize("seed", [0, 1, 2, 3, 4])
-def test_the_same_seed_gives_the_same_order(seed: int) -> None:
+@pytest.mark.parametrize("seed", seeds(5))
+def test_same_seed_gives_the_same_schedule(seed: int) -> None:
     assert trace(seed) == trace(seed)
 
 
-def test_each_thread_is_first_for_some_seed() -> None:
+def test_each_thread_runs_first_for_some_seed() -> None:
     def first(seed: int) -> str:
         order: list[str] = []
         SeededRuntime(seed).run(*[partial(order.append, name) for name in "abc"])
@@ -61,59 +63,59 @@ def test_each_thread_is_first_for_some_seed() -> None:
     assert {first(seed) for seed in MANY_SEEDS} == {"a", "b", "c"}
 
 
-# ---------------------------------------------------------------------------------- turning points
+# ------------------------------------------------------------------------------- scheduling points
 
 
-def counted_without_a_lock(seed: int, turn: Callable[[SeededRuntime], object]) -> int:
-    """Let two threads count to 2 together, each with a turning point between look and change."""
+def count_without_lock(seed: int, operation: Callable[[SeededRuntime], object]) -> int:
+    """Increment a counter from two threads, calling `operation` between each read and write."""
     runtime = SeededRuntime(seed)
     total = 0
 
     def count() -> None:
         nonlocal total
-        seen = total
-        turn(runtime)
-        total = seen + 1
+        value = total
+        operation(runtime)
+        total = value + 1
 
     runtime.run(count, count)
     return total
 
 
-def take_a_lock(runtime: SeededRuntime) -> None:
+def acquire_lock(runtime: SeededRuntime) -> None:
     with runtime.lock():
         pass
 
 
-TURNS: dict[str, Callable[[SeededRuntime], object]] = {
-    "a lock": take_a_lock,
-    "the setting of an event": lambda runtime: runtime.event().set(),
-    "a wait that ends at once": lambda runtime: runtime.wait(runtime.event(), until=0),
-    "the start of a thread": lambda runtime: runtime.start(lambda: None, "child"),
-    "an advance": lambda runtime: runtime.advance(0),
+SCHEDULING_POINTS: dict[str, Callable[[SeededRuntime], object]] = {
+    "lock": acquire_lock,
+    "event-set": lambda runtime: runtime.event().set(),
+    "expired-wait": lambda runtime: runtime.wait(runtime.event(), until=0),
+    "thread-start": lambda runtime: runtime.start(lambda: None, "child"),
+    "clock-advance": lambda runtime: runtime.advance(0),
 }
 
 
-@pytest.mark.parametrize("name", TURNS)
-def test_the_turn_may_change_at(name: str) -> None:
-    """An update is lost for some seeds and for others it is not."""
-    assert {counted_without_a_lock(seed, TURNS[name]) for seed in MANY_SEEDS} == {1, 2}
+@pytest.mark.parametrize("name", SCHEDULING_POINTS)
+def test_each_primitive_is_a_scheduling_point(name: str) -> None:
+    """Some seeds switch threads there and lose an update, and others do not."""
+    assert {count_without_lock(seed, SCHEDULING_POINTS[name]) for seed in MANY_SEEDS} == {1, 2}
 
 
 # ---------------------------------------------------------------------------------------- deadlock
 
 
-def test_a_wait_that_nobody_can_end_is_a_deadlock_that_names_the_threads() -> None:
+def test_endless_wait_raises_deadlock_with_the_thread_name() -> None:
     runtime = SeededRuntime(seed=0)
     with pytest.raises(Deadlock, match="task-0"):
-        runtime.run(lambda: _wait_for_ever(runtime))
+        runtime.run(lambda: _wait_forever(runtime))
 
 
-def _wait_for_ever(runtime: SeededRuntime) -> None:
+def _wait_forever(runtime: SeededRuntime) -> None:
     runtime.wait(runtime.event())
 
 
-def test_locks_taken_in_opposite_orders_are_a_deadlock_for_some_seeds_only() -> None:
-    def ends(seed: int) -> bool:
+def test_opposite_lock_orders_deadlock_only_for_some_seeds() -> None:
+    def completes(seed: int) -> bool:
         runtime = SeededRuntime(seed)
         left, right = runtime.lock(), runtime.lock()
 
@@ -131,20 +133,20 @@ def test_locks_taken_in_opposite_orders_are_a_deadlock_for_some_seeds_only() -> 
             return False
         return True
 
-    assert {ends(seed) for seed in MANY_SEEDS} == {True, False}
+    assert {completes(seed) for seed in MANY_SEEDS} == {True, False}
 
 
 # ------------------------------------------------------------------------------------------- clock
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_the_clock_jumps_from_one_awaited_moment_to_the_next(seed: int) -> None:
+def test_clock_skips_from_one_deadline_to_the_next(seed: int) -> None:
     runtime = SeededRuntime(seed)
     woke_at: list[float] = []
 
-    def sleep_until(moment: float) -> Callable[[], None]:
+    def sleep_until(deadline: float) -> Callable[[], None]:
         def sleep() -> None:
-            runtime.wait(runtime.event(), until=moment)
+            runtime.wait(runtime.event(), until=deadline)
             woke_at.append(runtime.now())
 
         return sleep
@@ -154,14 +156,14 @@ def test_the_clock_jumps_from_one_awaited_moment_to_the_next(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_an_advance_wakes_the_waits_that_it_ends_and_no_other(seed: int) -> None:
+def test_advance_wakes_only_waits_whose_deadline_has_passed(seed: int) -> None:
     runtime = SeededRuntime(seed)
     never = runtime.event()
     woke: list[float] = []
 
-    def sleep_until(moment: float) -> Callable[[], None]:
+    def sleep_until(deadline: float) -> Callable[[], None]:
         def sleep() -> None:
-            runtime.wait(never, until=moment)
+            runtime.wait(never, until=deadline)
             woke.append(runtime.now())
 
         return sleep
@@ -170,5 +172,5 @@ def test_an_advance_wakes_the_waits_that_it_ends_and_no_other(seed: int) -> None
         runtime.advance(15)
 
     runtime.run(sleep_until(10), sleep_until(20), advance)
-    # The clock does not jump to 10 first: the advancing thread can run all the time.
+    # The clock does not skip to 10 first, because the advancing thread is always runnable.
     assert woke == [15, 20]

@@ -1,4 +1,4 @@
-"""The virtual runtime: free threads, and a clock that jumps when all work waits for it."""
+"""VirtualRuntime skips ahead to the next deadline when all work is waiting."""
 
 from __future__ import annotations
 
@@ -12,33 +12,33 @@ from mockdriver.runtime import Event, Thread, VirtualRuntime
 from tests.runtime.threads import finish, spin_until
 
 
-def start_at_work(runtime: VirtualRuntime, *targets: Callable[[], None]) -> list[Thread]:
-    """Start threads whose work is counted before any of them runs."""
-    works = [runtime.working() for _ in targets]
-    for work in works:
+def start_workers(runtime: VirtualRuntime, *targets: Callable[[], None]) -> list[Thread]:
+    """Start threads that all count as active work before any of them runs."""
+    blocks = [runtime.working() for _ in targets]
+    for work in blocks:
         work.__enter__()
 
-    def at_work(target: Callable[[], None], work: AbstractContextManager[None]) -> None:
+    def run_worker(target: Callable[[], None], work: AbstractContextManager[None]) -> None:
         with ExitStack() as stack:
             stack.push(work)
             target()
 
     return [
-        runtime.start(partial(at_work, target, work), "at work")
-        for target, work in zip(targets, works, strict=True)
+        runtime.start(partial(run_worker, target, work), "worker")
+        for target, work in zip(targets, blocks, strict=True)
     ]
 
 
-def number_waiting(runtime: VirtualRuntime) -> int:
+def waiter_count(runtime: VirtualRuntime) -> int:
     return len(runtime._waiters)
 
 
-def test_time_begins_at_a_fixed_moment() -> None:
+def test_clock_starts_at_a_fixed_epoch() -> None:
     assert VirtualRuntime().now() == 0
     assert VirtualRuntime().epoch_seconds == VirtualRuntime().epoch_seconds == 1_767_225_600
 
 
-def test_the_clock_stands_still_while_any_work_does_not_wait() -> None:
+def test_clock_is_paused_while_any_work_is_active() -> None:
     runtime = VirtualRuntime()
     log: list[tuple[str, float]] = []
 
@@ -47,32 +47,32 @@ def test_the_clock_stands_still_while_any_work_does_not_wait() -> None:
         log.append(("woke", runtime.now()))
 
     def work() -> None:
-        spin_until(lambda: number_waiting(runtime) == 1 or runtime.now() > 0)
+        spin_until(lambda: waiter_count(runtime) == 1 or runtime.now() > 0)
         log.append(("worked", runtime.now()))
 
-    finish(*start_at_work(runtime, sleep, work))
+    finish(*start_workers(runtime, sleep, work))
     assert log == [("worked", 0), ("woke", 5)]
 
 
-def test_work_that_another_thread_counted_holds_the_clock_until_that_work_ends() -> None:
+def test_working_block_can_cover_a_wait_in_another_thread() -> None:
     runtime = VirtualRuntime()
     woke_at: list[float] = []
     call = runtime.working()
     call.__enter__()
 
-    def answer() -> None:
+    def handle() -> None:
         runtime.wait(runtime.event(), until=5)
         woke_at.append(runtime.now())
         call.__exit__(None, None, None)
 
-    finish(runtime.start(answer, "answer"))
+    finish(runtime.start(handle, "handler"))
     assert woke_at == [5]
-    # Nothing is left of the work: the clock is free.
+    # No active work remains, so the clock can skip ahead.
     runtime.wait(runtime.event(), until=6)
     assert runtime.now() == 6
 
 
-def test_work_that_fails_is_handed_back() -> None:
+def test_working_block_ends_when_it_raises() -> None:
     runtime = VirtualRuntime()
     with pytest.raises(ZeroDivisionError), runtime.working():
         _ = 1 // 0
@@ -81,23 +81,23 @@ def test_work_that_fails_is_handed_back() -> None:
     assert runtime.now() == 5
 
 
-def test_the_clock_jumps_from_one_awaited_moment_to_the_next() -> None:
+def test_clock_skips_from_one_deadline_to_the_next() -> None:
     runtime = VirtualRuntime()
     woke_at: list[float] = []
 
-    def sleeper(moment: float) -> Callable[[], None]:
+    def sleeper(deadline: float) -> Callable[[], None]:
         def sleep() -> None:
-            runtime.wait(runtime.event(), until=moment)
+            runtime.wait(runtime.event(), until=deadline)
             woke_at.append(runtime.now())
 
         return sleep
 
-    finish(*start_at_work(runtime, *[sleeper(moment) for moment in (30, 10, 20, 40)]))
+    finish(*start_workers(runtime, *[sleeper(deadline) for deadline in (30, 10, 20, 40)]))
     assert woke_at == [10, 20, 30, 40]
 
 
-def test_two_waits_that_end_at_the_same_moment_both_see_that_moment() -> None:
-    """One of them goes on to a later wait at once, and must not take the clock along with it."""
+def test_waits_with_the_same_deadline_wake_at_the_same_time() -> None:
+    """A thread that immediately waits again must not advance the clock before the others run."""
     for _ in range(100):
         runtime = VirtualRuntime()
         woke_at: list[float] = []
@@ -110,13 +110,13 @@ def test_two_waits_that_end_at_the_same_moment_both_see_that_moment() -> None:
             runtime.wait(runtime.event(), until=5)
             woke_at.append(runtime.now())
 
-        finish(*start_at_work(runtime, sleep_twice, sleep_once, sleep_twice, sleep_once))
+        finish(*start_workers(runtime, sleep_twice, sleep_once, sleep_twice, sleep_once))
         assert woke_at == [5, 5]
         assert runtime.now() == 9
 
 
-def test_a_thread_that_an_event_woke_is_at_work_before_it_runs() -> None:
-    """Else the clock could jump between the setting of the event and the waking."""
+def test_woken_thread_counts_as_active_before_it_runs() -> None:
+    """Otherwise the clock could skip ahead between `set` and the thread's wakeup."""
     for _ in range(100):
         runtime = VirtualRuntime()
         event = runtime.event()
@@ -131,62 +131,62 @@ def test_a_thread_that_an_event_woke_is_at_work_before_it_runs() -> None:
             woke_at.append(runtime.now())
 
         def wake_and_sleep(runtime: VirtualRuntime = runtime, event: Event = event) -> None:
-            spin_until(lambda: number_waiting(runtime) == 1)
+            spin_until(lambda: waiter_count(runtime) == 1)
             event.set()
             runtime.wait(runtime.event(), until=5)
 
-        finish(*start_at_work(runtime, wait, wake_and_sleep))
+        finish(*start_workers(runtime, wait, wake_and_sleep))
         assert woke_at == [0]
         assert runtime.now() == 5
 
 
-def test_an_event_wakes_all_that_wait_for_it_and_time_stands_still() -> None:
+def test_event_wakes_all_waiters_without_moving_the_clock() -> None:
     runtime = VirtualRuntime()
     event = runtime.event()
-    flags: list[bool] = []
+    results: list[bool] = []
 
     def wait() -> None:
-        flags.append(runtime.wait(event))
+        results.append(runtime.wait(event))
 
-    def wait_with_a_time() -> None:
-        flags.append(runtime.wait(event, until=60))
+    def wait_with_deadline() -> None:
+        results.append(runtime.wait(event, until=60))
 
     def wake() -> None:
-        spin_until(lambda: number_waiting(runtime) == 4)
+        spin_until(lambda: waiter_count(runtime) == 4)
         event.set()
 
-    finish(*start_at_work(runtime, wait, wait_with_a_time, wait, wait_with_a_time, wake))
-    assert flags == [True] * 4
+    finish(*start_workers(runtime, wait, wait_with_deadline, wait, wait_with_deadline, wake))
+    assert results == [True] * 4
     assert runtime.now() == 0
-    assert number_waiting(runtime) == 0
+    assert waiter_count(runtime) == 0
 
 
-def test_an_advance_ends_the_waits_that_it_reaches_and_no_others() -> None:
+def test_advance_wakes_only_waits_whose_deadline_has_passed() -> None:
     runtime = VirtualRuntime()
     event = runtime.event()
-    flags: dict[float, bool] = {}
+    results: dict[float, bool] = {}
 
-    def sleeper(moment: float) -> Callable[[], None]:
+    def sleeper(deadline: float) -> Callable[[], None]:
         def sleep() -> None:
-            flags[moment] = runtime.wait(event, until=moment)
+            results[deadline] = runtime.wait(event, until=deadline)
 
         return sleep
 
-    # This thread's own work keeps the clock from jumping: only the advance moves it.
+    # This thread counts as active work, so only `advance` moves the clock.
     with runtime.working():
-        near, exact, far = start_at_work(runtime, sleeper(5), sleeper(10), sleeper(10.5))
-        spin_until(lambda: number_waiting(runtime) == 3)
+        near, exact, far = start_workers(runtime, sleeper(5), sleeper(10), sleeper(10.5))
+        spin_until(lambda: waiter_count(runtime) == 3)
         runtime.advance(10)
         finish(near, exact)
-        assert flags == {5: False, 10: False}
-        assert number_waiting(runtime) == 1
+        assert results == {5: False, 10: False}
+        assert waiter_count(runtime) == 1
         event.set()
         finish(far)
-    assert flags == {5: False, 10: False, 10.5: True}
+    assert results == {5: False, 10: False, 10.5: True}
     assert runtime.now() == 10
 
 
-def test_settling_lets_others_work_until_they_wait_and_the_clock_stands_still() -> None:
+def test_settle_waits_for_other_work_without_moving_the_clock() -> None:
     runtime = VirtualRuntime()
     log: list[tuple[str, float]] = []
 
@@ -197,21 +197,21 @@ def test_settling_lets_others_work_until_they_wait_and_the_clock_stands_still() 
         log.append(("woke", runtime.now()))
 
     with runtime.working():
-        threads = start_at_work(runtime, work_and_wait)
+        threads = start_workers(runtime, work_and_wait)
         runtime.settle()
         log.append(("settled", runtime.now()))
     finish(*threads)
     assert log == [("worked", 0), ("settled", 0), ("woke", 5)]
 
 
-def test_a_stopped_clock_does_not_jump_until_it_starts() -> None:
+def test_stopped_clock_does_not_skip_ahead_until_started() -> None:
     runtime = VirtualRuntime()
     event = runtime.event()
-    flags: list[bool] = []
+    results: list[bool] = []
 
     def wait() -> None:
         with runtime.working():
-            flags.append(runtime.wait(event, 10))
+            results.append(runtime.wait(event, 10))
 
     runtime.stop_clock()
     thread = runtime.start(wait, "waiter")
@@ -219,4 +219,4 @@ def test_a_stopped_clock_does_not_jump_until_it_starts() -> None:
     assert runtime.now() == 0
     runtime.start_clock()
     finish(thread)
-    assert (flags, runtime.now()) == ([False], 10)
+    assert (results, runtime.now()) == ([False], 10)

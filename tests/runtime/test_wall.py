@@ -1,4 +1,4 @@
-"""The wall runtime: real time that `advance` pushes forward. No test waits for time to pass."""
+"""WallRuntime uses real time, which these tests advance instead of sleeping."""
 
 from __future__ import annotations
 
@@ -13,41 +13,42 @@ from tests.runtime.threads import finish, spin_until
 HOUR = 3_600.0
 
 
-def number_waiting(event: Event) -> int:
+def waiter_count(event: Event) -> int:
     assert isinstance(event, _WallEvent)
     return len(event.waiters)
 
 
-def test_an_advance_ends_a_timed_wait() -> None:
+def test_advance_ends_a_timed_wait() -> None:
     runtime = WallRuntime()
     event = runtime.event()
-    flags: list[bool] = []
+    results: list[bool] = []
     until = runtime.now() + HOUR
-    thread = runtime.start(lambda: flags.append(runtime.wait(event, until)), "waiter")
-    spin_until(lambda: number_waiting(event) == 1)
+    thread = runtime.start(lambda: results.append(runtime.wait(event, until)), "waiter")
+    spin_until(lambda: waiter_count(event) == 1)
     runtime.advance(HOUR)
     finish(thread)
-    assert flags == [False]
-    assert number_waiting(event) == 0
+    assert results == [False]
+    assert waiter_count(event) == 0
 
 
-@pytest.mark.parametrize("timed", [False, True], ids=["without a time", "with a time"])
-def test_one_event_wakes_all_that_wait_for_it(timed: bool) -> None:
+@pytest.mark.parametrize("timed", [False, True], ids=["no-deadline", "deadline"])
+def test_event_wakes_all_waiters(timed: bool) -> None:
     runtime = WallRuntime()
     event = runtime.event()
-    flags: list[bool] = []
+    results: list[bool] = []
     until = runtime.now() + HOUR if timed else None
     threads = [
-        runtime.start(lambda: flags.append(runtime.wait(event, until)), "waiter") for _ in range(8)
+        runtime.start(lambda: results.append(runtime.wait(event, until)), "waiter")
+        for _ in range(8)
     ]
-    spin_until(lambda: number_waiting(event) == 8)
+    spin_until(lambda: waiter_count(event) == 8)
     event.set()
     finish(*threads)
-    assert flags == [True] * 8
-    assert number_waiting(event) == 0
+    assert results == [True] * 8
+    assert waiter_count(event) == 0
 
 
-def test_no_wake_up_is_lost_between_two_threads_that_take_turns() -> None:
+def test_no_wakeup_is_lost_between_alternating_threads() -> None:
     runtime = WallRuntime()
     ping, pong = runtime.event(), runtime.event()
     rounds: list[str] = []
@@ -67,46 +68,46 @@ def test_no_wake_up_is_lost_between_two_threads_that_take_turns() -> None:
     assert rounds == ["a", "b"] * 1_000
 
 
-def test_no_advance_is_lost_on_a_thread_that_waits_again_and_again() -> None:
+def test_advance_that_races_with_a_wait_is_not_lost() -> None:
     runtime = WallRuntime()
-    event, begun = runtime.event(), runtime.event()
+    event, started = runtime.event(), runtime.event()
     waits = 0
 
     def wait() -> None:
         nonlocal waits
         for _ in range(200):
             until = runtime.now() + HOUR
-            begun.set()
+            started.set()
             runtime.wait(event, until)
             waits += 1
 
     thread = runtime.start(wait, "waiter")
     for _ in range(200):
-        runtime.wait(begun)
-        begun.clear()
-        # Just before the wait, at its beginning or within it: the waiter has to notice.
+        runtime.wait(started)
+        started.clear()
+        # The waiter must see this whether it comes before, at the start of or during the wait.
         runtime.advance(HOUR)
     finish(thread)
     assert waits == 200
 
 
-def test_a_stopped_clock_keeps_a_timed_wait_waiting_until_it_starts() -> None:
+def test_timed_wait_survives_stopping_and_starting_the_clock() -> None:
     runtime = WallRuntime()
     event = runtime.event()
-    flags: list[bool] = []
+    results: list[bool] = []
     until = runtime.now() + HOUR
     runtime.stop_clock()
-    thread = runtime.start(lambda: flags.append(runtime.wait(event, until)), "waiter")
-    spin_until(lambda: number_waiting(event) == 1)
+    thread = runtime.start(lambda: results.append(runtime.wait(event, until)), "waiter")
+    spin_until(lambda: waiter_count(event) == 1)
     runtime.advance(HOUR / 2)
-    assert flags == []
+    assert results == []
     runtime.start_clock()
     runtime.advance(HOUR)
     finish(thread)
-    assert flags == [False]
+    assert results == [False]
 
 
-def test_a_clock_that_stops_while_somebody_waits_lets_him_wait_on() -> None:
+def test_wait_begun_on_a_stopped_clock_expires_after_it_starts() -> None:
     runtime = WallRuntime()
     event = runtime.event()
     woke_at: list[float] = []
@@ -118,18 +119,18 @@ def test_a_clock_that_stops_while_somebody_waits_lets_him_wait_on() -> None:
 
     runtime.stop_clock()
     thread = runtime.start(wait, "waiter")
-    spin_until(lambda: number_waiting(event) == 1)
+    spin_until(lambda: waiter_count(event) == 1)
     runtime.start_clock()
     finish(thread)
     assert woke_at[0] >= until
 
 
-def test_the_clock_goes_back_for_nobody_while_it_is_stopped_and_started() -> None:
+def test_clock_is_monotonic_during_concurrent_stops_and_starts() -> None:
     runtime = WallRuntime()
     backwards: list[tuple[float, float]] = []
     done = False
 
-    def look() -> None:
+    def read_clock() -> None:
         last = runtime.now()
         while not done:
             now = runtime.now()
@@ -137,7 +138,7 @@ def test_the_clock_goes_back_for_nobody_while_it_is_stopped_and_started() -> Non
                 backwards.append((last, now))
             last = now
 
-    threads = [runtime.start(look, f"looker-{n}") for n in range(3)]
+    threads = [runtime.start(read_clock, f"reader-{n}") for n in range(3)]
     for _ in range(2_000):
         runtime.stop_clock()
         runtime.advance(0.001)

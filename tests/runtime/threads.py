@@ -1,4 +1,4 @@
-"""Threads in tests: a wake-up that was lost fails a test and does not hang it."""
+"""Thread helpers with timeouts, so that a lost wakeup fails a test instead of hanging it."""
 
 from __future__ import annotations
 
@@ -8,24 +8,24 @@ from collections.abc import Callable
 
 from mockdriver.runtime import Thread
 
-GUARD_SECONDS = 20.0
-"""Far more than any of these threads needs; only a broken runtime reaches it."""
+JOIN_TIMEOUT_SECONDS = 20.0
+"""Far longer than any test thread needs. Only a broken runtime reaches it."""
 
-GUARD_SPINS = 5_000_000
+MAX_SPINS = 5_000_000
 
 
 def finish(*threads: Thread) -> None:
-    """Wait until the threads have ended; fail for one that does not."""
+    """Join the threads, and fail if one does not finish in time."""
     for thread in threads:
         assert isinstance(thread, threading.Thread)
-        thread.join(GUARD_SECONDS)
-        assert not thread.is_alive(), f"thread {thread.name} waits for ever"
+        thread.join(JOIN_TIMEOUT_SECONDS)
+        assert not thread.is_alive(), f"thread {thread.name} did not finish"
 
 
 def spin_until(condition: Callable[[], bool]) -> None:
-    """Keep this thread busy, so that it never waits, until others have brought something about."""
-    for _ in range(GUARD_SPINS):
+    """Busy-wait for a condition, so that the runtime never sees this thread as waiting."""
+    for _ in range(MAX_SPINS):
         if condition():
             return
         os.sched_yield()
-    raise AssertionError("it does not come about")
+    raise AssertionError("the condition never became true")
