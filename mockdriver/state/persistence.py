@@ -107,8 +107,8 @@ class StatePersister:
         mounts.restore(self._mounted, driver.targets, driver.size_of)
         current: dict[Key, str | None] = {}
         for node_id, (staged, published) in mounts.state().items():
-            for key, use in staged.items():
-                current[_mount_key(node_id, "staged", *key)] = _serialize(use)
+            for key, access in staged.items():
+                current[_mount_key(node_id, "staged", *key)] = _serialize(access)
             for path, entry in published.items():
                 current[_mount_key(node_id, "published", path)] = _serialize(entry)
         stale = [key for key in self._file.records if key[0] in _MOUNT_TYPES and key not in current]

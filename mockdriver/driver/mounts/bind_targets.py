@@ -60,13 +60,13 @@ class BindTargets(DirectoryTargets):
         return identity
 
     def _attach(self, target: Target, mount: int, attributes: int) -> None:
-        path, use = real_path(target), target.use
-        group = parse_group_id(use.mount_group)
-        if use.block:
+        path, access = real_path(target), target.use
+        group = parse_group_id(access.mount_group)
+        if access.block:
             image = self._data(target).directory / BLOCK
             loop_devices.flush(image)
             self._volumes.release_device(path)
-            self._volumes.open_devices[path] = loop_devices.opened(image, not use.writable)
+            self._volumes.open_devices[path] = loop_devices.opened(image, not access.writable)
         elif group is not None and not attributes & mount_options.READ_ONLY:
             with file_systems.opened(mount) as root:
                 grant_group_access(root, group)

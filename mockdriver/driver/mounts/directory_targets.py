@@ -56,8 +56,8 @@ class DirectoryTargets(Targets):
                 raise PathInTheWay(field, f"{quoted(target.path)} is not a directory")
 
     def publish(self, target: Target) -> Identity | None:
-        path, volume_id, use = real_path(target), target.volume_id, target.use
-        if use.block and self._for_kubelet:
+        path, volume_id, access = real_path(target), target.volume_id, target.use
+        if access.block and self._for_kubelet:
             raise InvalidField(
                 "volume_capability.block",
                 "the kubelet requires a real block device; use --node-mounts bind",
@@ -66,16 +66,16 @@ class DirectoryTargets(Targets):
         with opened(field, path, create_parents=target.create_missing_directories) as entry:
             status = _lstat_rejecting_symlink(field, entry)
             if status is not None:
-                if _has_expected_type(status, use.block) and _mark_of(entry) == volume_id:
+                if _has_expected_type(status, access.block) and _mark_of(entry) == volume_id:
                     return None  # This driver created it before a restart.
-                _remove_if_empty(field, entry, status, use.block)
-            fd = _create(entry, use.block)
+                _remove_if_empty(field, entry, status, access.block)
+            fd = _create(entry, access.block)
             try:
                 marked = _mark(fd, volume_id)
-                if not use.writable:  # After marking, which requires write permission.
-                    os.fchmod(fd, 0o440 if use.block else 0o550)
-                if use.mount_group and not use.block:
-                    _grant_group_access(fd, use.mount_group, readonly=not use.writable)
+                if not access.writable:  # After marking, which requires write permission.
+                    os.fchmod(fd, 0o440 if access.block else 0o550)
+                if access.mount_group and not access.block:
+                    _grant_group_access(fd, access.mount_group, readonly=not access.writable)
                 created = os.fstat(fd)
             finally:
                 os.close(fd)

@@ -35,9 +35,9 @@ _Index = Callable[[Any, Any, Any], None]
 class _Entries(dict[_Key, _Entry]):
     """Persists each change (None is a removal), then updates the index and applies the change."""
 
-    def __init__(self, keep: Callable[[_Key, _Entry | None], None], index: _Index) -> None:
+    def __init__(self, persist: Callable[[_Key, _Entry | None], None], index: _Index) -> None:
         super().__init__()
-        self._persist = keep
+        self._persist = persist
         self._index = index
 
     def __setitem__(self, key: _Key, entry: _Entry) -> None:
@@ -80,10 +80,10 @@ class _Entries(dict[_Key, _Entry]):
 class MountTable:
     """Staged volumes by (volume_id, path) and published volumes by path, guarded by `lock`."""
 
-    def __init__(self, lock: Lock, keep: Callable[[str, Any, Any], None], index: _Index) -> None:
+    def __init__(self, lock: Lock, persist: Callable[[str, Any, Any], None], index: _Index) -> None:
         self.lock = lock
-        self.staged = _Entries[tuple[str, str], VolumeAccess](partial(keep, "staged"), index)
-        self.published = _Entries[str, Published](partial(keep, "published"), index)
+        self.staged = _Entries[tuple[str, str], VolumeAccess](partial(persist, "staged"), index)
+        self.published = _Entries[str, Published](partial(persist, "published"), index)
 
     def targets_of(self, volume_id: str) -> list[str]:
         # Copying a dict's items is atomic, so this needs no lock.
@@ -110,9 +110,9 @@ class MountTables:
     def of_node(self, node_id: str) -> MountTable:
         with self._lock:
             if node_id not in self._tables:
-                keep = partial(self._persist, node_id)
+                persist = partial(self._persist, node_id)
                 self._tables[node_id] = MountTable(
-                    self._runtime.lock(), keep, partial(self._index, node_id)
+                    self._runtime.lock(), persist, partial(self._index, node_id)
                 )
             return self._tables[node_id]
 
@@ -228,5 +228,5 @@ def _restore_table(
                     table.published[path] = desired._replace(made=identity)
         for key in table.staged.keys() - staged.keys():
             del table.staged[key]
-        for key, use in staged.items():
-            table.staged[key] = use
+        for key, access in staged.items():
+            table.staged[key] = access

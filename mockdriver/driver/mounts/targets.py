@@ -62,7 +62,7 @@ class Targets:
     """
 
     def stage(self, target: Target) -> None:
-        """Check that the staging directory exists and that the volume supports this use."""
+        """Check that the staging directory exists and that the volume supports the capability."""
 
     def publish(self, target: Target) -> Identity | None:
         """Create the target. Return its identity if it cannot be recognized in any other way."""

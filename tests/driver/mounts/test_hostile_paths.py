@@ -59,9 +59,9 @@ def changed_paths(node: SmallNode, before: object) -> list[str]:
 
 
 def is_inside(path: str, node: SmallNode) -> bool:
-    """Tell whether an absolute path can only lead into the watched folder, if it leads anywhere.
+    """Return whether a path stays inside the node's directory.
 
-    The tests send no path that could do harm elsewhere if the driver were wrong.
+    The tests send no other paths, so that a bug in the driver cannot damage the host.
     """
     directory = str(node.folder)
     normal = os.path.normpath("/" + path)
