@@ -362,7 +362,7 @@ def test_command_line_flags_override_a_loaded_scenario(tmp_path: Path) -> None:
             "InvalidInput",
             "name: exactly one of name and yaml is required, got both",
         ),
-        ({"name": "/etc/passwd"}, "InvalidInput", 'name: unknown built-in scenario "/etc/passwd"'),
+        ({"name": __file__}, "InvalidInput", 'name: unknown built-in scenario "/'),
         ({"name": "../scenarios/three-zones.yaml"}, "InvalidInput", "name: unknown built-in"),
         ({"name": "three-zone"}, "InvalidInput", 'did you mean "three-zones"?'),
         ({"yaml": "a: 1"}, "ScenarioRefused", "scenario:1:1: scenario: this key is required"),

@@ -25,6 +25,7 @@ def numbers(runtime: Runtime, purpose: str) -> list[float]:
 
 def test_random_numbers_depend_only_on_seed_and_purpose(new_runtime: RuntimeFactory) -> None:
     assert numbers(new_runtime(7), "jitter") == numbers(new_runtime(7), "jitter")
+    assert numbers(new_runtime(7), "jitter") != numbers(new_runtime(8), "jitter")
 
 
 def test_different_purposes_get_different_random_numbers(new_runtime: RuntimeFactory) -> None:

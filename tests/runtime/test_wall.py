@@ -111,13 +111,13 @@ def test_wait_begun_on_a_stopped_clock_expires_after_it_starts() -> None:
     runtime = WallRuntime()
     event = runtime.event()
     woke_at: list[float] = []
+    runtime.stop_clock()
     until = runtime.now() + 0.05
 
     def wait() -> None:
         runtime.wait(event, until)
         woke_at.append(runtime.now())
 
-    runtime.stop_clock()
     thread = runtime.start(wait, "waiter")
     spin_until(lambda: waiter_count(event) == 1)
     runtime.start_clock()

@@ -182,7 +182,7 @@ def test_file_system_options_are_passed_to_the_kernel(node: BoundNode) -> None:
             "a volume without fs_type does not support the option 'secret'",
         ),
         ("ext4", "nosuchthing", "ext4 does not support the option 'nosuchthing'"),
-        ("xfs", "source=/dev/vda", "xfs does not support the option 'source' or its value"),
+        ("xfs", "source=other-device", "xfs does not support the option 'source' or its value"),
     ],
 )
 def test_unknown_mount_option_is_named_in_the_error(

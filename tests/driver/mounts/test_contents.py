@@ -61,7 +61,9 @@ def test_directory_copy_preserves_metadata_links_and_holes(node: BoundNode) -> N
     (root / "directory").mkdir()
     (root / "directory" / "file").write_text("hello")
     os.link(root / "directory" / "file", root / "same")
-    (root / "link").symlink_to("/etc/passwd")
+    outside = node.folder / "outside"
+    outside.write_text("other")
+    (root / "link").symlink_to(outside)
     os.mkfifo(root / "pipe")
     with (root / "holes").open("wb") as file:
         file.seek(10_000_000)
@@ -95,7 +97,7 @@ def test_directory_copy_preserves_metadata_links_and_holes(node: BoundNode) -> N
     assert state(copy) == state(root)
     assert (copy / "same").samefile(copy / "directory" / "file")
     assert os.getxattr(copy / "same", "user.some") == b"thing"
-    assert (copy / "link").readlink() == Path("/etc/passwd")
+    assert (copy / "link").readlink() == outside
 
 
 def test_copy_uses_reflinks_on_xfs(tmp_path: Path) -> None:
@@ -132,6 +134,7 @@ def test_symlink_race_cannot_copy_files_from_outside_the_volume(
 
     monkeypatch.setattr(os, "mkdir", swap_in_symlink)
     node.contents.copy({"vol-1": "vol-2"})
+    assert (root / "a").is_symlink(), "the race must have happened"
     assert not any(path.name == "key" for path in (node.folder / "volumes").rglob("*"))
 
 

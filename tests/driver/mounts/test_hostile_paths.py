@@ -7,9 +7,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from hypothesis import example, given, settings
+from hypothesis import assume, example, given, settings
 from hypothesis import strategies as st
 
+from mockdriver.driver.mounts.safe_path import closing
 from tests.driver.mounts.watched_tree import canaries, state_of
 from tests.driver.small_driver import assert_ok
 from tests.driver.small_node import BLOCK, SmallNode
@@ -31,7 +32,7 @@ NAMES = st.sampled_from(
         *("%s%n", "$(touch pwned)", "`id`", "\u202e", "\U0001f600", "x" * 255, "x" * 256, "a" * 40),
     ]
 )
-ROOTS = st.sampled_from(["", "{}", "{}/canaries", "{}/pods", "{}/pods/..", "/{}", "{}//", "/", "."])
+ROOTS = st.sampled_from(["{}", "{}/canaries", "{}/pods", "{}/pods/..", "/{}", "{}//", ".{}"])
 PATHS = st.builds(
     lambda root, names, end: "/".join([root, *names]) + end,
     ROOTS,
@@ -63,9 +64,7 @@ def is_inside(path: str, node: SmallNode) -> bool:
 
     The tests send no other paths, so that a bug in the driver cannot damage the host.
     """
-    directory = str(node.folder)
-    normal = os.path.normpath("/" + path)
-    return not path.startswith("/") or normal.lstrip("/").startswith(directory.lstrip("/") + "/")
+    return Path(os.path.normpath("/" + path.lstrip("/"))).is_relative_to(node.folder)
 
 
 @settings(max_examples=examples(400), deadline=None)
@@ -79,8 +78,7 @@ def is_inside(path: str, node: SmallNode) -> bool:
 @given(template=PATHS, volume=st.sampled_from(["vol-1", "vol-block"]))
 def test_publish_changes_only_its_target(template: str, volume: str, node: SmallNode) -> None:
     path = template.replace("{}", str(node.folder))
-    if not is_inside(path, node):
-        return
+    assume(is_inside(path, node))
     capability = BLOCK if volume == "vol-block" else None
     before = state_of(node.folder)
     published = node.publish(volume, path, wanted=capability)
@@ -107,10 +105,11 @@ def test_publish_changes_only_its_target(template: str, volume: str, node: Small
 @given(template=PATHS)
 def test_other_node_rpcs_change_no_files(template: str, node: SmallNode) -> None:
     path = template.replace("{}", str(node.folder))
+    assume(is_inside(path, node))
     before = state_of(node.folder)
     for response in (
         node.stage(path=path),
-        node.unpublish(path=path) if is_inside(path, node) else node.stage(path=path),
+        node.unpublish(path=path),
         node.stats(path=path),
         node.publish(path=node.target, staging=path + "/no-such"),
         node.unstage(path=path),
@@ -121,16 +120,21 @@ def test_other_node_rpcs_change_no_files(template: str, node: SmallNode) -> None
 
 
 @pytest.mark.parametrize(
-    "path",
+    "template",
     [
-        *("../../etc/passwd", "/../../etc/passwd", "etc/passwd", "//../etc/passwd"),
-        *("\0/etc/passwd", "/etc\0/passwd", "/proc/self/root/tmp", "/proc/self/cwd/x"),
-        *("/dev/stdin/x", "/dev/fd/0/x", "/", "//", "/.", "/..", "file:///etc", "C:\\x", " /etc"),
+        *("../..{root}/new", "/../..{root}/new", ".{root}/new", "//..{root}/new", "new"),
+        *("\0{root}/new", "{root}/canaries\0/new", "file://{root}/new", "C:\\new", " {root}/new"),
+        *("/proc/self/root{root}/new", "/proc/self/cwd/new", "/dev/fd/{fd}/new"),
     ],
 )
-def test_publish_rejects_common_path_traversal_patterns(path: str, node: SmallNode) -> None:
+def test_publish_rejects_common_path_traversal_patterns(
+    template: str, node: SmallNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A driver that followed one of these paths would create `new` in the watched directory."""
+    monkeypatch.chdir(node.folder)
     before = state_of(node.folder)
-    response = node.publish(path=path)
+    with closing(os.open(node.folder, os.O_RDONLY)) as fd:
+        response = node.publish(path=template.format(root=node.folder, fd=fd))
     assert response.code in {"INVALID_ARGUMENT", "FAILED_PRECONDITION"}
     assert response.message.startswith("target_path: ")
     assert state_of(node.folder) == before

@@ -95,6 +95,7 @@ def test_unprivileged_publish_needs_only_a_writable_parent(directory: Path) -> N
     )
 
 
+@pytest.mark.slow
 def test_bind_mode_fails_to_start_without_privileges(
     directory: Path,
 ) -> None:

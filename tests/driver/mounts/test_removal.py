@@ -30,10 +30,10 @@ def test_symlinks_are_removed_but_not_followed(tmp_path: Path) -> None:
     (directory / "deep" / "er").mkdir(parents=True)
     before = state_of(protected)
     for path in (directory, directory / "deep", directory / "deep" / "er"):
-        (path / "to-a-folder").symlink_to(protected)
+        (path / "to-a-directory").symlink_to(protected)
         (path / "to-a-file").symlink_to(protected / "bird")
-        (path / "up").symlink_to("../..")
-        (path / "to-the-root").symlink_to("/")
+        (path / "up").symlink_to("..")
+        (path / "to-an-ancestor").symlink_to(tmp_path)
         (path / "hard-link").hardlink_to(protected / "bird")
     remove(directory)
     assert state_of(protected) == before

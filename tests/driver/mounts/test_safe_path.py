@@ -64,9 +64,9 @@ def test_redundant_slashes_and_dots_are_removed(path: str) -> None:
 # ----------------------------------------------------------------------------------------- opening
 
 
-@pytest.mark.parametrize("target", [".", "/", "no-such", "link"])
+@pytest.mark.parametrize("target", [".", "{}", "no-such", "link"])
 def test_symlink_in_a_parent_is_rejected_for_any_destination(target: str, tmp_path: Path) -> None:
-    (tmp_path / "link").symlink_to(target)
+    (tmp_path / "link").symlink_to(target.format(tmp_path))
     with pytest.raises(InvalidField) as caught:
         lstat(tmp_path / "link" / "a" / "b")
     assert str(caught.value) == (
