@@ -122,7 +122,7 @@ HELD = Transition(held=True)
 @pytest.mark.parametrize("seed", seeds(20))
 @pytest.mark.parametrize("when", ["before", "after"])
 @pytest.mark.parametrize("fault_fields", [{"delay_seconds": 2}, {"hold": "gate", "times": 2}])
-def test_a_transition_that_ends_while_a_look_is_slow_is_not_missed(
+def test_transition_that_ends_during_a_slow_poll_is_noticed(
     seed: int, when: str, fault_fields: dict[str, Any]
 ) -> None:
     driver = prepared(

@@ -28,7 +28,7 @@ from mockdriver.driver import (
 )
 from mockdriver.driver.in_flight import InFlight, InFlightKey
 from mockdriver.driver.node import NodeService
-from tests.driver.test_any_calls import AnyCalls
+from tests.driver.test_any_calls import RandomCalls
 from tests.driver.test_publish_cycle import PublishCycle
 from tests.planting import Plant, assert_caught_by, replaced
 
@@ -108,7 +108,7 @@ PUBLISH_CYCLE_BUGS: dict[str, Plant] = {
     "an in-flight lock is never released": replaced(InFlight, "holding", hold_forever),
 }
 
-ANY_CALLS_BUGS: dict[str, Plant] = {
+RANDOM_CALLS_BUGS: dict[str, Plant] = {
     "a repeated CreateSnapshot takes another snapshot": replaced(
         CloudApi, "find_snapshots", find_nothing
     ),
@@ -128,11 +128,11 @@ ANY_CALLS_BUGS: dict[str, Plant] = {
     ("machine", "bug"),
     [
         *((PublishCycle, bug) for bug in PUBLISH_CYCLE_BUGS),
-        *((AnyCalls, bug) for bug in ANY_CALLS_BUGS),
+        *((RandomCalls, bug) for bug in RANDOM_CALLS_BUGS),
     ],
 )
 def test_state_machine_detects_the_planted_bug(
     machine: type[RuleBasedStateMachine], bug: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    (PUBLISH_CYCLE_BUGS | ANY_CALLS_BUGS)[bug](monkeypatch)
+    (PUBLISH_CYCLE_BUGS | RANDOM_CALLS_BUGS)[bug](monkeypatch)
     assert_caught_by(machine)
