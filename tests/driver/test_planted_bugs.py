@@ -28,7 +28,7 @@ from mockdriver.driver import (
 )
 from mockdriver.driver.in_flight import InFlight, InFlightKey
 from mockdriver.driver.node import NodeService
-from tests.driver.test_any_calls import RandomCalls
+from tests.driver.test_any_calls import AnyCalls
 from tests.driver.test_publish_cycle import PublishCycle
 from tests.planting import Plant, assert_caught_by, replaced
 
@@ -128,7 +128,7 @@ RANDOM_CALLS_BUGS: dict[str, Plant] = {
     ("machine", "bug"),
     [
         *((PublishCycle, bug) for bug in PUBLISH_CYCLE_BUGS),
-        *((RandomCalls, bug) for bug in RANDOM_CALLS_BUGS),
+        *((AnyCalls, bug) for bug in RANDOM_CALLS_BUGS),
     ],
 )
 def test_state_machine_detects_the_planted_bug(
