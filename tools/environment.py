@@ -30,7 +30,7 @@ PROTO_FILES = sorted(
     for file in ROOT.glob(pattern)
 )
 # The inputs of the editable install.
-PROJECT_FILES = ("pyproject.toml", "hatch_build.py", *PROTO_FILES)
+PROJECT_FILES = ("pyproject.toml", "hatch_build.py", "tools/client_generator.py", *PROTO_FILES)
 # The outputs of the editable install. It is repeated if any is missing.
 PROJECT_OUTPUTS = (
     *(

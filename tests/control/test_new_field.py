@@ -65,7 +65,7 @@ for protos in PROTOS:
 @pytest.mark.slow
 def test_new_resource_field_works_in_every_interface(tmp_path: Path) -> None:
     ignored = shutil.ignore_patterns("__pycache__", "*_pb2*")
-    for directory in ("csi_spec", "kubelet_spec", "mockdriver", "scenarios", "tests"):
+    for directory in ("csi_spec", "kubelet_spec", "mockdriver", "scenarios", "tests", "tools"):
         shutil.copytree(ROOT / directory, tmp_path / directory, ignore=ignored)
     shutil.copy(ROOT / "hatch_build.py", tmp_path)
     for name, (after, line) in EDITS.items():

@@ -23,7 +23,7 @@ def test_missing_generated_import_fails_the_build(tmp_path: Path) -> None:
     (tmp_path / "plain.proto").write_text('syntax = "proto3"; message M {}')
 
     with pytest.raises(RuntimeError, match="'import plain_pb2 as plain__pb2' once, found 0"):
-        hatch_build.Protos(".", ("plain",), as_plain_files=True).compile(tmp_path, tmp_path)
+        hatch_build.Protos(".", ("plain",), use_bare_names=True).compile(tmp_path, tmp_path)
 
 
 def test_importing_the_messages_does_not_import_grpc() -> None:

@@ -75,8 +75,8 @@ def statements(path):
 def test_oldest_generator_emits_the_same_code(python, tmp_path):
     """The build may remove the version checks only as long as this holds."""
     for protos in PROTOS:
-        package = ROOT / protos.folder
-        root = package if protos.as_plain_files else ROOT
+        package = ROOT / protos.directory
+        root = package if protos.use_bare_names else ROOT
         options = [f"-I{root}", "--python_out=.", "--grpc_python_out=."]
         files = [package / f"{name}.proto" for name in protos.names]
         run(python, "-m", "grpc_tools.protoc", *options, *files, cwd=tmp_path)
