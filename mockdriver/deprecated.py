@@ -77,7 +77,7 @@ NAMES: Mapping[str, str] = {
     "control.v1.cloud_pb2.ChangeDiskRequest": "control.v1.cloud_pb2.Disk",
     "control.v1.cloud_pb2.ChangeInstanceRequest": "control.v1.cloud_pb2.Instance",
     "control.v1.cloud_pb2.ChangeInstanceTypeRequest": "control.v1.cloud_pb2.InstanceType",
-    "scenario.fault_model.message_of": "control.fault_message.message_of",
+    "scenario.fault_model.message_of": "control.fault_message.fault_to_message",
     "testing.CallsSeen": "testing.Calls",
     "testing.calls_seen.CallsSeen": "testing.Calls",
 }
