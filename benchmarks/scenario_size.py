@@ -11,7 +11,7 @@ import time
 from concurrent.futures import ProcessPoolExecutor
 
 from mockdriver.scenario.cloud_data import cloud_data
-from mockdriver.scenario.document.writer import file_text
+from mockdriver.scenario.document.writer import format_yaml
 from mockdriver.scenario.loader import loads
 
 DISKS_PER_INSTANCE = 10
@@ -23,7 +23,7 @@ def scenario(instances: int) -> str:
         ids = [f"vol-{number:08x}{disk:09x}" for disk in range(DISKS_PER_INSTANCE)]
         nodes.append({"id": f"i-{number:017x}", "zone": f"zone-{number % 3}", "published": ids})
         disks += [{"id": id, "size_gib": 20, "tags": {"pvc": f"claim-{id}"}} for id in ids]
-    return file_text({"scenario": "large", "cloud": {"instances": nodes, "disks": disks}})
+    return format_yaml({"scenario": "large", "cloud": {"instances": nodes, "disks": disks}})
 
 
 def measure(instances: int) -> str:
@@ -32,7 +32,7 @@ def measure(instances: int) -> str:
     original = loads(text).start
     loaded = time.process_time()
     # Like ExportScenario, load the result to verify it.
-    copy = loads(file_text({"scenario": "copy", "cloud": cloud_data(original, [])})).start
+    copy = loads(format_yaml({"scenario": "copy", "cloud": cloud_data(original, [])})).start
     exported = time.process_time()
     for table in ("instances", "disks", "attachments"):
         assert list(getattr(copy.store, table)) == list(getattr(original.store, table)), table

@@ -38,7 +38,7 @@ from e2e.cluster.programs import Programs
 from e2e.cluster.run_directory import RunDirectory, run_directory
 from e2e.cluster.sidecars import Sidecar
 from e2e.reporting import LOGS, RUN
-from tools.real_node import what_is_missing
+from tools.real_node import unavailable_reason
 
 
 class StartNode(Protocol):
@@ -88,7 +88,7 @@ def driver(environment: DriverEnvironment, request: pytest.FixtureRequest) -> Mo
         raise pytest.UsageError(f"{request.node.nodeid}: `driver` needs a mark `scenario`")
     real = request.node.get_closest_marker("real")
     if real is not None:
-        missing = what_is_missing()
+        missing = unavailable_reason()
         if missing is not None:
             pytest.skip(f"no real node: {missing}")
         environment.start_real_nodes(real.args)

@@ -32,7 +32,7 @@ from mockdriver.scenario.model import LoadedScenario
 from mockdriver.validation.errors import ScenarioErrors
 from tools.go_programs import BINARIES
 from tools.node_images import DEBIAN
-from tools.real_node import what_is_missing
+from tools.real_node import unavailable_reason
 
 MAX_NODES = 5
 """The maximum number of nodes. Each needs at least 100 MiB."""
@@ -62,7 +62,7 @@ def main(arguments: list[str]) -> int:
                 f"SCENARIO {options.scenario!r} has no nodes; "
                 "add cloud.instances or cloud.instance_template"
             )
-        hollow_reason = "HOLLOW=1 is set" if options.hollow else what_is_missing()
+        hollow_reason = "HOLLOW=1 is set" if options.hollow else unavailable_reason()
         programs = Programs.from_environment()
         with run_directory() as directory:
             try:

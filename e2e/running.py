@@ -22,7 +22,7 @@ from e2e.cluster.programs import PROGRAMS_VARIABLE
 from e2e.cluster.waiting import TIMEOUT_SECONDS, wait_until
 from tools.bootstrap import CACHE, ROOT
 from tools.kubernetes_programs import BINARIES
-from tools.real_node import what_is_missing
+from tools.real_node import unavailable_reason
 
 ETCD, API_SERVER, SIDECAR, NODE = "etcd", "kube-apiserver", "csi-attacher", "hollownode"
 """Program names, in the order in which a run starts them."""
@@ -33,7 +33,7 @@ CONTAINERD = "containerd"
 TESTS = (sys.executable, "-m", "pytest", "-x", "e2e/test_attaching.py")
 
 
-_missing = what_is_missing()
+_missing = unavailable_reason()
 needs_containers = pytest.mark.skipif(_missing is not None, reason=f"no real node: {_missing}")
 
 

@@ -23,7 +23,7 @@ from e2e.cluster.programs import ProgramNotFound, Programs
 from e2e.cluster.run_directory import run_directory
 from e2e.cluster.signals import handle_termination_signals
 from e2e.cluster.waiting import WaitTimeout
-from tools.real_node import what_is_missing
+from tools.real_node import unavailable_reason
 
 TEST_DRIVER = Path(__file__).with_name("testdriver.yaml")
 COMPONENTS = ("kep-6011", "snapshots", "shared-data", "volume-attributes")
@@ -81,7 +81,7 @@ def main(arguments: list[str]) -> int:
     )
     options, ginkgo_flags = parser.parse_known_args(arguments)
     handle_termination_signals()
-    missing = what_is_missing()
+    missing = unavailable_reason()
     if missing is not None:
         print(f"storage_suite: cannot start real nodes: {missing}", file=sys.stderr)
         return 1

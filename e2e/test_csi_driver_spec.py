@@ -11,7 +11,7 @@ from e2e.cluster.waiting import wait_until
 from e2e.objects.kinds import CSI_DRIVER, POD, Kind
 from e2e.objects.pods import pod
 from e2e.objects.volumes import claim_of_class, csi_driver, storage_class
-from tools.real_node import what_is_missing
+from tools.real_node import unavailable_reason
 
 SCENARIO = """
 scenario: full-zone
@@ -32,7 +32,7 @@ CAPACITY = Kind("CSIStorageCapacity", "storage.k8s.io/v1", "csistoragecapacities
 
 @pytest.fixture(scope="module")
 def shared(cluster):
-    if missing := what_is_missing():
+    if missing := unavailable_reason():
         pytest.skip(f"no real node: {missing}")
     with cluster.driver_environment() as environment:
         environment.namespace.create(

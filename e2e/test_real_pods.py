@@ -18,7 +18,7 @@ from e2e.cluster.waiting import wait_until
 from e2e.objects.kinds import POD, REPLICA_SET, Json
 from e2e.objects.pods import pod
 from e2e.objects.volumes import csi_driver
-from tools.real_node import what_is_missing
+from tools.real_node import unavailable_reason
 
 SCENARIO = """
 scenario: two-machines
@@ -142,7 +142,7 @@ def test_containers_survive_kubelet_and_containerd_restarts(
 @pytest.fixture(scope="session")
 def full_node(cluster: Cluster) -> Iterator[DriverEnvironment]:
     """Two real nodes, of which the first is full, and a ReplicaSet whose pod prefers it."""
-    missing = what_is_missing()
+    missing = unavailable_reason()
     if missing is not None:
         pytest.skip(f"no real node: {missing}")
     with cluster.driver_environment() as environment:

@@ -52,6 +52,8 @@ MODULES: Mapping[str, tuple[str, ...]] = {
     "driver.calls": ("driver.pipeline",),
     "driver.node_info": ("driver.volume_limits",),
     "driver.recent_writes": ("driver.cloud_client.recent_writes",),
+    "faults.waiting": ("faults.blocked_calls",),
+    "runtime.secrecy": ("runtime.secret_generation",),
     "server.own_files": ("server.runtime_files",),
     "state.kept_state": ("state.persistence",),
     "state.world": ("state.server_state",),

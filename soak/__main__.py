@@ -37,7 +37,7 @@ class Run:
         self.usages: list[ResourceUsage] = []
         """The long-lived server's median resource usage in each complete series."""
 
-    def go(self, seconds: float, attacks: Sequence[Attack] = ATTACKS) -> None:
+    def execute(self, seconds: float, attacks: Sequence[Attack] = ATTACKS) -> None:
         """Run rounds for `seconds`, and finish the last one. Raises the first Violation."""
         random = Random(self.seed)
         temporary = tempfile.TemporaryDirectory(prefix="soak-")
@@ -118,7 +118,7 @@ def main() -> None:
     print(f"seed {options.seed}, {options.minutes:g} minutes", flush=True)
     run = Run(options.seed)
     try:
-        run.go(options.minutes * 60, [known[name] for name in options.only])
+        run.execute(options.minutes * 60, [known[name] for name in options.only])
     except Violation as violation:
         sys.exit(f"{run}\nFAILED with seed {run.seed}: {violation}")
     print(f"{run}\nPASSED with seed {run.seed}")

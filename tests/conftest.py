@@ -12,7 +12,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from tests.seeds import examples
-from tests.serving import RUNNING, Serving, serving
+from tests.serving import RUNNING, ServerHandle, serving
 
 _LOG_TAIL_CHARACTERS = 10_000
 
@@ -45,7 +45,7 @@ def pytest_xdist_auto_num_workers() -> int:
 class Serve(Protocol):
     """Starts a server. See `tests.serving.serving` for the arguments."""
 
-    def __call__(self, *flags: Any, **settings: Any) -> Serving: ...
+    def __call__(self, *flags: Any, **settings: Any) -> ServerHandle: ...
 
 
 @pytest.fixture
@@ -53,7 +53,7 @@ def serve() -> Iterator[Serve]:
     """Start servers that are killed when the test ends."""
     with ExitStack() as servers:
 
-        def start(*flags: Any, **settings: Any) -> Serving:
+        def start(*flags: Any, **settings: Any) -> ServerHandle:
             return servers.enter_context(serving(*flags, **settings))
 
         yield start

@@ -12,7 +12,7 @@ from hypothesis.stateful import RuleBasedStateMachine, run_state_machine_as_test
 Plant = Callable[[pytest.MonkeyPatch], object]
 
 
-def replaced(owner: object, name: str, replacement: object) -> Plant:
+def patch_attribute(owner: object, name: str, replacement: object) -> Plant:
     """Return a Plant that replaces a function or a constant."""
     return lambda monkeypatch: monkeypatch.setattr(owner, name, replacement)
 

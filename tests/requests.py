@@ -45,7 +45,7 @@ def volumes(*ids: str) -> list[_PublishedVolume]:
     return [_PublishedVolume(volume_id=id) for id in ids]
 
 
-def ids_of(info: csi_pb2.ControllerGetNodeInfoResponse) -> list[str]:
+def volume_ids_in(info: csi_pb2.ControllerGetNodeInfoResponse) -> list[str]:
     """Return the volume IDs in a ControllerGetNodeInfo response."""
     return [volume.volume_id for volume in info.published_volumes]
 
@@ -53,7 +53,7 @@ def ids_of(info: csi_pb2.ControllerGetNodeInfoResponse) -> list[str]:
 def published_ids(client: CsiClient, node_id: str) -> list[str]:
     """Call ControllerGetNodeInfo and return the IDs of the node's published volumes."""
     request = csi_pb2.ControllerGetNodeInfoRequest(node_id=node_id)
-    return ids_of(call_ok(client.controller.ControllerGetNodeInfo, request))
+    return volume_ids_in(call_ok(client.controller.ControllerGetNodeInfo, request))
 
 
 def begin_publish(client: CsiClient, volume_id: str, node_id: str) -> Any:

@@ -22,25 +22,25 @@ Process = ForkedProcess | subprocess.Popen[bytes]
 ENDPOINT_SETTINGS = ("--endpoint", "MOCKDRIVER_ENDPOINT", "CSI_ENDPOINT")
 """The options and environment variables that set the endpoint."""
 
-RUNNING: list[Serving] = []
+RUNNING: list[ServerHandle] = []
 """The running servers. Their logs are shown when a test fails."""
 
 
 @dataclass(frozen=True)
-class Serving:
+class ServerHandle:
     """A server process, its socket path and its temporary working directory."""
 
     path: Path
-    folder: Path
+    directory: Path
     process: Process
 
     def stdout(self) -> str:
         """Return the standard output so far."""
-        return (self.folder / "stdout").read_text(encoding="utf-8", errors="surrogateescape")
+        return (self.directory / "stdout").read_text(encoding="utf-8", errors="surrogateescape")
 
     def log(self) -> str:
         """Return the standard error so far."""
-        return (self.folder / "stderr").read_text(encoding="utf-8", errors="surrogateescape")
+        return (self.directory / "stderr").read_text(encoding="utf-8", errors="surrogateescape")
 
     def connect(self) -> CsiClient:
         """Return a new CSI client, to be used as a context manager."""
@@ -91,7 +91,7 @@ def serving(
     stdout: IO[bytes] | None = None,
     ready: bool = True,
     add_endpoint: bool = True,
-) -> Iterator[Serving]:
+) -> Iterator[ServerHandle]:
     """Run `mockdriver serve` in a temporary directory for the duration of the block.
 
     `scenario` is the contents of a scenario file, and `variables` are extra environment variables.
@@ -112,7 +112,7 @@ def serving(
         if endpoint is not None or (add_endpoint and not has_endpoint):
             arguments += ["--endpoint", str(path)]
         with _process(arguments, directory, environment(variables), stdout) as process:
-            server = Serving(path, directory, process)
+            server = ServerHandle(path, directory, process)
             RUNNING.append(server)
             try:
                 if ready:

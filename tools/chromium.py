@@ -18,7 +18,7 @@ VARIABLE = "MOCKDRIVER_CHROMIUM"
 """Overrides the browser executable, for a machine that has it in a nonstandard location."""
 
 NAMES = ("chromium", "chromium-browser", "google-chrome", "google-chrome-stable")
-OF_MACOS = (
+MACOS_PATHS = (
     Path("/Applications/Chromium.app/Contents/MacOS/Chromium"),
     Path("/Applications/Google Chrome.app/Contents/MacOS/Google Chrome"),
 )
@@ -46,7 +46,7 @@ def find() -> Path | None:
         return Path(path)
     on_path = (shutil.which(name) for name in NAMES)
     return next((Path(path) for path in on_path if path), None) or next(
-        (path for path in OF_MACOS if path.exists()), None
+        (path for path in MACOS_PATHS if path.exists()), None
     )
 
 

@@ -35,7 +35,7 @@ _TYPE_NAMES = {
 }
 
 
-def rewritten(text: str) -> str:
+def with_updated_tables(text: str) -> str:
     """Return a document with its generated tables updated."""
 
     def render_table(match: re.Match[str]) -> str:
@@ -96,4 +96,4 @@ def _describe_type(schema: dict[str, Any]) -> str:
 
 if __name__ == "__main__":
     for page in DOCS.glob("**/*.md"):
-        page.write_text(rewritten(page.read_text(encoding="utf-8")), encoding="utf-8")
+        page.write_text(with_updated_tables(page.read_text(encoding="utf-8")), encoding="utf-8")

@@ -23,7 +23,7 @@ from pathlib import Path
 from tools.bootstrap import CACHE, ROOT
 from tools.file_lock import file_lock
 from tools.go_module import GoModule
-from tools.go_toolchain import COMPILED_QUICKLY, go, go_environment
+from tools.go_toolchain import FAST_BUILD_FLAGS, go, go_environment
 
 SOURCES = ROOT / "tools" / "go"
 BINARIES = CACHE / "go" / "bin"
@@ -33,11 +33,11 @@ BINARIES = CACHE / "go" / "bin"
 class GoProgram:
     """A program, defined by a directory with the go.mod and go.sum that pin it."""
 
-    folder: Path
+    directory: Path
 
     @property
     def name(self) -> str:
-        return self.folder.name
+        return self.directory.name
 
     @property
     def path(self) -> Path:
@@ -46,7 +46,7 @@ class GoProgram:
 
     @cached_property
     def module(self) -> GoModule:
-        return GoModule(self.folder)
+        return GoModule(self.directory)
 
     @property
     def package(self) -> str:
@@ -73,7 +73,7 @@ def program(name: str) -> Path:
     Raises SystemExit if the name is unknown or the build fails.
     """
     target = GoProgram(SOURCES / name)
-    if not target.folder.is_dir():
+    if not target.directory.is_dir():
         raise SystemExit(f"go_programs: unknown program {name!r}; available: {', '.join(names())}")
     stamp = BINARIES / f"{name}.built-from"
     with file_lock("go-programs"):
@@ -94,12 +94,12 @@ def _build(target: GoProgram) -> None:
     BINARIES.mkdir(parents=True, exist_ok=True)
     partial = target.path.with_suffix(".unfinished")
     command = [
-        *(str(go()), "build", COMPILED_QUICKLY),
+        *(str(go()), "build", FAST_BUILD_FLAGS),
         # Set the version that the program reports, as its release build does.
         *("-ldflags", f"-s -w -X main.version={target.version}"),
         *("-o", str(partial), target.package),
     ]
-    result = subprocess.run(command, cwd=target.folder, env=go_environment(), check=False)
+    result = subprocess.run(command, cwd=target.directory, env=go_environment(), check=False)
     if result.returncode != 0:
         raise SystemExit(f"go_programs: {target.name} {target.version} could not be built")
     partial.replace(target.path)

@@ -98,7 +98,7 @@ def main(command_of: Callable[[str], list[str]] = lambda name: [str(BINARIES / n
             if program.name.startswith("csi-"):
                 image = f"registry.k8s.io/sig-storage/{program.name}:{program.version}"
                 built[image] = _build_sidecar(image, *command_of(program.name))
-        _unpack(built, _names_in_the_suite())
+        _unpack(built, _suite_image_aliases())
         print(f"node_images: ready after {time.monotonic() - started:.0f} s", flush=True)
 
 
@@ -153,7 +153,7 @@ def _build_sidecar(image: str, path: str, *flags: str) -> str:
     return _build(image, binary.parent, f"FROM {DEBIAN}\nCOPY {copy}\nENTRYPOINT {entrypoint}\n")
 
 
-def _names_in_the_suite() -> dict[str, str]:
+def _suite_image_aliases() -> dict[str, str]:
     """Map the storage suite's full image names, including their tags, to local images."""
     listed = _run(str(BINARIES / "storage.test"), "--list-images").split()
     return {

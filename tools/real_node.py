@@ -27,7 +27,7 @@ PACKAGES = {
 _NAMESPACES = ("--mount", "--net", "--pid", "--uts", "--ipc", "--fork")
 
 
-def what_is_missing() -> str | None:
+def unavailable_reason() -> str | None:
     """Return the reason why this machine cannot run real nodes, or None if it can."""
     if not sys.platform.startswith("linux") or os.geteuid() != 0:
         return "it needs root on Linux"
@@ -55,7 +55,7 @@ def main() -> int:
         if packages and apt.can_install():
             print(f"real_node: installing {' '.join(packages)}", flush=True)
             apt.install(packages)
-    missing = what_is_missing()
+    missing = unavailable_reason()
     if missing is not None:
         print(f"real_node: cannot run containers on this machine: {missing}", file=sys.stderr)
         return 1

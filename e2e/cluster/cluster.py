@@ -104,7 +104,7 @@ class Cluster:
 @contextmanager
 def running_cluster(directory: RunDirectory, programs: Programs) -> Iterator[Cluster]:
     """Run a cluster during the block. Raises UnexpectedExit if a component fails to start."""
-    if real_node.what_is_missing() is None:
+    if real_node.unavailable_reason() is None:
         mounts.enter_private_namespace()
     processes = Processes(directory.logs)
     with ExitStack() as stack:

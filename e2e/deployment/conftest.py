@@ -8,12 +8,12 @@ from e2e.cluster.cluster import running_cluster
 from e2e.cluster.installation import DRIVER_NAME
 from e2e.cluster.programs import Programs
 from e2e.cluster.run_directory import run_directory
-from tools.real_node import what_is_missing
+from tools.real_node import unavailable_reason
 
 
 @pytest.fixture(scope="module")
 def cluster(request, run):
-    if missing := what_is_missing():
+    if missing := unavailable_reason():
         pytest.skip(f"no real node: {missing}")
     programs = Programs.from_environment()
     if request.node.get_closest_marker("gate_off"):

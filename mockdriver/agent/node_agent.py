@@ -104,7 +104,7 @@ class NodeAgent:
         config = self._config
         (registration,) = plan_registrations(
             ListeningPlan(config.endpoint, Role.NODE, config.node),
-            folder=directory,
+            directory=directory,
             csi_socket=config.csi_socket,
             driver_name=self._server.name,
         )
@@ -141,4 +141,4 @@ class NodeAgent:
         if self._server.lost_sockets():
             raise AgentError(f"the socket {self._config.endpoint} was removed or replaced")
         if self._registration is not None:
-            self._registration.look()
+            self._registration.maintain()

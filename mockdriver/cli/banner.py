@@ -30,7 +30,7 @@ _SANITY_SCENARIO = "csi-sanity"
 
 def banner(running: RunningServer) -> str:
     """Return the text that announces a ready server."""
-    plan, state = running.plan, running.server.world
+    plan, state = running.plan, running.server.state
     http = [f"{name} on {url}" for name, url in running.urls.items()]
     parts = [f"scenario {state.loaded.name}", str(plan), *http]
     lines = [f"mockdriver {mockdriver.__version__} is ready: {', '.join(parts)}"]
@@ -116,7 +116,7 @@ def _sanity_lines(endpoint: Address, running: RunningServer) -> list[str]:
     lines = [
         "csi-sanity 5.6.0 rejects the two KEP-6011 capabilities, so its scenario turns them off."
     ]
-    if running.server.world.loaded.name == _SANITY_SCENARIO:
+    if running.server.state.loaded.name == _SANITY_SCENARIO:
         lines += ["Run the suite:"]
     elif plan.control is not None and plan.follow and not plan.node_sockets:
         load = _ctl(plan.control, f"load {_SANITY_SCENARIO}")

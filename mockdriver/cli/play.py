@@ -121,7 +121,7 @@ def _text_line(result: StepResult) -> str:
     expected = describe_expectation(result.step.expect)
     arguments = (
         f"{key}={value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)}"
-        for key, value in result.step.given.items()
+        for key, value in result.step.raw_arguments.items()
     )
     parts = [
         "ok  " if result.passed else "FAIL",
@@ -143,7 +143,7 @@ def _json_line(result: StepResult) -> str:
             "file": result.file,
             "line": result.step.line,
             "step": result.step.verb,
-            "arguments": result.step.given,
+            "arguments": result.step.raw_arguments,
             "answer": {
                 "codes": dict(outcome.codes),
                 "fields": dict(outcome.fields),

@@ -14,7 +14,7 @@ from typing import NoReturn
 from mockdriver.runtime import Runtime, WallRuntime
 from mockdriver.server.config import ServerConfig
 from mockdriver.server.listening import Listening
-from mockdriver.server.runtime_files import remove_own_files
+from mockdriver.server.runtime_files import remove_runtime_files
 
 STOP_SIGNALS = {signal.SIGTERM, signal.SIGINT, signal.SIGHUP}
 """SIGHUP arrives when the terminal is closed."""
@@ -67,7 +67,7 @@ def serve_until_stopped(listening: Listening, config: ServerConfig) -> int:
 
 def exit_immediately(number: int) -> NoReturn:
     """Remove the runtime files and exit with the conventional code for signal `number`."""
-    remove_own_files()
+    remove_runtime_files()
     os._exit(128 + number)
 
 

@@ -14,7 +14,7 @@ from math import inf
 from typing import Any, TypeVar
 
 from mockdriver.cloud import attaching
-from mockdriver.cloud.attaching import Judge
+from mockdriver.cloud.attaching import Precondition
 from mockdriver.cloud.call_context import CallContext
 from mockdriver.cloud.core import CloudCore
 from mockdriver.cloud.descriptions import DiskDescription, InstanceDescription, Page
@@ -109,7 +109,7 @@ class CloudApi:
         """Restore counters that were saved `later_seconds` ago. The caller holds the lock."""
         for saved in state:
             meter = self._meters[saved.name] = copy(saved)
-            meter.filled_seconds += later_seconds
+            meter.refilled_at_seconds += later_seconds
             self._instance_buckets[saved.name].clear()
 
     def once(
@@ -208,7 +208,7 @@ class CloudApi:
         instance: str,
         caller: CallContext,
         *,
-        judge: Judge | None = None,
+        precondition: Precondition | None = None,
         tags: Mapping[str, str] = NO_TAGS,
         any_zone: bool = False,
     ) -> Attachment:
@@ -225,7 +225,7 @@ class CloudApi:
                     store,
                     disk,
                     instance,
-                    judge=judge,
+                    precondition=precondition,
                     tags=tags,
                     transition=transition,
                     any_zone=any_zone,
@@ -233,7 +233,7 @@ class CloudApi:
             except AlreadyAttached as existing:
                 attachment = existing.attachment
                 if tags and not attachment.tags.keys() & tags.keys():
-                    attachment = attaching.adopt(store, attachment, tags, judge)
+                    attachment = attaching.adopt(store, attachment, tags, precondition)
             if attachment.pending is not None:
                 caller.reserve()  # If this raises, the attach is rolled back.
             return attachment
@@ -356,7 +356,7 @@ class CloudApi:
             table = store.snapshots
             remaining = table.after(after)
             if id:
-                remaining = iter([(table.place(id), table[id])] if id in table else [])
+                remaining = iter([(table.position(id), table[id])] if id in table else [])
             page = _page((item for item in remaining if disk in ("", item[1].disk)), limit)
             _count_reads(store, [snapshot for _, snapshot in page.items])
             return page
@@ -389,7 +389,7 @@ class CloudApi:
     def _describe_instance(self, store: Store, id: str) -> InstanceDescription:
         has_read_lag = store.region.read_lag_seconds > 0
         description = store.describe_stale(id) if has_read_lag else store.describe(id)
-        for attachment in store.under_way(id):
+        for attachment in store.in_transition(id):
             self._core.read(attachment)
         return description
 

@@ -29,7 +29,7 @@ from mockdriver.cloud.resources import (
 from mockdriver.cloud.store import Store, Transitioning
 from mockdriver.cloud.transitions import IMMEDIATELY, Transition
 
-Judge = Callable[[Disk, Sequence[Attachment]], None]
+Precondition = Callable[[Disk, Sequence[Attachment]], None]
 """A check that receives a disk and its attachments to other instances, and raises to reject it."""
 
 
@@ -38,7 +38,7 @@ def attach(
     disk_id: str,
     instance_id: str,
     *,
-    judge: Judge | None = None,
+    precondition: Precondition | None = None,
     tags: Mapping[str, str] = NO_TAGS,
     transition: Transition = IMMEDIATELY,
     force: bool = False,
@@ -62,23 +62,26 @@ def attach(
             raise TransitionUnderWay(existing)
         store.remove_attachment(existing)
     if not force:
-        _refuse_elsewhere(store, disk, instance, judge)
+        _check_other_attachments(store, disk, instance, precondition)
         if not any_zone:
             check_zone(disk, instance)
         _check_disk_type(store, instance, disk)
-        _refuse_past_slots(store, instance, disk)
+        _check_slots(store, instance, disk)
     return store.add_attachment(disk, instance_id, tags, transition.begin(store.now_seconds))
 
 
 def adopt(
-    store: Store, attachment: Attachment, tags: Mapping[str, str], judge: Judge | None = None
+    store: Store,
+    attachment: Attachment,
+    tags: Mapping[str, str],
+    precondition: Precondition | None = None,
 ) -> Attachment:
     """Take ownership of an out-of-band attachment by adding the caller's tags to it."""
-    if judge is not None:
+    if precondition is not None:
         # Only the caller's own attachments can conflict. Other out-of-band attachments did not
         # prevent this one from being created.
         others = _others(store, attachment.disk, attachment.instance)
-        judge(
+        precondition(
             store.disks[attachment.disk],
             [other for other in others if other.tags.keys() & tags.keys()],
         )
@@ -148,10 +151,12 @@ def _others(store: Store, disk_id: str, instance_id: str) -> list[Attachment]:
     return [item for item in store.attachments_of(disk_id) if item.instance != instance_id]
 
 
-def _refuse_elsewhere(store: Store, disk: Disk, instance: Instance, judge: Judge | None) -> None:
+def _check_other_attachments(
+    store: Store, disk: Disk, instance: Instance, precondition: Precondition | None
+) -> None:
     others = _others(store, disk.id, instance.id)
-    if judge is not None:
-        judge(disk, others)
+    if precondition is not None:
+        precondition(disk, others)
     # A boot disk belongs to one instance and is deleted with it. EC2 likewise does not allow
     # Multi-Attach on a boot volume.
     allowed = 1 if disk.boot else disk.max_attachments
@@ -177,7 +182,7 @@ def _check_disk_type(store: Store, instance: Instance, disk: Disk) -> None:
         raise DiskTypeLimitExceeded(instance.id, disk.type, limit)
 
 
-def _refuse_past_slots(store: Store, instance: Instance, disk: Disk) -> None:
+def _check_slots(store: Store, instance: Instance, disk: Disk) -> None:
     type_ = store.type_of(instance)
     if type_.slots is None or (disk.boot and not type_.boot_disk_uses_slot):
         return

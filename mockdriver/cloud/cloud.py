@@ -105,13 +105,13 @@ class Cloud:
     def _replace_store(self, store: Store, snapshot: CloudSnapshot) -> None:
         previous = self.core.store
         # Never reuse ids, unless the run must be reproducible and is not persisted.
-        if self.core.run_id or self.core.keep is not None:
+        if self.core.run_id or self.core.persist is not None:
             store.last_id = max(store.last_id, previous.last_id)
         store.now_seconds, self.core.store = previous.now_seconds, store
         later_seconds = store.now_seconds - snapshot.taken_seconds
-        for item in store.all_under_way():
+        for item in store.all_in_transition():
             assert item.pending is not None
-            store.change_pending(item, item.pending.later(later_seconds))
+            store.change_pending(item, item.pending.postponed(later_seconds))
         store.catch_up()
         self.api.restore(snapshot.apis, later_seconds)
         self.core.wake_all()

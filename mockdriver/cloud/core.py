@@ -27,7 +27,7 @@ class CloudCore:
         self.store = Store(region)
         self.run_id = ""
         """An id prefix that is unique to this run. Empty when runs must be reproducible."""
-        self.keep: Callable[[Store], None] | None = None
+        self.persist: Callable[[Store], None] | None = None
         """Persists each transaction before it commits. An exception rolls the transaction back."""
         self._store_on_entry = self.store
         self._watchers: dict[int, dict[CallContext, None]] = {}
@@ -43,8 +43,8 @@ class CloudCore:
     def __exit__(self, error_type: object, error: object, traceback: object) -> None:
         woken, self._to_wake = self._to_wake, []
         try:
-            if error_type is None and self.keep is not None:
-                self.keep(self.store)
+            if error_type is None and self.persist is not None:
+                self.persist(self.store)
         except BaseException:
             error_type, self.store = True, self._store_on_entry
             raise

@@ -7,7 +7,7 @@ from inspect import get_annotations
 from string import Formatter
 from typing import Any, dataclass_transform
 
-from mockdriver.cloud.resources import Attachment, Gib, size_text
+from mockdriver.cloud.resources import Attachment, Gib, format_size
 
 SHOWN_BYTES = 100
 SHOWN_NAMES = 6
@@ -26,7 +26,7 @@ class _MessageFormatter(Formatter):
 
     def format_field(self, value: Any, spec: str) -> str:
         if spec == "size":
-            return size_text(value)
+            return format_size(value)
         if isinstance(value, tuple):
             truncated = [self.format_field(item, spec) for item in value[:SHOWN_NAMES]]
             return ", ".join([*truncated, "…"] if len(value) > SHOWN_NAMES else truncated)

@@ -376,9 +376,9 @@ class Operator:
             if disk is not None:
                 store.disks[disk]
             candidates: Sequence[Transitioning] = (
-                store.all_under_way()
+                store.all_in_transition()
                 if instance is None
-                else store.under_way(store.instances[instance].id)
+                else store.in_transition(store.instances[instance].id)
             )
             held = [
                 item

@@ -34,15 +34,15 @@ class Meter:
     calls: int = 0
     throttled: int = 0
     tokens: float = inf  # starts full; take() caps it at the burst size
-    filled_seconds: float = 0.0
+    refilled_at_seconds: float = 0.0
 
     def take(self, quota: Quota, now_seconds: float) -> bool:
         """Consume one token. Return False if the bucket is empty."""
         if quota.burst is None:
             return True
-        gained = (now_seconds - self.filled_seconds) * (quota.per_second or 0.0)
+        gained = (now_seconds - self.refilled_at_seconds) * (quota.per_second or 0.0)
         self.tokens = min(quota.burst, self.tokens + gained)
-        self.filled_seconds = now_seconds
+        self.refilled_at_seconds = now_seconds
         # Tolerate floating-point rounding in the elapsed time.
         if self.tokens < 1.0 - 1e-9:
             return False

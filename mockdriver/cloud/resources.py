@@ -25,7 +25,7 @@ def to_gib(size_bytes: int) -> Gib:
     return size_bytes / GIB if size_bytes % GIB else size_bytes // GIB
 
 
-def size_text(size_gib: Gib) -> str:
+def format_size(size_gib: Gib) -> str:
     return f"{int(size_gib * GIB)} bytes" if size_gib % 1 else f"{int(size_gib)} GiB"
 
 

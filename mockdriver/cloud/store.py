@@ -127,7 +127,9 @@ class Store:
         self.attachments_on = Groups[Attachment](lambda item: (item.instance,))
         self.attachments_of = Groups[Attachment](lambda item: (item.disk,))
         self._boot_disks = Groups[Attachment](lambda item: (item.instance,) if item.boot else ())
-        self.under_way = Groups[Attachment](lambda item: (item.instance,) if item.pending else ())
+        self.in_transition = Groups[Attachment](
+            lambda item: (item.instance,) if item.pending else ()
+        )
         self._due = _DueHeap()
         self.attachments = Table[tuple[str, str], Attachment](
             Attachment,
@@ -138,7 +140,7 @@ class Store:
             self.attachments_of,
             self._past_attachments,
             self._boot_disks,
-            self.under_way,
+            self.in_transition,
             self._due,
             self._descriptions,
             self.disk_pages,
@@ -202,13 +204,13 @@ class Store:
         store = Store()
         store.last_id = self.last_id
         for table, other in zip(store.tables, self.tables, strict=True):
-            table.take(other)
+            table.copy_from(other)
         return store
 
     def continue_numbering_from(self, previous: Store) -> None:
         """Avoid reusing the positions and attachment numbers of the `previous` store."""
         for table, other in zip(self.tables, previous.tables, strict=True):
-            table.last_place = max(table.last_place, other.last_place)
+            table.last_position = max(table.last_position, other.last_position)
 
     def renumbered_after(self, previous: Store) -> Store:
         """Return a copy whose positions and attachment numbers follow those of `previous`."""
@@ -218,7 +220,7 @@ class Store:
         for table, other in zip(store.tables, self.tables, strict=True):
             for record in other:
                 if isinstance(record, Attachment):
-                    record = replace(record, number=table.last_place + 1)  # noqa: PLW2901
+                    record = replace(record, number=table.last_position + 1)  # noqa: PLW2901
                 table.put(record)
         store.commit()
         return store
@@ -278,7 +280,7 @@ class Store:
                 tuple(self.interfaces_on(instance)),
                 tuple(self.attachments_on(instance)),
             )
-            if not self.under_way.size(instance):
+            if not self.in_transition.size(instance):
                 self._descriptions[instance] = found
         return found
 
@@ -328,7 +330,7 @@ class Store:
     ) -> Attachment:
         """Create an attachment. The disk must not already be attached to the instance."""
         attachment = Attachment(
-            number=self.attachments.last_place + 1,
+            number=self.attachments.last_position + 1,
             disk=disk.id,
             instance=instance,
             state=AttachmentState.ATTACHED if pending is None else AttachmentState.ATTACHING,
@@ -349,8 +351,8 @@ class Store:
 
     # ---------------------------------------------------------------------------------- transitions
 
-    def all_under_way(self) -> list[Transitioning]:
-        groups: tuple[Groups[Any], ...] = (self.under_way, self._pending_snapshots)
+    def all_in_transition(self) -> list[Transitioning]:
+        groups: tuple[Groups[Any], ...] = (self.in_transition, self._pending_snapshots)
         return [item for group in groups for name in group for item in group(name)]
 
     def change_pending(self, item: Transitioning, pending: Pending | None) -> None:

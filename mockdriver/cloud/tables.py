@@ -122,7 +122,7 @@ class Table(Generic[_Key, _Record]):
         self._indexes = indexes
         self._records: dict[int, _Record] = {}
         self._positions: dict[_Key, int] = {}
-        self.last_place = 0
+        self.last_position = 0
 
     def __contains__(self, key: _Key) -> bool:
         return key in self._positions
@@ -149,21 +149,21 @@ class Table(Generic[_Key, _Record]):
         position = self._positions.get(key)
         return None if position is None else self._records[position]
 
-    def place(self, key: _Key) -> int:
+    def position(self, key: _Key) -> int:
         return self._positions[key]
 
     def at(self, position: int) -> _Record | None:
         return self._records.get(position)
 
-    def places_that_differ(self, other: Table[_Key, _Record]) -> list[int]:
+    def changed_positions(self, other: Table[_Key, _Record]) -> list[int]:
         """Return the positions at which the two tables do not hold the same record."""
         positions = self._records.keys() | other._records.keys()
         return [position for position in positions if self.at(position) is not other.at(position)]
 
     def after(self, position: int) -> Iterator[tuple[int, _Record]]:
         """Lazily yield the (position, record) pairs that follow `position`."""
-        positions: Iterable[int] = range(position + 1, self.last_place + 1)
-        if self.last_place - position > 2 * len(self._records):  # mostly deleted
+        positions: Iterable[int] = range(position + 1, self.last_position + 1)
+        if self.last_position - position > 2 * len(self._records):  # mostly deleted
             positions = sorted(item for item in self._records if item > position)
         for item in positions:
             if item in self._records:
@@ -180,7 +180,7 @@ class Table(Generic[_Key, _Record]):
         """Add a record, or replace the record that has the same key."""
         position = self._positions.get(self._key_of(record))
         if position is None:
-            position = self.last_place = self.last_place + 1
+            position = self.last_position = self.last_position + 1
         self._undo.append((self, position, self._records.get(position)))
         self.replace(position, record)
 
@@ -199,9 +199,9 @@ class Table(Generic[_Key, _Record]):
         for index in self._indexes:
             index.replace(position, previous, record)
 
-    def take(self, other: Table[_Key, _Record]) -> None:
+    def copy_from(self, other: Table[_Key, _Record]) -> None:
         """Replace the contents with a shallow copy of another table of the same type."""
         self._records, self._positions = other._records.copy(), other._positions.copy()
         for index, other_index in zip(self._indexes, other._indexes, strict=True):
             index.copy_from(other_index)
-        self.last_place = max(self.last_place, other.last_place)
+        self.last_position = max(self.last_position, other.last_position)

@@ -53,7 +53,7 @@ class Pending:
     reads_left: int | None = None
     held: bool = False
 
-    def left(self, now_seconds: float) -> Transition:
+    def remaining(self, now_seconds: float) -> Transition:
         """Return a transition whose duration equals the remaining wait.
 
         The duration is at least a nanosecond, so an unfinished transition never becomes immediate.
@@ -62,7 +62,7 @@ class Pending:
             return Transition(held=self.held, after_reads=self.reads_left)
         return Transition(after_seconds=max(1e-9, self.due_seconds - now_seconds))
 
-    def later(self, seconds: float) -> Pending:
+    def postponed(self, seconds: float) -> Pending:
         """Return a copy whose due time is postponed by `seconds`."""
         if self.due_seconds is None:
             return self

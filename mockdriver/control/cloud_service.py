@@ -46,15 +46,15 @@ from mockdriver.scenario.cloud_model import (
     SnapshotModel,
     TransitionsModel,
 )
-from mockdriver.scenario.codec import data, record, short_data
+from mockdriver.scenario.codec import data, data_without_defaults, record
 from mockdriver.scenario.driver_model import reason_problems
 from mockdriver.scenario.provider_model import provider
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import InvalidInput
-from mockdriver.validation.field_types import Id, Tags, wait_text
+from mockdriver.validation.field_types import Id, Tags, format_wait
 from mockdriver.validation.models import validate
 
-MAX_AT_ONCE = 1_000
+MAX_INTERFACES_PER_REQUEST = 1_000
 """The maximum number of network interfaces that one request can add or remove."""
 
 DEFAULT_PAGE_SIZE = 1_000
@@ -62,7 +62,7 @@ DEFAULT_PAGE_SIZE = 1_000
 _UNLIMITED = 1_000_000
 """The default page size for cheap records. In effect, only the response size limit applies."""
 
-_Count = Annotated[int, Field(ge=0, le=MAX_AT_ONCE)]
+_Count = Annotated[int, Field(ge=0, le=MAX_INTERFACES_PER_REQUEST)]
 
 Rpc = Callable[["CloudService", Any, CallContext], Any]
 
@@ -80,8 +80,8 @@ def _list(response_type: type[Any], page_size: int = _UNLIMITED) -> Rpc:
             store.instances[instance]
             if name == "disks":
                 ids = [item.disk for item in store.attachments_on(instance)]
-                return sorted([(table.place(id), table[id]) for id in ids]), table.last_place
-        return table.items(), table.last_place
+                return sorted([(table.position(id), table[id]) for id in ids]), table.last_position
+        return table.items(), table.last_position
 
     def rpc(self: CloudService, request: Any, caller: CallContext) -> Any:
         cloud = self._state.cloud
@@ -503,7 +503,7 @@ class CloudService:
     def _apis(self) -> Iterator[pb.Api]:
         api = self._state.cloud.api
         for meter in api.meters():
-            quota = pb.Quota(**short_data(api.quota(meter.name), QuotaModel))
+            quota = pb.Quota(**data_without_defaults(api.quota(meter.name), QuotaModel))
             yield message(pb.Api, meter, quota=quota)
 
 
@@ -515,7 +515,7 @@ def _sizes(item: Disk | DiskSnapshot) -> dict[str, int | None]:
 def _waits_for(store: Store, item: Attachment | DiskSnapshot) -> str | None:
     if item.pending is None:
         return None
-    return wait_text(item.pending.left(store.now_seconds))
+    return format_wait(item.pending.remaining(store.now_seconds))
 
 
 def _warn_about_reasons(health: Iterable[str]) -> None:

@@ -12,9 +12,9 @@ from mockdriver.durations import format_duration
 from mockdriver.faults.engine import Snapshot
 from mockdriver.faults.fault_model import fault_to_dict
 from mockdriver.scenario.cloud_data import cloud_data
-from mockdriver.scenario.codec import short_data
+from mockdriver.scenario.codec import data_without_defaults
 from mockdriver.scenario.document.source import decode
-from mockdriver.scenario.document.writer import file_text
+from mockdriver.scenario.document.writer import format_yaml
 from mockdriver.scenario.driver_model import DriverModel, TopologyKeysModel
 from mockdriver.scenario.loader import loads
 from mockdriver.scenario.model import LoadedScenario
@@ -56,17 +56,17 @@ def _file(name: str, snapshot: StateSnapshot, loaded: LoadedScenario, config: Dr
         "disk order, the journal, state snapshots and the clock.",
         *(f"Not exported: {omission}." for omission in omissions),
     ]
-    return file_text(
+    return format_yaml(
         {key: value for key, value in data.items() if value not in ("", {}, [])}, comments
     )
 
 
 def _driver(config: DriverConfig) -> dict[str, Any]:
-    data = short_data(config, DriverModel, exclude={"capabilities", "topology_keys"})
+    data = data_without_defaults(config, DriverModel, exclude={"capabilities", "topology_keys"})
     if "node_info_reply" in data:
         data["node_info_reply"] = str(config.node_info_reply)
     if config.topology_keys is not None:
-        data["topology_keys"] = short_data(config.topology_keys, TopologyKeysModel)
+        data["topology_keys"] = data_without_defaults(config.topology_keys, TopologyKeysModel)
     overrides: dict[str, dict[str, bool]] = {}
     for capability in ALL:
         enabled = capability in config.capabilities

@@ -13,7 +13,7 @@ from mockdriver.control.fault_message import fault_to_message
 from mockdriver.control.messages import DEFAULT_TIMEOUT, message, required, to_dict
 from mockdriver.control.v1 import faults_pb2 as pb
 from mockdriver.driver.in_flight import MAX_WAITING
-from mockdriver.faults.engine import ActingFault, FaultEngine
+from mockdriver.faults.engine import FaultEngine, FaultState
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.targets import CLOUD_FIELDS, Call, cloud_call, rpc_call, rpcs, short_rpc_name
 from mockdriver.runtime import Runtime
@@ -111,7 +111,7 @@ def _parse_json(text: str, *location: str | int) -> Any:
         raise InvalidInput(location, not_allowed(text, _JSON)) from None
 
 
-def _to_message(state: ActingFault) -> pb.Fault:
+def _to_message(state: FaultState) -> pb.Fault:
     result = fault_to_message(state.fault)
     result.enabled = state.fault.enabled
     result.matched, result.acted = state.matched, state.acted

@@ -8,7 +8,7 @@ from typing import Any
 
 from mockdriver.cloud import Cloud
 from mockdriver.faults.node_references import node_references, unknown_nodes
-from mockdriver.validation.errors import Path, path_text
+from mockdriver.validation.errors import Path, format_path
 
 _log = logging.getLogger(__name__)
 
@@ -36,4 +36,4 @@ def warn_of_unknown_nodes(rpc: str, request: Any, cloud: Cloud) -> None:
     if cloud.inspect(lambda store: any(id not in store.instances for _, id in references)):
         nodes = cloud.inspect(lambda store: [instance.id for instance in store.instances])
         for path, problem in unknown_nodes(references, nodes):
-            _log.warning("%s: %s: %s", rpc, path_text(path), problem)
+            _log.warning("%s: %s: %s", rpc, format_path(path), problem)

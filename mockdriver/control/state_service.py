@@ -63,7 +63,7 @@ class StateService:
 
     def ExportScenario(self, request: pb.ExportScenarioRequest, caller: CallContext) -> pb.Scenario:
         name = request.name or self._state.loaded.name
-        return pb.Scenario(name=name, yaml=export(name, *self._state.present()))
+        return pb.Scenario(name=name, yaml=export(name, *self._state.current()))
 
     def Reset(self, request: pb.ResetRequest, caller: CallContext) -> None:
         self._state.reset(request.parts, caller)

@@ -13,35 +13,35 @@ from mockdriver.cloud import errors
 from mockdriver.cloud.errors import CallerGone, CloudError
 from mockdriver.driver.errors import DriverError
 from mockdriver.driver.in_flight import RpcContext
-from mockdriver.faults.engine import ActingFault
+from mockdriver.faults.engine import FaultState
 from mockdriver.faults.errors import InjectedFailure, ProcessEnds
 from mockdriver.faults.fault_model import ActionKind
-from mockdriver.faults.field_paths import overridden
 from mockdriver.faults.matching import failure
+from mockdriver.faults.overrides import apply_overrides
 from mockdriver.validation.status_codes import OK
 
 _Reply = TypeVar("_Reply")
 
 
-def _code(acting: ActingFault, reply: Any, caller: RpcContext) -> Any:
+def _code(acting: FaultState, reply: Any, caller: RpcContext) -> Any:
     if acting.fault.code == OK:
         return type(reply)()
     raise failure(acting.fault)
 
 
-def _reply(acting: ActingFault, reply: Any, caller: RpcContext) -> Any:
-    return overridden(reply, acting.fault.reply)
+def _reply(acting: FaultState, reply: Any, caller: RpcContext) -> Any:
+    return apply_overrides(reply, acting.fault.reply)
 
 
-def _no_answer(acting: ActingFault, reply: Any, caller: RpcContext) -> Any:
+def _no_answer(acting: FaultState, reply: Any, caller: RpcContext) -> Any:
     acting.hang(caller)
 
 
-def _exit(acting: ActingFault, reply: Any, caller: RpcContext) -> Any:
+def _exit(acting: FaultState, reply: Any, caller: RpcContext) -> Any:
     raise ProcessEnds(acting.fault.name or "", acting.fault.exit or 0)
 
 
-def _error(acting: ActingFault, reply: Any, caller: RpcContext) -> Any:
+def _error(acting: FaultState, reply: Any, caller: RpcContext) -> Any:
     error_type: type[CloudError] = getattr(errors, acting.fault.error or "")
     # Skip __init__: only the cloud knows the error's fields, and handlers do not require them.
     raise error_type.__new__(
@@ -49,7 +49,7 @@ def _error(acting: ActingFault, reply: Any, caller: RpcContext) -> Any:
     )
 
 
-ANSWERS: dict[str, Callable[[ActingFault, Any, RpcContext], Any]] = {
+RESPONSE_ACTIONS: dict[str, Callable[[FaultState, Any, RpcContext], Any]] = {
     "code": _code,
     "reply": _reply,
     "no_answer": _no_answer,
@@ -64,7 +64,7 @@ the response to send, or raises.
 
 
 def act(
-    acting: ActingFault, operation: Callable[[], _Reply], reply: _Reply, caller: RpcContext
+    acting: FaultState, operation: Callable[[], _Reply], reply: _Reply, caller: RpcContext
 ) -> _Reply:
     """Apply a fault before `operation`, instead of it, or after it, even if it failed.
 
@@ -83,11 +83,11 @@ def act(
         except (CloudError, DriverError, InjectedFailure) as error:
             operation_error = error
     acting.wait(caller, entry.sequence)
-    keys = fault.actions(ActionKind.ANSWER)
+    keys = fault.actions(ActionKind.RESPONSE)
     # A `reply` fault does not hide an error, which has no fields to override.
     if operation_error is not None and keys in ((), ("reply",)):
         raise operation_error
     if keys:
-        response: _Reply = ANSWERS[keys[0]](acting, reply, caller)
+        response: _Reply = RESPONSE_ACTIONS[keys[0]](acting, reply, caller)
         return response
     return reply if fault.acts_after else operation()

@@ -18,7 +18,7 @@ from csi_spec import csi_pb2
 from mockdriver.cloud.errors import quoted
 from mockdriver.descriptors import is_repeated
 from mockdriver.driver.errors import InvalidField
-from mockdriver.faults.field_paths import SERVICE_ACCOUNT_TOKENS, is_secret
+from mockdriver.faults.secret_fields import SERVICE_ACCOUNT_TOKENS, is_secret
 from mockdriver.journal.violations import Rule
 
 STRING_BYTES = 128

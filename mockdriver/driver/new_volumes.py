@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from csi_spec import csi_pb2
 from mockdriver.cloud import Disk
 from mockdriver.cloud.errors import quoted
-from mockdriver.cloud.resources import GIB, Gib, size_text, to_gib
+from mockdriver.cloud.resources import GIB, Gib, format_size, to_gib
 from mockdriver.driver.errors import CapacityOutOfRange, InvalidField
 from mockdriver.journal.violations import Rule
 
@@ -103,7 +103,7 @@ def choose_size_gib(
     if 0 < limit < size_bytes:
         if required or limit < unit_bytes:
             raise CapacityOutOfRange(
-                f"capacity_range: no multiple of {size_text(to_gib(unit_bytes))} is between "
+                f"capacity_range: no multiple of {format_size(to_gib(unit_bytes))} is between "
                 f"{required} and {limit} bytes; set driver.size_unit_bytes or "
                 "--size-unit-bytes to 1 to allow any size"
             )
@@ -111,7 +111,7 @@ def choose_size_gib(
     return to_gib(size_bytes)
 
 
-def holds(size_gib: Gib, capacity_range: csi_pb2.CapacityRange) -> bool:
+def is_in_range(size_gib: Gib, capacity_range: csi_pb2.CapacityRange) -> bool:
     """Return whether a size is within the capacity range. Raises InvalidField."""
     check_range(capacity_range)
     size_bytes = size_gib * GIB
@@ -128,11 +128,11 @@ def expanded_gib(
 
     Raises InvalidField, and CapacityOutOfRange if no size fits or the disk would have to shrink.
     """
-    if holds(size_gib, capacity_range):
+    if is_in_range(size_gib, capacity_range):
         return size_gib
     if capacity_range.required_bytes <= size_gib * GIB:
         raise CapacityOutOfRange(
-            f"capacity_range.limit_bytes: the volume cannot shrink from {size_text(size_gib)}"
+            f"capacity_range.limit_bytes: the volume cannot shrink from {format_size(size_gib)}"
         )
     return choose_size_gib(capacity_range, unit_bytes=unit_bytes)
 

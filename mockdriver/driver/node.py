@@ -7,7 +7,7 @@ from typing import Any
 from csi_spec import csi_pb2
 from mockdriver.cloud import AttachmentState, Disk
 from mockdriver.cloud.errors import DiskNotFound, quoted
-from mockdriver.cloud.resources import size_text
+from mockdriver.cloud.resources import format_size
 from mockdriver.driver import access, health, inline_volumes, new_volumes, volume_limits
 from mockdriver.driver.capabilities import (
     EXPAND_VOLUME,
@@ -164,7 +164,7 @@ class NodeService:
             with table.published.changing(path, entry):
                 created = targets.publish(target)
             if created is not None:
-                table.published.amend(path, entry._replace(made=created))
+                table.published.amend(path, entry._replace(identity=created))
         return csi_pb2.NodePublishVolumeResponse()
 
     def NodeUnpublishVolume(
@@ -211,7 +211,7 @@ class NodeService:
         if size_gib > disk.size_gib:
             if EXPAND_VOLUME in self._capabilities:
                 raise CapacityOutOfRange(
-                    f"capacity_range: the volume has {size_text(disk.size_gib)}; "
+                    f"capacity_range: the volume has {format_size(disk.size_gib)}; "
                     "call ControllerExpandVolume first"
                 )
             if self._cloud is None:
@@ -405,7 +405,7 @@ def _require_compatible_repeat(
 
 def _require_no_conflicting_target(table: MountTable, target: Target) -> None:
     """Reject a second target on this node unless both access modes allow it."""
-    for path in table.targets_of(target.volume_id):
+    for path in table.target_paths_of(target.volume_id):
         for mode in (table.published[path].use.access_mode, target.use.access_mode):
             if path != target.path and mode not in access.SEVERAL_TARGETS:
                 raise NotUsable(

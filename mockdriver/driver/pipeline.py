@@ -27,7 +27,7 @@ from mockdriver.driver.context import DriverConfig
 from mockdriver.driver.errors import DriverStopped, NotImplementedRpc
 from mockdriver.driver.field_checks import RequestParser
 from mockdriver.driver.in_flight import InFlight, RpcContext, WaitingCalls
-from mockdriver.driver.rpcs import BY_NAME, SERVICE_NEEDS, Rpc
+from mockdriver.driver.rpcs import BY_NAME, SERVICE_CAPABILITIES, Rpc
 from mockdriver.driver.status import codes_of, status_of
 from mockdriver.driver.streams import Stream, StreamHandler, streaming
 from mockdriver.faults.engine import FaultEngine
@@ -187,7 +187,7 @@ class RpcPipeline:
 
     def _disabled_reason(self, rpc: Rpc) -> str | None:
         """Return why this RPC is UNIMPLEMENTED, or None if it is enabled."""
-        for required in (SERVICE_NEEDS.get(rpc.service), rpc.needs):
+        for required in (SERVICE_CAPABILITIES.get(rpc.service), rpc.needs):
             if required is not None and required not in self._capabilities:
                 return f"{rpc.name} needs the capability {required}, which is off"
         return None

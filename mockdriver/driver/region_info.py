@@ -69,9 +69,9 @@ class RegionInfo:
     def last_disk_position(self) -> int:
         """Return the highest position that a page token for disks can hold."""
         with self._cloud.core as store:
-            return store.disks.last_place
+            return store.disks.last_position
 
     def last_snapshot_position(self) -> int:
         """Return the highest position that a page token for snapshots can hold."""
         with self._cloud.core as store:
-            return store.snapshots.last_place
+            return store.snapshots.last_position

@@ -192,7 +192,7 @@ RPCS = (
     Rpc("Node", "NodeGetInfo"),
 )
 
-SERVICE_NEEDS = {
+SERVICE_CAPABILITIES = {
     "Controller": caps.CONTROLLER_SERVICE,
     "GroupController": caps.GROUP_CONTROLLER_SERVICE,
     "SnapshotMetadata": caps.SNAPSHOT_METADATA_SERVICE,

@@ -17,7 +17,7 @@ _TYPES = {
 }
 
 
-def kinds() -> tuple[str, ...]:
+def detail_types() -> tuple[str, ...]:
     """Return the message types that a detail can have."""
     return tuple(_TYPES)
 

@@ -31,10 +31,10 @@ MAX_FAULTS = 1_000
 
 
 class ActionKind(Enum):
-    """Marks the fields that are actions. A fault has at most one ANSWER action."""
+    """Marks the fields that are actions. A fault has at most one RESPONSE action."""
 
     WAIT = "wait"
-    ANSWER = "answer"
+    RESPONSE = "response"
 
 
 def _call_numbers(value: object) -> str:
@@ -80,23 +80,23 @@ class FaultModel(Model):
     when: Literal["before", "after"] | None = None
     """Whether the fault triggers before or after the operation runs. Default: `before`, or
     `after` if `reply` is set."""
-    code: Annotated[StatusCode | None, ActionKind.ANSWER] = None
+    code: Annotated[StatusCode | None, ActionKind.RESPONSE] = None
     """The gRPC status code to return."""
     message: str | None = None
     """The error message to return with `code`."""
     details: tuple[JsonObject, ...] = ()
     """`google.rpc` error details to return with `code`. Each needs an `@type`."""
-    error: Annotated[CloudErrorName | None, ActionKind.ANSWER] = None
+    error: Annotated[CloudErrorName | None, ActionKind.RESPONSE] = None
     """The error that the cloud API returns."""
     delay_seconds: Annotated[Seconds, ActionKind.WAIT] = Field(default=0.0, alias="delay")
     """The latency to add, as a duration."""
     hold: Annotated[Id | None, ActionKind.WAIT] = None
     """The name of a barrier at which calls block until they are released."""
-    no_answer: Annotated[bool, ActionKind.ANSWER] = False
+    no_answer: Annotated[bool, ActionKind.RESPONSE] = False
     """Whether calls hang until the client cancels them or their deadline expires."""
-    reply: Annotated[JsonObject, ActionKind.ANSWER] = Field(default_factory=dict)
+    reply: Annotated[JsonObject, ActionKind.RESPONSE] = Field(default_factory=dict)
     """Response fields to override, by path."""
-    exit: Annotated[ExitCode | None, ActionKind.ANSWER] = None
+    exit: Annotated[ExitCode | None, ActionKind.RESPONSE] = None
     """The exit code with which the driver process terminates."""
     lifetime_seconds: Seconds | None = Field(default=None, alias="lifetime")
     """The duration after which the fault is removed."""

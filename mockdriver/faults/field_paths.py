@@ -229,13 +229,3 @@ def _pattern_problem(path: FieldPath, pattern: Pattern) -> ProblemText | None:
     except InvalidInput as invalid:
         return invalid.problems[0][1]
     return None
-
-
-# Former locations, until their importers are updated.
-__all__ = ["SERVICE_ACCOUNT_TOKENS", "is_secret", "overridden"]
-
-
-def overridden(response: Any, values: Mapping[str, Any]) -> Any:
-    from mockdriver.faults.overrides import apply_overrides  # noqa: PLC0415 - it imports this module
-
-    return apply_overrides(response, values)

@@ -153,7 +153,7 @@ class Matcher(NamedTuple):
     conditions: tuple[Condition, ...] = ()
 
 
-def examine(fault: FaultModel) -> tuple[Matcher, list[Problem]]:
+def compile_fault(fault: FaultModel) -> tuple[Matcher, list[Problem]]:
     """Compile a fault. Returns its matcher and all validation problems, each with its path."""
     problems = [*_action_problems(fault)]
     oversized = size_problems(
@@ -226,8 +226,8 @@ def _has_node(name: str) -> bool:
 
 
 def _action_problems(fault: FaultModel) -> Iterator[Problem]:
-    responses = fault.actions(ActionKind.ANSWER)
-    allowed = ", ".join(fault.action_keys(ActionKind.ANSWER))
+    responses = fault.actions(ActionKind.RESPONSE)
+    allowed = ", ".join(fault.action_keys(ActionKind.RESPONSE))
     if len(responses) > 1:
         problem = f"{' and '.join(responses)} conflict; set at most one of {allowed}"
         yield (responses[1],), problem

@@ -73,7 +73,7 @@ class Entry:
     def truncate_request(self) -> None:
         """Truncate the strings, lists and maps of an oversized request."""
         self.omitted_bytes = len(self.request_bytes)
-        message = decoded(self.request_type, self.request_bytes)
+        message = parse_message(self.request_type, self.request_bytes)
         if message is not None:
             _truncate(message)
         truncated = b"" if message is None else message.SerializeToString()
@@ -81,23 +81,23 @@ class Entry:
 
     def request(self) -> dict[str, Any]:
         """Return the redacted request as a dict. A malformed request has no fields."""
-        message = decoded(self.request_type, self.request_bytes)
+        message = parse_message(self.request_type, self.request_bytes)
         data = {} if message is None else to_redacted_dict(message)
         return {**data, "omitted_bytes": self.omitted_bytes} if self.omitted_bytes else data
 
     def response(self) -> dict[str, Any]:
         """Return the redacted response as a dict, which is empty unless the call succeeded."""
-        message = decoded(self.response_type, self.response_bytes)
+        message = parse_message(self.response_type, self.response_bytes)
         return {} if message is None else to_redacted_dict(message)
 
     def fields(self, side: str) -> dict[str, Any] | None:
         """Return the unredacted `request` or `response` for matching, or None if it is missing."""
         if side not in (cache := self.__dict__.setdefault("_fields", {})):
             if side == "request":
-                message = decoded(self.request_type, self.request_bytes)
+                message = parse_message(self.request_type, self.request_bytes)
             else:
                 ok = self.code == "OK"
-                message = decoded(self.response_type, self.response_bytes) if ok else None
+                message = parse_message(self.response_type, self.response_bytes) if ok else None
             cache[side] = None if message is None else field_paths.to_json_dict(message)
         data: dict[str, Any] | None = cache[side]
         return data
@@ -120,7 +120,7 @@ class Entry:
         return snapshot
 
 
-def decoded(type_: type[Message], body: bytes) -> Message | None:
+def parse_message(type_: type[Message], body: bytes) -> Message | None:
     """Parse a message, or return None if `body` is malformed."""
     message = type_()
     try:

@@ -9,7 +9,7 @@ from typing import Any
 from mockdriver.faults.matching import Condition, parse_conditions, size_problems
 from mockdriver.faults.pattern import Pattern
 from mockdriver.faults.targets import rpc_matcher
-from mockdriver.journal.entry import RUNNING, Entry, decoded
+from mockdriver.journal.entry import RUNNING, Entry, parse_message
 from mockdriver.validation.errors import (
     not_allowed,
     quoted,
@@ -145,5 +145,5 @@ def _predicate(name: str, text: str) -> Callable[[str | None], bool]:
 
 
 def _node_id(call: Entry) -> list[str | None]:
-    request = decoded(call.request_type, call.request_bytes)
+    request = parse_message(call.request_type, call.request_bytes)
     return [getattr(request, "node_id", "") or call.node_id]

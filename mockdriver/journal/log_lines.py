@@ -10,7 +10,7 @@ from functools import lru_cache
 
 from google.protobuf.message import Message
 
-from mockdriver.journal.entry import Entry, decoded
+from mockdriver.journal.entry import Entry, parse_message
 from mockdriver.journal.records import json_line
 from mockdriver.journal.redaction import go_json, to_redacted_dict
 from mockdriver.runtime.utc import timestamp
@@ -101,7 +101,7 @@ def _format_body(type_: type[Message], body: bytes, go_style: bool, omitted_byte
 
 
 def _render(type_: type[Message], body: bytes, go_style: bool, omitted_bytes: int) -> str:
-    message = decoded(type_, body)
+    message = parse_message(type_, body)
     data = {} if message is None else go_json(message) if go_style else to_redacted_dict(message)
     if omitted_bytes:
         data["omitted_bytes"] = omitted_bytes

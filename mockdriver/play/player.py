@@ -68,7 +68,7 @@ def _play_step(session: StorySession, step: Step) -> tuple[Outcome, Mapping[str,
 def _prepare(session: StorySession, step: Step) -> Callable[[], Outcome]:
     """Run the setup whose cloud calls are not counted, and return a function that runs the step."""
     if step.verb == "collect":
-        return lambda: session.collect(step.under_way)
+        return lambda: session.collect(step.background_name)
     if step.arguments is None:
         return lambda: _catch_errors(lambda: _run_control_step(session, step))
     if step.verb == "publish":
@@ -78,11 +78,11 @@ def _prepare(session: StorySession, step: Step) -> Callable[[], Outcome]:
             return partial(Outcome, problem=str(error))
     else:
         run = partial(getattr(co_verbs, step.verb), session, step.arguments)
-    if not step.under_way:
+    if not step.background_name:
         return lambda: _catch_errors(run)
 
     def run_in_background() -> Outcome:
-        session.start_background_step(step.under_way, lambda: _catch_errors(run))
+        session.start_background_step(step.background_name, lambda: _catch_errors(run))
         return Outcome(note="started")
 
     return run_in_background
@@ -131,7 +131,7 @@ def _attach_or_detach(session: StorySession, step: Step) -> Outcome:
     """Attach or detach one named disk, or `count` disks, out of band."""
     [(verb, message)] = step.requests
     request = deepcopy(message)
-    count = count_of(step.given)
+    count = count_of(step.raw_arguments)
     find = _new_disk_ids if verb == "attach" else _out_of_band_disks
     disks = [request.disk] if count is None else find(session, request.instance, count)
     if count is not None and len(disks) < count:

@@ -23,7 +23,7 @@ from mockdriver.scenario.build import build
 from mockdriver.scenario.model import LoadedScenario
 from mockdriver.server.mock_server import make_server
 from mockdriver.server.router import NODE_KEY
-from mockdriver.server.runtime_files import THERE
+from mockdriver.server.runtime_files import REMOVE_ON_EXIT
 from mockdriver.story.control_verbs import RPCS
 
 MAX_CONCURRENT_CALLS = 800
@@ -79,10 +79,10 @@ class _SocketDirectory(TemporaryDirectory[str]):
 
     def __init__(self, parent: str) -> None:
         super().__init__(prefix="mockdriver-", dir=parent)
-        THERE.add(self)
+        REMOVE_ON_EXIT.add(self)
 
     def remove(self) -> None:
-        THERE.discard(self)
+        REMOVE_ON_EXIT.discard(self)
         self.cleanup()
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from mockdriver.faults.fault_model import FaultModel
-from mockdriver.faults.matching import examine
+from mockdriver.faults.matching import compile_fault
 from mockdriver.faults.node_references import node_references
 from mockdriver.scenario.build import build_from_model
 from mockdriver.scenario.document.source import read_text
@@ -70,7 +70,7 @@ def read_scenario(report: Report) -> LoadedScenario | None:
 def _check_faults(report: Report, faults: Sequence[FaultModel]) -> None:
     names = set[str]()
     for index, fault in enumerate(faults):
-        report.add_all(("faults", index), examine(fault)[1])
+        report.add_all(("faults", index), compile_fault(fault)[1])
         report.node_references += node_references(fault, "faults", index)
         if fault.name is not None and fault.name in names:
             text = f"another fault is already named {quoted(fault.name)}"

@@ -17,7 +17,7 @@ from mockdriver.validation.errors import (
     Problem,
     ScenarioErrors,
     UnknownName,
-    path_text,
+    format_path,
     printable,
 )
 from mockdriver.validation.models import Model, validate
@@ -77,4 +77,4 @@ class Report:
 
     def _located(self, path: Path, text: str | UnknownName) -> Diagnostic:
         written, position = self.document.locate(path)
-        return Diagnostic(self.file, position, path_text(written), text)
+        return Diagnostic(self.file, position, format_path(written), text)

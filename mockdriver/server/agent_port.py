@@ -38,7 +38,7 @@ class AgentPort:
     def open(self, server: MockServer) -> None:
         """Start listening. Raises EndpointError."""
         service = AgentsService(
-            server.world, self._authenticator, shared_volumes=self._shared_volumes
+            server.state, self._authenticator, shared_volumes=self._shared_volumes
         )
         router = Router(server.threads)
         router.add(SERVICE, service.methods(), server.threads.agents)

@@ -78,10 +78,10 @@ def running_server(config: ServerConfig) -> Iterator[RunningServer]:
         remove_new_directories(config, on_failure)
         writers: list[LineWriter] = [log]
         server = _make_server(config, runtime, writers)
-        storage = Storage(config, server.world, on_failure)
+        storage = Storage(config, server.state, on_failure)
         if config.node is not None:
             with option_errors("--node", CannotJoin):
-                server.world.join(config.node)
+                server.state.join(config.node)
         agent_port = config.agents_address and AgentPort(config.agents_address, config)
         plan = _plan(config, server.cloud)
         http = http_servers(
@@ -200,7 +200,10 @@ def _registrations(
     if config.registration_dir is None:
         return []
     registrations = plan_registrations(
-        plan, folder=config.registration_dir, csi_socket=config.csi_socket, driver_name=server.name
+        plan,
+        directory=config.registration_dir,
+        csi_socket=config.csi_socket,
+        driver_name=server.name,
     )
     return [RegistrationSocket(server, item) for item in registrations]
 
@@ -214,7 +217,7 @@ def _ready_file(
         "pid": os.getpid(),
         "version": mockdriver.__version__,
         "driver_name": server.name,
-        "scenario": server.world.loaded.name,
+        "scenario": server.state.loaded.name,
         "endpoint": plan.endpoint and endpoint_url(plan.endpoint),
         "control_endpoint": plan.control and endpoint_url(plan.control),
         "role": plan.role.value,
@@ -227,11 +230,11 @@ def _ready_file(
 
 
 def _log_warnings(server: MockServer) -> None:
-    loaded = server.world.loaded
+    loaded = server.state.loaded
     for warning in loaded.warnings:
         _log.warning("%s", warning)
     if server.name != loaded.driver.name:
         for problem in plugin_name_problems(server.name, loaded.driver.topology_keys):
             _log.warning("--driver-name: %s", problem)
-    for problem in server.world.driver.config.capabilities.broken_invariants():
+    for problem in server.state.driver.config.capabilities.broken_invariants():
         _log.warning("the capabilities are inconsistent: %s", problem)

@@ -34,7 +34,7 @@ def http_servers(
     if metrics is not None:
         with _require_extra("metrics"):
             from mockdriver.metrics.metrics import make_metrics  # noqa: PLC0415
-        servers["metrics"] = make_metrics(server.world, runtime, metrics, server.on_call.append)
+        servers["metrics"] = make_metrics(server.state, runtime, metrics, server.on_call.append)
     if dashboard is not None:
         with _require_extra("dashboard"):
             from mockdriver.dashboard.app import make_dashboard  # noqa: PLC0415

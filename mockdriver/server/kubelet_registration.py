@@ -70,7 +70,7 @@ class Registration(NamedTuple):
 
 
 def plan_registrations(
-    plan: ListeningPlan, *, folder: str, csi_socket: str | None, driver_name: str
+    plan: ListeningPlan, *, directory: str, csi_socket: str | None, driver_name: str
 ) -> tuple[Registration, ...]:
     """Return the registrations for the two --kubelet options. Raises EndpointError.
 
@@ -78,7 +78,7 @@ def plan_registrations(
     """
     registrations = tuple(
         Registration(
-            path=_registration_path(_expand(folder, node_id, index), driver_name),
+            path=_registration_path(_expand(directory, node_id, index), driver_name),
             node_id=node_id,
             endpoint=_advertised_endpoint(path, csi_socket, node_id, index),
         )
@@ -86,7 +86,7 @@ def plan_registrations(
     )
     if len({registration.path for registration in registrations}) < len(registrations):
         raise EndpointError(
-            f"{DIRECTORY_OPTION} {folder!r}: {len(registrations)} nodes would share one "
+            f"{DIRECTORY_OPTION} {directory!r}: {len(registrations)} nodes would share one "
             f"registration socket; add the {NODE} placeholder to the path, or select one node "
             "with --nodes"
         )
@@ -201,7 +201,7 @@ class RegistrationSocket:
             self._registration.endpoint,
         )
 
-    def look(self) -> None:
+    def maintain(self) -> None:
         """Recreate the socket if it was removed or replaced. A repeated failure is logged once."""
         if self._socket is not None:
             if self._socket.file.exists():

@@ -135,7 +135,7 @@ class Announcement(Protocol):
     def open(self) -> None:
         """Publish the announcement. Raises EndpointError."""
 
-    def look(self) -> None:
+    def maintain(self) -> None:
         """Restore the announcement if necessary. Called periodically."""
 
     def close(self) -> None: ...
@@ -169,7 +169,7 @@ class Listening:
         The health status and the announcements come last, so a client that sees either can connect.
         """
         plan, server = self._plan, self._server
-        server.world.endpoints = Endpoints(
+        server.state.endpoints = Endpoints(
             endpoint=_endpoint(plan.endpoint),
             node_id=None if plan.endpoint is None or plan.role is Role.CONTROLLER else plan.node_id,
             nodes={id: _endpoint(path) for id, path in plan.node_sockets.items()},
@@ -221,7 +221,7 @@ class Listening:
                         on_loss(lost)
                         return
                     for announcement in self._announcements:
-                        announcement.look()
+                        announcement.maintain()
 
         self._runtime.start(watch_sockets, "socket-watch")
 

@@ -37,7 +37,7 @@ class MockServer(PluginServer):
     def __init__(self, state: ServerState, on_call: list[Callable[[Entry], None]]) -> None:
         """`on_call` holds the listeners for completed calls. Add to it before serving starts."""
         super().__init__(state.runtime, state.driver.config.name, state.journal)
-        self.world = state
+        self.state = state
         self.cloud = state.cloud
         self.faults = state.faults
         self.on_call = on_call
@@ -60,7 +60,7 @@ class MockServer(PluginServer):
         `node_id` is the node of the Node service. `control` also serves the control API. `follow`
         switches to the first node of each scenario that is loaded later.
         """
-        router = CsiRouter(self.threads, self.world.driver, node_id, role)
+        router = CsiRouter(self.threads, self.state.driver, node_id, role)
         self._csi_routers.append(router)
         if follow:
             self._following_routers.append(router)
@@ -76,7 +76,7 @@ class MockServer(PluginServer):
         self.open(path, router)
 
     def _finish_calls(self) -> None:
-        self.world.stop_driver()  # Slow cloud calls outlive their callers.
+        self.state.stop_driver()  # Slow cloud calls outlive their callers.
         super()._finish_calls()
 
     def _switch_driver(self, driver: Driver, loaded: LoadedScenario) -> None:
@@ -84,7 +84,7 @@ class MockServer(PluginServer):
         for router in self._following_routers:
             router.node_id = instances[0] if instances else None
             if router.role is not Role.CONTROLLER:
-                self.world.endpoints.node_id = router.node_id
+                self.state.endpoints.node_id = router.node_id
         for router in self._csi_routers:
             router.serve(driver)
 

@@ -21,7 +21,7 @@ class Removable(Protocol):
     def remove(self) -> None: ...
 
 
-THERE: set[Removable] = set()
+REMOVE_ON_EXIT: set[Removable] = set()
 """The files and directories to remove on exit, even if graceful shutdown is skipped."""
 
 
@@ -31,7 +31,7 @@ class RuntimeFile:
     def __init__(self, path: Path) -> None:
         self._path = path
         self._identity = _identity(path)
-        THERE.add(self)
+        REMOVE_ON_EXIT.add(self)
 
     def exists(self) -> bool:
         """Return whether the path still refers to the same file."""
@@ -39,14 +39,14 @@ class RuntimeFile:
 
     def remove(self) -> None:
         """Remove the file, unless another process has replaced it."""
-        THERE.discard(self)
+        REMOVE_ON_EXIT.discard(self)
         if self._identity is not None and self.exists():
             with contextlib.suppress(OSError):
                 self._path.unlink()
 
 
-def remove_own_files() -> None:
-    for file in tuple(THERE):
+def remove_runtime_files() -> None:
+    for file in tuple(REMOVE_ON_EXIT):
         file.remove()
 
 
@@ -79,7 +79,7 @@ class AnnouncedFile:
         if self._file is not None:
             self._file.remove()
 
-    def look(self) -> None:
+    def maintain(self) -> None:
         """Do not recreate the file: a client may remove it after reading it."""
 
 

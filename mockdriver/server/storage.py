@@ -31,7 +31,7 @@ class Storage:
         _require_distinct_files(config)
         if path is not None:
             with option_errors("--state", StateFileError):
-                self._persister = StatePersister(path, state, start_over=config.resets_state)
+                self._persister = StatePersister(path, state, reset=config.resets_state)
         resumes = self._persister is not None and not self._persister.is_new
         if resumes:
             _log.info("using %s instead of the cloud of scenario %s", path, state.loaded.name)
@@ -55,9 +55,9 @@ class Storage:
             stack.callback(self._persister.close)
         if self._claim is not None:
             with option_errors("--volumes-dir", OSError):
-                self._claim.take()
+                self._claim.acquire()
         if self._persister is not None:
-            self._persister.follow()
+            self._persister.start()
 
 
 def volumes_dir(config: ServerConfig) -> Path:

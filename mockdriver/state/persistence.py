@@ -39,15 +39,15 @@ class _Head:
 
 
 class StatePersister:
-    """Restores saved state and, after `follow`, persists each change before it commits."""
+    """Restores saved state and, after `start`, persists each change before it commits."""
 
-    def __init__(self, path: Path, state: ServerState, *, start_over: bool = False) -> None:
+    def __init__(self, path: Path, state: ServerState, *, reset: bool = False) -> None:
         """Replace the scenario's cloud with the one in the file, if there is one.
 
         Nothing on disk changes before `open`. Raises StateFileError.
         """
         self._state = state
-        self._file = StateFile(path, state.runtime.lock(), start_over=start_over)
+        self._file = StateFile(path, state.runtime.lock(), reset=reset)
         self._written = Store()
         self.is_new = not self._file.head
         self._mounted: MountsState = {}
@@ -70,7 +70,7 @@ class StatePersister:
             elif kind not in _MOUNT_TYPES:
                 tables[kind].replace(int(position), _deserialize(tables[kind].type, text))
         for kind, last_position in head.last_places.items():
-            tables[kind].last_place = last_position
+            tables[kind].last_position = last_position
         store.last_id = head.last_id
         # The downtime counts as elapsed time, so pending transitions can become due.
         downtime_seconds = (
@@ -97,10 +97,10 @@ class StatePersister:
         """Create, reset or reopen the file. Raises StateFileError."""
         self._file.open()
 
-    def follow(self) -> None:
+    def start(self) -> None:
         """Restore the mounts, write the current state, and then write every change."""
         core, mounts = self._state.cloud.core, self._state.mounts
-        core.keep = self._persist_cloud
+        core.persist = self._persist_cloud
         with core:  # An empty transaction writes the differences from the loaded state.
             pass
         driver = self._state.driver
@@ -114,7 +114,7 @@ class StatePersister:
         stale = [key for key in self._file.records if key[0] in _MOUNT_TYPES and key not in current]
         self._file.write(current | dict.fromkeys(stale))
         self._file.records.clear()
-        mounts.keep = self._persist_mount
+        mounts.persist = self._persist_mount
         self._state.agents.persist = self._persist_agents
         # The previous process may have been killed between deleting a disk and its data.
         self._state.agents.keep_only(self._state.content_ids())
@@ -129,7 +129,7 @@ class StatePersister:
             changes |= self._written.changes()
             for table, previous in zip(store.tables, self._written.tables, strict=True):
                 changes |= {
-                    (table.kind, position) for position in table.places_that_differ(previous)
+                    (table.kind, position) for position in table.changed_positions(previous)
                 }
         if changes:
             tables = {table.kind: table for table in store.tables}
@@ -141,7 +141,7 @@ class StatePersister:
                 now_seconds=store.now_seconds,
                 epoch_seconds=self._state.runtime.epoch_seconds,
                 last_id=store.last_id,
-                last_places={kind: table.last_place for kind, table in tables.items()},
+                last_places={kind: table.last_position for kind, table in tables.items()},
             )
             self._file.write(records, _serialize(head))
             self._written = store

@@ -182,7 +182,7 @@ class ServerState:
                 self.journal.clear()
             return snapshot
 
-    def present(self) -> tuple[StateSnapshot, LoadedScenario, DriverConfig]:
+    def current(self) -> tuple[StateSnapshot, LoadedScenario, DriverConfig]:
         """Return a consistent view of the current state, scenario and driver configuration."""
         with self._changing:
             return self._snapshot(), self.loaded, self.driver.config
@@ -204,9 +204,9 @@ class ServerState:
         self._rejoin(self.loaded)
         local = {node: table for node, table in mounts.items() if node not in self.agents.nodes}
         self.mounts.restore(local, self.driver.targets, self.driver.size_of)
-        self.drop_contents()
+        self.remove_orphaned_data()
 
-    def drop_contents(self) -> None:
+    def remove_orphaned_data(self) -> None:
         """Remove the data of disks and snapshots that no longer exist in the cloud."""
         self.driver.contents.keep_only(self.content_ids())
 

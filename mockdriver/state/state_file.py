@@ -45,10 +45,10 @@ class StateFileError(ValueError):
 class StateFile:
     """Stores strings by key, for one process at a time. `head` describes the whole state."""
 
-    def __init__(self, path: Path, lock: Lock, *, start_over: bool = False) -> None:
+    def __init__(self, path: Path, lock: Lock, *, reset: bool = False) -> None:
         """Read the file, if it exists, without modifying it. Raises StateFileError.
 
-        With `start_over` its contents are ignored, even if they are damaged.
+        With `reset` its contents are ignored, even if they are damaged.
         """
         self.path = path
         self.records: dict[Key, str] = {}
@@ -56,10 +56,10 @@ class StateFile:
         self.head = ""
         self._lock = lock
         self._checksum = 0
-        self._start_over = start_over
+        self._start_over = reset
         with self._translating_errors():
             self._require_writable()
-            if self._exists() and not start_over:
+            if self._exists() and not reset:
                 self._read()
 
     def open(self) -> None:

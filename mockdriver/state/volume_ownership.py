@@ -58,7 +58,7 @@ class VolumeClaim:
             )
         raise ForeignVolumes(f"{self.directory.path} {problem}")
 
-    def take(self) -> None:
+    def acquire(self) -> None:
         """Become the owner. In a directory that the user chose, only --reset-state deletes."""
         self.directory.remove_partial_copies()
         if self.resets:
@@ -76,7 +76,9 @@ class VolumeClaim:
             else:  # With --seed, new volumes would get the same IDs and inherit the data.
                 message = "moved %s of an earlier server without --state to %s"
                 _log.warning(
-                    message, plural(len(unknown), "volume"), self.directory.set_aside(unknown)
+                    message,
+                    plural(len(unknown), "volume"),
+                    self.directory.move_to_orphaned(unknown),
                 )
         self.directory.set_owner(self.owner)
 

@@ -351,15 +351,16 @@ class Expect(Model):
 class Step:
     """A validated story step and its position in the file.
 
-    `given` holds the arguments as written. A CO step has a model in `arguments`; any other step
-    has control API `requests`. `under_way` links a background step to its `collect` step.
+    `raw_arguments` holds the arguments as written. A CO step has a model in `arguments`; any
+    other step
+    has control API `requests`. `background_name` links a background step to its `collect` step.
     """
 
     verb: str
-    given: Mapping[str, Any]
+    raw_arguments: Mapping[str, Any]
     expect: Expect
     line: int
     column: int
     arguments: Any = None
     requests: tuple[Request, ...] = ()
-    under_way: str = ""
+    background_name: str = ""

@@ -14,7 +14,7 @@ from mockdriver.control.fault_message import fault_to_message
 from mockdriver.control.messages import to_dict
 from mockdriver.control.selectors import selectors
 from mockdriver.control.v1.faults_pb2 import CreateFaultRequest
-from mockdriver.faults.matching import examine
+from mockdriver.faults.matching import compile_fault
 from mockdriver.faults.node_references import node_references
 from mockdriver.journal.filters import CallFilter
 from mockdriver.scenario.report import Report
@@ -107,7 +107,7 @@ class StoryReader:
         fault = validate(StoryFault, raw_arguments)
         barrier = fault.barrier or fault.hold or (fault.rpc if verb == "hold" else None)
         fault = fault.model_copy(update={"hold": barrier})
-        self._report.add_all(path, examine(fault)[1])
+        self._report.add_all(path, compile_fault(fault)[1])
         message = CreateFaultRequest(fault=fault_to_message(fault), before=fault.before or "")
         return Request("create_fault", message)
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Annotated, Any, Literal
 
 from mockdriver.cloud import API_NAMES
-from mockdriver.control.cloud_service import MAX_AT_ONCE
+from mockdriver.control.cloud_service import MAX_INTERFACES_PER_REQUEST
 from mockdriver.scenario.cloud_model import ApiName, Quotas
 from mockdriver.validation.errors import InvalidInput
 from mockdriver.validation.field_types import Integer
@@ -50,8 +50,8 @@ def _network_interfaces(verb: str, arguments: _Arguments) -> _Calls:
     if count is None:
         yield verb, arguments
     else:
-        for done in range(0, count, MAX_AT_ONCE):
-            yield verb, arguments | {"count": min(MAX_AT_ONCE, count - done)}
+        for done in range(0, count, MAX_INTERFACES_PER_REQUEST):
+            yield verb, arguments | {"count": min(MAX_INTERFACES_PER_REQUEST, count - done)}
 
 
 def _add_instance(verb: str, arguments: _Arguments) -> _Calls:

@@ -60,7 +60,7 @@ class InvalidInput(ValueError):
 
     def __str__(self) -> str:
         lines = [
-            f"{path_text(path)}: {message}" if path else str(message)
+            f"{format_path(path)}: {message}" if path else str(message)
             for path, message in self.problems[:_SHOWN_PROBLEMS]
         ]
         more = len(self.problems) - _SHOWN_PROBLEMS
@@ -114,10 +114,10 @@ def fatal_error(
     file: str, text: str, position: Position = (1, 1), path: Path = ()
 ) -> ScenarioErrors:
     """Return a single error that prevents further reading."""
-    return ScenarioErrors([Diagnostic(printable(file), position, path_text(path), text)])
+    return ScenarioErrors([Diagnostic(printable(file), position, format_path(path), text)])
 
 
-def path_text(path: Path) -> str:
+def format_path(path: Path) -> str:
     """Format a path as `cloud.instances[0].id`. The empty path is `file`."""
     text = ""
     for element in path:

@@ -216,12 +216,12 @@ def _transition(value: object) -> Transition:
     return Transition(after_seconds=seconds)
 
 
-def transition_text(transition: Transition) -> str:
-    text = wait_text(transition)
+def format_transition(transition: Transition) -> str:
+    text = format_wait(transition)
     return text if text in (_IMMEDIATELY, "held") else f"after {text}"
 
 
-def wait_text(transition: Transition) -> str:
+def format_wait(transition: Transition) -> str:
     """Format a transition without the word `after`."""
     if transition.held:
         return "held"
@@ -248,5 +248,5 @@ TransitionRule = Annotated[
         json_schema_input_type=Literal["immediately", "held"]
         | Annotated[str, Field(pattern=_TRANSITION_PATTERN)],
     ),
-    PlainSerializer(transition_text),
+    PlainSerializer(format_transition),
 ]

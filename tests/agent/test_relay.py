@@ -90,7 +90,7 @@ def test_agent_serves_identity_but_not_controller(cluster):
 def test_agent_registers_with_the_kubelet_until_it_stops(cluster):
     cluster.start("--driver-name", "other.example.com")
     agent = cluster.agent("a", "--kubelet-registration-dir", "registry").server
-    socket = agent.folder / "registry" / "other.example.com-reg.sock"
+    socket = agent.directory / "registry" / "other.example.com-reg.sock"
 
     with Kubelet(socket) as kubelet:
         assert kubelet.get_info().endpoint == str(agent.path)

@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from tests.agent.cluster import kill
-from tests.driver.mounts.bound_node import own_mounts, read, wanted, write
+from tests.driver.mounts.bound_node import capability_for, private_mount_namespace, read, write
 from tests.waiting import wait_until
 
 pytestmark = [pytest.mark.mounts, pytest.mark.slow]
@@ -16,7 +16,7 @@ NOT_FORKED = {"PYTHONIOENCODING": "utf-8"}
 
 @pytest.fixture(autouse=True)
 def _own_mounts():
-    with own_mounts():
+    with private_mount_namespace():
         yield
 
 
@@ -29,19 +29,19 @@ def local_agent(cluster, name):
 
 
 def mounted_file(node, volume, kind="directory"):
-    target = node.mount(volume, wanted(kind))
+    target = node.mount(volume, capability_for(kind))
     return target if kind == "block" else target / "file"
 
 
 def clone(cluster, volume, kind="directory"):
     source = {"volume": {"volume_id": volume}}
-    return cluster.create(f"{volume}-clone", wanted(kind), volume_content_source=source)
+    return cluster.create(f"{volume}-clone", capability_for(kind), volume_content_source=source)
 
 
 @pytest.mark.parametrize("kind", ["directory", "ext4", "block"])
 def test_data_survives_restarts_of_the_agent_and_the_pod(cluster, kind):
     cluster.start()
-    node, volume = local_agent(cluster, "a"), cluster.create("pvc", wanted(kind))
+    node, volume = local_agent(cluster, "a"), cluster.create("pvc", capability_for(kind))
     file = mounted_file(node, volume, kind)
     write(file, "hello")
 
@@ -110,7 +110,7 @@ def test_shared_data_follows_a_move_and_appears_in_a_clone(cluster, tmp_path):
     a, b = (cluster.agent(name, *flags, "--shared-volumes", variables=NOT_FORKED) for name in "ab")
 
     for kind in ("directory", "ext4", "block"):
-        volume = cluster.create(kind, wanted(kind))
+        volume = cluster.create(kind, capability_for(kind))
         write(mounted_file(a, volume, kind), "hello")
         assert read(mounted_file(b, clone(cluster, volume, kind), kind)) == "hello"
         a.unmount(volume)

@@ -35,22 +35,22 @@ class FakeControl:
 
     def __init__(self, path: Path) -> None:
         self.path = path
-        self.asked: list[tuple[str, Message]] = []
+        self.requests: list[tuple[str, Message]] = []
         self.deadlines: list[float] = []
-        self.answers: dict[str, Response] = {}
-        self.streams_have_an_end = True
+        self.responses: dict[str, Response] = {}
+        self.close_streams = True
 
-    def refuse(
+    def set_error(
         self, rpc: str, code: grpc.StatusCode, message: str, error: str | None = None
     ) -> None:
         """Make an RPC return an error."""
-        self.answers[rpc] = _ErrorResponse(code, message, error)
+        self.responses[rpc] = _ErrorResponse(code, message, error)
 
     def respond(self, rpc: str, request: Message, context: grpc.ServicerContext) -> Any:
         """Record a request and return the configured response."""
-        self.asked.append((rpc, request))
+        self.requests.append((rpc, request))
         self.deadlines.append(context.time_remaining())
-        response = self.answers.get(rpc)
+        response = self.responses.get(rpc)
         if isinstance(response, _ErrorResponse):
             if response.error is not None:
                 context.set_trailing_metadata((("mockdriver-error", response.error),))
@@ -101,7 +101,7 @@ def _handler(fake: FakeControl, method: MethodDescriptor) -> grpc.RpcMethodHandl
             responses = fake.respond(method.name, request, context)
             yield from responses if isinstance(responses, list) else ()
             disconnected = threading.Event()
-            if not fake.streams_have_an_end and context.add_callback(disconnected.set):
+            if not fake.close_streams and context.add_callback(disconnected.set):
                 disconnected.wait()
 
         return grpc.unary_stream_rpc_method_handler(stream, **serializers)

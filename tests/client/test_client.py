@@ -46,7 +46,7 @@ CALL = ParseDict(
 
 def only_request(fake: FakeControl) -> tuple[str, dict[str, Any]]:
     """Return the RPC name and the request, as a dict, of the only recorded call."""
-    [(rpc, request)] = fake.asked
+    [(rpc, request)] = fake.requests
     return rpc, MessageToDict(request, preserving_proto_field_name=True)
 
 
@@ -67,7 +67,7 @@ def test_client_exposes_every_rpc_with_its_message_types(
         full_name = METHODS[name].output_type.full_name
         if not isinstance(rpc, StreamRpc):
             assert response.DESCRIPTOR.full_name == full_name
-            assert fake.asked[-1][0] == name
+            assert fake.requests[-1][0] == name
 
 
 def test_invalid_request_field_error_lists_the_valid_fields(
@@ -78,7 +78,7 @@ def test_invalid_request_field_error_lists_the_valid_fields(
     with pytest.raises(TypeError, match="Attach: "):
         client.cloud.Attach(instance=3)  # type: ignore[call-overload]
 
-    assert fake.asked == []
+    assert fake.requests == []
 
 
 def test_all_fetches_and_merges_every_page(client: ControlClient, fake: FakeControl) -> None:
@@ -90,7 +90,7 @@ def test_all_fetches_and_merges_every_page(client: ControlClient, fake: FakeCont
             total=3,
         )
 
-    fake.answers["ListInstances"] = page
+    fake.responses["ListInstances"] = page
 
     instances = client.cloud.ListInstances.all(zone="z").instances
     assert [instance.id for instance in instances] == ["i-0", "i-1", "i-2"]
@@ -100,7 +100,7 @@ def test_all_fetches_and_merges_every_page(client: ControlClient, fake: FakeCont
 def test_control_error_has_the_status_code_and_error_name(
     client: ControlClient, fake: FakeControl
 ) -> None:
-    fake.refuse(
+    fake.set_error(
         "Attach", grpc.StatusCode.RESOURCE_EXHAUSTED, "SlotsExhausted: full", "SlotsExhausted"
     )
 
@@ -177,7 +177,7 @@ def test_invalid_fault_field_is_rejected_before_sending(
     with pytest.raises((TypeError, ValueError), match=re.escape(problem)):
         client.faults.add(**{"rpc": "Probe", **invalid})
 
-    assert fake.asked == []
+    assert fake.requests == []
 
 
 @pytest.mark.parametrize(
@@ -239,7 +239,7 @@ def test_fault_fields_are_converted_from_python_values(
 def test_call_exposes_journal_fields_as_python_values(
     client: ControlClient, fake: FakeControl
 ) -> None:
-    fake.answers["ListCalls"] = journal_pb2.ListCallsResponse(calls=[CALL])
+    fake.responses["ListCalls"] = journal_pb2.ListCallsResponse(calls=[CALL])
 
     [call] = client.calls("Probe", code=grpc.StatusCode.OK, request={"a": 1}).list(5)
 
@@ -278,22 +278,22 @@ def test_call_formats_as_one_line(changes: dict[str, Any], suffix: str) -> None:
 def test_unmet_expectation_shows_the_problem_and_nearest_calls(
     client: ControlClient, fake: FakeControl
 ) -> None:
-    fake.answers["ExpectCalls"] = journal_pb2.ExpectCallsResponse(
+    fake.responses["ExpectCalls"] = journal_pb2.ExpectCallsResponse(
         problem="want exactly 1, have 0", nearest=[CALL]
     )
     with pytest.raises(CallsNotAsExpected, match=r"want exactly 1, have 0\n  #7 Controller"):
         client.calls("Probe").expect(exactly=1)
 
-    fake.answers["ExpectCalls"] = journal_pb2.ExpectCallsResponse(met=True, count=3)
-    fake.asked.clear()
+    fake.responses["ExpectCalls"] = journal_pb2.ExpectCallsResponse(met=True, count=3)
+    fake.requests.clear()
     client.calls().expect(in_this_order=["Probe", {"rpc": "NodeGetInfo", "code": "OK"}])
     filters = [{"rpc": "Probe"}, {"rpc": "NodeGetInfo", "code": "OK"}]
     assert only_request(fake) == ("ExpectCalls", {"filter": {}, "in_this_order": filters})
 
 
 def test_cancelling_a_watch_ends_iteration(client: ControlClient, fake: FakeControl) -> None:
-    fake.answers["WatchCalls"] = [CALL]
-    fake.streams_have_an_end = False
+    fake.responses["WatchCalls"] = [CALL]
+    fake.close_streams = False
 
     with client.journal.WatchCalls() as stream:
         assert next(stream).sequence == 7
@@ -302,7 +302,7 @@ def test_cancelling_a_watch_ends_iteration(client: ControlClient, fake: FakeCont
 
 
 def test_rejected_watch_raises_control_error(client: ControlClient, fake: FakeControl) -> None:
-    fake.refuse("WatchCalls", grpc.StatusCode.INVALID_ARGUMENT, "no RPC 'Prob'", "UnknownRpc")
+    fake.set_error("WatchCalls", grpc.StatusCode.INVALID_ARGUMENT, "no RPC 'Prob'", "UnknownRpc")
 
     with (
         pytest.raises(ControlError, match="WatchCalls: INVALID_ARGUMENT: no RPC 'Prob'"),
@@ -314,8 +314,8 @@ def test_rejected_watch_raises_control_error(client: ControlClient, fake: FakeCo
 def test_removing_an_already_deleted_fault_succeeds(
     client: ControlClient, fake: FakeControl
 ) -> None:
-    fake.answers["CreateFault"] = faults_pb2.Fault(name="f")
-    fake.refuse("DeleteFault", grpc.StatusCode.NOT_FOUND, "no fault 'f'", "UnknownFault")
+    fake.responses["CreateFault"] = faults_pb2.Fault(name="f")
+    fake.set_error("DeleteFault", grpc.StatusCode.NOT_FOUND, "no fault 'f'", "UnknownFault")
 
     with client.faults.add(rpc="Probe", code="ABORTED") as fault:
         assert repr(fault) == "<fault f>"

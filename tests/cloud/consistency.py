@@ -7,10 +7,10 @@ from mockdriver.cloud.store import Store
 from mockdriver.cloud.tables import Groups, Sums
 
 
-def check(store: Store) -> None:
+def assert_consistent(store: Store) -> None:
     """Compare each index with one rebuilt from the records, and check cross-references."""
     for table in store.tables:
-        assert len({table.place(table._key_of(record)) for record in table}) == len(table)
+        assert len({table.position(table._key_of(record)) for record in table}) == len(table)
         for index in table._indexes:
             if isinstance(index, Groups | Sums):
                 rebuilt = (

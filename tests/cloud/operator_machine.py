@@ -40,7 +40,7 @@ from mockdriver.cloud.errors import (
 )
 from mockdriver.cloud.quotas import Quota
 from mockdriver.cloud.store import Transitioning
-from tests.cloud.consistency import check
+from tests.cloud.consistency import assert_consistent
 from tests.cloud.small_region import CO_TAGS, SmallRegion
 
 UNFORCEABLE_ERRORS = (
@@ -298,7 +298,7 @@ class OperatorMachine(RuleBasedStateMachine):
 
     @invariant()
     def indexes_are_consistent(self) -> None:
-        check(self.region.cloud.core.store)
+        assert_consistent(self.region.cloud.core.store)
 
     @invariant()
     def reported_limit_is_exact(self) -> None:
@@ -368,7 +368,10 @@ def observable_state(region: SmallRegion) -> Any:
     with region.cloud.core as store:
         resources: list[Transitioning] = [*store.attachments, *store.snapshots]
         found = [
-            (replace(item, pending=None), item.pending and item.pending.left(store.now_seconds))
+            (
+                replace(item, pending=None),
+                item.pending and item.pending.remaining(store.now_seconds),
+            )
             for item in resources
         ]
         return [store.region, found, *map(list, store.tables[:-2])]

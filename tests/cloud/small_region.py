@@ -37,7 +37,7 @@ def require_exclusive(disk: Disk, others: Sequence[Attachment]) -> None:
         raise AttachedElsewhere(disk.id, [item.instance for item in others])
 
 
-class Console(Operator):
+class InspectingOperator(Operator):
     """An Operator with additional getters and shortcuts for tests."""
 
     def attachments(self, instance: str) -> list[Attachment]:
@@ -94,7 +94,7 @@ class SmallRegion:
             capacity_gib=capacity_gib,
         )
         self.api = self.cloud.api
-        self.operator = Console(self.cloud.core)
+        self.operator = InspectingOperator(self.cloud.core)
         self.caller = CallContext(self.runtime)
         self._fresh_disks = count(1)
 
@@ -149,8 +149,8 @@ class SmallRegion:
 
     def publish(self, disk: str, instance: str = "i-1", *, exclusive: bool = False) -> Attachment:
         """Attach through the API with the driver's tags, as ControllerPublishVolume does."""
-        judge = require_exclusive if exclusive else None
-        return self.api.attach(disk, instance, self.caller, judge=judge, tags=CO_TAGS)
+        precondition = require_exclusive if exclusive else None
+        return self.api.attach(disk, instance, self.caller, precondition=precondition, tags=CO_TAGS)
 
     def attach_new(self, disk_count: int, instance: str = "i-1", prefix: str = "vol") -> list[str]:
         """Add `disk_count` disks and publish them; return their ids."""

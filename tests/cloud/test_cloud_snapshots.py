@@ -6,7 +6,7 @@ import pytest
 
 from mockdriver.cloud import CallContext, Cloud, Instance, Quota, Transition
 from mockdriver.cloud.errors import Throttled
-from tests.cloud.consistency import check
+from tests.cloud.consistency import assert_consistent
 from tests.cloud.small_region import ZONE, SmallRegion
 from tests.seeded_runtime import SeededRuntime
 from tests.seeds import seeds
@@ -31,7 +31,7 @@ def test_saved_state_is_unaffected_by_later_changes(region: SmallRegion, times: 
         region.cloud.restore(snapshot)
     assert region.attached() == ["boot", "vol-1", "vol-2"]
     assert not region.operator.has_disk("new-1")
-    check(region.cloud.core.store)
+    assert_consistent(region.cloud.core.store)
 
 
 def test_restore_includes_the_region_settings() -> None:
@@ -76,12 +76,12 @@ def test_restore_reuses_disk_ids_but_not_attachment_numbers(region: SmallRegion)
     snapshot = region.cloud.snapshot()
     first = region.api.create_disk(ZONE, 1, region.caller)
     number = region.publish(first.id).number
-    position = region.cloud.core.store.disks.last_place
+    position = region.cloud.core.store.disks.last_position
     region.cloud.restore(snapshot)
     second = region.api.create_disk(ZONE, 1, region.caller)
     assert second.id == first.id
     assert region.publish(second.id).number > number
-    assert region.cloud.core.store.disks.last_place > position
+    assert region.cloud.core.store.disks.last_position > position
 
 
 def test_load_does_not_reuse_attachment_numbers(
@@ -93,8 +93,8 @@ def test_load_does_not_reuse_attachment_numbers(
     other.attach_new(2)
     region.cloud.load(other.cloud.snapshot())
     assert [item.number for item in region.operator.attachments("i-1")] == [last + 1, last + 2]
-    assert region.cloud.core.store.disks.last_place == 5
-    check(region.cloud.core.store)
+    assert region.cloud.core.store.disks.last_position == 5
+    assert_consistent(region.cloud.core.store)
 
 
 @pytest.mark.parametrize("seed", seeds(25))

@@ -77,7 +77,7 @@ def test_page_cursor_survives_disk_deletion(region: SmallRegion) -> None:
     region.api.delete_disk("vol-2", region.caller)
     region.add_disk("vol-2")
     assert list_page(region, after=cursor) == (["vol-3", "vol-2"], False)
-    assert list_page(region, after=region.cloud.core.store.disks.last_place) == ([], False)
+    assert list_page(region, after=region.cloud.core.store.disks.last_position) == ([], False)
 
 
 def test_list_disks_includes_attachments_and_counts_as_a_read() -> None:

@@ -121,7 +121,7 @@ def attach_with(setup: Setup) -> Attachment:
         store,
         "vol" if setup.disk_known else "vol-unknown",
         "i-here" if setup.instance_known else "i-unknown",
-        judge=require_exclusive if setup.exclusive else None,
+        precondition=require_exclusive if setup.exclusive else None,
     )
 
 

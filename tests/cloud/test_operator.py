@@ -18,7 +18,7 @@ from mockdriver.cloud.errors import (
     ZoneMismatch,
     ZoneNotFound,
 )
-from tests.cloud.consistency import check
+from tests.cloud.consistency import assert_consistent
 from tests.cloud.small_region import CO_TAGS, OTHER_ZONE, ZONE, SmallRegion
 from tests.seeded_runtime import SeededRuntime
 from tests.seeds import seeds
@@ -54,7 +54,7 @@ def test_forced_attach_replaces_a_detaching_attachment() -> None:
     second = region.operator.attach("vol", "i-1", force=True)
     assert second.number > first.number
     assert region.states() == {"vol": "attached"}
-    check(region.cloud.core.store)
+    assert_consistent(region.cloud.core.store)
 
 
 def test_boot_disk_can_be_force_detached_and_reattached(region: SmallRegion) -> None:
@@ -87,7 +87,7 @@ def test_moving_an_instance_away_from_its_disks_requires_force(region: SmallRegi
     assert (error.value.disk, error.value.disk_zone) == ("boot", ZONE)
     region.operator.change_instance("i-1", moved, force=True)
     assert region.operator.instance("i-1").zone == OTHER_ZONE
-    check(region.cloud.core.store)
+    assert_consistent(region.cloud.core.store)
 
 
 def test_force_shared_boot_disk_is_deleted_with_its_last_instance() -> None:
@@ -99,7 +99,7 @@ def test_force_shared_boot_disk_is_deleted_with_its_last_instance() -> None:
     assert region.attached("i-2") == ["boot"]
     region.operator.terminate_instance("i-2")
     assert not region.operator.has_disk("boot")
-    check(region.cloud.core.store)
+    assert_consistent(region.cloud.core.store)
 
 
 @pytest.mark.parametrize("state", list(AttachmentState))

@@ -78,8 +78,8 @@ def _no_op(original: Any) -> Any:
 
 
 BUGS: dict[str, Bug] = {
-    "slot limit is one too high": (attaching, "_refuse_past_slots", _slots_off_by(1)),
-    "slot limit is one too low": (attaching, "_refuse_past_slots", _slots_off_by(-1)),
+    "slot limit is one too high": (attaching, "_check_slots", _slots_off_by(1)),
+    "slot limit is one too low": (attaching, "_check_slots", _slots_off_by(-1)),
     "a full instance reports zero": (slots, "at_least_one", lambda _: lambda limit: max(0, limit)),
     "interfaces are not counted": (slots, "interfaces_using_slots", lambda _: lambda *_: 0),
     "interfaces with dedicated slots are counted": (

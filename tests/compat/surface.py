@@ -82,7 +82,7 @@ def call(
 @contextmanager
 def reflected_server(*flags: str | Path) -> Iterator[Server]:
     with serving("--ready-file", "ready.json", "--node-mounts", "none", *flags) as process:
-        file = process.folder / "ready.json"
+        file = process.directory / "ready.json"
         wait_until(file.exists, "the ready file")
         ready = json.loads(file.read_text())
         with grpc.insecure_channel(ready["endpoint"]) as channel:

@@ -10,7 +10,7 @@ from click.testing import CliRunner
 from mockdriver.cli import main
 from mockdriver.cli.ctl import deprecated
 from mockdriver.testing import start
-from tests.cli.ctl.running import ctl
+from tests.cli.ctl.runner import ctl
 from tests.compat.surface import differences
 
 RELEASE = Path(__file__).parent / "ae3c9b1"

@@ -48,7 +48,7 @@ class LiveServer:
         )
         return stub.future(make_request(rpc, **fields), timeout=60)
 
-    def refused(self, rpc: str, **fields: Any) -> tuple[str, str, str]:
+    def call_error(self, rpc: str, **fields: Any) -> tuple[str, str, str]:
         """Call an RPC that must fail, and return its status code, message and error name."""
         try:
             self.call(rpc, **fields)
@@ -70,7 +70,7 @@ class LiveServer:
 
 
 @contextmanager
-def live_world(
+def run_live_server(
     directory: Path,
     scenario: str = SCENARIO,
     *,
@@ -84,7 +84,7 @@ def live_world(
     server = make_server(loaded, build(loaded, runtime), runtime, overrides)
     path = directory / "csi.sock"
     try:
-        server.world.endpoints.node_id = node_id
+        server.state.endpoints.node_id = node_id
         server.listen(path, node_id, follow=follow)
         with CsiClient(path) as csi:
             live = LiveServer(server, runtime, path, csi)

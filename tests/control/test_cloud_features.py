@@ -17,19 +17,19 @@ def test_power_cycle_drops_mounts_and_keeps_attachments(tmp_path, rpcs):
         "volume_capability": capability(),
     }
     for _ in range(2):
-        assert_ok(driver.ask("NodeStageVolume", **stage))
-        assert_ok(driver.ask("NodePublishVolume", target_path=str(target), **stage))
+        assert_ok(driver.call_with_fields("NodeStageVolume", **stage))
+        assert_ok(driver.call_with_fields("NodePublishVolume", target_path=str(target), **stage))
         for rpc in rpcs:
             driver.control(rpc, id="i-1")
         assert not target.exists()
         assert driver.listed() == ["v"]
-        unstaged = driver.ask("NodePublishVolume", target_path=str(target), **stage)
+        unstaged = driver.call_with_fields("NodePublishVolume", target_path=str(target), **stage)
         assert unstaged.code == "FAILED_PRECONDITION"
 
 
 def test_stopped_instance_has_no_node_plugin():
     driver = ScenarioDriver(instances=[{"state": "stopped"}], disks=[{"id": "v"}])
-    assert driver.ask("NodeGetCapabilities").code == "UNAVAILABLE"
+    assert driver.call_with_fields("NodeGetCapabilities").code == "UNAVAILABLE"
     assert driver.publish("v").code == "OK"
     with pytest.raises(InstanceNotRunning):
         driver.control("RebootInstance", id="i-1")
@@ -53,7 +53,10 @@ def test_export_writes_a_provider_fleet_as_one_entry():
     driver = ScenarioDriver(provider="aws", instances={"count": 50, "type": "m5.large"})
     exported = driver.control("State.ExportScenario").yaml
     assert exported.count("m5.large") == 1
-    assert ScenarioDriver(text=exported).world.loaded.instances == driver.world.loaded.instances
+    assert (
+        ScenarioDriver(text=exported).control_server.loaded.instances
+        == driver.control_server.loaded.instances
+    )
 
 
 def observable_state(mock):

@@ -24,7 +24,7 @@ from mockdriver.cloud.errors import (
 )
 from mockdriver.control.errors import AttachmentGone
 from mockdriver.scenario.build import PUBLISHED_TAGS
-from mockdriver.validation.errors import InvalidInput, path_text
+from mockdriver.validation.errors import InvalidInput, format_path
 from tests.control.small_server import SmallServer
 from tests.seeded_runtime import SeededRuntime
 from tests.seeds import seeds
@@ -38,7 +38,7 @@ def server() -> SmallServer:
 def problems(server: SmallServer, rpc: str, **fields: Any) -> list[tuple[str, str]]:
     with pytest.raises(InvalidInput) as error:
         server.call(rpc, **fields)
-    return [(path_text(location), str(text)) for location, text in error.value.problems]
+    return [(format_path(location), str(text)) for location, text in error.value.problems]
 
 
 # ------------------------------------------------------------------------------------------ summary

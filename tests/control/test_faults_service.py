@@ -17,7 +17,7 @@ from mockdriver.faults.errors import (
 )
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.runtime import VirtualRuntime
-from mockdriver.validation.errors import InvalidInput, path_text
+from mockdriver.validation.errors import InvalidInput, format_path
 from tests.faults.calls import engine, fault, publish, triggered_fault
 from tests.seeded_runtime import SeededRuntime
 from tests.seeds import seeds
@@ -42,7 +42,7 @@ class Api:
         """Try to create an invalid fault, and return the validation errors."""
         with pytest.raises(InvalidInput) as caught:
             self.create(**keys)
-        return [f"{path_text(location)}: {text}" for location, text in caught.value.problems]
+        return [f"{format_path(location)}: {text}" for location, text in caught.value.problems]
 
     def names(self) -> list[str]:
         response = self.service.ListFaults(faults_pb2.ListFaultsRequest(), self.caller)

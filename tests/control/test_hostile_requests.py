@@ -18,7 +18,7 @@ from google.protobuf.message import Message
 
 from mockdriver.control.services import DESCRIPTORS
 from mockdriver.driver.status import MAX_MESSAGE_CHARACTERS
-from tests.control.live_server import LiveServer, live_world
+from tests.control.live_server import LiveServer, run_live_server
 
 _F = FieldDescriptor
 
@@ -80,7 +80,7 @@ VALID_VALUES = {
 @pytest.fixture(scope="module")
 def live(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LiveServer]:
     directory: Path = tmp_path_factory.mktemp("hostile")
-    with live_world(directory, SCENARIO) as live:
+    with run_live_server(directory, SCENARIO) as live:
         yield live
 
 

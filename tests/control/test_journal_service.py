@@ -16,7 +16,7 @@ from mockdriver.control.v1 import journal_pb2
 from mockdriver.journal.entry import CloudCall
 from mockdriver.journal.waiting import CallsNotSeen
 from mockdriver.validation.errors import InvalidInput
-from tests.journal.recorded import SmallJournal
+from tests.journal.small_journal import SmallJournal
 
 Filter = journal_pb2.CallFilter
 

@@ -15,7 +15,7 @@ from mockdriver.control.truncation import MAX_RESPONSE_BYTES, truncate_to_fit
 from mockdriver.control.v1 import faults_pb2, journal_pb2
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.runtime.utc import timestamp
-from tests.control.live_server import LiveServer, live_world
+from tests.control.live_server import LiveServer, run_live_server
 from tests.control.test_hostile_requests import SCENARIO, UNARY, valid_request
 from tests.waiting import wait_until
 
@@ -31,7 +31,7 @@ RPCS: list[tuple[str, str]] = sorted(
 @pytest.fixture(scope="module")
 def large_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LiveServer]:
     """A server whose resource lists all exceed the response size limit."""
-    with live_world(tmp_path_factory.mktemp("full"), SCENARIO) as live:
+    with run_live_server(tmp_path_factory.mktemp("full"), SCENARIO) as live:
         with live.server.cloud.core as store:
             store.disks.put(Disk("vol", "region-1a", tags={f"{LONG}{n}": "" for n in range(MANY)}))
             for n in range(MANY):
@@ -42,7 +42,7 @@ def large_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LiveServe
                 store.add_attachment(store.disks[f"disk-{n}"], "i-1", {"note": LONG}, None)
         for _ in range(700):
             fault = FaultModel(rpc="Probe", code="ABORTED", message="m" * 6_500)
-            live.server.world.faults.create(fault)
+            live.server.state.faults.create(fault)
         yield live
 
 
@@ -92,14 +92,14 @@ WAIT = journal_pb2.WaitForCallsRequest(count=9, timeout="1h").SerializeToString(
 
 
 def test_concurrency_limits_leave_threads_for_other_requests(tmp_path: Any) -> None:
-    with live_world(tmp_path, SCENARIO) as live:
+    with run_live_server(tmp_path, SCENARIO) as live:
         watch: Any = live.channel.unary_stream("/mockdriver.control.v1.Journal/WatchCalls")
         streams = [watch(b"") for _ in range(CONCURRENCY_LIMITS["watch"])]
         wait: Any = live.channel.unary_unary("/mockdriver.control.v1.Journal/WaitForCalls")
         streams += [wait.future(WAIT) for _ in range(CONCURRENCY_LIMITS["wait"])]
         control = live.server.control
         wait_until(lambda: control._active == CONCURRENCY_LIMITS, "all requests to block")
-        code, message, name = live.refused("Journal.WaitForCalls")
+        code, message, name = live.call_error("Journal.WaitForCalls")
         assert (code, name) == ("RESOURCE_EXHAUSTED", "TooManyWaiting")
         assert message == "TooManyWaiting: at most 150 calls can wait at the same time"
         with pytest.raises(grpc.RpcError, match="TooManyWaiting"):
@@ -111,10 +111,10 @@ def test_concurrency_limits_leave_threads_for_other_requests(tmp_path: Any) -> N
 
 
 def test_clock_cannot_advance_beyond_100_years(tmp_path: Any) -> None:
-    with live_world(tmp_path, SCENARIO) as live:
+    with run_live_server(tmp_path, SCENARIO) as live:
         for _ in range(99):
             live.call("Clock.AdvanceClock", by="8760h")
-        code, message, _ = live.refused("Clock.AdvanceClock", by="8760h")
+        code, message, _ = live.call_error("Clock.AdvanceClock", by="8760h")
         assert code == "INVALID_ARGUMENT"
         assert "at most 100 years since the server started" in message
         assert live.call("Journal.CountCalls").count == 0

@@ -26,7 +26,7 @@ from mockdriver.scenario.cloud_model import (
     QuotaModel,
     SnapshotModel,
 )
-from mockdriver.scenario.codec import data, record, short_data
+from mockdriver.scenario.codec import data, data_without_defaults, record
 from mockdriver.validation.models import Model
 
 RESOURCES: list[tuple[type, type[Model], type[Message], set[str]]] = [
@@ -54,7 +54,7 @@ def test_disk_round_trips_through_message_and_model() -> None:
     converted = message(cloud_pb2.Disk, disk, instances=[])
     assert record(Disk, DiskModel.model_validate(to_dict(converted))) == disk
     assert record(Disk, DiskModel.model_validate(data(disk, DiskModel))) == disk
-    assert record(Disk, DiskModel.model_validate(short_data(disk, DiskModel))) == disk
+    assert record(Disk, DiskModel.model_validate(data_without_defaults(disk, DiskModel))) == disk
 
 
 def test_none_leaves_a_message_field_unset() -> None:

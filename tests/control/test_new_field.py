@@ -33,7 +33,7 @@ EDITS = {
 PROGRAM = """
 import subprocess, sys
 from pathlib import Path
-from tests.control.live_server import live_world
+from tests.control.live_server import run_live_server
 
 STORY = '''\\
 scenario: fans
@@ -42,7 +42,7 @@ story:
   - add_instance: {id: i-2, fans: 2}
 '''
 Path("story.yaml").write_text(STORY)
-with live_world(Path(sys.argv[1])) as live:
+with run_live_server(Path(sys.argv[1])) as live:
     play = [sys.executable, "-m", "mockdriver", "play", "story.yaml"]
     subprocess.run([*play, "--endpoint", str(live.path)], check=True)
     live.call("Cloud.AddInstance", id="i-3", fans=3)

@@ -28,16 +28,16 @@ ACCESS = VolumeAccess(b"\xff\x00", 1, mount_group="7")
 class PersistedServer(SmallServer):
     """A server with a state file."""
 
-    def __init__(self, path: Path, scenario: str = SCENARIO, *, start_over: bool = False) -> None:
+    def __init__(self, path: Path, scenario: str = SCENARIO, *, reset: bool = False) -> None:
         super().__init__(scenario, VirtualRuntime())
         self.path = path
-        self.state = StatePersister(path, self.server.world, start_over=start_over)
+        self.state = StatePersister(path, self.server.state, reset=reset)
         self.state.open()
-        self.state.follow()
+        self.state.start()
         self._crashes = count(1)
 
     def contents(self) -> Any:
-        store, mounts = self.cloud.core.store, self.server.world.mounts
+        store, mounts = self.cloud.core.store, self.server.state.mounts
         records = {table.kind: table.items() for table in store.tables}
         return records, mounts.state()
 
@@ -84,7 +84,7 @@ def test_state_is_restored_after_every_kind_of_change(server: PersistedServer) -
 
 
 def test_mount_tables_are_restored(server: PersistedServer, tmp_path: Path) -> None:
-    table, target = server.server.world.mounts.of_node("i-1"), str(tmp_path / "target")
+    table, target = server.server.state.mounts.of_node("i-1"), str(tmp_path / "target")
     table.staged["pvc", "/staging"] = ACCESS
     table.published[target] = Published("pvc", ACCESS, None)
     after = PersistedServer(server.crash())
@@ -132,7 +132,7 @@ def test_reset_state_discards_a_damaged_file(server: PersistedServer) -> None:
     server.call("Cloud.Attach", instance="i-2", disk="new")
     copy_path = server.crash()
     copy_path.write_bytes(copy_path.read_bytes()[:5000])
-    assert PersistedServer(copy_path, start_over=True).contents() == initial
+    assert PersistedServer(copy_path, reset=True).contents() == initial
 
 
 # ---------------------------------------------------------------------------------- unusable files
@@ -214,15 +214,15 @@ def test_reset_leaves_foreign_files_unchanged(tmp_path, create_file):
     create_file(tmp_path / "file")
     before = {path: path.read_bytes() for path in tmp_path.iterdir()}
     with pytest.raises(StateFileError, match="is not a mockdriver state file"):
-        PersistedServer(tmp_path / "file", start_over=True)
+        PersistedServer(tmp_path / "file", reset=True)
     assert {path: path.read_bytes() for path in tmp_path.iterdir()} == before
 
 
-@pytest.mark.parametrize("start_over", [False, True])
-def test_database_without_tables_counts_as_new(server, tmp_path, start_over):
+@pytest.mark.parametrize("reset", [False, True])
+def test_database_without_tables_counts_as_new(server, tmp_path, reset):
     with closing(sqlite3.connect(tmp_path / "file")) as database:
         database.execute("pragma journal_mode = wal")
-    assert PersistedServer(tmp_path / "file", start_over=start_over).contents() == server.contents()
+    assert PersistedServer(tmp_path / "file", reset=reset).contents() == server.contents()
 
 
 def test_file_is_complete_without_its_log(server):
@@ -253,11 +253,11 @@ def test_record_with_an_unknown_field_is_rejected(server):
         PersistedServer(server.crash())
 
 
-@pytest.mark.parametrize("start_over", [False, True])
-def test_file_in_use_is_rejected(server: PersistedServer, start_over: bool) -> None:
+@pytest.mark.parametrize("reset", [False, True])
+def test_file_in_use_is_rejected(server: PersistedServer, reset: bool) -> None:
     # SQLite's locks also exclude a second connection from the same process.
     with pytest.raises(StateFileError, match="is in use by another process"):
-        PersistedServer(server.path, start_over=start_over)
+        PersistedServer(server.path, reset=reset)
     server.call("Cloud.AddZone", name="zone-c")
 
 

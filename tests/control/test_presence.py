@@ -5,7 +5,7 @@ import pytest
 from mockdriver.control.services import DESCRIPTORS
 from mockdriver.control.v1 import is_request_field
 from mockdriver.descriptors import is_repeated
-from tests.control.live_server import live_world
+from tests.control.live_server import run_live_server
 
 UPDATES = [
     method
@@ -31,7 +31,7 @@ def test_changeable_numbers_and_booleans_are_optional(method):
 
 
 def test_a_boolean_can_be_changed_to_false(tmp_path):
-    with live_world(tmp_path) as live:
+    with run_live_server(tmp_path) as live:
         live.call("Cloud.AddDisk", id="d", boot=True)
         assert live.call("Cloud.ChangeDisk", id="d", size_gib=20).boot
         assert not live.call("Cloud.ChangeDisk", id="d", boot=False).boot

@@ -1,8 +1,8 @@
-from tests.control.live_server import live_world
+from tests.control.live_server import run_live_server
 
 
 def test_faults_and_expectations_log_a_warning_for_an_unknown_node(tmp_path, caplog):
-    with live_world(tmp_path) as live:
+    with run_live_server(tmp_path) as live:
         for node in ("i-1", "i-*", "typo"):
             live.call("Faults.CreateFault", fault={"rpc": "*", "node_id": node, "delay": "1s"})
             live.call("Journal.ExpectCalls", filter={"node_id": node}, never=True)

@@ -12,7 +12,7 @@ import pytest
 from csi_spec import csi_pb2
 from mockdriver.driver.mounts.contents import Contents
 from mockdriver.server.mock_server import DriverOverrides
-from tests.control.live_server import LiveServer, live_world
+from tests.control.live_server import LiveServer, run_live_server
 from tests.requests import (
     CAPABILITY,
     begin_publish,
@@ -35,13 +35,13 @@ cloud:
 
 @pytest.fixture
 def server(tmp_path: Path) -> Iterator[LiveServer]:
-    with live_world(tmp_path) as server:
+    with run_live_server(tmp_path) as server:
         yield server
 
 
 @pytest.fixture
 def unstaged_server(tmp_path: Path) -> Iterator[LiveServer]:
-    with live_world(tmp_path, NO_STAGING) as server:
+    with run_live_server(tmp_path, NO_STAGING) as server:
         yield server
 
 
@@ -97,18 +97,18 @@ def test_partial_reset_affects_only_the_named_part(server: LiveServer, part: str
     server.call("Faults.CreateFault", fault={"name": "f", "rpc": "GetCapacity", "code": "INTERNAL"})
     is_ready(server.csi)
     server.call("Clock.StopClock")
-    driver = server.server.world.driver
+    driver = server.server.state.driver
     server.call("State.Reset", parts=[part])
     assert (server.call("Cloud.GetCloud").instances == 3) == (part == "cloud")
     assert (len(server.call("Faults.ListFaults").faults) == 0) == (part == "faults")
     assert (server.call("Journal.CountCalls").count == 0) == (part == "journal")
     assert (not server.call("Clock.GetClock").stopped) == (part == "clock")
-    assert (server.server.world.driver is not driver) == (part == "driver")
+    assert (server.server.state.driver is not driver) == (part == "driver")
 
 
 def test_reset_with_an_unknown_part_changes_nothing(server: LiveServer) -> None:
     server.call("Cloud.RemoveInstance", id="i-2")
-    code, message, name = server.refused("State.Reset", parts=["cloud", "clok"])
+    code, message, name = server.call_error("State.Reset", parts=["cloud", "clok"])
     assert (code, name) == ("INVALID_ARGUMENT", "InvalidInput")
     assert message.startswith('InvalidInput: parts[1]: unknown part "clok", did you mean "clock"')
     assert 'did you mean "clock"?' in message
@@ -217,7 +217,7 @@ def test_snapshots_can_be_listed_replaced_restored_and_deleted(server: LiveServe
     assert server.call("Cloud.GetCloud").instances == 2
     server.call("State.DeleteSnapshot", name="a")
     for rpc in ("State.RestoreSnapshot", "State.DeleteSnapshot"):
-        assert server.refused(rpc, name="a") == (
+        assert server.call_error(rpc, name="a") == (
             "NOT_FOUND",
             "SnapshotNotFound: there is no state snapshot named 'a'",
             "SnapshotNotFound",
@@ -278,8 +278,8 @@ class FakeContents(Contents):
 
 def test_volume_data_is_removed_with_its_disk(tmp_path: Path) -> None:
     files = FakeContents("pvc", "vol", "new", "of-a-former-cloud")
-    with live_world(tmp_path, NO_STAGING, overrides=DriverOverrides(contents=files)) as server:
-        server.server.world.drop_contents()
+    with run_live_server(tmp_path, NO_STAGING, overrides=DriverOverrides(contents=files)) as server:
+        server.server.state.remove_orphaned_data()
         assert files.ids == {"pvc", "vol"}
         server.call("State.SaveSnapshot", name="a")
         server.call("Cloud.RemoveDisk", id="vol")
@@ -338,7 +338,7 @@ def test_loading_a_scenario_updates_driver_config_and_node_id(server: LiveServer
 
 def test_command_line_flags_override_a_loaded_scenario(tmp_path: Path) -> None:
     overrides = DriverOverrides(name="mine.example.com")
-    with live_world(tmp_path, follow=False, overrides=overrides) as server:
+    with run_live_server(tmp_path, follow=False, overrides=overrides) as server:
         loaded = server.call(
             "State.LoadScenario",
             yaml="scenario: other\ndriver: {name: other}\ncloud: {instances: [{id: n-1}]}\n",
@@ -374,7 +374,7 @@ def test_command_line_flags_override_a_loaded_scenario(tmp_path: Path) -> None:
 def test_invalid_scenario_is_rejected_and_changes_nothing(
     server: LiveServer, fields: dict[str, Any], name: str, expected: str
 ) -> None:
-    code, message, error = server.refused("State.LoadScenario", **fields)
+    code, message, error = server.call_error("State.LoadScenario", **fields)
     assert (code, error) == ("INVALID_ARGUMENT", name)
     assert expected in message
     assert server.call("State.GetScenario").name == "small"
@@ -431,7 +431,7 @@ def test_export_fails_if_no_scenario_can_express_the_state(server: LiveServer) -
     long_id = "i" * 256
     server.call("Cloud.AddInstance", id=long_id, network_interface_count=2)
     server.call("Cloud.RemoveNetworkInterface", instance=long_id, id=f"{long_id}-eni-1")
-    code, message, name = server.refused("State.ExportScenario")
+    code, message, name = server.call_error("State.ExportScenario")
     assert (code, name) == ("FAILED_PRECONDITION", "StateNotSayable")
     assert "network_interfaces[0]" in message
 
@@ -453,7 +453,7 @@ def test_stopped_clock_blocks_a_transition_until_advanced(server: LiveServer) ->
 
 def test_advance_clock_rejects_invalid_durations(server: LiveServer) -> None:
     for by in ("", "1", "-1s", "9000h", "x" * 10_000):
-        code, message, name = server.refused("Clock.AdvanceClock", by=by)
+        code, message, name = server.call_error("Clock.AdvanceClock", by=by)
         assert (code, name) == ("INVALID_ARGUMENT", "InvalidInput")
         assert message.startswith("InvalidInput: by: ")
         assert len(message) < 400

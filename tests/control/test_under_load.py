@@ -13,8 +13,8 @@ import grpc
 import pytest
 
 from csi_spec import csi_pb2
-from tests.cloud.consistency import check
-from tests.control.live_server import LiveServer, live_world
+from tests.cloud.consistency import assert_consistent
+from tests.control.live_server import LiveServer, run_live_server
 from tests.requests import CAPABILITY, create, publish
 from tests.waiting import wait_until
 
@@ -128,7 +128,7 @@ def test_concurrent_calls_never_hang_or_fail_internally(tmp_path: Path) -> None:
         *[random_cloud_call] * 3,
         random_state_call,
     )
-    with live_world(tmp_path, SCENARIO) as live, ThreadPoolExecutor(len(actions)) as threads:
+    with run_live_server(tmp_path, SCENARIO) as live, ThreadPoolExecutor(len(actions)) as threads:
         futures = [
             threads.submit(run_rounds, live, seed, action) for seed, action in enumerate(actions)
         ]
@@ -143,7 +143,7 @@ def test_concurrent_calls_never_hang_or_fail_internally(tmp_path: Path) -> None:
             codes += future.result()
         assert codes["OK"] > ROUNDS
         live.call("State.Reset")
-        check(live.server.cloud.core.store)
+        assert_consistent(live.server.cloud.core.store)
         assert live.server.cloud.core._watchers == {}
         assert live.server.journal.in_flight() == 0
         assert len(live.call("Cloud.ListInstances").instances) == 4

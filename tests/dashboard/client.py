@@ -11,7 +11,7 @@ from http.client import HTTPResponse
 from typing import Any
 from urllib.parse import quote, urlsplit
 
-from tests.serving import Serving, serving
+from tests.serving import ServerHandle, serving
 from tests.waiting import TIMEOUT_SECONDS
 
 PACKAGE = "mockdriver.control.v1"
@@ -47,7 +47,7 @@ class Response:
 class Dashboard:
     """An HTTP client for a running server's dashboard."""
 
-    server: Serving
+    server: ServerHandle
     url: str
 
     @property
@@ -116,5 +116,5 @@ def serve_dashboard(*flags: str, scenario: str = SCENARIO, **settings: Any) -> I
     with serving(
         *default_flags, *flags, "--ready-file", "r.json", scenario=scenario, **settings
     ) as server:
-        ready_file = json.loads((server.folder / "r.json").read_text(encoding="utf-8"))
+        ready_file = json.loads((server.directory / "r.json").read_text(encoding="utf-8"))
         yield Dashboard(server, ready_file["dashboard"])

@@ -109,5 +109,5 @@ def test_token_is_absent_from_output_and_ready_file(protected: Dashboard) -> Non
     login(protected, TOKEN)
 
     output = protected.server.log() + protected.server.stdout()
-    output += (protected.server.folder / "r.json").read_text(encoding="utf-8")
+    output += (protected.server.directory / "r.json").read_text(encoding="utf-8")
     assert TOKEN not in output

@@ -20,7 +20,7 @@ from mockdriver.control.services import DESCRIPTORS
 from mockdriver.driver.capabilities import ALL
 from mockdriver.driver.rpcs import BY_NAME
 from mockdriver.driver.status import CODES
-from mockdriver.faults.error_details import kinds
+from mockdriver.faults.error_details import detail_types
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.targets import CLOUD_ERRORS, CLOUD_FIELDS
 from mockdriver.journal.violations import Rule
@@ -34,7 +34,7 @@ from mockdriver.testing import ServeOptions, start
 from mockdriver.validation.errors import InvalidInput
 from mockdriver.validation.status_codes import STATUS_CODES
 from tests.docs.blocks import ROOT, all_blocks, documents, prose_of, text_of
-from tools.document_tables import rewritten
+from tools.document_tables import with_updated_tables
 
 ARCHITECTURE, SCENARIOS, SERVE = "docs/architecture.md", "docs/scenarios.md", "docs/serve.md"
 CONTROL_API, CTL, FAULTS = "docs/control-api.md", "docs/ctl.md", "docs/faults.md"
@@ -78,7 +78,7 @@ def names_under(document: str, *headings: str) -> list[str]:
 def test_generated_tables_are_current(document: str) -> None:
     text = text_of(document)
 
-    assert text == rewritten(text), "run python -m tools.document_tables"
+    assert text == with_updated_tables(text), "run python -m tools.document_tables"
 
 
 def test_cli_reference_is_current():
@@ -129,7 +129,7 @@ def test_documented_list_matches_the_code(subject: str) -> None:
 def test_fault_keys_and_story_verbs_are_documented() -> None:
     prose = "\n".join(line for _, line in prose_of(FAULTS))
     keys = list(FaultModel.model_json_schema()["properties"])
-    assert {*keys, *(kind.rpartition(".")[2] for kind in kinds())} <= {*codes_in(prose)}
+    assert {*keys, *(kind.rpartition(".")[2] for kind in detail_types())} <= {*codes_in(prose)}
     verbs = names_under(SCENARIOS, "CO verbs", "Control API verbs")
     assert {*CO_VERBS, *FORMS, *EXTRA_ARGUMENTS} <= {*verbs}
 

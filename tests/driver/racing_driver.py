@@ -57,7 +57,7 @@ class RacingDriver(SmallDriver):
 
         return act
 
-    def silently(self, seconds: float, action: Callable[[], object]) -> Action:
+    def later_without_result(self, seconds: float, action: Callable[[], object]) -> Action:
         """Return an action that sleeps, runs `action`, and discards its result."""
 
         def act() -> None:
@@ -72,7 +72,7 @@ class RacingDriver(SmallDriver):
         lines = [call_line(e, LogFormat.JSON, epoch_seconds) for e in self.journal.entries()]
         return "\n".join(lines)
 
-    def assert_at_rest(self) -> None:
+    def assert_idle(self) -> None:
         """Assert that every call has ended and released its locks and watchers."""
         assert "RUNNING" not in self.codes()
         assert self.keys_in_flight() == 0

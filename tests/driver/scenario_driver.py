@@ -10,12 +10,12 @@ class ScenarioDriver(SmallDriver):
     def __init__(self, driver=None, text=None, **cloud):
         super().__init__()
         document = {"scenario": "test", "driver": driver, "cloud": cloud}
-        self.world = SmallServer(text or json.dumps(document))
-        self.driver = self.world.server.world.driver
+        self.control_server = SmallServer(text or json.dumps(document))
+        self.driver = self.control_server.server.state.driver
 
     def control(self, rpc, **fields):
-        response = self.world.call(rpc if "." in rpc else f"Cloud.{rpc}", **fields)
-        self.driver = self.world.server.world.driver
+        response = self.control_server.call(rpc if "." in rpc else f"Cloud.{rpc}", **fields)
+        self.driver = self.control_server.server.state.driver
         return response
 
     def listed(self, node="i-1"):

@@ -211,7 +211,7 @@ class SmallDriver:
     def delete(self, volume: str) -> CallResult:
         return self.call("DeleteVolume", csi_pb2.DeleteVolumeRequest(volume_id=volume))
 
-    def ask(self, rpc: str, **fields: Any) -> CallResult:
+    def call_with_fields(self, rpc: str, **fields: Any) -> CallResult:
         """Call an RPC with a request built from `fields`. Nested messages may be dicts."""
         return self.call(rpc, request_class(rpc)(**fields))
 

@@ -31,7 +31,7 @@ class SmallNode:
 
     def __init__(
         self,
-        folder: Path,
+        directory: Path,
         *,
         region: SmallRegion | None = None,
         switches: Mapping[Capability, bool] | None = None,
@@ -44,9 +44,9 @@ class SmallNode:
             region.add_instance("i-1", slots=9)
             region.add_instance("i-2", slots=9)
         self.driver = driver or SmallDriver(region, switches=switches, targets=targets)
-        self.folder = folder
-        self.staging, self.pods = folder / "staging", folder / "pods"
-        for path in (folder, self.staging, self.pods):
+        self.directory = directory
+        self.staging, self.pods = directory / "staging", directory / "pods"
+        for path in (directory, self.staging, self.pods):
             path.mkdir(exist_ok=True)
         self.target = self.pods / "target"
         if with_volume:
@@ -74,14 +74,14 @@ class SmallNode:
         volume: str = "vol-1",
         path: str | Path | None = None,
         *,
-        wanted: csi_pb2.VolumeCapability | None = None,
+        volume_capability: csi_pb2.VolumeCapability | None = None,
         node: str | None = "i-1",
         **fields: Any,
     ) -> CallResult:
         request = csi_pb2.NodeStageVolumeRequest(
             volume_id=volume,
             staging_target_path=str(self.staging if path is None else path),
-            volume_capability=wanted or capability(),
+            volume_capability=volume_capability or capability(),
             **fields,
         )
         return self.call("NodeStageVolume", request, node)
@@ -100,7 +100,7 @@ class SmallNode:
         path: str | Path | None = None,
         *,
         staging: str | Path | None = None,
-        wanted: csi_pb2.VolumeCapability | None = None,
+        volume_capability: csi_pb2.VolumeCapability | None = None,
         node: str | None = "i-1",
         **fields: Any,
     ) -> CallResult:
@@ -108,7 +108,7 @@ class SmallNode:
             volume_id=volume,
             target_path=str(self.target if path is None else path),
             staging_target_path=str(self.staging if staging is None else staging),
-            volume_capability=wanted or capability(),
+            volume_capability=volume_capability or capability(),
             **fields,
         )
         return self.call("NodePublishVolume", request, node)
@@ -131,13 +131,15 @@ class SmallNode:
 
     # ---------------------------------------------------------------------------------------- setup
 
-    def use(self, volume: str = "vol-1", mode: AccessMode = Mode.SINGLE_NODE_WRITER) -> SmallNode:
+    def stage_and_publish(
+        self, volume: str = "vol-1", mode: AccessMode = Mode.SINGLE_NODE_WRITER
+    ) -> SmallNode:
         """Stage a volume and publish it; return this node."""
-        assert_ok(self.stage(volume, wanted=capability(mode)))
-        assert_ok(self.publish(volume, wanted=capability(mode)))
+        assert_ok(self.stage(volume, volume_capability=capability(mode)))
+        assert_ok(self.publish(volume, volume_capability=capability(mode)))
         return self
 
     def restarted(self) -> SmallNode:
         """Return the same node with a new driver, whose mount table is empty."""
         driver = SmallDriver(self.driver.region)
-        return SmallNode(self.folder, driver=driver, with_volume=False)
+        return SmallNode(self.directory, driver=driver, with_volume=False)

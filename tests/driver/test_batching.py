@@ -26,7 +26,7 @@ def fleet(request):
 
     yield make
     for driver in drivers:
-        driver.assert_at_rest()
+        driver.assert_idle()
         client = driver.driver.client
         for batcher in (client._instance_batcher, client._type_batcher):
             assert (len(batcher._queue), batcher._calls_in_flight) == (0, 0)
@@ -102,7 +102,7 @@ def test_cancelled_sender_does_not_delay_its_batch(fleet, cancel_at):
         *lookups(driver, ["i-1"]),
         *lookups(driver, ["i-2"], at=0.2, peer=peer),
         *lookups(driver, ["i-3"], at=0.4),
-        driver.silently(cancel_at, peer.hang_up),
+        driver.later_without_result(cancel_at, peer.hang_up),
     )
     assert (codes, driver.runtime.now()) == (["OK", "CANCELLED", "OK"], 2)
 

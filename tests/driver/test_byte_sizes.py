@@ -22,16 +22,20 @@ def test_sizes_are_exact_with_a_unit_of_one_byte(size):
     driver = ScenarioDriver({"size_unit_bytes": 1})
     volume = assert_ok(driver.create("v", capacity_range=exactly(size))).volume
     snapshot = assert_ok(
-        driver.ask("CreateSnapshot", name="s", source_volume_id=volume.volume_id)
+        driver.call_with_fields("CreateSnapshot", name="s", source_volume_id=volume.volume_id)
     ).snapshot
     source = {"snapshot": {"snapshot_id": snapshot.snapshot_id}}
     restored = assert_ok(driver.create("w", volume_content_source=source)).volume
     assert volume.capacity_bytes == snapshot.size_bytes == restored.capacity_bytes == size
     larger = {"capacity_range": exactly(size + 1)}
     assert driver.create("v", **larger).code == "ALREADY_EXISTS"
-    expanded = assert_ok(driver.ask("ControllerExpandVolume", volume_id=volume.volume_id, **larger))
+    expanded = assert_ok(
+        driver.call_with_fields("ControllerExpandVolume", volume_id=volume.volume_id, **larger)
+    )
     assert expanded.capacity_bytes == size + 1
-    assert assert_ok(driver.ask("GetCapacity")).available_capacity == 2**50 - 2 * size - 1
+    assert (
+        assert_ok(driver.call_with_fields("GetCapacity")).available_capacity == 2**50 - 2 * size - 1
+    )
 
 
 def test_sizes_round_up_to_the_unit():
@@ -40,7 +44,7 @@ def test_sizes_round_up_to_the_unit():
         assert_ok(driver.create("v", capacity_range={"required_bytes": 5})).volume.capacity_bytes
         == 2**20
     )
-    assert assert_ok(driver.ask("GetCapacity")).minimum_volume_size.value == 2**20
+    assert assert_ok(driver.call_with_fields("GetCapacity")).minimum_volume_size.value == 2**20
 
 
 def test_control_api_accepts_size_in_gib_or_bytes():

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from csi_spec import csi_pb2
 from mockdriver.driver.errors import CapacityOutOfRange, InvalidField
-from mockdriver.driver.new_volumes import DEFAULT_SIZE_GIB, GIB, choose_size_gib, holds
+from mockdriver.driver.new_volumes import DEFAULT_SIZE_GIB, GIB, choose_size_gib, is_in_range
 
 LARGEST = 2**63 - 1
 SMALLEST = -(2**63)
@@ -71,7 +71,7 @@ def test_negative_capacity_error_names_the_field(field: str, value: int) -> None
     with pytest.raises(InvalidField, match=f"capacity_range.{field}: must not be negative, got"):
         choose_size_gib(requested)
     with pytest.raises(InvalidField):
-        holds(10, requested)
+        is_in_range(10, requested)
 
 
 @given(BYTES, BYTES)
@@ -88,6 +88,6 @@ def test_chosen_size_is_always_within_the_range(required: int, limit: int) -> No
         assert limit // GIB * GIB < max(required, 1)
         return
     assert size_gib >= 1
-    assert holds(size_gib, requested)
+    assert is_in_range(size_gib, requested)
     # The size is minimal, unless required_bytes was unset and the default applied.
-    assert not required or not holds(size_gib - 1, requested)
+    assert not required or not is_in_range(size_gib - 1, requested)

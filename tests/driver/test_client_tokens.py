@@ -8,12 +8,14 @@ from mockdriver.cloud.api import MUTATING_APIS
 from tests.cloud.small_region import OTHER_ZONE, ZONE
 from tests.driver.small_driver import assert_ok, in_zone
 from tests.driver.test_cloud_faults import call, cloud_calls, driver_with
-from tests.driver.test_faults import last
-from tests.faults.calls import a_fault
+from tests.driver.test_faults import last_entry
+from tests.faults.calls import make_fault
 
 
 def fails_after(api, times=1, **failure):
-    return a_fault(cloud_api=api, when="after", times=times, **(failure or {"error": "Throttled"}))
+    return make_fault(
+        cloud_api=api, when="after", times=times, **(failure or {"error": "Throttled"})
+    )
 
 
 def resources(driver):
@@ -31,17 +33,25 @@ def test_retries_have_the_effect_of_one_call(api):
             assert_ok(driver.publish("vol"))
         assert call(driver, api) == "OK"
     assert resources(throttled) == resources(healthy)
-    assert cloud_calls(last(throttled))[-3:] == [(api, "Throttled"), (api, "Throttled"), (api, "")]
+    assert cloud_calls(last_entry(throttled))[-3:] == [
+        (api, "Throttled"),
+        (api, "Throttled"),
+        (api, ""),
+    ]
     assert throttled.cloud_calls()[api] == 3
 
 
 def test_group_snapshots_survive_retries():
     driver = driver_with(fails_after("create_snapshot"), fails_after("delete_snapshot"))
-    created = driver.ask("CreateVolumeGroupSnapshot", name="g", source_volume_ids=["vol"])
+    created = driver.call_with_fields(
+        "CreateVolumeGroupSnapshot", name="g", source_volume_ids=["vol"]
+    )
     group = assert_ok(created).group_snapshot.group_snapshot_id
     (snapshot,) = resources(driver)[2]
     assert_ok(
-        driver.ask("DeleteVolumeGroupSnapshot", group_snapshot_id=group, snapshot_ids=[snapshot])
+        driver.call_with_fields(
+            "DeleteVolumeGroupSnapshot", group_snapshot_id=group, snapshot_ids=[snapshot]
+        )
     )
     assert resources(driver)[2] == []
 
@@ -65,7 +75,7 @@ def test_falling_back_to_another_zone_creates_no_second_disk():
     ],
 )
 def test_contents_exist_exactly_when_the_resource_does(monkeypatch, api, when, removals):
-    driver = driver_with(a_fault(cloud_api=api, when=when, code="INTERNAL"))
+    driver = driver_with(make_fault(cloud_api=api, when=when, code="INTERNAL"))
     driver.operator.take_snapshot("snap", "vol")
     monkeypatch.setattr(driver.driver.contents, "remove", remove := Mock())
     assert call(driver, api) == "INTERNAL"

@@ -77,7 +77,9 @@ def test_cancellation_during_a_cloud_call_is_recorded() -> None:
     driver = RacingDriver(0, quotas={"describe_instances": Quota(delay_seconds=10)})
     driver.region.add_instance(slots=3)
     peer = Peer()
-    driver.run(lambda: driver.get_controller_info(peer=peer), driver.silently(3, peer.hang_up))
+    driver.run(
+        lambda: driver.get_controller_info(peer=peer), driver.later_without_result(3, peer.hang_up)
+    )
     assert last_entry(driver).cloud_calls == [
         CloudCall("describe_instances", ("i-1",), 3.0, "CallerGone")
     ]

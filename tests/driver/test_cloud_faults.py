@@ -14,8 +14,8 @@ from mockdriver.journal import Entry
 from tests.cloud.small_region import SmallRegion
 from tests.driver.racing_driver import RacingDriver
 from tests.driver.small_driver import SmallDriver
-from tests.driver.test_faults import attached, last, prepared
-from tests.faults.calls import a_fault
+from tests.driver.test_faults import attached, last_entry, populate
+from tests.faults.calls import make_fault
 from tests.seeds import seeds
 
 SEEDS = seeds(6)
@@ -23,7 +23,7 @@ SEEDS = seeds(6)
 
 def driver_with(*faults: FaultModel, **region_options: Any) -> Any:
     """Return a driver with these faults, the instance `i-1` and the unattached disk `vol`."""
-    return prepared(SmallDriver(SmallRegion(**region_options)), *faults)
+    return populate(SmallDriver(SmallRegion(**region_options)), *faults)
 
 
 def cloud_calls(entry: Entry) -> list[tuple[str, str]]:
@@ -41,10 +41,12 @@ def call(driver: Any, api: str) -> str:
         "detach": lambda: driver.unpublish("vol"),
         "create_disk": lambda: driver.create("pvc-1"),
         "delete_disk": lambda: driver.delete("vol"),
-        "modify_disk": lambda: driver.ask("ControllerModifyVolume", volume_id="vol"),
-        "create_snapshot": lambda: driver.ask("CreateSnapshot", source_volume_id="vol", name="s"),
-        "delete_snapshot": lambda: driver.ask("DeleteSnapshot", snapshot_id="snap"),
-        "describe_snapshots": lambda: driver.ask("GetSnapshot", snapshot_id="snap"),
+        "modify_disk": lambda: driver.call_with_fields("ControllerModifyVolume", volume_id="vol"),
+        "create_snapshot": lambda: driver.call_with_fields(
+            "CreateSnapshot", source_volume_id="vol", name="s"
+        ),
+        "delete_snapshot": lambda: driver.call_with_fields("DeleteSnapshot", snapshot_id="snap"),
+        "describe_snapshots": lambda: driver.call_with_fields("GetSnapshot", snapshot_id="snap"),
     }[api]()
     return str(result.code)
 
@@ -53,7 +55,7 @@ def call(driver: Any, api: str) -> str:
     ("api", "error"), [(api, error) for api, names in CLOUD_ERRORS.items() for error in names]
 )
 def test_each_injected_cloud_error_maps_to_its_status_code(api: str, error: str) -> None:
-    driver = driver_with(a_fault(name="f", cloud_api=api, error=error))
+    driver = driver_with(make_fault(name="f", cloud_api=api, error=error))
     driver.operator.take_snapshot("snap", "vol")
     code = call(driver, api)
     expected = CODES[getattr(errors, error)].name
@@ -62,15 +64,15 @@ def test_each_injected_cloud_error_maps_to_its_status_code(api: str, error: str)
         expected = "OK"
     if api.startswith("delete_") and error.endswith("NotFound"):
         expected = "OK"
-    assert code == expected, last(driver).message
-    assert last(driver).faults == ("f",)
-    assert cloud_calls(last(driver))[-1] == (api, error)
+    assert code == expected, last_entry(driver).message
+    assert last_entry(driver).faults == ("f",)
+    assert cloud_calls(last_entry(driver))[-1] == (api, error)
 
 
 def test_throttled_cloud_call_is_retried() -> None:
-    driver = driver_with(a_fault(name="f", cloud_api="attach", error="Throttled", times=3))
+    driver = driver_with(make_fault(name="f", cloud_api="attach", error="Throttled", times=3))
     assert driver.publish("vol").ok
-    assert cloud_calls(last(driver)) == [
+    assert cloud_calls(last_entry(driver)) == [
         ("attach", "Throttled"),
         ("attach", "Throttled"),
         ("attach", "Throttled"),
@@ -80,14 +82,16 @@ def test_throttled_cloud_call_is_retried() -> None:
 
 
 def test_error_injected_after_an_attach_leaves_the_disk_attached() -> None:
-    driver = driver_with(a_fault(cloud_api="attach", when="after", times=1, error="SlotsExhausted"))
+    driver = driver_with(
+        make_fault(cloud_api="attach", when="after", times=1, error="SlotsExhausted")
+    )
     assert driver.publish("vol").code == "RESOURCE_EXHAUSTED"
     assert attached(driver) == ["vol"]
     assert driver.publish("vol").ok
 
 
 def test_retry_after_a_lost_attach_response_attaches_only_once() -> None:
-    driver = driver_with(a_fault(cloud_api="attach", when="after", times=1, error="Throttled"))
+    driver = driver_with(make_fault(cloud_api="attach", when="after", times=1, error="Throttled"))
     assert driver.publish("vol").ok
     assert driver.cloud_calls()["attach"] == 2
     assert len(driver.operator.attachments("i-1")) == 1
@@ -95,21 +99,25 @@ def test_retry_after_a_lost_attach_response_attaches_only_once() -> None:
 
 def test_injected_status_code_reaches_the_client_unchanged() -> None:
     driver = driver_with(
-        a_fault(cloud_api="describe_instances", code="PERMISSION_DENIED", message="no credentials")
+        make_fault(
+            cloud_api="describe_instances", code="PERMISSION_DENIED", message="no credentials"
+        )
     )
     result = driver.get_controller_info()
     assert (result.code, result.message) == ("PERMISSION_DENIED", "no credentials")
-    assert cloud_calls(last(driver)) == [("describe_instances", "PERMISSION_DENIED")]
+    assert cloud_calls(last_entry(driver)) == [("describe_instances", "PERMISSION_DENIED")]
 
 
 @pytest.mark.parametrize("when", ["before", "after"])
 @pytest.mark.parametrize("seed", SEEDS)
 def test_delay_applies_before_or_after_the_attach(seed: int, when: str) -> None:
-    driver = prepared(RacingDriver(seed), a_fault(cloud_api="attach", when=when, delay_seconds=5))
+    driver = populate(
+        RacingDriver(seed), make_fault(cloud_api="attach", when=when, delay_seconds=5)
+    )
     attached_midway: list[str] = []
     codes = driver.run_for_codes(
         lambda: driver.publish("vol"),
-        driver.silently(4, lambda: attached_midway.extend(attached(driver))),
+        driver.later_without_result(4, lambda: attached_midway.extend(attached(driver))),
     )
     assert codes == ["OK"]
     assert attached_midway == (["vol"] if when == "after" else [])
@@ -125,16 +133,16 @@ HELD = Transition(held=True)
 def test_transition_that_ends_during_a_slow_poll_is_noticed(
     seed: int, when: str, fault_fields: dict[str, Any]
 ) -> None:
-    driver = prepared(
+    driver = populate(
         RacingDriver(seed, attach=HELD, detach=IMMEDIATELY),
-        a_fault(cloud_api="describe_disks", when=when, **fault_fields),
+        make_fault(cloud_api="describe_disks", when=when, **fault_fields),
     )
     # The driver polls at 0 s. If it missed the release during that poll, it would wait forever.
     codes = driver.run_for_codes(
         lambda: driver.publish("vol"),
-        driver.silently(1, driver.operator.release),
-        driver.silently(3, driver.faults.release),
-        driver.silently(5, driver.faults.clear),
+        driver.later_without_result(1, driver.operator.release),
+        driver.later_without_result(3, driver.faults.release),
+        driver.later_without_result(5, driver.faults.clear),
     )
     assert codes == ["OK"]
-    driver.assert_at_rest()
+    driver.assert_idle()

@@ -30,18 +30,22 @@ def inject(node, rpc, **fault):
 
 
 def detach(node, node_id="i-1", **fields):
-    return node.driver.ask(
+    return node.driver.call_with_fields(
         "ControllerUnpublishVolume", volume_id="vol-1", node_id=node_id, **fields
     )
 
 
 def expand(node):
     size = {"required_bytes": 9 * GIB}
-    return node.driver.ask("ControllerExpandVolume", volume_id="vol-1", capacity_range=size)
+    return node.driver.call_with_fields(
+        "ControllerExpandVolume", volume_id="vol-1", capacity_range=size
+    )
 
 
 def expand_on_node(node):
-    return node.driver.ask("NodeExpandVolume", volume_id="vol-1", volume_path=str(node.target))
+    return node.driver.call_with_fields(
+        "NodeExpandVolume", volume_id="vol-1", volume_path=str(node.target)
+    )
 
 
 def publish_in_another_zone(node):
@@ -51,15 +55,17 @@ def publish_in_another_zone(node):
 
 def delete_group_member(node):
     group = assert_ok(
-        node.driver.ask("CreateVolumeGroupSnapshot", name="g", source_volume_ids=["vol-1"])
+        node.driver.call_with_fields(
+            "CreateVolumeGroupSnapshot", name="g", source_volume_ids=["vol-1"]
+        )
     )
     [member] = group.group_snapshot.snapshots
-    return node.driver.ask("DeleteSnapshot", snapshot_id=member.snapshot_id)
+    return node.driver.call_with_fields("DeleteSnapshot", snapshot_id=member.snapshot_id)
 
 
 def restore_too_small(node):
     snapshot = assert_ok(
-        node.driver.ask("CreateSnapshot", name="s", source_volume_id="vol-1")
+        node.driver.call_with_fields("CreateSnapshot", name="s", source_volume_id="vol-1")
     ).snapshot
     source = {"snapshot": {"snapshot_id": snapshot.snapshot_id}}
     return node.driver.create(
@@ -94,7 +100,7 @@ def ignore_failed_stage(node):
 
 def ignore_failed_unpublish(node):
     inject(node, "NodeUnpublishVolume", when="after", code="UNAVAILABLE")
-    node.use().unpublish()
+    node.stage_and_publish().unpublish()
     return node.unstage()
 
 
@@ -116,9 +122,13 @@ UNKNOWN_KEY = {"requisite": [{"segments": {"rack": "1"}}]}
 VIOLATIONS = [
     ("required-field", INVALID, lambda n: n.driver.delete("")),
     ("required-field", PRECONDITION, lambda n: n.publish(staging="")),
-    ("required-field", "OK", lambda n: n.driver.ask("ControllerModifyVolume", volume_id="vol-1")),
+    (
+        "required-field",
+        "OK",
+        lambda n: n.driver.call_with_fields("ControllerModifyVolume", volume_id="vol-1"),
+    ),
     ("size-limit", INVALID, lambda n: n.driver.create("x" * 129)),
-    ("field-value", INVALID, lambda n: n.driver.ask("ListVolumes", max_entries=-1)),
+    ("field-value", INVALID, lambda n: n.driver.call_with_fields("ListVolumes", max_entries=-1)),
     ("field-value", "OK", lambda n: detach(n, "", reason=77)),
     ("field-value", "OUT_OF_RANGE", restore_too_small),
     ("absolute-path", INVALID, lambda n: n.stage(path="relative")),
@@ -141,19 +151,25 @@ VIOLATIONS = [
     ("setup-order", "OK", ignore_failed_attach),
     ("setup-order", "OK", ignore_failed_stage),
     ("setup-order", "NOT_FOUND", expand_on_node),
-    ("teardown-order", "OK", lambda n: n.use().unstage()),
+    ("teardown-order", "OK", lambda n: n.stage_and_publish().unstage()),
     ("teardown-order", "OK", lambda n: n.stage() and detach(n, "")),
-    ("teardown-order", "OK", lambda n: detach(n.use(), reason="NODE_CLEANUP_SUCCEEDED")),
+    (
+        "teardown-order",
+        "OK",
+        lambda n: detach(n.stage_and_publish(), reason="NODE_CLEANUP_SUCCEEDED"),
+    ),
     ("teardown-order", "OK", ignore_failed_unpublish),
     ("unique-path", "OK", lambda n: n.stage() and n.stage("vol-2")),
     ("unique-path", "OK", lambda n: n.stage() and n.stage(path=n.pods)),
     (
         "unique-path",
         "ALREADY_EXISTS",
-        lambda n: n.use().stage("vol-2", n.pods) and n.publish("vol-2", staging=n.pods),
+        lambda n: (
+            n.stage_and_publish().stage("vol-2", n.pods) and n.publish("vol-2", staging=n.pods)
+        ),
     ),
     ("foreign-volume", "OK", lambda n: n.driver.unpublish(n.attach("out-of-band"))),
-    ("node-expansion", "OK", lambda n: expand(n) and n.use().unpublish()),
+    ("node-expansion", "OK", lambda n: expand(n) and n.stage_and_publish().unpublish()),
     ("group-snapshot", INVALID, delete_group_member),
     ("unchanged-retry", "OK", retry_unimplemented),
     ("exhausted-retry", "RESOURCE_EXHAUSTED", retry_on_full_node),
@@ -163,7 +179,11 @@ WITHOUT_CAPABILITY = [
     ("capability", can.NODE_INFO_FROM_CONTROLLER, lambda n: n.driver.node_info(flagged=True)),
     ("capability", can.PUBLISH_UNPUBLISH_VOLUME, lambda n: n.stage(publish_context={"a": "b"})),
     ("offline-expansion", can.ONLINE, lambda n: n.driver.publish("vol-1") and expand(n)),
-    ("teardown-order", can.PUBLISH_UNPUBLISH_VOLUME, lambda n: n.use().driver.delete("vol-1")),
+    (
+        "teardown-order",
+        can.PUBLISH_UNPUBLISH_VOLUME,
+        lambda n: n.stage_and_publish().driver.delete("vol-1"),
+    ),
     ("unchanged-retry", can.EXPAND_VOLUME, lambda n: expand(n) and expand(n)),
 ]
 
@@ -199,7 +219,7 @@ def test_correct_lifecycle_with_retries_has_no_violations(node):
 
 @pytest.mark.parametrize("reason", ["NODE_CLEANUP_TIMEOUT", "NODE_OUT_OF_SERVICE", 77])
 def test_forced_detach_with_a_reason_is_allowed(node, reason):
-    assert_ok(detach(node.use(), reason=reason))
+    assert_ok(detach(node.stage_and_publish(), reason=reason))
     assert_ok(node.driver.delete("vol-1"))
     assert violation_counts(node) == {}
 
@@ -228,7 +248,9 @@ def test_context_keys_added_by_kubernetes_are_allowed(node):
     added = {"storage.kubernetes.io/csiProvisionerIdentity": "1", "csi.storage.k8s.io/pod.uid": "2"}
     fields = {"node_id": "i-1", "volume_capability": capability(), "volume_context": added}
     assert_ok(
-        node.driver.ask("ControllerPublishVolume", volume_id=node.driver.new_volume(), **fields)
+        node.driver.call_with_fields(
+            "ControllerPublishVolume", volume_id=node.driver.new_volume(), **fields
+        )
     )
     assert violation_counts(node) == {}
 
@@ -255,6 +277,9 @@ def test_checks_do_not_block_on_a_stuck_node_operation(node):
         results = [node.stage(node="i-2"), detach(node, ""), node.driver.delete("vol-1")]
         return [result.code for result in results]
 
-    with ThreadPoolExecutor() as pool, node.use().driver.driver.mounts.of_node("i-1").lock:
+    with (
+        ThreadPoolExecutor() as pool,
+        node.stage_and_publish().driver.driver.mounts.of_node("i-1").lock,
+    ):
         pool.submit(node.unpublish)
         assert pool.submit(other_calls).result(timeout=60) == [PRECONDITION, "OK", "OK"]

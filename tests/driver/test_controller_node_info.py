@@ -14,17 +14,17 @@ from tests.driver.small_driver import (
     topology,
     worked_example,
 )
-from tests.requests import ids_of
+from tests.requests import volume_ids_in
 
 
 def limit_for_co(driver: SmallDriver, *managed: str, node: str = "i-1") -> int | None:
     """Return the effective limit for a CO that published the `managed` volumes on the node."""
     info = driver.controller_info(node)
-    return effective_limit(info.max_volumes_per_node, ids_of(info), set(managed))
+    return effective_limit(info.max_volumes_per_node, volume_ids_in(info), set(managed))
 
 
 def listed_ids(driver: SmallDriver, node: str = "i-1") -> list[str]:
-    return sorted(ids_of(driver.controller_info(node)))
+    return sorted(volume_ids_in(driver.controller_info(node)))
 
 
 # -------------------------------------------------------------------------------- the KEP's example
@@ -35,7 +35,7 @@ def test_kep_example_reports_23_and_gives_an_effective_limit_of_21() -> None:
     csi = [f"csi-{n}" for n in range(1, 9)]
     info = driver.controller_info()
     assert info.max_volumes_per_node == 23
-    assert sorted(ids_of(info)) == sorted(["vol-boot", "vol-manual", *csi])
+    assert sorted(volume_ids_in(info)) == sorted(["vol-boot", "vol-manual", *csi])
     assert info.accessible_topology == topology(ZONE)
     assert limit_for_co(driver, *csi) == 21
 
@@ -89,7 +89,7 @@ def test_an_instance_without_a_type_has_no_limit_and_lists_its_disks() -> None:
     add_untyped_instance(driver.region, "i-untyped", boot_disk="vol-boot")
     info = driver.controller_info("i-untyped")
     assert info.max_volumes_per_node == 0
-    assert ids_of(info) == ["vol-boot"]
+    assert volume_ids_in(info) == ["vol-boot"]
     assert limit_for_co(driver, node="i-untyped") is None
 
 

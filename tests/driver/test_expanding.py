@@ -34,7 +34,7 @@ def driver_with(switches: Mapping[Capability, bool] | None = None, **region: Any
 
 
 def expand(driver: SmallDriver, requested: Any, volume: str = "vol", **fields: Any) -> CallResult:
-    return driver.ask(
+    return driver.call_with_fields(
         "ControllerExpandVolume", volume_id=volume, capacity_range=requested, **fields
     )
 
@@ -107,12 +107,14 @@ def expand_at(
     node: SmallNode, path: Path, requested: Any = None, volume: str = "vol-1"
 ) -> CallResult:
     fields = {} if requested is None else {"capacity_range": requested}
-    return node.driver.ask("NodeExpandVolume", volume_id=volume, volume_path=str(path), **fields)
+    return node.driver.call_with_fields(
+        "NodeExpandVolume", volume_id=volume, volume_path=str(path), **fields
+    )
 
 
 def test_node_expand_grows_the_target_to_the_disk_size(tmp_path: Path) -> None:
     targets = RecordingTargets()
-    node = SmallNode(tmp_path, targets=targets).use()
+    node = SmallNode(tmp_path, targets=targets).stage_and_publish()
     assert_ok(expand(node.driver, size(5), "vol-1"))
     for path, requested in ((node.target, size(5)), (node.staging, size(4)), (node.staging, None)):
         assert assert_ok(expand_at(node, path, requested)).capacity_bytes == 5 * GIB
@@ -120,9 +122,9 @@ def test_node_expand_grows_the_target_to_the_disk_size(tmp_path: Path) -> None:
 
 
 def test_node_expand_resizes_the_disk_only_without_controller_expansion(tmp_path: Path) -> None:
-    node = SmallNode(tmp_path).use()
+    node = SmallNode(tmp_path).stage_and_publish()
     assert expand_at(node, node.target, size(5)).code == "OUT_OF_RANGE"
-    node_only = SmallNode(tmp_path / "alone", switches={EXPAND_VOLUME: False}).use()
+    node_only = SmallNode(tmp_path / "alone", switches={EXPAND_VOLUME: False}).stage_and_publish()
     assert assert_ok(expand_at(node_only, node_only.target, size(5))).capacity_bytes == 5 * GIB
     assert node_only.driver.operator.disk("vol-1").size_gib == 5
 
@@ -130,7 +132,7 @@ def test_node_expand_resizes_the_disk_only_without_controller_expansion(tmp_path
 def test_node_expand_rejects_a_wrong_path_or_volume(tmp_path: Path) -> None:
     node = SmallNode(tmp_path)
     assert expand_at(node, node.staging).code == "NOT_FOUND"
-    assert expand_at(node.use(), node.target, volume="no-such").code == "NOT_FOUND"
+    assert expand_at(node.stage_and_publish(), node.target, volume="no-such").code == "NOT_FOUND"
     assert expand_at(node, node.target / "..").code == "INVALID_ARGUMENT"
 
 
@@ -138,12 +140,14 @@ def test_node_expand_rejects_a_wrong_path_or_volume(tmp_path: Path) -> None:
 
 
 def modify(driver: SmallDriver, volume: str = "vol", **parameters: str) -> CallResult:
-    return driver.ask("ControllerModifyVolume", volume_id=volume, mutable_parameters=parameters)
+    return driver.call_with_fields(
+        "ControllerModifyVolume", volume_id=volume, mutable_parameters=parameters
+    )
 
 
 def has_parameters(driver: SmallDriver, volume: str = "vol", **parameters: str) -> bool:
     """Return whether ValidateVolumeCapabilities confirms these mutable parameters."""
-    result = driver.ask(
+    result = driver.call_with_fields(
         "ValidateVolumeCapabilities",
         volume_id=volume,
         volume_capabilities=[capability()],

@@ -11,7 +11,7 @@ from mockdriver.cloud import CallContext
 from mockdriver.driver import fault_layer
 from mockdriver.driver.driver import Driver
 from mockdriver.driver.rpcs import RPCS
-from mockdriver.faults.engine import ActingFault
+from mockdriver.faults.engine import FaultState
 from mockdriver.faults.errors import ERROR_DETAILS_KEY
 from mockdriver.faults.fault_model import ActionKind, FaultModel, fault_to_dict
 from mockdriver.journal import Entry
@@ -19,8 +19,8 @@ from mockdriver.validation.errors import InvalidInput
 from tests.cloud.small_region import SmallRegion
 from tests.driver.racing_driver import RacingDriver
 from tests.driver.small_driver import Peer, SmallDriver, assert_ok
-from tests.faults.calls import a_fault, described
-from tests.requests import ids_of, volumes
+from tests.faults.calls import decode_status, make_fault
+from tests.requests import volume_ids_in, volumes
 from tests.seeds import seeds
 
 PUBLISH, GET_INFO = "ControllerPublishVolume", "ControllerGetNodeInfo"
@@ -29,17 +29,17 @@ SEEDS = seeds(6)
 
 def driver_with(*faults: FaultModel, **region_options: Any) -> Any:
     """Return a driver with the given faults, the disk `vol` and the instance `i-1`."""
-    return prepared(SmallDriver(SmallRegion(**region_options)), *faults)
+    return populate(SmallDriver(SmallRegion(**region_options)), *faults)
 
 
-def prepared(driver: Any, *faults: FaultModel) -> Any:
+def populate(driver: Any, *faults: FaultModel) -> Any:
     driver.region.add_instance(slots=3)
     driver.region.add_disk("vol")
     driver.faults.load(faults)
     return driver
 
 
-def last(driver: SmallDriver) -> Entry:
+def last_entry(driver: SmallDriver) -> Entry:
     return driver.journal.entries()[-1]
 
 
@@ -51,27 +51,27 @@ def attached(driver: SmallDriver) -> list[str]:
 
 
 def test_fault_fails_only_the_configured_number_of_calls() -> None:
-    driver = driver_with(a_fault(rpc=GET_INFO, node_id="i-1", times=2, code="UNAVAILABLE"))
+    driver = driver_with(make_fault(rpc=GET_INFO, node_id="i-1", times=2, code="UNAVAILABLE"))
     codes = [driver.get_controller_info().code for _ in range(3)]
     assert codes == ["UNAVAILABLE", "UNAVAILABLE", "OK"]
 
 
 @pytest.mark.parametrize("rpc", [rpc.name for rpc in RPCS if not rpc.required])
 def test_fault_can_fail_any_rpc(rpc: str) -> None:
-    driver = driver_with(a_fault(name="f", rpc="*", code="DATA_LOSS"))
+    driver = driver_with(make_fault(name="f", rpc="*", code="DATA_LOSS"))
     result = driver.call(rpc)
     assert (result.code, result.message) == ("DATA_LOSS", "fault f")
 
 
 def test_fault_before_the_handler_prevents_the_operation() -> None:
-    driver = driver_with(a_fault(rpc=PUBLISH, code="INTERNAL"))
+    driver = driver_with(make_fault(rpc=PUBLISH, code="INTERNAL"))
     assert driver.publish("vol").code == "INTERNAL"
     assert attached(driver) == []
     assert driver.cloud_calls() == {}
 
 
 def test_fault_after_the_handler_loses_only_the_response() -> None:
-    driver = driver_with(a_fault(rpc=PUBLISH, when="after", times=1, code="UNAVAILABLE"))
+    driver = driver_with(make_fault(rpc=PUBLISH, when="after", times=1, code="UNAVAILABLE"))
     assert driver.publish("vol").code == "UNAVAILABLE"
     assert attached(driver) == ["vol"]
     number = driver.operator.attachments("i-1")[0].number
@@ -80,27 +80,29 @@ def test_fault_after_the_handler_loses_only_the_response() -> None:
 
 
 def test_fault_after_the_handler_does_not_repeat_the_operation() -> None:
-    driver = driver_with(a_fault(rpc=PUBLISH, when="after", code="UNAVAILABLE"))
+    driver = driver_with(make_fault(rpc=PUBLISH, when="after", code="UNAVAILABLE"))
     driver.publish("vol")
     assert driver.cloud_calls() == {"attach": 1}
 
 
 def test_ok_fault_reports_success_without_attaching() -> None:
-    driver = driver_with(a_fault(rpc=PUBLISH, code="OK"))
+    driver = driver_with(make_fault(rpc=PUBLISH, code="OK"))
     assert assert_ok(driver.publish("vol")) == csi_pb2.ControllerPublishVolumeResponse()
     assert attached(driver) == []
 
 
 def test_fault_sets_the_error_message_and_details() -> None:
     detail = {"@type": "google.rpc.ErrorInfo", "reason": "FULL"}
-    fault = a_fault(rpc=PUBLISH, code="RESOURCE_EXHAUSTED", message="disk full", details=(detail,))
+    fault = make_fault(
+        rpc=PUBLISH, code="RESOURCE_EXHAUSTED", message="disk full", details=(detail,)
+    )
     driver, peer = driver_with(fault), Peer()
     result = driver.publish("vol", peer=peer)
     assert (result.code, result.message) == ("RESOURCE_EXHAUSTED", "disk full")
     ((key, encoded),) = peer.trailing_metadata
     assert key == ERROR_DETAILS_KEY
     kind = "type.googleapis.com/google.rpc.ErrorInfo"
-    assert described(encoded) == {
+    assert decode_status(encoded) == {
         "code": 8,
         "message": "disk full",
         "details": [{"@type": kind, "reason": "FULL"}],
@@ -111,16 +113,16 @@ def test_fault_sets_the_error_message_and_details() -> None:
 
 
 def test_reply_fault_overrides_fields_of_the_real_response() -> None:
-    driver = driver_with(a_fault(rpc=GET_INFO, reply={"max_volumes_per_node": 1}))
+    driver = driver_with(make_fault(rpc=GET_INFO, reply={"max_volumes_per_node": 1}))
     driver.publish("vol")
     info = driver.controller_info()
     assert info.max_volumes_per_node == 1
-    assert ids_of(info) == ["vol"]
+    assert volume_ids_in(info) == ["vol"]
 
 
 def test_reply_fault_before_the_handler_replaces_the_whole_response() -> None:
     driver = driver_with(
-        a_fault(
+        make_fault(
             rpc=GET_INFO,
             node_id="ghost",
             when="before",
@@ -136,7 +138,7 @@ def test_reply_fault_before_the_handler_replaces_the_whole_response() -> None:
 
 
 def test_node_id_matches_the_node_that_serves_the_rpc() -> None:
-    driver = driver_with(a_fault(rpc="NodeGetInfo", node_id="i-2", code="ABORTED"))
+    driver = driver_with(make_fault(rpc="NodeGetInfo", node_id="i-2", code="ABORTED"))
     driver.region.add_instance("i-2", slots=3)
     assert driver.call_with_bytes("NodeGetInfo", b"", at_node="i-1").ok
     assert driver.call_with_bytes("NodeGetInfo", b"", at_node="i-2").code == "ABORTED"
@@ -151,10 +153,10 @@ def test_node_id_matches_the_node_that_serves_the_rpc() -> None:
     ],
 )
 def test_invalid_request_does_not_count_as_a_fault_match(call: Any) -> None:
-    driver = driver_with(a_fault(name="f", rpc="*", code="DATA_LOSS"))
+    driver = driver_with(make_fault(name="f", rpc="*", code="DATA_LOSS"))
     assert call(driver).code == "INVALID_ARGUMENT"
     assert driver.faults.get("f").matched == 0
-    assert last(driver).faults == ()
+    assert last_entry(driver).faults == ()
 
 
 # ------------------------------------------------------------------------------------- waiting
@@ -163,11 +165,11 @@ def test_invalid_request_does_not_count_as_a_fault_match(call: Any) -> None:
 @pytest.mark.parametrize("seed", SEEDS)
 def test_delay_applies_before_or_after_the_handler(seed: int) -> None:
     for when, expected in (("before", []), ("after", ["vol"])):
-        driver = prepared(RacingDriver(seed), a_fault(rpc=PUBLISH, when=when, delay_seconds=5))
+        driver = populate(RacingDriver(seed), make_fault(rpc=PUBLISH, when=when, delay_seconds=5))
         actual: list[str] = []
         codes = driver.run_for_codes(
             lambda driver=driver: driver.publish("vol"),
-            driver.silently(
+            driver.later_without_result(
                 4, lambda driver=driver, actual=actual: actual.extend(attached(driver))
             ),
         )
@@ -178,14 +180,14 @@ def test_delay_applies_before_or_after_the_handler(seed: int) -> None:
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("when", ["before", "after"])
 def test_no_answer_fault_blocks_until_the_client_cancels(seed: int, when: str) -> None:
-    driver = prepared(RacingDriver(seed), a_fault(rpc=PUBLISH, when=when, no_answer=True))
+    driver = populate(RacingDriver(seed), make_fault(rpc=PUBLISH, when=when, no_answer=True))
     peer = Peer()
     codes = driver.run_for_codes(
-        lambda: driver.publish("vol", peer=peer), driver.silently(100, peer.hang_up)
+        lambda: driver.publish("vol", peer=peer), driver.later_without_result(100, peer.hang_up)
     )
     assert codes == ["CANCELLED"]
     assert attached(driver) == (["vol"] if when == "after" else [])
-    driver.assert_at_rest()
+    driver.assert_idle()
 
 
 # ------------------------------------------------------------------------------------- process exit
@@ -206,12 +208,12 @@ def test_exit_fault_journals_the_call_before_exiting() -> None:
     config, cloud = driver.driver.config, driver.region.cloud
     faults = driver.faults
     driver.driver = Driver(config, cloud, driver.runtime, driver.journal, faults, crash)
-    faults.load([a_fault(name="die", rpc=PUBLISH, when="after", exit=137)])
+    faults.load([make_fault(name="die", rpc=PUBLISH, when="after", exit=137)])
     with pytest.raises(Crash):
         driver.publish("vol", peer=Peer())
     assert ended == [("die", 137)]
     assert attached(driver) == ["vol"]
-    entry = last(driver)
+    entry = last_entry(driver)
     assert (entry.code, entry.faults) == ("UNAVAILABLE", ("die",))
     assert entry.message == "fault die ends the process with exit code 137"
 
@@ -221,14 +223,14 @@ def test_exit_fault_journals_the_call_before_exiting() -> None:
 
 def test_journal_lists_the_faults_that_were_applied() -> None:
     driver = driver_with(
-        a_fault(name="late", rpc=PUBLISH, delay_seconds=0.01, times=1),
-        a_fault(name="throttled", cloud_api="attach", error="Throttled", times=3),
-        a_fault(name="never", rpc=PUBLISH, calls="9", code="ABORTED"),
+        make_fault(name="late", rpc=PUBLISH, delay_seconds=0.01, times=1),
+        make_fault(name="throttled", cloud_api="attach", error="Throttled", times=3),
+        make_fault(name="never", rpc=PUBLISH, calls="9", code="ABORTED"),
     )
     assert driver.publish("vol").ok
-    assert last(driver).faults == ("late", "throttled")
+    assert last_entry(driver).faults == ("late", "throttled")
     assert driver.publish("vol").ok
-    assert last(driver).faults == ()
+    assert last_entry(driver).faults == ()
 
 
 # ----------------------------------------------------------------------------- a new kind of fault
@@ -237,20 +239,20 @@ def test_journal_lists_the_faults_that_were_applied() -> None:
 class Shouting(FaultModel):
     """A fault model with an additional action."""
 
-    shout: Annotated[bool, ActionKind.ANSWER] = False
+    shout: Annotated[bool, ActionKind.RESPONSE] = False
 
 
 def test_new_fault_action_needs_only_a_field_and_a_handler(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    def shout(acting: ActingFault, reply: Any, caller: CallContext) -> Any:
+    def shout(acting: FaultState, reply: Any, caller: CallContext) -> Any:
         return type(reply)(name=reply.name.upper())
 
-    monkeypatch.setitem(fault_layer.ANSWERS, "shout", shout)
+    monkeypatch.setitem(fault_layer.RESPONSE_ACTIONS, "shout", shout)
     data = {"name": "f", "rpc": "GetPluginInfo", "when": "after", "shout": True}
     driver = driver_with(Shouting.model_validate(data))
     assert assert_ok(driver.call("GetPluginInfo")).name == "MOCK.CSI.EXAMPLE.COM"
-    assert last(driver).faults == ("f",)
+    assert last_entry(driver).faults == ("f",)
     # Like the built-in actions, the new one is serialized and cannot be combined with `code`.
     assert fault_to_dict(driver.faults.get("f").fault) == data
     with pytest.raises(InvalidInput, match=r"at most one of .*, shout$"):

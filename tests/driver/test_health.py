@@ -33,18 +33,24 @@ def test_volume_reports_all_of_its_health_conditions() -> None:
     driver = driver_with()
     assert (
         conditions(
-            assert_ok(driver.ask("ControllerGetVolumeHealth", volume_id="vol")).volume_health
+            assert_ok(
+                driver.call_with_fields("ControllerGetVolumeHealth", volume_id="vol")
+            ).volume_health
         )
         == []
     )
     set_health(driver, "vol", Slow="DEGRADED: a drive: is new", Gone="DATA_LOSS")
-    health = assert_ok(driver.ask("ControllerGetVolumeHealth", volume_id="vol")).volume_health
+    health = assert_ok(
+        driver.call_with_fields("ControllerGetVolumeHealth", volume_id="vol")
+    ).volume_health
     assert health.volume_id == "vol"
     assert conditions(health) == [
         ("DEGRADED", "Slow", "a drive: is new"),
         ("DATA_LOSS", "Gone", ""),
     ]
-    assert driver.ask("ControllerGetVolumeHealth", volume_id="boot").code == "NOT_FOUND"
+    assert (
+        driver.call_with_fields("ControllerGetVolumeHealth", volume_id="boot").code == "NOT_FOUND"
+    )
 
 
 def test_list_volume_health_pages_through_unhealthy_volumes_only() -> None:
@@ -56,12 +62,16 @@ def test_list_volume_health_pages_through_unhealthy_volumes_only() -> None:
     token = ""
     for _ in range(3):
         page = assert_ok(
-            driver.ask("ControllerListVolumeHealth", max_entries=2, starting_token=token)
+            driver.call_with_fields(
+                "ControllerListVolumeHealth", max_entries=2, starting_token=token
+            )
         )
         found += [entry.volume_id for entry in page.entries]
         token = page.next_token
     assert (found, token) == (disks, "")
-    assert driver.ask("ControllerListVolumeHealth", starting_token="x").code == "ABORTED"
+    assert (
+        driver.call_with_fields("ControllerListVolumeHealth", starting_token="x").code == "ABORTED"
+    )
 
 
 def test_storage_conditions_appear_in_node_volume_health_only() -> None:
@@ -70,27 +80,31 @@ def test_storage_conditions_appear_in_node_volume_health_only() -> None:
     health = {"Path": "STORAGE_DEGRADED", "Cut": "STORAGE_UNREACHABLE: no link"}
     driver.operator.change_instance("i-1", lambda current: replace(current, health=health))
     name = csi_pb2.StorageHealthErrorType.Name
-    backends = assert_ok(driver.ask("NodeGetStorageHealth")).backend_health
+    backends = assert_ok(driver.call_with_fields("NodeGetStorageHealth")).backend_health
     assert [(name(item.status), item.reason, item.message) for item in backends] == [
         ("STORAGE_DEGRADED", "Path", ""),
         ("STORAGE_UNREACHABLE", "Cut", "no link"),
     ]
     assert conditions(
-        assert_ok(driver.ask("NodeGetVolumeHealth", volume_id="vol")).volume_health
+        assert_ok(driver.call_with_fields("NodeGetVolumeHealth", volume_id="vol")).volume_health
     ) == [
         ("DEGRADED", "Slow", ""),
         ("DEGRADED", "Path", ""),
         ("INACCESSIBLE", "Cut", "no link"),
     ]
-    controller = assert_ok(driver.ask("ControllerGetVolumeHealth", volume_id="vol")).volume_health
+    controller = assert_ok(
+        driver.call_with_fields("ControllerGetVolumeHealth", volume_id="vol")
+    ).volume_health
     assert conditions(controller) == [("DEGRADED", "Slow", "")]
 
 
 def test_node_reports_health_only_for_attached_volumes() -> None:
     driver = driver_with()
-    assert driver.ask("NodeGetVolumeHealth", volume_id="free").code == "NOT_FOUND"
-    assert driver.ask("NodeGetVolumeHealth", volume_id="no-such").code == "NOT_FOUND"
-    relative_path = driver.ask("NodeGetVolumeHealth", volume_id="vol", volume_publish_path="x")
+    assert driver.call_with_fields("NodeGetVolumeHealth", volume_id="free").code == "NOT_FOUND"
+    assert driver.call_with_fields("NodeGetVolumeHealth", volume_id="no-such").code == "NOT_FOUND"
+    relative_path = driver.call_with_fields(
+        "NodeGetVolumeHealth", volume_id="vol", volume_publish_path="x"
+    )
     assert relative_path.code == "INVALID_ARGUMENT"
     no_attach = driver_with(switches={PUBLISH_UNPUBLISH_VOLUME: False})
-    assert no_attach.ask("NodeGetVolumeHealth", volume_id="free").ok
+    assert no_attach.call_with_fields("NodeGetVolumeHealth", volume_id="free").ok

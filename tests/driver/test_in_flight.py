@@ -79,7 +79,7 @@ def test_stop_fails_blocked_calls_and_waits_for_them(seed: int) -> None:
         assert driver.codes() == ["UNAVAILABLE"] * 3
 
     codes = driver.run_for_codes(
-        driver.silently(1, stop),
+        driver.later_without_result(1, stop),
         *[lambda volume=volume: driver.publish(volume) for volume in volumes],
     )
     assert codes == ["UNAVAILABLE"] * 3

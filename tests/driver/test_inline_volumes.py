@@ -27,7 +27,7 @@ def test_inline_volume_exists_from_publish_to_unpublish(node, volume):
 
     usage = assert_ok(node.stats(volume)).usage[0]
     assert (usage.total, usage.used) == (GIB, 5)
-    assert node.driver.ask("NodeGetVolumeHealth", volume_id=volume).ok
+    assert node.driver.call_with_fields("NodeGetVolumeHealth", volume_id=volume).ok
     assert_ok(node.unpublish(volume))
     assert not node.target.exists()
     assert node.stats(volume).code == "NOT_FOUND"
@@ -53,9 +53,9 @@ def test_cloud_disk_is_never_inline(node):
 
 
 def test_block_access_and_expansion_are_rejected(node):
-    assert publish_inline(node, wanted=BLOCK).code == "INVALID_ARGUMENT"
+    assert publish_inline(node, volume_capability=BLOCK).code == "INVALID_ARGUMENT"
     assert_ok(publish_inline(node))
-    response = node.driver.ask(
+    response = node.driver.call_with_fields(
         "NodeExpandVolume", volume_id="csi-abc", volume_path=str(node.target)
     )
     assert response.code == "INVALID_ARGUMENT"

@@ -14,7 +14,7 @@ from mockdriver.driver.capabilities import (
     Capability,
 )
 from mockdriver.driver.controller import ControllerService
-from mockdriver.driver.rpcs import RPCS, SERVICE_NEEDS
+from mockdriver.driver.rpcs import RPCS, SERVICE_CAPABILITIES
 from tests.driver.small_driver import SmallDriver, assert_ok
 
 ALL_RPCS = [rpc.name for rpc in RPCS]
@@ -34,7 +34,9 @@ def test_disabled_capability_makes_only_its_rpcs_unimplemented(off: Capability) 
     driver = SmallDriver(switches={off: False})
     driver.region.add_instance(slots=3)
     results = {rpc.name: driver.call(rpc.name) for rpc in RPCS}
-    dependent = [rpc.name for rpc in RPCS if off in (rpc.needs, SERVICE_NEEDS.get(rpc.service))]
+    dependent = [
+        rpc.name for rpc in RPCS if off in (rpc.needs, SERVICE_CAPABILITIES.get(rpc.service))
+    ]
     assert [name for name, item in results.items() if item.code == "UNIMPLEMENTED"] == dependent
     for name in dependent:
         assert results[name].message == f"{name} needs the capability {off}, which is off"

@@ -11,7 +11,7 @@ from mockdriver.driver.context import NodeInfoReply
 from mockdriver.driver.node import MISLEADING_LIMIT, MISLEADING_ZONE
 from tests.cloud.small_region import ZONE, SmallRegion
 from tests.driver.small_driver import SmallDriver, assert_ok, topology
-from tests.requests import ids_of
+from tests.requests import volume_ids_in
 
 
 def two_disks_out_of_band(
@@ -106,7 +106,7 @@ def test_node_and_volume_ids_are_returned_unmodified() -> None:
     driver = SmallDriver(region, node=node)
     assert_ok(driver.publish(disk, node))
     assert driver.node_info(node, flagged=True).node_id == node
-    assert ids_of(driver.controller_info(node)) == [disk]
+    assert volume_ids_in(driver.controller_info(node)) == [disk]
 
 
 # ------------------------------------------------------------------------------------------- errors

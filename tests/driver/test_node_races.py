@@ -29,7 +29,7 @@ def racing_node(directory: Path, seed: int) -> tuple[SmallNode, RacingDriver]:
 def codes_of(driver: RacingDriver, *actions: Action) -> list[str]:
     """Run actions concurrently and return their codes. Assert that no call is left in flight."""
     codes = driver.run_for_codes(*actions)
-    driver.assert_at_rest()
+    driver.assert_idle()
     return codes
 
 

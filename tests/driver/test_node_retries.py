@@ -3,7 +3,7 @@
 import pytest
 
 from mockdriver.cloud.errors import ChangeNotKept
-from tests.driver.mounts.bound_node import wanted
+from tests.driver.mounts.bound_node import capability_for
 from tests.driver.small_driver import Mode, assert_ok
 from tests.driver.small_node import SmallNode
 
@@ -14,31 +14,31 @@ def node(tmp_path):
 
 
 def test_repeated_publish_restores_a_missing_target(node):
-    node.use().target.rmdir()
+    node.stage_and_publish().target.rmdir()
     assert_ok(node.publish())
     assert node.target.is_dir()
 
 
 def test_missing_target_is_not_restored_after_a_detach(node):
-    node.use().target.rmdir()
+    node.stage_and_publish().target.rmdir()
     assert_ok(node.driver.unpublish("vol-1"))
     assert node.publish().code == "FAILED_PRECONDITION"
 
 
 def test_repeated_stage_fails_if_the_staging_directory_is_missing(node):
-    node.use().staging.rmdir()
+    node.stage_and_publish().staging.rmdir()
     assert node.stage().code == "FAILED_PRECONDITION"
 
 
 @pytest.mark.parametrize("group", ["2000", ""])
 def test_repeated_stage_accepts_a_different_mount_group(node, group):
-    assert_ok(node.stage(wanted=wanted("folder", group="1000")))
-    assert node.stage(wanted=wanted("folder", group=group)).ok
+    assert_ok(node.stage(volume_capability=capability_for("directory", group="1000")))
+    assert node.stage(volume_capability=capability_for("directory", group=group)).ok
 
 
 @pytest.mark.parametrize("field", ["volume_context", "secrets"])
 def test_republish_with_new_tokens_keeps_the_files(node, field):
-    (node.use().target / "file").write_text("hello")
+    (node.stage_and_publish().target / "file").write_text("hello")
     for token in ("first", "second"):
         assert_ok(node.publish(**{field: {"csi.storage.k8s.io/serviceAccount.tokens": token}}))
     assert (node.target / "file").read_text() == "hello"
@@ -49,15 +49,15 @@ def fail_to_save(*_):
 
 
 def test_unpublish_that_cannot_be_saved_keeps_the_target(node):
-    (node.use().target / "file").touch()
-    node.driver.driver.mounts.keep = fail_to_save
+    (node.stage_and_publish().target / "file").touch()
+    node.driver.driver.mounts.persist = fail_to_save
     assert node.unpublish().code == "UNAVAILABLE"
     assert (node.target / "file").exists()
 
 
 def test_publish_that_cannot_be_saved_creates_no_target(node):
     assert_ok(node.stage())
-    node.driver.driver.mounts.keep = fail_to_save
+    node.driver.driver.mounts.persist = fail_to_save
     assert node.publish().code == "UNAVAILABLE"
     assert not node.target.exists()
 
@@ -65,7 +65,7 @@ def test_publish_that_cannot_be_saved_creates_no_target(node):
 def test_failed_publish_is_removed_from_the_saved_state(node):
     assert_ok(node.stage())
     saved = {}
-    node.driver.driver.mounts.keep = lambda _node, _part, key, entry: saved.update({key: entry})
+    node.driver.driver.mounts.persist = lambda _node, _part, key, entry: saved.update({key: entry})
     node.target.write_text("occupied")
     assert node.publish().code == "FAILED_PRECONDITION"
     assert saved == {str(node.target): None}
@@ -74,16 +74,16 @@ def test_failed_publish_is_removed_from_the_saved_state(node):
 @pytest.mark.parametrize(
     ("capability", "code"),
     [
-        (wanted("ext4"), "OK"),
-        (wanted("folder"), "OK"),
-        (wanted("xfs"), "INVALID_ARGUMENT"),
-        (wanted("block"), "INVALID_ARGUMENT"),
-        (wanted("ext4", mode=Mode.MULTI_NODE_MULTI_WRITER), "INVALID_ARGUMENT"),
+        (capability_for("ext4"), "OK"),
+        (capability_for("directory"), "OK"),
+        (capability_for("xfs"), "INVALID_ARGUMENT"),
+        (capability_for("block"), "INVALID_ARGUMENT"),
+        (capability_for("ext4", mode=Mode.MULTI_NODE_MULTI_WRITER), "INVALID_ARGUMENT"),
     ],
 )
 def test_expand_requires_a_compatible_capability(node, capability, code):
-    assert_ok(node.stage(wanted=wanted("ext4")))
-    response = node.driver.ask(
+    assert_ok(node.stage(volume_capability=capability_for("ext4")))
+    response = node.driver.call_with_fields(
         "NodeExpandVolume",
         volume_id="vol-1",
         volume_path=str(node.staging),

@@ -43,8 +43,8 @@ def test_restaging_with_a_different_capability_returns_already_exists(
     node: SmallNode,
 ) -> None:
     assert_ok(node.stage())
-    assert node.stage(wanted=READER).code == "ALREADY_EXISTS"
-    assert node.stage(wanted=BLOCK).code == "ALREADY_EXISTS"
+    assert node.stage(volume_capability=READER).code == "ALREADY_EXISTS"
+    assert node.stage(volume_capability=BLOCK).code == "ALREADY_EXISTS"
     assert node.stage().ok
 
 
@@ -82,7 +82,7 @@ def test_stage_and_publish_require_the_volume_to_be_attached(
 
 def test_node_volume_calls_make_no_cloud_api_calls(node: SmallNode) -> None:
     before = node.driver.cloud_calls()
-    assert_ok(node.use().stats())
+    assert_ok(node.stage_and_publish().stats())
     assert_ok(node.unpublish())
     assert_ok(node.unstage())
     assert node.driver.cloud_calls() == before
@@ -117,9 +117,9 @@ def test_unknown_volume_returns_not_found(
 
 
 def test_already_exists_takes_precedence_over_an_unsupported_access_mode(node: SmallNode) -> None:
-    node.use()
-    assert node.stage(wanted=MULTI_WRITER).code == "ALREADY_EXISTS"
-    assert node.publish(wanted=MULTI_WRITER).code == "ALREADY_EXISTS"
+    node.stage_and_publish()
+    assert node.stage(volume_capability=MULTI_WRITER).code == "ALREADY_EXISTS"
+    assert node.publish(volume_capability=MULTI_WRITER).code == "ALREADY_EXISTS"
 
 
 # --------------------------------------------------------------------------------- repeated publish
@@ -148,10 +148,10 @@ def publish_twice(
 ) -> str:
     """Publish a shared volume twice, and return the second code."""
     volume = node.attach_shared()
-    node.use(volume, mode)
+    node.stage_and_publish(volume, mode)
     path = node.target if same_target else node.pods / "other"
     readonly = not same_arguments
-    return node.publish(volume, path, wanted=capability(mode), readonly=readonly).code
+    return node.publish(volume, path, volume_capability=capability(mode), readonly=readonly).code
 
 
 def expected_code(multiple_targets: bool, *, same_target: bool, same_arguments: bool) -> str:
@@ -190,7 +190,7 @@ def test_second_publish_follows_the_spec_without_single_node_multi_writer(
 def test_unpublishing_an_unknown_volume_leaves_another_volumes_target_intact(
     node: SmallNode,
 ) -> None:
-    assert node.use().unpublish("vol-no-such").code == "NOT_FOUND"
+    assert node.stage_and_publish().unpublish("vol-no-such").code == "NOT_FOUND"
     assert node.target.is_dir()
 
 
@@ -226,8 +226,8 @@ def test_new_single_node_modes_require_the_node_capability(
 ) -> None:
     node = SmallNode(tmp_path, switches={NODE_SINGLE_NODE_MULTI_WRITER: False})
     for result in (
-        node.stage(wanted=capability(mode)),
-        node.publish("vol-no-such", wanted=capability(mode)),
+        node.stage(volume_capability=capability(mode)),
+        node.publish("vol-no-such", volume_capability=capability(mode)),
     ):
         assert result.code == "INVALID_ARGUMENT"
         assert result.message == (

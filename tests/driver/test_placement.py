@@ -31,7 +31,10 @@ def zones_of(result):
 def test_parameters_are_opaque_without_disk_types():
     assert create(ScenarioDriver(), "v", "anything").code == "OK"
     assert create(three_zones(), "v", "anything").code == "INVALID_ARGUMENT"
-    assert three_zones().ask("GetCapacity", parameters={"Type": "x"}).code == "INVALID_ARGUMENT"
+    assert (
+        three_zones().call_with_fields("GetCapacity", parameters={"Type": "x"}).code
+        == "INVALID_ARGUMENT"
+    )
 
 
 def test_each_disk_type_has_its_own_limit():
@@ -56,7 +59,7 @@ def test_regional_disk_attaches_in_each_of_its_zones(requested, zones):
     id = assert_ok(created).volume.volume_id
     for zone in "abc":
         free = assert_ok(
-            driver.ask("GetCapacity", accessible_topology=topology(zone))
+            driver.call_with_fields("GetCapacity", accessible_topology=topology(zone))
         ).available_capacity
         assert free == (20 if zone in zones else 30) * GIB
         assert driver.control("ListDisks", zone=zone).total == (zone in zones)
@@ -92,7 +95,9 @@ def test_extra_topology_keys_are_reported_and_accepted():
     assert reported == driver.node_info("b").accessible_topology
     assert reported.segments["example.com/Rack"] == "r-b"
     assert (
-        assert_ok(driver.ask("GetCapacity", accessible_topology=reported)).available_capacity
+        assert_ok(
+            driver.call_with_fields("GetCapacity", accessible_topology=reported)
+        ).available_capacity
         == 30 * GIB
     )
 

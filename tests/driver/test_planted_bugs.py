@@ -28,9 +28,9 @@ from mockdriver.driver import (
 )
 from mockdriver.driver.in_flight import InFlight, InFlightKey
 from mockdriver.driver.node import NodeService
-from tests.driver.test_any_calls import AnyCalls
 from tests.driver.test_publish_cycle import PublishCycle
-from tests.planting import Plant, assert_caught_by, replaced
+from tests.driver.test_random_calls import RandomCalls
+from tests.planting import Plant, assert_caught_by, patch_attribute
 
 
 def no_op(*_: object, **__: object) -> None:
@@ -42,7 +42,7 @@ def no_op(*_: object, **__: object) -> None:
 
 def attach_checking_slots_first(store: Any, disk: str, instance: str, **call: Any) -> Any:
     """Attach, but check for a free slot before anything else."""
-    attaching._refuse_past_slots(store, store.instances[instance], store.disks[disk])
+    attaching._check_slots(store, store.instances[instance], store.disks[disk])
     return _attach(store, disk, instance, **call)
 
 
@@ -93,33 +93,41 @@ _after = Table.after
 
 
 PUBLISH_CYCLE_BUGS: dict[str, Plant] = {
-    "a full node reports a limit of zero": replaced(slots, "at_least_one", lambda limit: limit),
-    "attach ignores the slot limit": replaced(attaching, "_refuse_past_slots", no_op),
-    "attach ignores attachments to other nodes": replaced(attaching, "_refuse_elsewhere", no_op),
-    "a repeated publish fails on a full node": replaced(
+    "a full node reports a limit of zero": patch_attribute(
+        slots, "at_least_one", lambda limit: limit
+    ),
+    "attach ignores the slot limit": patch_attribute(attaching, "_check_slots", no_op),
+    "attach ignores attachments to other nodes": patch_attribute(
+        attaching, "_check_other_attachments", no_op
+    ),
+    "a repeated publish fails on a full node": patch_attribute(
         attaching, "attach", attach_checking_slots_first
     ),
-    "the node-side limit subtracts published volumes": replaced(
+    "the node-side limit subtracts published volumes": patch_attribute(
         volume_limits, "node_side_limit", count_all_disks
     ),
-    "adopting an attachment adds no tags": replaced(
+    "adopting an attachment adds no tags": patch_attribute(
         attaching, "adopt", lambda store, attachment, tags, precondition=None: attachment
     ),
-    "an in-flight lock is never released": replaced(InFlight, "holding", hold_forever),
+    "an in-flight lock is never released": patch_attribute(InFlight, "holding", hold_forever),
 }
 
 RANDOM_CALLS_BUGS: dict[str, Plant] = {
-    "a repeated CreateSnapshot takes another snapshot": replaced(
+    "a repeated CreateSnapshot takes another snapshot": patch_attribute(
         CloudApi, "find_snapshots", find_nothing
     ),
     "concurrent calls with one name take two snapshots": remove_in_flight_guard,
-    "a volume does not report its content source": replaced(
+    "a volume does not report its content source": patch_attribute(
         new_volumes, "source_of", lambda disk: csi_pb2.VolumeContentSource()
     ),
-    "a volume exceeds the capacity of its zone": replaced(CloudCore, "check_capacity", no_op),
-    "a snapshot does not report its group": replaced(snapshots, "GROUP_TAG", "another"),
-    "an unattached volume can be staged": replaced(NodeService, "_require_usable", no_op),
-    "a page repeats the last entry of the previous page": replaced(Table, "after", begin_too_early),
+    "a volume exceeds the capacity of its zone": patch_attribute(
+        CloudCore, "check_capacity", no_op
+    ),
+    "a snapshot does not report its group": patch_attribute(snapshots, "GROUP_TAG", "another"),
+    "an unattached volume can be staged": patch_attribute(NodeService, "_require_usable", no_op),
+    "a page repeats the last entry of the previous page": patch_attribute(
+        Table, "after", begin_too_early
+    ),
 }
 
 
@@ -128,7 +136,7 @@ RANDOM_CALLS_BUGS: dict[str, Plant] = {
     ("machine", "bug"),
     [
         *((PublishCycle, bug) for bug in PUBLISH_CYCLE_BUGS),
-        *((AnyCalls, bug) for bug in RANDOM_CALLS_BUGS),
+        *((RandomCalls, bug) for bug in RANDOM_CALLS_BUGS),
     ],
 )
 def test_state_machine_detects_the_planted_bug(

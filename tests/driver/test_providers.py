@@ -55,15 +55,17 @@ def test_every_provider_supports_a_volume_and_snapshot_lifecycle(name):
         provider_rate_limits=True,
         instances=[{"type": type_}],
     )
-    driver.world.cloud.core.run_id = "abcdef-"  # a real server adds such a prefix to ids
-    (node,) = driver.world.loaded.instances
+    driver.control_server.cloud.core.run_id = "abcdef-"  # a real server adds such a prefix to ids
+    (node,) = driver.control_server.loaded.instances
     requirement = {"requisite": [driver.controller_info(node).accessible_topology]}
     volume = assert_ok(driver.create("v", accessibility_requirements=requirement)).volume.volume_id
     assert_ok(driver.publish(volume, node))
-    snapshot = assert_ok(driver.ask("CreateSnapshot", name="s", source_volume_id=volume)).snapshot
-    assert_ok(driver.ask("DeleteSnapshot", snapshot_id=snapshot.snapshot_id))
+    snapshot = assert_ok(
+        driver.call_with_fields("CreateSnapshot", name="s", source_volume_id=volume)
+    ).snapshot
+    assert_ok(driver.call_with_fields("DeleteSnapshot", snapshot_id=snapshot.snapshot_id))
     assert volume in driver.listed(node)
-    assert driver.world.loaded.warnings == ()
+    assert driver.control_server.loaded.warnings == ()
 
 
 @pytest.mark.parametrize(
@@ -132,11 +134,11 @@ def test_azure_rate_limit_is_opt_in_and_per_instance(enabled):
         provider="azure", provider_rate_limits=enabled, instances={"id": "i-{n}", "count": 2}
     )
     for n in range(25):
-        assert driver.world.runtime.now() == 0
+        assert driver.control_server.runtime.now() == 0
         assert_ok(
             driver.publish(assert_ok(driver.create(f"v{n}")).volume.volume_id, f"i-{n % 2 + 1}")
         )
-    assert (driver.world.runtime.now() >= 5) == enabled
+    assert (driver.control_server.runtime.now() >= 5) == enabled
 
 
 @pytest.mark.parametrize(

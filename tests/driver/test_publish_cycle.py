@@ -14,7 +14,7 @@ from mockdriver.co.registration import effective_limit
 from mockdriver.co.volume_records import VolumeRecords
 from tests.cloud.small_region import SmallRegion
 from tests.driver.small_driver import SmallDriver, assert_ok
-from tests.requests import ids_of
+from tests.requests import volume_ids_in
 from tests.seeds import examples
 
 NODES = ("i-1", "i-2")
@@ -153,8 +153,8 @@ class PublishCycle(RuleBasedStateMachine):
             info = self.driver.controller_info(name)
             boot = {BOOT} if node.boot_disks else set()
             assert info.max_volumes_per_node == max(1, node.disk_slots)
-            assert set(ids_of(info)) == boot | set(node.readonly)
-            assert len(info.published_volumes) == len(set(ids_of(info)))
+            assert set(volume_ids_in(info)) == boot | set(node.readonly)
+            assert len(info.published_volumes) == len(set(volume_ids_in(info)))
 
     @invariant()
     def node_side_limit_subtracts_out_of_band_attachments(self) -> None:
@@ -168,7 +168,7 @@ class PublishCycle(RuleBasedStateMachine):
         for name, node in self.nodes.items():
             with self.records.recording(name) as managed:
                 info = self.driver.controller_info(name)
-            limit = effective_limit(info.max_volumes_per_node, ids_of(info), managed)
+            limit = effective_limit(info.max_volumes_per_node, volume_ids_in(info), managed)
             assert limit is not None
             managed_count = sum(volume in managed for volume in node.readonly)
             remaining = max(0, limit - managed_count)

@@ -13,7 +13,7 @@ from mockdriver.co.registration import effective_limit
 from mockdriver.co.volume_records import VolumeRecords
 from tests.driver.racing_driver import Action, RacingDriver
 from tests.driver.small_driver import Peer, assert_ok
-from tests.requests import ids_of
+from tests.requests import volume_ids_in
 from tests.seeds import seeds
 
 TEN_MILLISECONDS = Transition(after_seconds=0.01)
@@ -51,7 +51,7 @@ def test_concurrent_publishes_fill_exactly_the_free_slots(seed: int) -> None:
     codes = driver.run_for_codes(*[lambda v=volume: driver.publish(v) for volume in volumes])
     assert Counter(codes) == {"OK": 27, "RESOURCE_EXHAUSTED": 73}
     assert driver.operator.slot_users("i-1") == 30
-    driver.assert_at_rest()
+    driver.assert_idle()
 
 
 # ----------------------------------------------------------------------------------- mixed workload
@@ -66,9 +66,13 @@ def calls_on(driver: RacingDriver, volume: str) -> list[Action]:
         driver.later(0.01, lambda: driver.unpublish(volume, "i-1")),
         driver.later(0.02, lambda: driver.unpublish(volume, "")),
         driver.later(0.03, lambda: driver.publish(volume, "i-2", readonly=True)),
-        driver.silently(0.01, lambda: out_of_band(lambda: operator.attach(volume, "i-2"))),
-        driver.silently(0.02, lambda: out_of_band(lambda: operator.detach(volume, "i-1"))),
-        driver.silently(0.015, peer.hang_up),
+        driver.later_without_result(
+            0.01, lambda: out_of_band(lambda: operator.attach(volume, "i-2"))
+        ),
+        driver.later_without_result(
+            0.02, lambda: out_of_band(lambda: operator.detach(volume, "i-1"))
+        ),
+        driver.later_without_result(0.015, peer.hang_up),
         driver.later(0.01, lambda: driver.get_controller_info("i-1")),
     ]
 
@@ -80,7 +84,7 @@ def mixed_calls(driver: RacingDriver) -> list[Action]:
         *[action for volume in volumes for action in calls_on(driver, volume)],
         driver.later(0.01, lambda: driver.create("pvc-1")),
         lambda: driver.create("pvc-1"),
-        driver.silently(0.01, lambda: driver.operator.add_network_interface("i-1")),
+        driver.later_without_result(0.01, lambda: driver.operator.add_network_interface("i-1")),
         driver.later(0.03, lambda: driver.delete(volumes[0])),
     ]
 
@@ -102,7 +106,7 @@ def run_mixed_workload(seed: int) -> RacingDriver:
 @pytest.mark.parametrize("seed", seeds(30))
 def test_mixed_workload_preserves_attachment_invariants(seed: int) -> None:
     driver = run_mixed_workload(seed)
-    driver.assert_at_rest()
+    driver.assert_idle()
     assert set(driver.codes()) <= ALLOWED_CODES
     attached = [disk for node in ("i-1", "i-2") for disk in driver.region.attached(node)]
     assert max(Counter(attached).values(), default=1) == 1
@@ -148,7 +152,7 @@ def test_racing_lookup_never_counts_co_volumes_as_out_of_band(seed: int) -> None
         for _ in range(6):
             with records.recording("i-1") as managed:
                 info = driver.controller_info()
-            limits.append(effective_limit(info.max_volumes_per_node, ids_of(info), managed))
+            limits.append(effective_limit(info.max_volumes_per_node, volume_ids_in(info), managed))
 
     driver.run(*map(publish_and_unpublish, volumes), look_up_limits, look_up_limits)
     # 8 = 10 slots - 1 interface - 1 boot disk.

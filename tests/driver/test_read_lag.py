@@ -15,12 +15,14 @@ def lagging(**cloud):
 
 
 def advance(driver, seconds):
-    runtime = driver.world.runtime
+    runtime = driver.control_server.runtime
     CallContext(runtime).sleep_until(runtime.now() + seconds)
 
 
 def cloud_view(driver):
-    (view,) = driver.world.cloud.api.describe_instances(["i-1"], CallContext(driver.world.runtime))
+    (view,) = driver.control_server.cloud.api.describe_instances(
+        ["i-1"], CallContext(driver.control_server.runtime)
+    )
     return [item.disk for item in view.attachments]
 
 

@@ -20,7 +20,9 @@ def test_empty_topology_requirement_is_treated_as_unset(driver):
     volume = assert_ok(driver.create("v", accessibility_requirements={})).volume
     assert assert_ok(driver.create("v", accessibility_requirements={})).volume == volume
     fields = {"name": "s", "source_volume_id": volume.volume_id, "accessibility_requirements": {}}
-    assert not assert_ok(driver.ask("CreateSnapshot", **fields)).snapshot.accessible_topology
+    assert not assert_ok(
+        driver.call_with_fields("CreateSnapshot", **fields)
+    ).snapshot.accessible_topology
 
 
 def test_topology_keys_are_case_insensitive(driver):
@@ -45,7 +47,7 @@ def test_any_driver_name_gives_valid_topology_keys(name, prefix):
 @pytest.mark.parametrize("free_gib", [0, 5])
 def test_maximum_volume_size_is_capped_by_free_capacity(driver, free_gib):
     def capacity():
-        return assert_ok(driver.ask("GetCapacity", accessible_topology=topology(ZONE)))
+        return assert_ok(driver.call_with_fields("GetCapacity", accessible_topology=topology(ZONE)))
 
     size_gib = capacity().available_capacity // GIB - free_gib
     driver.operator.add_disk(Disk(id="big", zone=ZONE, size_gib=size_gib))
@@ -56,7 +58,9 @@ def test_maximum_volume_size_is_capped_by_free_capacity(driver, free_gib):
 def test_resizer_metadata_is_ignored(driver):
     parameters = {"iops": "9", "csi.storage.k8s.io/pvc/name": "data"}
     assert_ok(
-        driver.ask("ControllerModifyVolume", volume_id="vol-1", mutable_parameters=parameters)
+        driver.call_with_fields(
+            "ControllerModifyVolume", volume_id="vol-1", mutable_parameters=parameters
+        )
     )
     tags = driver.region.cloud.inspect(lambda store: store.disks["vol-1"].tags)
     assert tags == {"csi-mutable-parameter/iops": "9"}
@@ -66,27 +70,36 @@ def test_resizer_metadata_is_ignored(driver):
 def test_publishing_again_with_another_access_type_fails(driver, first, second):
     fields = {"volume_id": "vol-1", "node_id": "i-1"}
     for requested, code in (first, "OK"), (second, "ALREADY_EXISTS"), (first, "OK"):
-        result = driver.ask("ControllerPublishVolume", volume_capability=requested, **fields)
+        result = driver.call_with_fields(
+            "ControllerPublishVolume", volume_capability=requested, **fields
+        )
         assert result.code == code
 
 
 def test_force_detached_volume_can_be_expanded_and_deleted(tmp_path):
-    driver = SmallNode(tmp_path, switches={ONLINE: False}).use().driver
+    driver = SmallNode(tmp_path, switches={ONLINE: False}).stage_and_publish().driver
     assert_ok(driver.unpublish("vol-1"))
     size = {"required_bytes": 9 * GIB}
-    assert_ok(driver.ask("ControllerExpandVolume", volume_id="vol-1", capacity_range=size))
+    assert_ok(
+        driver.call_with_fields("ControllerExpandVolume", volume_id="vol-1", capacity_range=size)
+    )
     assert_ok(driver.delete("vol-1"))
 
 
 def test_mounted_volume_is_not_deleted_or_expanded_offline(tmp_path):
-    node = SmallNode(tmp_path, switches={PUBLISH_UNPUBLISH_VOLUME: False, ONLINE: False}).use()
+    node = SmallNode(
+        tmp_path, switches={PUBLISH_UNPUBLISH_VOLUME: False, ONLINE: False}
+    ).stage_and_publish()
     node.driver.operator.detach("vol-1", "i-1")
     grow = {"volume_id": "vol-1", "capacity_range": {"required_bytes": 9 * GIB}}
     for tear_down in node.unpublish, node.unstage:
         assert node.driver.delete("vol-1").code == "FAILED_PRECONDITION"
-        assert node.driver.ask("ControllerExpandVolume", **grow).code == "FAILED_PRECONDITION"
+        assert (
+            node.driver.call_with_fields("ControllerExpandVolume", **grow).code
+            == "FAILED_PRECONDITION"
+        )
         assert_ok(tear_down())
-    assert_ok(node.driver.ask("ControllerExpandVolume", **grow))
+    assert_ok(node.driver.call_with_fields("ControllerExpandVolume", **grow))
     assert_ok(node.driver.delete("vol-1"))
 
 

@@ -14,7 +14,7 @@ from google.protobuf.message import Message
 from csi_spec import csi_pb2
 from mockdriver.co.calling import CallResult
 from mockdriver.faults.fault_model import FaultModel
-from mockdriver.faults.field_paths import SERVICE_ACCOUNT_TOKENS
+from mockdriver.faults.secret_fields import SERVICE_ACCOUNT_TOKENS
 from mockdriver.faults.targets import rpc_call
 from mockdriver.journal import Entry
 from mockdriver.journal.expectations import check_count
@@ -41,7 +41,7 @@ def can_hold_secrets(field: Any) -> bool:
     return marked or field.name == "volume_context"
 
 
-def plant(message: Message) -> int:
+def fill_secrets(message: Message) -> int:
     """Recursively fill every field that can hold secrets. Return the number of fields filled."""
     planted = 0
     for field in message.DESCRIPTOR.fields:
@@ -54,7 +54,7 @@ def plant(message: Message) -> int:
             planted += 1
         elif field.message_type is not None and not field.message_type.GetOptions().map_entry:
             inner = getattr(csi_pb2, field.message_type.name, None)
-            if inner is not None and (count := plant(filled := inner())):
+            if inner is not None and (count := fill_secrets(filled := inner())):
                 (value.append if field.is_repeated else value.MergeFrom)(filled)
                 planted += count
     return planted
@@ -111,7 +111,7 @@ def with_secrets(**fields: Any) -> csi_pb2.ControllerPublishVolumeRequest:
     request = csi_pb2.ControllerPublishVolumeRequest(
         volume_id="vol", node_id="i-1", volume_capability=capability()
     )
-    plant(request)
+    fill_secrets(request)
     request.MergeFrom(csi_pb2.ControllerPublishVolumeRequest(**fields))
     return request
 
@@ -133,7 +133,7 @@ def test_mount_flags_can_be_matched_but_mismatches_hide_their_values():
 
 
 def test_secret_fixture_covers_every_rpc_with_secret_fields() -> None:
-    planted = {rpc for rpc in RPCS if plant(request_class(rpc)())}
+    planted = {rpc for rpc in RPCS if fill_secrets(request_class(rpc)())}
     marked = {
         rpc for rpc in RPCS if any(map(can_hold_secrets, request_class(rpc).DESCRIPTOR.fields))
     }
@@ -144,7 +144,7 @@ def test_secret_fixture_covers_every_rpc_with_secret_fields() -> None:
 @pytest.mark.parametrize("rpc", RPCS)
 def test_no_rpc_leaks_a_secret(rpc: str) -> None:
     request = request_class(rpc)()
-    planted = plant(request)
+    planted = fill_secrets(request)
     with LoggedDriver().logging() as logged:
         logged.call(rpc, request)
     output = logged.all_output()
@@ -182,6 +182,6 @@ def test_internal_error_does_not_log_secrets(
     with LoggedDriver().logging() as logged:
         monkeypatch.setattr(logged.driver.region.cloud.api, "attach", None)
         assert logged.call("ControllerPublishVolume", with_secrets()).code == "INTERNAL"
-    assert "AttributeError" in caplog.text
+    assert "TypeError" in caplog.text
     assert SECRET not in caplog.text
     assert SECRET not in logged.all_output()

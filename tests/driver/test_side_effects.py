@@ -7,7 +7,7 @@ from mockdriver.cloud.errors import ChangeNotKept
 from mockdriver.driver import in_flight
 from tests.driver.small_driver import Peer, add_shared_disk, assert_ok, capability, request_class
 from tests.driver.test_waiting import HELD, TWO_SECONDS, racing_driver_with_disks, sequential_driver
-from tests.faults.calls import a_fault
+from tests.faults.calls import make_fault
 
 MUTATIONS = {
     "create_disk": ("CreateVolume", {"name": "new", "volume_capabilities": [capability()]}),
@@ -62,8 +62,8 @@ def test_overload_does_not_unpublish_from_only_some_nodes(overloaded):
 @pytest.mark.parametrize("fault", [{"hold": "gate"}, {"no_answer": True}, {"error": "Throttled"}])
 def test_overload_rejects_before_the_work_if_a_fault_waits_after_it(overloaded, api, fault):
     driver, (rpc, fields) = sequential_driver(), MUTATIONS[api]
-    driver.faults.load([a_fault(cloud_api=api, when="after", **fault)])
-    assert_rejected(driver, lambda: driver.ask(rpc, **fields))
+    driver.faults.load([make_fault(cloud_api=api, when="after", **fault)])
+    assert_rejected(driver, lambda: driver.call_with_fields(rpc, **fields))
 
 
 @pytest.mark.parametrize("api", MUTATIONS)
@@ -73,16 +73,16 @@ def test_accepted_work_completes_after_the_caller_times_out(api):
     before, during = records(driver), []
     codes = driver.run_for_codes(
         lambda: driver.call(rpc, request_class(rpc)(**fields), peer),
-        driver.silently(1, peer.hang_up),
-        driver.later(2, lambda: driver.ask(rpc, **fields)),
-        driver.silently(3, lambda: during.extend(records(driver))),
+        driver.later_without_result(1, peer.hang_up),
+        driver.later(2, lambda: driver.call_with_fields(rpc, **fields)),
+        driver.later_without_result(3, lambda: during.extend(records(driver))),
     )
     assert codes == ["CANCELLED", "ABORTED"]
     after = records(driver)
     assert before == during != after
-    assert driver.run_for_codes(lambda: driver.ask(rpc, **fields)) == ["OK"]
+    assert driver.run_for_codes(lambda: driver.call_with_fields(rpc, **fields)) == ["OK"]
     assert records(driver) == after
-    driver.assert_at_rest()
+    driver.assert_idle()
 
 
 def test_full_state_file_delays_an_accepted_attach():
@@ -92,7 +92,7 @@ def test_full_state_file_delays_an_accepted_attach():
         if store.changes() and 1 < store.now_seconds < 10:
             raise ChangeNotKept("database or disk is full")
 
-    driver.region.cloud.core.keep = write
+    driver.region.cloud.core.persist = write
     assert driver.run_for_codes(lambda: driver.publish("vol")) == ["OK"]
     assert driver.runtime.now() >= 10
     attachment = driver.region.cloud.inspect(lambda store: store.attachments["vol", "i-1"])

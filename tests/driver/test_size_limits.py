@@ -24,7 +24,7 @@ EURO = "€"
 
 
 @dataclass(frozen=True)
-class Place:
+class LimitedField:
     """A size-limited request field, possibly nested. `fill` sets it to a given number of bytes."""
 
     rpc: str
@@ -84,7 +84,7 @@ def fill_inside(
     return fill
 
 
-def places(
+def limited_fields(
     message: Descriptor, path: str = ""
 ) -> Iterator[tuple[str, int, Callable[[Any, int], None]]]:
     """Yield the path, limit and fill function of each size-limited field."""
@@ -94,37 +94,39 @@ def places(
             yield name, limit_of(field), fill_map(field)
         elif inner is not None:
             step = f"{name}[0]." if field.is_repeated else f"{name}."
-            for inner_path, limit, fill in places(inner, step):
+            for inner_path, limit, fill in limited_fields(inner, step):
                 yield inner_path, limit, fill_inside(field, fill)
         elif field.type == FieldDescriptor.TYPE_STRING:
             name += "[0]" if field.is_repeated and field.name != "mount_flags" else ""
             yield name, limit_of(field), fill_string(field)
 
 
-PLACES = [
-    Place(rpc, *field_case)
+LIMITED_FIELDS = [
+    LimitedField(rpc, *field_case)
     for rpc in ALL_RPCS
-    for field_case in places(cast(Descriptor, request_class(rpc).DESCRIPTOR))
+    for field_case in limited_fields(cast(Descriptor, request_class(rpc).DESCRIPTOR))
 ]
 
 
-def call_with_size(field_case: Place, size: int, directory: Path) -> tuple[str, str]:
+def call_with_size(field_case: LimitedField, size: int, directory: Path) -> tuple[str, str]:
     request = complete_request(field_case.rpc)
     field_case.fill(request, size)
     result = SmallNode(directory).call(field_case.rpc, request)
     return result.code, result.message
 
 
-@pytest.mark.parametrize("field_case", PLACES, ids=str)
-def test_field_at_its_size_limit_passes_the_size_check(field_case: Place, tmp_path: Path) -> None:
+@pytest.mark.parametrize("field_case", LIMITED_FIELDS, ids=str)
+def test_field_at_its_size_limit_passes_the_size_check(
+    field_case: LimitedField, tmp_path: Path
+) -> None:
     code, message = call_with_size(field_case, field_case.limit, tmp_path)
     assert "but the limit is" not in message
     assert code not in {"UNKNOWN", "INTERNAL"}
 
 
-@pytest.mark.parametrize("field_case", PLACES, ids=str)
+@pytest.mark.parametrize("field_case", LIMITED_FIELDS, ids=str)
 def test_field_one_byte_over_its_limit_is_named_in_the_error(
-    field_case: Place, tmp_path: Path
+    field_case: LimitedField, tmp_path: Path
 ) -> None:
     code, message = call_with_size(field_case, field_case.limit + 1, tmp_path)
     assert code == "INVALID_ARGUMENT"
@@ -134,7 +136,7 @@ def test_field_one_byte_over_its_limit_is_named_in_the_error(
 
 
 def test_generated_cases_include_the_limits_named_in_the_spec() -> None:
-    found = {str(field_case): field_case.limit for field_case in PLACES}
+    found = {str(field_case): field_case.limit for field_case in LIMITED_FIELDS}
     assert found["CreateVolume-name"] == 128
     assert found["CreateVolume-volume_capabilities[0].mount.mount_flags"] == 4096
     assert found["CreateVolume-accessibility_requirements.preferred[0].segments"] == 4096

@@ -14,7 +14,7 @@ from mockdriver.driver.mounts.blocks import BLOCK_BYTES, allocated, changed
 from mockdriver.driver.mounts.contents import Contents
 from tests.cloud.small_region import SmallRegion
 from tests.driver.small_driver import GIB, Aborted, Peer, SmallDriver, assert_ok
-from tests.faults.calls import a_fault
+from tests.faults.calls import make_fault
 from tests.seeds import examples
 
 BLOCKS = 600
@@ -32,7 +32,7 @@ class Images(Contents):
         return path if path.exists() else None
 
 
-def write(path: Path, blocks: dict[int, bytes]) -> Path:
+def write_image(path: Path, blocks: dict[int, bytes]) -> Path:
     """Write a sparse file, filling each of the given blocks with its byte."""
     with path.open("wb") as file:
         file.truncate(BLOCKS * BLOCK_BYTES)
@@ -64,7 +64,7 @@ def test_changed_returns_exactly_the_blocks_that_differ(
     old: dict[int, bytes], new: dict[int, bytes], start: int, tmp_path_factory: Any
 ) -> None:
     directory = tmp_path_factory.getbasetemp()
-    base, target = write(directory / "base", old), write(directory / "target", new)
+    base, target = write_image(directory / "base", old), write_image(directory / "target", new)
     expected = [
         number
         for number in range(start, BLOCKS)
@@ -76,7 +76,7 @@ def test_changed_returns_exactly_the_blocks_that_differ(
 
 
 def test_missing_image_has_no_allocated_blocks(tmp_path: Path) -> None:
-    target = write(tmp_path / "target", {3: b"a"})
+    target = write_image(tmp_path / "target", {3: b"a"})
     assert list(allocated(None, 0)) == list(changed(None, None, 0)) == []
     assert blocks_of(changed(None, target, 0)) == blocks_of(changed(target, None, 0)) == [3]
 
@@ -96,12 +96,12 @@ def driver(tmp_path: Path) -> SmallDriver:
     ):
         region.operator.take_snapshot(name, disk)
         region.runtime.advance(1)
-        write(tmp_path / name, blocks)
+        write_image(tmp_path / name, blocks)
     return SmallDriver(region, contents=Images(tmp_path))
 
 
 def delta(driver: SmallDriver, base: str = "old", target: str = "new", **fields: Any) -> Any:
-    return driver.ask(
+    return driver.call_with_fields(
         "GetMetadataDelta", base_snapshot_id=base, target_snapshot_id=target, **fields
     )
 
@@ -114,7 +114,12 @@ def reported_blocks(result: Any) -> list[int]:
 
 
 def test_rpcs_report_allocated_and_changed_blocks(driver: SmallDriver) -> None:
-    assert reported_blocks(driver.ask("GetMetadataAllocated", snapshot_id="new")) == [1, 2, 4, 9]
+    assert reported_blocks(driver.call_with_fields("GetMetadataAllocated", snapshot_id="new")) == [
+        1,
+        2,
+        4,
+        9,
+    ]
     assert reported_blocks(delta(driver)) == [2, 4, 9]
     assert reported_blocks(delta(driver, starting_offset=3 * BLOCK_BYTES)) == [4, 9]
     assert reported_blocks(delta(driver, starting_offset=10 * GIB)) == []
@@ -169,22 +174,24 @@ def test_max_results_limits_the_extents_per_message(driver: SmallDriver) -> None
 
 
 def test_empty_result_is_sent_as_one_message(driver: SmallDriver) -> None:
-    driver.faults.create(a_fault(rpc="GetMetadataDelta", reply={"block_metadata": []}))
+    driver.faults.create(make_fault(rpc="GetMetadataDelta", reply={"block_metadata": []}))
     assert stream_delta(driver, 2) == [[]]
 
 
 def test_fault_after_the_handler_fails_the_stream_after_one_message(driver: SmallDriver) -> None:
-    driver.faults.create(a_fault(rpc="GetMetadataDelta", when="after", code="UNAVAILABLE", times=1))
+    driver.faults.create(
+        make_fault(rpc="GetMetadataDelta", when="after", code="UNAVAILABLE", times=1)
+    )
     assert stream_delta(driver, 2) == [[2, 4], "UNAVAILABLE"]
     assert stream_delta(driver, 2) == [[2, 4], [9]]
 
 
 def test_fault_before_the_handler_fails_the_stream_with_no_messages(driver: SmallDriver) -> None:
-    driver.faults.create(a_fault(rpc="GetMetadata*", code="UNAVAILABLE"))
+    driver.faults.create(make_fault(rpc="GetMetadata*", code="UNAVAILABLE"))
     assert stream_delta(driver, 2) == ["UNAVAILABLE"]
 
 
 def test_reply_fault_overrides_the_streamed_blocks(driver: SmallDriver) -> None:
     block = {"byte_offset": 7 * BLOCK_BYTES, "size_bytes": 1}
-    driver.faults.create(a_fault(rpc="GetMetadataDelta", reply={"block_metadata": [block]}))
+    driver.faults.create(make_fault(rpc="GetMetadataDelta", reply={"block_metadata": [block]}))
     assert stream_delta(driver, 2) == [[7]]

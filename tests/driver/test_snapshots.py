@@ -55,7 +55,7 @@ def contents(driver: SmallDriver) -> dict[str, str]:
 def snapshot(
     driver: SmallDriver, name: str = "s", volume: str = "vol", **fields: Any
 ) -> CallResult:
-    return driver.ask("CreateSnapshot", source_volume_id=volume, name=name, **fields)
+    return driver.call_with_fields("CreateSnapshot", source_volume_id=volume, name=name, **fields)
 
 
 def snapshot_id(driver: SmallDriver, name: str = "s", **fields: Any) -> str:
@@ -87,7 +87,10 @@ def test_snapshot_reports_its_source_size_and_creation_time() -> None:
         True,
     )
     assert created.creation_time.ToJsonString() == "2026-01-01T00:00:00Z"
-    assert assert_ok(driver.ask("GetSnapshot", snapshot_id=created.snapshot_id)).snapshot == created
+    assert (
+        assert_ok(driver.call_with_fields("GetSnapshot", snapshot_id=created.snapshot_id)).snapshot
+        == created
+    )
 
 
 def test_create_snapshot_is_idempotent_by_name() -> None:
@@ -134,8 +137,8 @@ def test_delete_snapshot_is_idempotent() -> None:
     driver = driver_with()
     id = snapshot_id(driver)
     for _ in range(2):
-        assert driver.ask("DeleteSnapshot", snapshot_id=id).ok
-    assert driver.ask("GetSnapshot", snapshot_id=id).code == "NOT_FOUND"
+        assert driver.call_with_fields("DeleteSnapshot", snapshot_id=id).ok
+    assert driver.call_with_fields("GetSnapshot", snapshot_id=id).code == "NOT_FOUND"
     assert contents(driver) == {"vol": "hello"}
 
 
@@ -152,17 +155,22 @@ def test_list_snapshots_supports_pagination_and_filters() -> None:
     ids = [snapshot_id(driver, f"s-{n}", volume="other" if n == 2 else "vol") for n in range(5)]
     found, token = [], ""
     while True:
-        page = driver.ask("ListSnapshots", max_entries=2, starting_token=token)
+        page = driver.call_with_fields("ListSnapshots", max_entries=2, starting_token=token)
         found += ids_of(page)
         token = assert_ok(page).next_token
         if not token:
             break
     assert found == ids
-    assert ids_of(driver.ask("ListSnapshots", source_volume_id="other")) == [ids[2]]
-    assert ids_of(driver.ask("ListSnapshots", snapshot_id=ids[1])) == [ids[1]]
-    assert ids_of(driver.ask("ListSnapshots", snapshot_id=ids[1], source_volume_id="other")) == []
-    assert driver.ask("ListSnapshots", starting_token="x").code == "ABORTED"
-    assert driver.ask("ListSnapshots", max_entries=-1).code == "INVALID_ARGUMENT"
+    assert ids_of(driver.call_with_fields("ListSnapshots", source_volume_id="other")) == [ids[2]]
+    assert ids_of(driver.call_with_fields("ListSnapshots", snapshot_id=ids[1])) == [ids[1]]
+    assert (
+        ids_of(
+            driver.call_with_fields("ListSnapshots", snapshot_id=ids[1], source_volume_id="other")
+        )
+        == []
+    )
+    assert driver.call_with_fields("ListSnapshots", starting_token="x").code == "ABORTED"
+    assert driver.call_with_fields("ListSnapshots", max_entries=-1).code == "INVALID_ARGUMENT"
 
 
 # ---------------------------------------------------------------------------- restoring and cloning
@@ -187,7 +195,7 @@ def test_restore_retry_succeeds_after_the_snapshot_is_deleted() -> None:
     driver = driver_with()
     id = snapshot_id(driver)
     volume = assert_ok(restore(driver, id))
-    driver.ask("DeleteSnapshot", snapshot_id=id)
+    driver.call_with_fields("DeleteSnapshot", snapshot_id=id)
     assert assert_ok(restore(driver, id)) == volume
 
 
@@ -228,7 +236,7 @@ def test_failed_copy_leaves_no_volume_or_snapshot() -> None:
     contents(driver)["vol"] = "damaged"
     assert snapshot(driver).code == clone(driver, "vol").code == "FAILED_PRECONDITION"
     assert list(contents(driver)) == ["vol"]
-    assert ids_of(driver.ask("ListSnapshots")) == []
+    assert ids_of(driver.call_with_fields("ListSnapshots")) == []
     assert volume_ids_of(assert_ok(driver.call("ListVolumes"))) == ["vol"]
 
 
@@ -272,7 +280,9 @@ def test_snapshot_topology_is_ignored_without_the_capability() -> None:
 
 
 def group(driver: SmallDriver, *volumes: str, name: str = "g", **fields: Any) -> CallResult:
-    return driver.ask("CreateVolumeGroupSnapshot", name=name, source_volume_ids=volumes, **fields)
+    return driver.call_with_fields(
+        "CreateVolumeGroupSnapshot", name=name, source_volume_ids=volumes, **fields
+    )
 
 
 def members(created: Any) -> dict[str, Any]:
@@ -301,7 +311,7 @@ def test_group_members_share_a_creation_time_and_readiness() -> None:
     driver.runtime.advance(5)
     assert assert_ok(group(driver, "vol-2", "vol")).group_snapshot.ready_to_use
     assert assert_ok(
-        driver.ask("GetVolumeGroupSnapshot", **members(created))
+        driver.call_with_fields("GetVolumeGroupSnapshot", **members(created))
     ).group_snapshot.ready_to_use
 
 
@@ -310,7 +320,7 @@ def test_failed_group_snapshot_leaves_no_members() -> None:
     assert group(driver, "vol", "no-such").code == "NOT_FOUND"
     contents(driver)["vol-2"] = "damaged"
     assert group(driver, "vol", "vol-2").code == "FAILED_PRECONDITION"
-    assert ids_of(driver.ask("ListSnapshots")) == []
+    assert ids_of(driver.call_with_fields("ListSnapshots")) == []
     assert contents(driver) == {"vol": "hello", "vol-2": "damaged"}
 
 
@@ -326,12 +336,14 @@ def test_group_snapshot_can_be_deleted_only_as_a_whole() -> None:
     driver = two_volumes()
     created = assert_ok(group(driver, "vol", "vol-2")).group_snapshot
     member_id = created.snapshots[0].snapshot_id
-    assert driver.ask("DeleteSnapshot", snapshot_id=member_id).code == "INVALID_ARGUMENT"
+    assert (
+        driver.call_with_fields("DeleteSnapshot", snapshot_id=member_id).code == "INVALID_ARGUMENT"
+    )
     assert restore(driver, member_id).ok
     partial = {**members(created), "snapshot_ids": [member_id]}
     for rpc in ("GetVolumeGroupSnapshot", "DeleteVolumeGroupSnapshot"):
-        assert driver.ask(rpc, **partial).code == "INVALID_ARGUMENT"
+        assert driver.call_with_fields(rpc, **partial).code == "INVALID_ARGUMENT"
     for _ in range(2):
-        assert driver.ask("DeleteVolumeGroupSnapshot", **members(created)).ok
-    assert driver.ask("GetVolumeGroupSnapshot", **members(created)).code == "NOT_FOUND"
-    assert ids_of(driver.ask("ListSnapshots")) == []
+        assert driver.call_with_fields("DeleteVolumeGroupSnapshot", **members(created)).ok
+    assert driver.call_with_fields("GetVolumeGroupSnapshot", **members(created)).code == "NOT_FOUND"
+    assert ids_of(driver.call_with_fields("ListSnapshots")) == []

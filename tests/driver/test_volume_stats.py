@@ -18,7 +18,7 @@ SIZE_GIB = 3
 
 @pytest.fixture
 def node(tmp_path: Path) -> SmallNode:
-    return SmallNode(tmp_path).use()
+    return SmallNode(tmp_path).stage_and_publish()
 
 
 def usage(node: SmallNode, path: Path | None = None) -> dict[int, tuple[int, int, int]]:
@@ -50,8 +50,8 @@ def test_symlinks_are_counted_but_not_followed(node: SmallNode, tmp_path: Path) 
 
 def test_block_volume_reports_only_its_total_size(tmp_path: Path) -> None:
     node = SmallNode(tmp_path)
-    assert_ok(node.stage(wanted=BLOCK))
-    assert_ok(node.publish(wanted=BLOCK))
+    assert_ok(node.stage(volume_capability=BLOCK))
+    assert_ok(node.publish(volume_capability=BLOCK))
     for path in (node.target, node.staging):
         (only,) = assert_ok(node.stats(path=path)).usage
         assert only == csi_pb2.VolumeUsage(unit=BYTES, total=SIZE_GIB * GIB)

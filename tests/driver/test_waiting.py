@@ -9,7 +9,7 @@ from mockdriver.driver import in_flight
 from tests.cloud.small_region import SmallRegion
 from tests.driver.racing_driver import RacingDriver
 from tests.driver.small_driver import Mode, Peer, SmallDriver, add_shared_disk, assert_ok
-from tests.faults.calls import a_fault
+from tests.faults.calls import make_fault
 from tests.seeds import seeds
 
 SEEDS = seeds(8)
@@ -87,14 +87,14 @@ def test_waiting_publish_is_aborted_if_the_volume_is_detached(
     driver = racing_driver_with_disks(seed, attach=attach)
     (result,) = driver.run(
         lambda: driver.publish("vol"),
-        driver.silently(1, lambda: driver.operator.detach("vol", "i-1")),
+        driver.later_without_result(1, lambda: driver.operator.detach("vol", "i-1")),
     )[:1]
     assert result is not None
     assert result.code == "ABORTED"
     assert result.message == (
         "disk 'vol' was detached from instance 'i-1' while this call waited for it"
     )
-    driver.assert_at_rest()
+    driver.assert_idle()
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -105,7 +105,9 @@ def test_waiting_publish_ignores_a_newer_attachment_of_the_same_disk(seed: int) 
         driver.operator.detach("vol", "i-1")
         driver.operator.attach("vol", "i-1", immediately=True)
 
-    codes = driver.run_for_codes(lambda: driver.publish("vol"), driver.silently(1, reattach))
+    codes = driver.run_for_codes(
+        lambda: driver.publish("vol"), driver.later_without_result(1, reattach)
+    )
     assert codes == ["ABORTED"]
 
 
@@ -117,9 +119,9 @@ def test_publish_retry_resumes_the_attach_of_a_canceled_call(seed: int) -> None:
     driver, peer = racing_driver_with_disks(seed, attach=HELD), Peer()
     codes = driver.run_for_codes(
         lambda: driver.publish("vol", peer=peer),
-        driver.silently(1, peer.hang_up),
+        driver.later_without_result(1, peer.hang_up),
         driver.later(2, lambda: driver.publish("vol")),
-        driver.silently(3, driver.operator.release),
+        driver.later_without_result(3, driver.operator.release),
     )
     assert codes == ["CANCELLED", "OK"]
     assert driver.cloud_calls()["attach"] == 2
@@ -144,7 +146,7 @@ def test_calls_on_a_volume_are_aborted_while_its_publish_runs(node: str, seed: i
         driver.later(1, lambda: driver.publish("vol")),
         driver.later(1, lambda: driver.unpublish("vol", node)),
         driver.later(1, lambda: driver.delete("vol")),
-        driver.silently(2, driver.operator.release),
+        driver.later_without_result(2, driver.operator.release),
     )
     assert codes == ["OK", "ABORTED", "ABORTED", "ABORTED"]
     assert driver.publish("vol").ok
@@ -162,10 +164,10 @@ def test_running_publish_does_not_block_other_nodes_or_volumes(seed: int) -> Non
         driver.later(1, lambda: driver.publish("vol-shared", "i-2", mode=writers)),
         driver.later(1, lambda: driver.unpublish("vol-shared", "i-3")),
         driver.later(1, lambda: driver.publish("vol-other", "i-1")),
-        driver.silently(2, driver.operator.release),
+        driver.later_without_result(2, driver.operator.release),
     )
     assert codes == ["OK"] * 4
-    driver.assert_at_rest()
+    driver.assert_idle()
 
 
 # ----------------------------------------------------------------------------------------- overload
@@ -180,8 +182,8 @@ def test_all_kinds_of_blocked_calls_share_one_limit(
     driver.region.api.set_quota("delete_disk", Quota(delay_seconds=5))
     driver.faults.load(
         [
-            a_fault(rpc="ListVolumes", hold="gate"),
-            a_fault(cloud_api="create_disk", error="Throttled", times=7),
+            make_fault(rpc="ListVolumes", hold="gate"),
+            make_fault(cloud_api="create_disk", error="Throttled", times=7),
         ]
     )
     waiting = [
@@ -194,8 +196,8 @@ def test_all_kinds_of_blocked_calls_share_one_limit(
     results = driver.run(
         *waiting,
         *[driver.later(1, action) for action in later],
-        driver.silently(2, driver.operator.release),
-        driver.silently(2, driver.faults.release),
+        driver.later_without_result(2, driver.operator.release),
+        driver.later_without_result(2, driver.faults.release),
     )
     codes = [result.code for result in results if result]
     assert codes == ["OK", "OK", "OK", "OK", "UNAVAILABLE", "OK"]
@@ -205,4 +207,4 @@ def test_all_kinds_of_blocked_calls_share_one_limit(
         "4 calls are blocked; rejecting further blocking calls",
         "calls rejected because too many were blocked: 1",
     ]
-    driver.assert_at_rest()
+    driver.assert_idle()

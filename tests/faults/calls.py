@@ -18,12 +18,12 @@ from mockdriver.runtime import Runtime, VirtualRuntime
 RPC = "ControllerPublishVolume"
 
 
-def a_fault(**keys: Any) -> FaultModel:
+def make_fault(**keys: Any) -> FaultModel:
     """Return a fault that has not been checked against its RPC or cloud API."""
     return FaultModel(**keys)
 
 
-def described(encoded: bytes) -> dict[str, Any]:
+def decode_status(encoded: bytes) -> dict[str, Any]:
     """Decode a serialized google.rpc.Status to a dict."""
     return json_format.MessageToDict(status_pb2.Status.FromString(encoded))
 
@@ -47,7 +47,7 @@ def fault(name: str | None = None, **keys: Any) -> FaultModel:
         keys["rpc"] = RPC
     if not {"code", "error", "no_answer", "reply", "exit", "hold", "delay_seconds"} & keys.keys():
         keys["code"] = "UNAVAILABLE"
-    return a_fault(name=name, **keys)
+    return make_fault(name=name, **keys)
 
 
 def engine(*faults: FaultModel, runtime: Runtime | None = None) -> FaultEngine:

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from mockdriver.faults.error_details import detail_problem, kinds, status_bytes
-from tests.faults.calls import described
+from mockdriver.faults.error_details import detail_problem, detail_types, status_bytes
+from tests.faults.calls import decode_status
 
 EXAMPLES: dict[str, dict[str, Any]] = {
     "RetryInfo": {"retryDelay": "1.5s"},
@@ -25,11 +25,11 @@ EXAMPLES: dict[str, dict[str, Any]] = {
 }
 
 
-@pytest.mark.parametrize("kind", kinds())
+@pytest.mark.parametrize("kind", detail_types())
 def test_every_detail_type_can_be_specified_as_json(kind: str) -> None:
     detail = {"@type": kind, **EXAMPLES[kind.removeprefix("google.rpc.")]}
     assert detail_problem(detail) is None
-    status = described(status_bytes(8, "full", [detail]))
+    status = decode_status(status_bytes(8, "full", [detail]))
     assert (status["code"], status["message"]) == (8, "full")
     assert status["details"] == [{**status["details"][0], "@type": f"type.googleapis.com/{kind}"}]
     assert len(status["details"][0]) > 1

@@ -4,13 +4,13 @@ from itertools import product
 
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.index import FaultIndex
-from mockdriver.faults.matching import examine
+from mockdriver.faults.matching import compile_fault
 from mockdriver.faults.targets import cloud_call
 
 
 def matcher(disk):
     fault = FaultModel(cloud_api="attach", node_id="i-1", request={"disk": disk}, code="INTERNAL")
-    return examine(fault)[0]
+    return compile_fault(fault)[0]
 
 
 def attach(disk):

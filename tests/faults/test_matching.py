@@ -14,24 +14,24 @@ from mockdriver.faults.matching import (
     MAX_FIELDS,
     MAX_HEADER_BYTES,
     MAX_PATTERN_CHARACTERS,
-    examine,
+    compile_fault,
 )
 from mockdriver.faults.secret_fields import SERVICE_ACCOUNT_TOKENS
 from mockdriver.faults.targets import CLOUD_ERRORS, CLOUD_FIELDS, ERROR_NAMES, rpcs
 from mockdriver.journal.filters import CallFilter
-from mockdriver.validation.errors import InvalidInput, path_text
-from tests.faults.calls import a_fault
+from mockdriver.validation.errors import InvalidInput, format_path
+from tests.faults.calls import make_fault
 
 DETAIL = {"@type": "google.rpc.ErrorInfo"}
 
 
 def problems(**keys: Any) -> list[str]:
-    reported = examine(a_fault(**keys))[1]
-    return [f"{path_text(('fault', *location))}: {text}" for location, text in reported]
+    reported = compile_fault(make_fault(**keys))[1]
+    return [f"{format_path(('fault', *location))}: {text}" for location, text in reported]
 
 
 def targets(**keys: Any) -> set[str]:
-    matcher, reported = examine(a_fault(code="ABORTED", **keys))
+    matcher, reported = compile_fault(make_fault(code="ABORTED", **keys))
     assert reported == []
     return set(matcher.names)
 
@@ -59,7 +59,7 @@ def test_wildcard_targets_only_rpcs_that_have_all_the_fields() -> None:
         "NodePublishVolume"
     }
     assert targets(cloud_api="*", request={"disk": "vol-*"}, node_id="i-1") == {"attach", "detach"}
-    assert examine(a_fault(cloud_api="*", error="SlotsExhausted"))[0].names == ("attach",)
+    assert compile_fault(make_fault(cloud_api="*", error="SlotsExhausted"))[0].names == ("attach",)
 
 
 GET_INFO = {"rpc": "ControllerGetNodeInfo"}

@@ -6,16 +6,16 @@ from typing import Any
 
 import pytest
 
-from mockdriver.faults.engine import ActingFault, FaultEngine
+from mockdriver.faults.engine import FaultEngine, FaultState
 from tests.faults.test_state_machine import FaultMachine
-from tests.planting import Plant, assert_caught_by, replaced
+from tests.planting import Plant, assert_caught_by, patch_attribute
 
 
-def skip_reason_ignoring_times(state: ActingFault, number: int) -> str | None:
+def skip_reason_ignoring_times(state: FaultState, number: int) -> str | None:
     return None if number in state._numbers else "not one of the calls"
 
 
-def choose_counting_only_triggers(faults: FaultEngine, call: Any) -> ActingFault | None:
+def choose_counting_only_triggers(faults: FaultEngine, call: Any) -> FaultState | None:
     """Choose a fault, but count the call as matched only if the fault triggers."""
     for state in faults._by_target.get(call.rpc, ()):
         if state.mismatch(call) is None and state.skip_reason(state.matched + 1) is None:
@@ -26,11 +26,15 @@ def choose_counting_only_triggers(faults: FaultEngine, call: Any) -> ActingFault
 
 
 BUGS: dict[str, Plant] = {
-    "skipped calls are not counted as matched": replaced(
+    "skipped calls are not counted as matched": patch_attribute(
         FaultEngine, "choose", choose_counting_only_triggers
     ),
-    "the times limit is ignored": replaced(ActingFault, "skip_reason", skip_reason_ignoring_times),
-    "disabling a fault has no effect": replaced(FaultEngine, "enable", lambda faults, *_: None),
+    "the times limit is ignored": patch_attribute(
+        FaultState, "skip_reason", skip_reason_ignoring_times
+    ),
+    "disabling a fault has no effect": patch_attribute(
+        FaultEngine, "enable", lambda faults, *_: None
+    ),
 }
 
 

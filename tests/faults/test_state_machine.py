@@ -13,7 +13,7 @@ from mockdriver.faults.engine import FaultEngine
 from mockdriver.faults.errors import FaultExists, FaultNotFound
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.runtime import VirtualRuntime
-from tests.faults.calls import a_fault, rpc_call, triggered_fault
+from tests.faults.calls import make_fault, rpc_call, triggered_fault
 from tests.faults.reference_model import NaiveFaults
 from tests.seeds import examples
 
@@ -22,7 +22,7 @@ NAMES = ("a", "b", "c")
 names = st.sampled_from(NAMES)
 
 faults = st.builds(
-    a_fault,
+    make_fault,
     name=st.sampled_from((None, *NAMES)),
     rpc=st.sampled_from(("*", "*", *RPCS[:2])),
     node_id=st.sampled_from((None, None, None, "i-1", "i-2")),

@@ -14,13 +14,13 @@ import pytest
 
 from mockdriver.cli.banner import ctl_lines
 from tests.conftest import Serve
-from tests.serving import Serving
+from tests.serving import ServerHandle
 from tools.go_programs import program
 
 pytestmark = pytest.mark.go
 
 
-def run_grpcurl_lines(server: Serving, grpcurl: Path) -> list[dict[str, Any]]:
+def run_grpcurl_lines(server: ServerHandle, grpcurl: Path) -> list[dict[str, Any]]:
     """Run the banner's grpcurl commands in a shell, and return the responses."""
     lines = [line for line in server.stdout().splitlines() if line.startswith("  grpcurl ")]
     return [
@@ -52,7 +52,7 @@ def test_grpcurl_commands_run_the_kep_flow_and_a_publish(grpcurl: Path, serve: S
     assert published == {}
 
 
-def ctl(server: Serving) -> list[str]:
+def ctl(server: ServerHandle) -> list[str]:
     """Return the banner's `ctl` commands."""
     return [line for line in server.stdout().splitlines() if " ctl " in line]
 
@@ -142,4 +142,4 @@ def test_csi_sanity_commands_pass(serve, tcp):
     *_, load, run = server.stdout().splitlines()
     shell(load)
     path = f"{program('csi-sanity').parent}:{os.environ['PATH']}"
-    assert "0 Failed" in shell(run, PATH=path, TMPDIR=str(server.folder))
+    assert "0 Failed" in shell(run, PATH=path, TMPDIR=str(server.directory))

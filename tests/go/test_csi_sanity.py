@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.driver.mounts.bound_node import own_mounts
-from tests.serving import Serving, serving
+from tests.driver.mounts.bound_node import private_mount_namespace
+from tests.serving import ServerHandle, serving
 from tools.go_programs import program
 
 pytestmark = pytest.mark.go
@@ -45,11 +45,11 @@ def csi_sanity() -> Path:
     return program("csi-sanity")
 
 
-def run_sanity(csi_sanity: Path, server: Serving, *flags: str, seed: int = 1) -> Counter[str]:
+def run_sanity(csi_sanity: Path, server: ServerHandle, *flags: str, seed: int = 1) -> Counter[str]:
     """Run csi-sanity's specs in an order chosen by `seed`, and count the results by state."""
-    report = server.folder / "report.json"
+    report = server.directory / "report.json"
     # csi-sanity creates its default mount and staging directories here.
-    temporary = server.folder / "temporary"
+    temporary = server.directory / "temporary"
     temporary.mkdir(exist_ok=True)
     result = subprocess.run(
         [
@@ -62,7 +62,7 @@ def run_sanity(csi_sanity: Path, server: Serving, *flags: str, seed: int = 1) ->
             f"--ginkgo.seed={seed}",
             f"--ginkgo.json-report={report}",
         ],
-        cwd=server.folder,
+        cwd=server.directory,
         env={**os.environ, "TMPDIR": str(temporary)},
         capture_output=True,
         text=True,
@@ -85,15 +85,15 @@ def test_all_specs_pass_repeatedly_in_random_order(
         flags += ["--role", "controller", "--node-socket-dir", "nodes"]
         endpoints = ["--csi.endpoint=nodes/0.sock", "--csi.controllerendpoint=csi.sock"]
     with (
-        own_mounts() if mounts == "bind" else nullcontext(),
+        private_mount_namespace() if mounts == "bind" else nullcontext(),
         # The variable bypasses the fork server, which is outside this mount namespace.
         serving(*flags, variables={"PYTHONIOENCODING": "utf-8"}) as server,
     ):
         for seed in range(1, 6):
             access = f"--csi.testvolumeaccesstype={['mount', 'block'][seed % 2]}"
             assert run_sanity(csi_sanity, server, access, *endpoints, seed=seed) == ALL_PASS
-        assert str(server.folder) not in Path("/proc/self/mountinfo").read_text()
-        left = [path.name for path in server.folder.glob("*.volumes/*")]
+        assert str(server.directory) not in Path("/proc/self/mountinfo").read_text()
+        left = [path.name for path in server.directory.glob("*.volumes/*")]
         assert left == ([".mockdriver"] if mounts == "bind" else [])
 
 
@@ -102,7 +102,7 @@ def test_all_specs_pass_repeatedly_in_random_order(
 def test_all_specs_pass_with_byte_sizes(csi_sanity: Path, mounts: str, size: int) -> None:
     flags = ["--scenario", "csi-sanity", "--node-mounts", mounts, "--size-unit-bytes", "1"]
     with (
-        own_mounts() if mounts == "bind" else nullcontext(),
+        private_mount_namespace() if mounts == "bind" else nullcontext(),
         serving(*flags, variables={"PYTHONIOENCODING": "utf-8"}) as server,
     ):
         assert run_sanity(csi_sanity, server, f"--csi.testvolumesize={size}") == ALL_PASS
@@ -111,16 +111,16 @@ def test_all_specs_pass_with_byte_sizes(csi_sanity: Path, mounts: str, size: int
 def test_all_specs_pass_with_custom_options_and_secrets_stay_out_of_logs(csi_sanity: Path) -> None:
     with serving("--scenario", "csi-sanity") as server:
         flags = [
-            f"--csi.mountdir={server.folder}/mount",
-            f"--csi.stagingdir={server.folder}/staging",
+            f"--csi.mountdir={server.directory}/mount",
+            f"--csi.stagingdir={server.directory}/staging",
             f"--csi.testvolumesize={1024**3}",
             f"--csi.testvolumeexpandsize={3 * 1024**3}",
         ]
         for name, text in FILES.items():
-            (server.folder / name).write_text(text, encoding="utf-8")
+            (server.directory / name).write_text(text, encoding="utf-8")
             flags.append(f"--csi.{name}={name}")
         assert run_sanity(csi_sanity, server, *flags) == ALL_PASS
-        assert not {"mount", "staging"} & {path.name for path in server.folder.iterdir()}
+        assert not {"mount", "staging"} & {path.name for path in server.directory.iterdir()}
         assert server.stop() == 0
         assert "***stripped***" in server.log()
         assert "hunter2" not in server.log() + server.stdout()

@@ -25,10 +25,10 @@ from mockdriver.endpoint import grpc_target
 from mockdriver.journal import Entry
 from mockdriver.journal.log_lines import LogFormat, call_line
 from tests.conftest import Serve
-from tests.filled import fill
-from tests.journal.recorded import SmallJournal
+from tests.journal.small_journal import SmallJournal
+from tests.random_messages import fill
 from tests.requests import CAPABILITY, create, publish
-from tests.serving import Serving
+from tests.serving import ServerHandle
 from tests.waiting import TIMEOUT_SECONDS
 from tools.go_programs import program
 
@@ -227,7 +227,7 @@ def use_on_node(volume: str, recorder: Recorder, directory: Path) -> None:
     call("NodeUnstageVolume", csi_pb2.NodeUnstageVolumeRequest(**staged))
 
 
-def call_lines(server: Serving) -> list[str]:
+def call_lines(server: ServerHandle) -> list[str]:
     """Stop the server and return the log lines of its calls."""
     assert server.stop() == 0
     return [line for line in server.log().split("\n") if "gRPCCall:" in line]
@@ -237,7 +237,7 @@ def test_go_parses_the_log_line_of_every_rpc(checker: Path, serve: Serve) -> Non
     server = serve("--log-format", "kubernetes-e2e", scenario=SCENARIO)
     with grpc.insecure_channel(grpc_target(server.path)) as channel:
         recorder = Recorder(channel)
-        make_calls(recorder, server.folder)
+        make_calls(recorder, server.directory)
     sent = recorder.sent
 
     succeeded = {call.method.rpartition("/")[2] for call in sent if call.code == 0}

@@ -10,7 +10,7 @@ import pytest
 
 from tests.packaging.tree import ROOT
 from tests.serving import environment
-from tools.go_toolchain import COMPILED_QUICKLY, go, go_environment
+from tools.go_toolchain import FAST_BUILD_FLAGS, go, go_environment
 
 EXAMPLE = ROOT / "docs" / "fixtures" / "go"
 
@@ -23,7 +23,7 @@ def test_go_example_passes() -> None:
 
     result = subprocess.run(
         # -count=1 disables Go's test cache, which does not know that mockdriver has changed.
-        [program, "test", COMPILED_QUICKLY, "-vet=off", "-count=1", "-v", "./..."],
+        [program, "test", FAST_BUILD_FLAGS, "-vet=off", "-count=1", "-v", "./..."],
         cwd=EXAMPLE,
         env={**environment(), **go_environment(), "MOCKDRIVER": str(mockdriver)},
         capture_output=True,

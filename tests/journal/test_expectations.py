@@ -7,7 +7,7 @@ import pytest
 from csi_spec import csi_pb2
 from mockdriver.journal.expectations import Verdict, check_count, in_this_order
 from mockdriver.journal.filters import CallFilter
-from tests.journal.recorded import SmallJournal
+from tests.journal.small_journal import SmallJournal
 
 DELETE = CallFilter(rpc="DeleteVolume")
 PROBE = CallFilter(rpc="Probe")

@@ -11,7 +11,7 @@ from kubelet_spec import pluginregistration_pb2
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.log_lines import LogFormat, call_line
 from mockdriver.validation.errors import InvalidInput
-from tests.journal.recorded import SmallJournal
+from tests.journal.small_journal import SmallJournal
 from tests.requests import volumes
 
 

@@ -6,7 +6,7 @@ from csi_spec import csi_pb2
 from mockdriver.journal.entry import MAX_REQUEST_BYTES
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.redaction import to_redacted_dict
-from tests.journal.recorded import SmallJournal
+from tests.journal.small_journal import SmallJournal
 from tests.requests import CAPABILITY
 
 DELETE = csi_pb2.DeleteVolumeRequest(volume_id="vol-1")

@@ -12,7 +12,7 @@ import pytest
 
 from csi_spec import csi_pb2
 from mockdriver.journal.journal_file import JournalFile, JournalFileError
-from tests.journal.recorded import SmallJournal
+from tests.journal.small_journal import SmallJournal
 from tests.journal.test_log_writer import LimitedFile
 
 

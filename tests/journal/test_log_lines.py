@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from csi_spec import csi_pb2
 from mockdriver.journal import Entry
 from mockdriver.journal.log_lines import LogFormat, call_line, record_line
-from tests.journal.recorded import SmallJournal
+from tests.journal.small_journal import SmallJournal
 
 EPOCH_SECONDS = 1_767_225_600.0
 """2026-01-01T00:00:00Z."""

@@ -20,7 +20,7 @@ from mockdriver.journal import Entry, log_writer
 from mockdriver.journal.log_lines import LogFormat
 from mockdriver.journal.log_writer import LogWriter
 from mockdriver.runtime import VirtualRuntime
-from tests.journal.recorded import SmallJournal
+from tests.journal.small_journal import SmallJournal
 from tests.waiting import wait_until
 
 

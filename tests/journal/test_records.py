@@ -6,7 +6,7 @@ from csi_spec import csi_pb2
 from mockdriver.control.v1 import journal_pb2
 from mockdriver.journal.entry import CloudCall, Entry
 from mockdriver.journal.records import record
-from tests.journal.recorded import SmallJournal
+from tests.journal.small_journal import SmallJournal
 
 EPOCH_SECONDS = 1_767_225_600.0
 """2026-01-01T00:00:00Z."""

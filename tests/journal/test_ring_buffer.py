@@ -12,7 +12,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 from csi_spec import csi_pb2
 from mockdriver.cloud import CallContext
 from mockdriver.journal import Entry
-from tests.journal.recorded import SmallJournal
+from tests.journal.small_journal import SmallJournal
 from tests.seeds import examples
 
 CAPACITY, MAX_BYTES = 5, 100

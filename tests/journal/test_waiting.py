@@ -18,7 +18,7 @@ from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.waiting import CallsNotSeen, wait_for_calls
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.validation.errors import InvalidInput
-from tests.journal.recorded import SmallJournal
+from tests.journal.small_journal import SmallJournal
 from tests.seeded_runtime import SeededRuntime
 from tests.seeds import seeds
 

@@ -15,8 +15,8 @@ from mockdriver.journal.entry import CloudCall, Entry
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.waiting import TooFarBehind, watch_calls
 from mockdriver.runtime import Runtime, VirtualRuntime
-from tests.journal.recorded import SmallJournal
-from tests.runtime.threads import finish, spin_until
+from tests.journal.small_journal import SmallJournal
+from tests.runtime.threads import join_all, spin_until
 from tests.seeded_runtime import SeededRuntime
 from tests.seeds import seeds
 
@@ -212,5 +212,5 @@ def test_watching_does_not_advance_the_virtual_clock() -> None:
         # This block counts as running work, so the clock must not advance.
         assert runtime.now() == 0
         caller.cancel()
-    finish(watcher, waiter)
+    join_all(watcher, waiter)
     assert runtime.now() == 3600

@@ -36,7 +36,7 @@ def get(
 
 def test_server_prints_the_metrics_url_and_counts_calls(serve: Serve) -> None:
     server = serve("--metrics", "127.0.0.1:0", "--ready-file", "ready.json")
-    url = json.loads((server.folder / "ready.json").read_text())["metrics"]
+    url = json.loads((server.directory / "ready.json").read_text())["metrics"]
     assert f", metrics on {url}" in server.stdout().splitlines()[0]
     with server.connect() as client:
         request = csi_pb2.ControllerGetNodeInfoRequest(node_id="i-none")
@@ -52,7 +52,7 @@ def test_server_prints_the_metrics_url_and_counts_calls(serve: Serve) -> None:
 def test_endpoint_serves_prometheus_formats_and_rejects_other_requests() -> None:
     server = make("scenario: s")
     with make_metrics(
-        server.world, WallRuntime(), "127.0.0.1:0", server.on_call.append
+        server.state, WallRuntime(), "127.0.0.1:0", server.on_call.append
     ) as endpoint:
         status, content_type, text = get(endpoint.url)
         assert (status, content_type) == (200, "text/plain; version=0.0.4; charset=utf-8")
@@ -66,7 +66,7 @@ def test_endpoint_serves_prometheus_formats_and_rejects_other_requests() -> None
 
 def test_non_loopback_address_logs_a_warning(caplog: pytest.LogCaptureFixture) -> None:
     server = make("scenario: s")
-    with make_metrics(server.world, WallRuntime(), "0.0.0.0:0", server.on_call.append):
+    with make_metrics(server.state, WallRuntime(), "0.0.0.0:0", server.on_call.append):
         pass
     assert "anyone who can reach this address" in caplog.text
 

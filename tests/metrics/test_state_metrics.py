@@ -34,7 +34,7 @@ class Scraper:
     def __init__(self, scenario: str) -> None:
         self.server: MockServer = make(scenario)
         self._registry = CollectorRegistry()
-        self._registry.register(StateMetrics(self.server.world))
+        self._registry.register(StateMetrics(self.server.state))
 
     def value(self, name: str, **labels: str) -> float | None:
         """Return a sample's current value, or None if it is absent."""

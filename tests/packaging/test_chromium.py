@@ -18,7 +18,7 @@ def empty_path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Set PATH to one empty directory, and return that directory."""
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.delenv(chromium.VARIABLE, raising=False)
-    monkeypatch.setattr(chromium, "OF_MACOS", ())
+    monkeypatch.setattr(chromium, "MACOS_PATHS", ())
     return tmp_path
 
 

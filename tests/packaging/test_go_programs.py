@@ -32,7 +32,7 @@ def test_external_program_is_pinned_by_version_and_hash(name: str) -> None:
     pinned = GoProgram(SOURCES / name)
 
     assert pinned.version.startswith("v")
-    assert f"{pinned.version} h1:" in (pinned.folder / "go.sum").read_text(encoding="utf-8")
+    assert f"{pinned.version} h1:" in (pinned.directory / "go.sum").read_text(encoding="utf-8")
 
 
 def test_unknown_program_error_lists_the_known_names() -> None:

@@ -13,7 +13,7 @@ from packaging.utils import canonicalize_name
 from mockdriver.server.http_servers import EXTRAS
 from tests.packaging.locks import read_lock
 from tests.packaging.tree import ROOT
-from tools.lock import EXTRAS_OF_THE_SERVER
+from tools.lock import SERVER_EXTRAS
 
 LOCKS = ["core", "run", "dev", "lowest", "go"]
 
@@ -42,7 +42,7 @@ def test_each_lockfile_includes_the_smaller_one() -> None:
 def test_lockfiles_satisfy_the_declared_requirements(pyproject: dict[str, Any]) -> None:
     project = pyproject["project"]
     core = list(project["dependencies"])
-    for extra in EXTRAS_OF_THE_SERVER:
+    for extra in SERVER_EXTRAS:
         core += project["optional-dependencies"][extra]
     assert _not_satisfied(core, "core") == []
     assert _not_satisfied(pyproject["build-system"]["requires"], "run") == []
@@ -65,7 +65,7 @@ def test_core_lockfile_has_no_build_tools(pyproject: dict[str, Any]) -> None:
 
 
 def test_server_extras_provide_the_packages_that_options_import(pyproject: dict[str, Any]) -> None:
-    assert set(EXTRAS_OF_THE_SERVER) >= set(EXTRAS)
+    assert set(SERVER_EXTRAS) >= set(EXTRAS)
     for extra, imported in EXTRAS.items():
         declared = pyproject["project"]["optional-dependencies"][extra]
         assert {Requirement(text).name.replace("-", "_") for text in declared} == set(imported)

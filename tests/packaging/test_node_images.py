@@ -15,7 +15,7 @@ def test_unchanged_images_are_imported_once_regardless_of_order(tmp_path, monkey
     monkeypatch.setattr(node_images, "IMAGES", tmp_path)
     monkeypatch.setattr(node_images, "UNPACKED", tmp_path / "containerd")
     for _ in range(2):
-        node_images._unpack({node_images.DEBIAN: "1234"}, node_images._names_in_the_suite())
+        node_images._unpack({node_images.DEBIAN: "1234"}, node_images._suite_image_aliases())
         listed.reverse()
 
     assert len(imports) == 1

@@ -23,11 +23,11 @@ def empty_path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def test_real_nodes_require_root(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
 
-    assert real_node.what_is_missing() == "it needs root on Linux"
+    assert real_node.unavailable_reason() == "it needs root on Linux"
 
 
 def test_error_names_missing_programs_and_their_packages(empty_path: Path) -> None:
-    missing = real_node.what_is_missing()
+    missing = real_node.unavailable_reason()
 
     assert missing is not None
     assert missing.startswith("missing buildah, containerd, ")

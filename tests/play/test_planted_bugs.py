@@ -20,7 +20,7 @@ from mockdriver.faults.engine import FaultEngine
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.play import play
 from mockdriver.story.load import load
-from tests.planting import Plant, replaced
+from tests.planting import Plant, patch_attribute
 
 
 def failing_stories(stories: Iterable[str]) -> set[str]:
@@ -52,7 +52,7 @@ def without_region(keys: TopologyKeys, zone: str, region: str) -> csi_pb2.Topolo
 
 BUGS: dict[str, tuple[Plant, set[str]]] = {
     "attach ignores the slot limit": (
-        replaced(attaching, "_refuse_past_slots", do_nothing),
+        patch_attribute(attaching, "_check_slots", do_nothing),
         {
             "kep-6011-example",
             "resource-exhausted",
@@ -64,27 +64,29 @@ BUGS: dict[str, tuple[Plant, set[str]]] = {
         },
     ),
     "attach ignores the disk's zone": (
-        replaced(attaching, "_refuse_elsewhere", do_nothing),
+        patch_attribute(attaching, "_check_other_attachments", do_nothing),
         {"three-zones", "out-of-band-attach"},
     ),
     "a full instance reports no limit": (
-        replaced(slots, "at_least_one", lambda limit: max(0, limit)),
+        patch_attribute(slots, "at_least_one", lambda limit: max(0, limit)),
         {"dedicated-slots"},
     ),
     "network interfaces use no slots": (
-        replaced(slots, "interfaces_using_slots", lambda type_, network_interfaces: 0),
+        patch_attribute(slots, "interfaces_using_slots", lambda type_, network_interfaces: 0),
         {"kep-6011-example", "network-interface-added", "dedicated-slots"},
     ),
     "network interfaces always use slots": (
-        replaced(slots, "interfaces_using_slots", lambda type_, count: count),
+        patch_attribute(slots, "interfaces_using_slots", lambda type_, count: count),
         {"dedicated-slots", "boot-disk-outside-budget", "out-of-band-attach"},
     ),
     "boot disks are always listed": (
-        replaced(InstanceDescription, "attachments_using_slots", lambda self, _: self.attachments),
+        patch_attribute(
+            InstanceDescription, "attachments_using_slots", lambda self, _: self.attachments
+        ),
         {"boot-disk-outside-budget"},
     ),
     "the node-side limit ignores out-of-band disks": (
-        replaced(
+        patch_attribute(
             volume_limits,
             "node_side_limit",
             lambda description, type_: (
@@ -94,27 +96,27 @@ BUGS: dict[str, tuple[Plant, set[str]]] = {
         {"boot-disk-outside-budget", "out-of-band-attach", "misleading-node-reply", "three-zones"},
     ),
     "publish does not adopt an out-of-band attachment": (
-        replaced(attaching, "adopt", lambda store, attachment, tags: attachment),
+        patch_attribute(attaching, "adopt", lambda store, attachment, tags: attachment),
         {"out-of-band-attach"},
     ),
     "unpublish does not wait": (
-        replaced(CloudClient, "wait_until_detached", do_nothing),
+        patch_attribute(CloudClient, "wait_until_detached", do_nothing),
         {"resource-exhausted"},
     ),
     "topology has no region": (
-        replaced(TopologyKeys, "of_zone", without_region),
+        patch_attribute(TopologyKeys, "of_zone", without_region),
         {"kep-6011-example", "three-zones", "misleading-node-reply"},
     ),
     "CreateVolume ignores topology requirements": (
-        replaced(TopologyKeys, "zones_to_try", lambda *_: []),
+        patch_attribute(TopologyKeys, "zones_to_try", lambda *_: []),
         {"three-zones"},
     ),
     "the CO uses the limit from NodeGetInfo": (
-        replaced(registration, "register", register_from_node_info),
+        patch_attribute(registration, "register", register_from_node_info),
         {"misleading-node-reply", "kep-6011-example"},
     ),
     "the CO subtracts its own volumes": (
-        replaced(
+        patch_attribute(
             registration,
             "effective_limit",
             lambda limit, published, managed: max(0, limit - len(list(published))),
@@ -122,7 +124,7 @@ BUGS: dict[str, tuple[Plant, set[str]]] = {
         {"kep-6011-example", "resource-exhausted", "network-interface-added"},
     ),
     "the CO treats an unset limit as zero": (
-        replaced(
+        patch_attribute(
             registration,
             "effective_limit",
             lambda limit, published, managed: max(0, limit - len(set(published) - managed)),
@@ -130,15 +132,15 @@ BUGS: dict[str, tuple[Plant, set[str]]] = {
         {"kep-6011-example"},
     ),
     "the CO records no volumes": (
-        replaced(VolumeRecords, "remember", do_nothing),
+        patch_attribute(VolumeRecords, "remember", do_nothing),
         {"kep-6011-example", "out-of-band-attach", "resource-exhausted"},
     ),
     "the CO ignores volumes processed during a lookup": (
-        replaced(VolumeRecords, "_record", do_nothing),
+        patch_attribute(VolumeRecords, "_record", do_nothing),
         {"race-attach-during-lookup"},
     ),
     "faults never trigger": (
-        replaced(FaultEngine, "choose", do_nothing),
+        patch_attribute(FaultEngine, "choose", do_nothing),
         {
             "race-attach-during-lookup",
             "attach-fails-twice",
@@ -146,15 +148,15 @@ BUGS: dict[str, tuple[Plant, set[str]]] = {
         },
     ),
     "an after fault triggers before the operation": (
-        replaced(FaultModel, "acts_after", False),
+        patch_attribute(FaultModel, "acts_after", False),
         {"race-attach-during-lookup", "attach-fails-twice"},
     ),
     "the node advertises no capabilities": (
-        replaced(NodeService, "NodeGetCapabilities", lambda *_: no_capabilities()),
+        patch_attribute(NodeService, "NodeGetCapabilities", lambda *_: no_capabilities()),
         {"kep-6011-example", "misleading-node-reply", "resource-exhausted"},
     ),
     "detach does nothing": (
-        replaced(CloudCore, "detach", do_nothing),
+        patch_attribute(CloudCore, "detach", do_nothing),
         {"kep-6011-example", "resource-exhausted", "network-interface-added"},
     ),
 }

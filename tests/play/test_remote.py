@@ -14,24 +14,24 @@ from mockdriver.scenario import shipped
 from mockdriver.scenario.model import LoadedScenario
 from mockdriver.story.load import load
 from tests.play.stories import load_story
-from tests.serving import Serving, serving
+from tests.serving import ServerHandle, serving
 
 
 @pytest.fixture(scope="module")
-def server() -> Iterator[Serving]:
+def server() -> Iterator[ServerHandle]:
     """Start a server that has a socket for every node of the loaded scenario."""
     with serving("--node-socket-dir", "nodes") as server:
         yield server
 
 
 def play_remotely(
-    server: Serving, scenario: LoadedScenario, *, keep_state: bool = False
+    server: ServerHandle, scenario: LoadedScenario, *, keep_state: bool = False
 ) -> list[StepResult]:
     target = RemoteTarget(f"unix://{server.path}", scenario, keep_state=keep_state)
     return list(play(scenario, target))
 
 
-def failures(server: Serving, scenario: LoadedScenario, *, keep_state: bool = False) -> object:
+def failures(server: ServerHandle, scenario: LoadedScenario, *, keep_state: bool = False) -> object:
     """Play a story and return the line and mismatches of each failed step."""
     results = play_remotely(server, scenario, keep_state=keep_state)
     return [(item.step.line, item.mismatches) for item in results if not item.passed]
@@ -39,7 +39,7 @@ def failures(server: Serving, scenario: LoadedScenario, *, keep_state: bool = Fa
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", shipped.names())
-def test_built_in_story_passes_on_a_remote_server(server: Serving, name: str) -> None:
+def test_built_in_story_passes_on_a_remote_server(server: ServerHandle, name: str) -> None:
     assert failures(server, load(name)) == []
 
 
@@ -49,7 +49,7 @@ CLOUD = """
 """
 
 
-def test_scenario_is_loaded_before_the_story_starts(server: Serving) -> None:
+def test_scenario_is_loaded_before_the_story_starts(server: ServerHandle) -> None:
     story = load_story("- refresh: {node: i-remote}\n  expect: {effective_limit: 3}", CLOUD)
 
     # Each story replaces all state, including the volumes that the previous story published.
@@ -58,7 +58,7 @@ def test_scenario_is_loaded_before_the_story_starts(server: Serving) -> None:
     assert failures(server, story) == []
 
 
-def test_keep_state_preserves_the_server_state(server: Serving) -> None:
+def test_keep_state_preserves_the_server_state(server: ServerHandle) -> None:
     assert failures(server, load_story("- publish: {node: i-remote, count: 1}", CLOUD)) == []
 
     # This scenario lists only the instance. The CO reads published volumes from the server.
@@ -75,7 +75,7 @@ def test_keep_state_preserves_the_server_state(server: Serving) -> None:
     assert failures(server, story, keep_state=True) == []
 
 
-def test_story_advances_the_remote_clock_and_restarts_the_driver(server: Serving) -> None:
+def test_story_advances_the_remote_clock_and_restarts_the_driver(server: ServerHandle) -> None:
     story = load_story(
         """
         - detach: {instance: i-remote, disk: vol-manual, wait: false}
@@ -96,7 +96,7 @@ def test_story_advances_the_remote_clock_and_restarts_the_driver(server: Serving
     assert failures(server, story) == []
 
 
-def test_background_step_runs_on_a_remote_server(server: Serving) -> None:
+def test_background_step_runs_on_a_remote_server(server: ServerHandle) -> None:
     story = load_story(
         """
         - hold: {rpc: ControllerGetNodeInfo, barrier: b}
@@ -116,7 +116,7 @@ def test_background_step_runs_on_a_remote_server(server: Serving) -> None:
 
 
 def test_background_call_interrupted_by_a_restart_is_unavailable(
-    server: Serving,
+    server: ServerHandle,
 ) -> None:
     story = load_story(
         """
@@ -175,7 +175,7 @@ def test_unreachable_server_raises_control_error(tmp_path: Path) -> None:
         list(play(scenario, target))
 
 
-def test_story_clears_existing_faults(server: Serving) -> None:
+def test_story_clears_existing_faults(server: ServerHandle) -> None:
     with ControlClient(server.path) as control:
         control.faults.add(rpc="ControllerGetNodeInfo", code="INTERNAL")
 

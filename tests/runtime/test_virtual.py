@@ -9,7 +9,7 @@ from functools import partial
 import pytest
 
 from mockdriver.runtime import Event, Thread, VirtualRuntime
-from tests.runtime.threads import finish, spin_until
+from tests.runtime.threads import join_all, spin_until
 
 
 def start_workers(runtime: VirtualRuntime, *targets: Callable[[], None]) -> list[Thread]:
@@ -50,7 +50,7 @@ def test_clock_is_paused_while_any_work_is_active() -> None:
         spin_until(lambda: waiter_count(runtime) == 1 or runtime.now() > 0)
         log.append(("worked", runtime.now()))
 
-    finish(*start_workers(runtime, sleep, work))
+    join_all(*start_workers(runtime, sleep, work))
     assert log == [("worked", 0), ("woke", 5)]
 
 
@@ -65,7 +65,7 @@ def test_working_block_can_cover_a_wait_in_another_thread() -> None:
         woke_at.append(runtime.now())
         call.__exit__(None, None, None)
 
-    finish(runtime.start(handle, "handler"))
+    join_all(runtime.start(handle, "handler"))
     assert woke_at == [5]
     # No active work remains, so the clock can skip ahead.
     runtime.wait(runtime.event(), until=6)
@@ -92,7 +92,7 @@ def test_clock_skips_from_one_deadline_to_the_next() -> None:
 
         return sleep
 
-    finish(*start_workers(runtime, *[sleeper(deadline) for deadline in (30, 10, 20, 40)]))
+    join_all(*start_workers(runtime, *[sleeper(deadline) for deadline in (30, 10, 20, 40)]))
     assert woke_at == [10, 20, 30, 40]
 
 
@@ -110,7 +110,7 @@ def test_waits_with_the_same_deadline_wake_at_the_same_time() -> None:
             runtime.wait(runtime.event(), until=5)
             woke_at.append(runtime.now())
 
-        finish(*start_workers(runtime, sleep_twice, sleep_once, sleep_twice, sleep_once))
+        join_all(*start_workers(runtime, sleep_twice, sleep_once, sleep_twice, sleep_once))
         assert woke_at == [5, 5]
         assert runtime.now() == 9
 
@@ -135,7 +135,7 @@ def test_woken_thread_counts_as_active_before_it_runs() -> None:
             event.set()
             runtime.wait(runtime.event(), until=5)
 
-        finish(*start_workers(runtime, wait, wake_and_sleep))
+        join_all(*start_workers(runtime, wait, wake_and_sleep))
         assert woke_at == [0]
         assert runtime.now() == 5
 
@@ -155,7 +155,7 @@ def test_event_wakes_all_waiters_without_moving_the_clock() -> None:
         spin_until(lambda: waiter_count(runtime) == 4)
         event.set()
 
-    finish(*start_workers(runtime, wait, wait_with_deadline, wait, wait_with_deadline, wake))
+    join_all(*start_workers(runtime, wait, wait_with_deadline, wait, wait_with_deadline, wake))
     assert results == [True] * 4
     assert runtime.now() == 0
     assert waiter_count(runtime) == 0
@@ -177,11 +177,11 @@ def test_advance_wakes_only_waits_whose_deadline_has_passed() -> None:
         near, exact, far = start_workers(runtime, sleeper(5), sleeper(10), sleeper(10.5))
         spin_until(lambda: waiter_count(runtime) == 3)
         runtime.advance(10)
-        finish(near, exact)
+        join_all(near, exact)
         assert results == {5: False, 10: False}
         assert waiter_count(runtime) == 1
         event.set()
-        finish(far)
+        join_all(far)
     assert results == {5: False, 10: False, 10.5: True}
     assert runtime.now() == 10
 
@@ -200,7 +200,7 @@ def test_settle_waits_for_other_work_without_moving_the_clock() -> None:
         threads = start_workers(runtime, work_and_wait)
         runtime.settle()
         log.append(("settled", runtime.now()))
-    finish(*threads)
+    join_all(*threads)
     assert log == [("worked", 0), ("settled", 0), ("woke", 5)]
 
 
@@ -218,5 +218,5 @@ def test_stopped_clock_does_not_skip_ahead_until_started() -> None:
     spin_until(lambda: len(runtime._waiters) == 1)
     assert runtime.now() == 0
     runtime.start_clock()
-    finish(thread)
+    join_all(thread)
     assert (results, runtime.now()) == ([False], 10)

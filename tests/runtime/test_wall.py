@@ -8,7 +8,7 @@ import pytest
 
 from mockdriver.runtime import Event, WallRuntime
 from mockdriver.runtime.wall import _WallEvent
-from tests.runtime.threads import finish, spin_until
+from tests.runtime.threads import join_all, spin_until
 
 HOUR = 3_600.0
 
@@ -26,7 +26,7 @@ def test_advance_ends_a_timed_wait() -> None:
     thread = runtime.start(lambda: results.append(runtime.wait(event, until)), "waiter")
     spin_until(lambda: waiter_count(event) == 1)
     runtime.advance(HOUR)
-    finish(thread)
+    join_all(thread)
     assert results == [False]
     assert waiter_count(event) == 0
 
@@ -43,7 +43,7 @@ def test_event_wakes_all_waiters(timed: bool) -> None:
     ]
     spin_until(lambda: waiter_count(event) == 8)
     event.set()
-    finish(*threads)
+    join_all(*threads)
     assert results == [True] * 8
     assert waiter_count(event) == 0
 
@@ -64,7 +64,9 @@ def test_no_wakeup_is_lost_between_alternating_threads() -> None:
         return play
 
     ping.set()
-    finish(runtime.start(player("a", ping, pong), "a"), runtime.start(player("b", pong, ping), "b"))
+    join_all(
+        runtime.start(player("a", ping, pong), "a"), runtime.start(player("b", pong, ping), "b")
+    )
     assert rounds == ["a", "b"] * 1_000
 
 
@@ -87,7 +89,7 @@ def test_advance_that_races_with_a_wait_is_not_lost() -> None:
         started.clear()
         # The waiter must see this whether it comes before, at the start of or during the wait.
         runtime.advance(HOUR)
-    finish(thread)
+    join_all(thread)
     assert waits == 200
 
 
@@ -103,7 +105,7 @@ def test_timed_wait_survives_stopping_and_starting_the_clock() -> None:
     assert results == []
     runtime.start_clock()
     runtime.advance(HOUR)
-    finish(thread)
+    join_all(thread)
     assert results == [False]
 
 
@@ -121,7 +123,7 @@ def test_wait_begun_on_a_stopped_clock_expires_after_it_starts() -> None:
     thread = runtime.start(wait, "waiter")
     spin_until(lambda: waiter_count(event) == 1)
     runtime.start_clock()
-    finish(thread)
+    join_all(thread)
     assert woke_at[0] >= until
 
 
@@ -144,5 +146,5 @@ def test_clock_is_monotonic_during_concurrent_stops_and_starts() -> None:
         runtime.advance(0.001)
         runtime.start_clock()
     done = True
-    finish(*threads)
+    join_all(*threads)
     assert backwards == []

@@ -14,7 +14,7 @@ JOIN_TIMEOUT_SECONDS = 20.0
 MAX_SPINS = 5_000_000
 
 
-def finish(*threads: Thread) -> None:
+def join_all(*threads: Thread) -> None:
     """Join the threads, and fail if one does not finish in time."""
     for thread in threads:
         assert isinstance(thread, threading.Thread)

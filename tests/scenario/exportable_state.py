@@ -48,7 +48,7 @@ def _attachment(item: Attachment, now_seconds: float) -> tuple[Any, ...]:
 
 
 def _remaining(item: Attachment | DiskSnapshot, now_seconds: float) -> Transition | None:
-    remaining = None if item.pending is None else item.pending.left(now_seconds)
+    remaining = None if item.pending is None else item.pending.remaining(now_seconds)
     if remaining is not None and remaining.after_seconds is not None:
         remaining = replace(remaining, after_seconds=round(remaining.after_seconds, 6))
     return remaining

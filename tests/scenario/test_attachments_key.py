@@ -12,7 +12,7 @@ from mockdriver.cloud.errors import ZoneNotFound
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import build
 from mockdriver.scenario.loader import loads
-from tests.cloud.small_region import CO_TAGS, Console
+from tests.cloud.small_region import CO_TAGS, InspectingOperator
 from tests.scenario.samples import errors_of
 
 ONE_INSTANCE = "instances: [{id: i-1, type: t}]\n  instance_types: {t: {slots: 2}}"
@@ -27,7 +27,9 @@ def cloud_of(*lines: str) -> Cloud:
 
 
 def states(cloud: Cloud, instance: str = "i-1") -> dict[str, str]:
-    return {item.disk: item.state.value for item in Console(cloud.core).attachments(instance)}
+    return {
+        item.disk: item.state.value for item in InspectingOperator(cloud.core).attachments(instance)
+    }
 
 
 @pytest.mark.parametrize("state", ["attaching", "detaching", "busy"])
@@ -53,7 +55,7 @@ def test_published_attachment_merges_driver_tags_with_listed_tags() -> None:
     cloud = cloud_of(
         ONE_INSTANCE, "attachments: [{disk: a, instance: i-1, published: true, tags: {owner: me}}]"
     )
-    (attachment,) = Console(cloud.core).attachments("i-1")
+    (attachment,) = InspectingOperator(cloud.core).attachments("i-1")
     assert dict(attachment.tags) == {**CO_TAGS, "owner": "me"}
 
 
@@ -63,7 +65,7 @@ def test_network_interfaces_do_not_block_listed_attachments() -> None:
         "instance_types: {t: {slots: 2, network_interfaces_share_slots: true}}",
         "attachments: [{disk: a, instance: i-1}, {disk: b, instance: i-1}]",
     )
-    assert Console(cloud.core).slot_users("i-1") == 4
+    assert InspectingOperator(cloud.core).slot_users("i-1") == 4
 
 
 def test_force_bypasses_slot_and_zone_checks() -> None:
@@ -84,13 +86,13 @@ def test_boot_disk_uses_no_slot_if_the_type_exempts_it() -> None:
         "instance_types: {t: {slots: 1, boot_disk_uses_slot: false}}",
         "disks: [{id: b, boot: true}]",
     )
-    assert Console(cloud_of(*lines).core).slot_users("i-1") == 1
+    assert InspectingOperator(cloud_of(*lines).core).slot_users("i-1") == 1
 
 
 def test_count_from_sets_the_first_instance_number() -> None:
     cloud = cloud_of("instances: {id: 'i-{n}', count: 2, count_from: 7, attached: ['d-{n}']}")
     assert [item.id for item in cloud.core.store.instances] == ["i-7", "i-8"]
-    assert Console(cloud.core).has_disk("d-8")
+    assert InspectingOperator(cloud.core).has_disk("d-8")
     (line,) = errors_of(scenario_text("instances: {id: i-1, count_from: 7}"))
     assert "count_from requires count" in line
 
@@ -109,6 +111,6 @@ def test_zones_are_fixed_overrides_its_default() -> None:
 def test_resources_without_a_zone_use_default_zone() -> None:
     lines = ("zones: [a, b]", "default_zone: b", "instances: [{id: i-1}]", "disks: [{id: d}]")
     cloud = cloud_of(*lines)
-    assert Console(cloud.core).instance("i-1").zone == "b"
-    assert Console(cloud.core).disk("d").zone == "b"
+    assert InspectingOperator(cloud.core).instance("i-1").zone == "b"
+    assert InspectingOperator(cloud.core).disk("d").zone == "b"
     assert cloud.core.store.region.default_zone == "b"

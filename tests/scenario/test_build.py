@@ -12,7 +12,7 @@ from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import PUBLISHED_TAGS, add_instance, build, plan_instance
 from mockdriver.scenario.cloud_model import NewInstance
 from mockdriver.scenario.loader import loads
-from tests.cloud.small_region import Console
+from tests.cloud.small_region import InspectingOperator
 from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE, errors_of
 from tests.seeded_runtime import SeededRuntime
 
@@ -32,8 +32,8 @@ def test_the_worked_example_has_ten_disks_and_two_interfaces_in_25_slots() -> No
     assert cloud.core.store.instance_types["shared-25"] == InstanceType(
         "shared-25", slots=25, network_interfaces_share_slots=True, boot_disk_uses_slot=True
     )
-    assert Console(cloud.core).slot_users("i-worker-1") == 12
-    attachments = Console(cloud.core).attachments("i-worker-1")
+    assert InspectingOperator(cloud.core).slot_users("i-worker-1") == 12
+    attachments = InspectingOperator(cloud.core).attachments("i-worker-1")
     assert [item.number for item in attachments] == list(range(1, 11))
     assert [item.disk for item in attachments[:3]] == [
         "vol-boot", "vol-manual", "i-worker-1-published-1",
@@ -67,7 +67,7 @@ def test_interfaces_over_the_slot_limit_are_created_with_a_warning() -> None:
         "{instance_types: {t: {slots: 2, network_interfaces_share_slots: true}}, "
         "instances: [{id: a, type: t, network_interfaces: 3, boot_disk: b, attached: 1}]}"
     )
-    assert Console(cloud_of(lines).core).slot_users("a") == 5
+    assert InspectingOperator(cloud_of(lines).core).slot_users("a") == 5
     (line,) = warnings_of(lines)
     assert line.startswith('f:2:92: cloud.instances[0]: instance "a" of type "t" uses 5 of 2')
     assert warnings_of(lines.replace("slots: 2", "slots: 5")) == []
@@ -75,8 +75,8 @@ def test_interfaces_over_the_slot_limit_are_created_with_a_warning() -> None:
 
 def test_the_same_scenario_gives_the_same_cloud_under_any_runtime() -> None:
     scenario = loads(WORKED_EXAMPLE)
-    first = Console(build(scenario, VirtualRuntime()).core)
-    second = Console(build(scenario, SeededRuntime(1)).core)
+    first = InspectingOperator(build(scenario, VirtualRuntime()).core)
+    second = InspectingOperator(build(scenario, SeededRuntime(1)).core)
     assert first.attachments("i-worker-1") == second.attachments("i-worker-1")
 
 
@@ -86,7 +86,7 @@ def test_an_instance_can_be_added_later() -> None:
         id="i-c", type="small", boot_disk="new-boot", attached=("vol-free",), published=1
     )
     add_instance(cloud, plan_instance(new, "i-c", zone="zone-1"))
-    attachments = Console(cloud.core).attachments("i-c")
+    attachments = InspectingOperator(cloud.core).attachments("i-c")
     assert [(item.disk, dict(item.tags)) for item in attachments] == [
         ("new-boot", {}),
         ("vol-free", {}),

@@ -14,10 +14,10 @@ from mockdriver.cloud.api import API_NAMES
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import build
 from mockdriver.scenario.cloud_data import cloud_data
-from mockdriver.scenario.document.writer import file_text
+from mockdriver.scenario.document.writer import format_yaml
 from mockdriver.scenario.loader import loads
 from tests.cloud.operator_machine import OperatorMachine
-from tests.cloud.small_region import CO_TAGS, Console
+from tests.cloud.small_region import CO_TAGS, InspectingOperator
 from tests.scenario.exportable_state import exportable_state
 from tests.seeds import examples
 
@@ -51,7 +51,7 @@ TestExport.settings = settings(
 
 
 def export(cloud: Cloud, notes: list[str]) -> str:
-    return file_text({"scenario": "x", "cloud": cloud_data(cloud.snapshot(), notes)})
+    return format_yaml({"scenario": "x", "cloud": cloud_data(cloud.snapshot(), notes)})
 
 
 def load_cloud(text: str) -> Cloud:
@@ -205,4 +205,4 @@ def test_export_notes_types_and_zones_removed_while_in_use() -> None:
         "the removal of zone a, which still has resources",
     ]
     assert second.zones() == ["b", "a"]
-    assert Console(second.core).instance("i-1").type is None
+    assert InspectingOperator(second.core).instance("i-1").type is None

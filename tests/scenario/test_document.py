@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from mockdriver.scenario.document import limits
 from mockdriver.scenario.document.reader import read_document
-from mockdriver.scenario.document.writer import file_text
+from mockdriver.scenario.document.writer import format_yaml
 from mockdriver.validation.errors import InvalidInput, ScenarioErrors
 from tests.seeds import examples
 
@@ -58,12 +58,12 @@ DATA = st.dictionaries(st.text(), st.none() | st.text() | st.lists(st.text()), m
 @given(DATA, st.booleans(), st.sampled_from([None, "\t"]))
 def test_json_and_written_yaml_round_trip(data, ascii_only, indent):
     assert data_of(json.dumps(data, ensure_ascii=ascii_only, indent=indent)) == data
-    assert data_of(file_text(data)) == data
+    assert data_of(format_yaml(data)) == data
 
 
 @pytest.mark.parametrize("text", ["", "null", "no", "0755", "1e3", "<<", "\u00a0a", "“a”"])
 def test_ambiguous_strings_are_written_in_quotes(text):
-    written = file_text({text: text})
+    written = format_yaml({text: text})
     assert data_of(written) == yaml.safe_load(written) == {text: text}
 
 
@@ -159,4 +159,4 @@ def test_aliases_of_a_long_string_count_toward_the_size_limit():
 
 def test_the_writer_stops_at_the_limit(low_value_limit):
     with pytest.raises(InvalidInput, match=low_value_limit):
-        file_text({"a": [1] * 900})
+        format_yaml({"a": [1] * 900})

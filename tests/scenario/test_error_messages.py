@@ -6,8 +6,8 @@ from mockdriver.validation.errors import (
     Diagnostic,
     ScenarioErrors,
     describe_value,
+    format_path,
     nearest,
-    path_text,
     quoted,
     unknown_name,
 )
@@ -34,7 +34,7 @@ def test_errors_are_sorted_by_position_and_deduplicated() -> None:
     ],
 )
 def test_path_is_formatted_with_dots_and_brackets(path: tuple[str | int, ...], text: str) -> None:
-    assert path_text(path) == text
+    assert format_path(path) == text
 
 
 @pytest.mark.parametrize(

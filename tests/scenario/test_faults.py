@@ -12,11 +12,11 @@ from hypothesis import strategies as st
 
 from mockdriver.durations import format_duration, parse_duration
 from mockdriver.faults.fault_model import FaultModel, fault_to_dict
-from mockdriver.faults.matching import examine
+from mockdriver.faults.matching import compile_fault
 from mockdriver.scenario.loader import loads
 from mockdriver.validation.errors import InvalidInput, raise_if_any
 from mockdriver.validation.models import validate
-from tests.faults.calls import a_fault
+from tests.faults.calls import make_fault
 from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE, errors_of
 from tests.seeds import examples
 
@@ -39,7 +39,7 @@ def test_every_key_is_read() -> None:
         "seed: -7, when: after, code: ABORTED, message: m, details: [{'@type': google.rpc.Help}], "
         "delay: 1m30s, hold: gate, lifetime: 1h, enabled: false}"
     )
-    assert fault == a_fault(
+    assert fault == make_fault(
         name="a",
         rpc="CreateVolume",
         request={
@@ -142,7 +142,7 @@ _data = st.fixed_dictionaries(
 def validated_fault(data: dict[str, Any]) -> FaultModel:
     """Validate a fault as the control API does."""
     fault = validate(FaultModel, data)
-    raise_if_any(examine(fault)[1])
+    raise_if_any(compile_fault(fault)[1])
     return fault
 
 

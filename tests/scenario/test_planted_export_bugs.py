@@ -32,7 +32,7 @@ def omit_force(patch: pytest.MonkeyPatch) -> None:
 
 
 def omit_remaining_wait(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(cloud_data, "wait_text", lambda transition: "held")
+    patch.setattr(cloud_data, "format_wait", lambda transition: "held")
 
 
 def mark_all_attachments_published(patch: pytest.MonkeyPatch) -> None:

@@ -134,7 +134,7 @@ def test_background_step_and_its_collect_step_share_a_name() -> None:
         "refresh: {node: i-a}",
     )
 
-    names = [step.under_way for step in story]
+    names = [step.background_name for step in story]
     assert names[0] == names[2] == names[4] == names[5] == "one"
     assert names[1] == names[3] != ""
     assert names[6] == ""

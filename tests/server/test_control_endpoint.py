@@ -64,7 +64,7 @@ def test_control_api_shares_the_csi_endpoint_by_default(serve: Serve) -> None:
 
 def test_separate_control_socket_is_served_and_watched(serve: Serve) -> None:
     server = serve("--control-endpoint", "control.sock", scenario=TWO_NODES)
-    control_socket = server.folder / "control.sock"
+    control_socket = server.directory / "control.sock"
     assert f"control API on unix://{control_socket}" in server.stdout()
     with Control(control_socket) as control, server.connect() as csi:
         assert control.instances() == 2
@@ -77,7 +77,7 @@ def test_separate_control_socket_is_served_and_watched(serve: Serve) -> None:
     control_socket.unlink()
     assert server.exit_code() == 1
     assert "was removed or replaced" in server.log()
-    assert list(server.folder.glob("*.sock")) == []
+    assert list(server.directory.glob("*.sock")) == []
 
 
 def test_control_api_can_be_disabled(serve: Serve) -> None:
@@ -93,9 +93,9 @@ def test_control_socket_works_without_a_main_endpoint(serve: Serve) -> None:
         scenario=TWO_NODES,
         add_endpoint=False,
     )
-    with Control(server.folder / "control.sock") as control:
+    with Control(server.directory / "control.sock") as control:
         info = control.server()
-    nodes = server.folder / "nodes"
+    nodes = server.directory / "nodes"
     assert dict(info.node_endpoints) == {
         "i-1": f"unix://{nodes}/0.sock", "i-2": f"unix://{nodes}/1.sock",
     }  # fmt: skip

@@ -24,7 +24,7 @@ from mockdriver.faults.errors import ERROR_DETAILS_KEY
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.server.mock_server import MockServer
 from tests.conftest import Serve
-from tests.faults.calls import a_fault, described
+from tests.faults.calls import decode_status, make_fault
 from tests.requests import begin_publish, is_ready, published_ids
 from tests.server.in_process import make
 from tests.serving import environment
@@ -38,7 +38,7 @@ cloud:
   disks: [{", ".join(f"{{id: vol-{n}}}" for n in range(HELD_CALLS))}]
 """
 GET_INFO = csi_pb2.ControllerGetNodeInfoRequest(node_id="i-1")
-GATE = a_fault(name="gate", rpc="ControllerPublishVolume", hold="gate")
+GATE = make_fault(name="gate", rpc="ControllerPublishVolume", hold="gate")
 
 
 def scenario(*faults: dict[str, Any]) -> str:
@@ -86,7 +86,7 @@ def test_fault_message_and_details_reach_the_client(serve: Serve) -> None:
         error: Any = caught.value
         assert (error.code(), error.details()) == (grpc.StatusCode.RESOURCE_EXHAUSTED, message)
         metadata = dict(error.trailing_metadata())
-        status = described(metadata[ERROR_DETAILS_KEY])
+        status = decode_status(metadata[ERROR_DETAILS_KEY])
         assert (status["code"], status["message"]) == (8, message)
         assert status["details"][0]["violations"][0]["subject"] == "zone z"
 
@@ -134,7 +134,7 @@ def test_held_calls_do_not_starve_other_calls() -> None:
 
 @pytest.mark.slow
 def test_call_beyond_the_blocked_call_limit_is_unavailable() -> None:
-    fault = a_fault(name="slow", rpc="ControllerGetNodeInfo", hold="gate")
+    fault = make_fault(name="slow", rpc="ControllerGetNodeInfo", hold="gate")
     with serve_with_faults(fault) as (server, client, other):
         method: Any = client.controller.ControllerGetNodeInfo
         calls = [method.future(GET_INFO, timeout=TIMEOUT_SECONDS) for _ in range(MAX_WAITING)]
@@ -163,7 +163,7 @@ def test_exit_fault_ends_the_process_without_cleanup(serve: Serve) -> None:
     assert server.path.is_socket(), "a crash must leave the socket behind"
     assert "fault die ends the process with exit code 137" in server.log()
     assert "ControllerPublishVolume UNAVAILABLE" in server.log()
-    lines = (server.folder / journal).read_text(encoding="utf-8").splitlines()
+    lines = (server.directory / journal).read_text(encoding="utf-8").splitlines()
     last = json.loads(lines[-1])
     assert (last["rpc"], last["faults"]) == ("ControllerPublishVolume", ["die"])
 

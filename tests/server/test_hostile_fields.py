@@ -24,10 +24,10 @@ from mockdriver.co.calling import CallResult, call
 from mockdriver.driver.rpcs import RPCS, Rpc
 from mockdriver.endpoint import grpc_target
 from tests.driver.mounts.watched_tree import State, canaries, state_of
-from tests.driver.test_secrets import SECRET, plant
-from tests.driver.test_size_limits import PLACES, Place, places
+from tests.driver.test_secrets import SECRET, fill_secrets
+from tests.driver.test_size_limits import LIMITED_FIELDS, LimitedField, limited_fields
 from tests.requests import CAPABILITY, is_ready
-from tests.serving import Serving, serving
+from tests.serving import ServerHandle, serving
 
 SCENARIO = """
 scenario: hostile
@@ -97,7 +97,7 @@ WATCHED_SYSTEM_FILES = (Path("/etc/passwd"), Path("/dev/null"))
 class Target:
     """The server under test, a channel to it, and the directory for staging and target paths."""
 
-    server: Serving
+    server: ServerHandle
     channel: grpc.Channel
     directory: Path
 
@@ -163,7 +163,7 @@ class Target:
             for path in WATCHED_SYSTEM_FILES
         }
         roots = {
-            str(root): tuple(sorted(root.iterdir())) for root in (Path("/"), self.server.folder)
+            str(root): tuple(sorted(root.iterdir())) for root in (Path("/"), self.server.directory)
         }
         return {**state_of(self.directory), **system_files, **roots}
 
@@ -292,13 +292,15 @@ def test_hostile_map_entry_returns_an_allowed_code(rpc: str, field: str, target:
     assert target.state() == before
 
 
-def nested_strings() -> list[Place]:
+def nested_strings() -> list[LimitedField]:
     """Return the string and map fields of nested messages."""
-    return [place for place in PLACES if "." in place.path]
+    return [place for place in LIMITED_FIELDS if "." in place.path]
 
 
 @pytest.mark.parametrize("place", nested_strings(), ids=str)
-def test_nested_field_of_any_length_returns_an_allowed_code(place: Place, target: Target) -> None:
+def test_nested_field_of_any_length_returns_an_allowed_code(
+    place: LimitedField, target: Target
+) -> None:
     outer = place.path.split(".")[0].split("[")[0]
     for size in (0, 1, 127, 200):
         request = target.valid_request(place.rpc)
@@ -369,7 +371,7 @@ def test_unknown_fields_are_ignored(rpc: str, target: Target) -> None:
 def test_responses_never_contain_secrets(rpc: str, target: Target) -> None:
     for volume in ("vol-1", "vol-no-such", "\0"):
         request = target.valid_request(rpc)
-        plant(request)
+        fill_secrets(request)
         if "volume_id" in request.DESCRIPTOR.fields_by_name:
             request.volume_id = volume
         result = target.send(rpc, request)
@@ -381,8 +383,8 @@ def test_responses_never_contain_secrets(rpc: str, target: Target) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("place", PLACES, ids=str)
-def test_oversized_field_is_named_in_a_short_error(place: Place, target: Target) -> None:
+@pytest.mark.parametrize("place", LIMITED_FIELDS, ids=str)
+def test_oversized_field_is_named_in_a_short_error(place: LimitedField, target: Target) -> None:
     request = target.valid_request(place.rpc)
     place.fill(request, 5_000_000)
     result = target.send(place.rpc, request)
@@ -421,7 +423,7 @@ def test_hostile_cases_cover_every_string_and_map_field() -> None:
     expected = {
         (rpc.name, place.removesuffix("[0]"))
         for rpc in RPCS
-        for place, _, _ in places(
+        for place, _, _ in limited_fields(
             cast(Descriptor, getattr(csi_pb2, f"{rpc.name}Request").DESCRIPTOR)
         )
     }

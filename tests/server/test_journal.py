@@ -14,13 +14,13 @@ from mockdriver.cli import main
 from mockdriver.co.calling import call
 from tests.conftest import Serve
 from tests.requests import call_ok, publish
-from tests.serving import Serving
+from tests.serving import ServerHandle
 
 SCENARIO = "{scenario: small, cloud: {instances: [{id: i-1}], disks: [{id: vol-1}]}}"
 SECRET = "swordfish"
 
 
-def make_calls(server: Serving) -> None:
+def make_calls(server: ServerHandle) -> None:
     """Make three calls, of which the last one fails."""
     with server.connect() as client:
         call_ok(client.identity.GetPluginInfo, csi_pb2.GetPluginInfoRequest())
@@ -40,7 +40,7 @@ def test_journal_has_one_line_per_call_after_shutdown(serve: Serve) -> None:
     make_calls(server)
     assert server.stop() == 0
 
-    calls = read_journal(server.folder / "calls.jsonl")
+    calls = read_journal(server.directory / "calls.jsonl")
 
     assert [(item["sequence"], item["rpc"], item["code_number"]) for item in calls] == [
         (1, "GetPluginInfo", 0),
@@ -50,7 +50,7 @@ def test_journal_has_one_line_per_call_after_shutdown(serve: Serve) -> None:
     assert calls[1]["request"]["secrets"] == {"password": "***stripped***"}
     assert [item["api"] for item in calls[1]["cloud_calls"]] == ["attach"]
     assert calls[2]["cloud_calls"][-1]["error"] == "InstanceNotFound"
-    assert SECRET not in (server.folder / "calls.jsonl").read_text(encoding="utf-8")
+    assert SECRET not in (server.directory / "calls.jsonl").read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize(

@@ -33,7 +33,7 @@ from tests.conftest import Serve
 from tests.requests import CAPABILITY, begin_publish, call_ok, is_ready, published_ids
 from tests.server.in_process import make
 from tests.server.kubelet import Kubelet, advertised_endpoint, responds
-from tests.serving import Serving
+from tests.serving import ServerHandle
 from tests.waiting import TIMEOUT_SECONDS, wait_until
 
 DRIVER = "mock.csi.example.com"
@@ -66,7 +66,7 @@ def multi_node_plan(*node_ids: str) -> ListeningPlan:
 def registrations_for(
     plan: ListeningPlan, directory: str = "/reg", csi_socket: str | None = None
 ) -> tuple[Registration, ...]:
-    return plan_registrations(plan, folder=directory, csi_socket=csi_socket, driver_name=DRIVER)
+    return plan_registrations(plan, directory=directory, csi_socket=csi_socket, driver_name=DRIVER)
 
 
 def test_index_placeholder_supports_ids_that_exceed_the_socket_path_limit():
@@ -234,7 +234,7 @@ def test_deleted_registration_socket_is_recreated(
 ) -> None:
     for _ in range(12):
         (directory / NAME).unlink()
-        registration_socket.look()
+        registration_socket.maintain()
         assert responds(directory / NAME)
 
     expected = f"registration socket {directory / NAME} was removed or replaced"
@@ -251,8 +251,8 @@ def test_replacement_socket_is_preserved_and_logged_once(
         other.bind(str(directory / NAME))
         other.listen()
         other_inode = os.lstat(directory / NAME).st_ino
-        registration_socket.look()
-        registration_socket.look()
+        registration_socket.maintain()
+        registration_socket.maintain()
 
         assert os.lstat(directory / NAME).st_ino == other_inode
     _, warning = warnings_in(caplog)
@@ -260,7 +260,7 @@ def test_replacement_socket_is_preserved_and_logged_once(
     assert "the socket is in use by another process" in warning
 
     (directory / NAME).unlink()
-    registration_socket.look()
+    registration_socket.maintain()
     assert responds(directory / NAME)
 
 
@@ -281,7 +281,7 @@ class Spy:
     def open(self) -> None:
         self._record("open")
 
-    def look(self) -> None: ...
+    def maintain(self) -> None: ...
 
     def close(self) -> None:
         self._record("close")
@@ -342,7 +342,7 @@ def test_each_node_has_its_own_registration_socket(serve: Serve, directory: Path
 
 def startup_error(serve: Serve, *flags: Any) -> str:
     """Start a server that must fail, and return its error line."""
-    server: Serving = serve(*flags, ready=False)
+    server: ServerHandle = serve(*flags, ready=False)
     assert server.exit_code() == 1
     assert "Traceback" not in server.log()
     return server.log().splitlines()[-1]

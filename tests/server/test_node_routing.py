@@ -64,7 +64,7 @@ def test_newly_added_node_is_routable(client: CsiClient, tmp_path: Path) -> None
 
 
 def test_unknown_node_returns_not_found_and_is_not_cached(server: Any, client: CsiClient) -> None:
-    node_cache = server.world.driver._nodes
+    node_cache = server.state.driver._nodes
     before = len(node_cache)
     for number in range(20):
         with pytest.raises(grpc.RpcError) as caught:

@@ -21,7 +21,7 @@ from mockdriver.server.listening import (
 )
 from tests.conftest import Serve
 from tests.requests import CAPABILITY, call_ok, is_ready
-from tests.serving import Serving
+from tests.serving import ServerHandle
 
 LONG_ID = "i" * 256
 IDS = ["i-1", "i-2", "rack/7/../node", "../../etc/passwd", "größe 体积", "{n}*?[x]", LONG_ID]
@@ -53,7 +53,7 @@ def names_in(directory: Path) -> list[str]:
 
 def startup_error(serve: Serve, *flags: Any, scenario: str = SCENARIO) -> str:
     """Start a server that must fail, and return its error line."""
-    server: Serving = serve(*flags, scenario=scenario, ready=False)
+    server: ServerHandle = serve(*flags, scenario=scenario, ready=False)
     assert server.exit_code() == 1
     assert "Traceback" not in server.log()
     return server.log().splitlines()[-1]
@@ -112,7 +112,7 @@ def test_node_role_with_socket_dir_has_no_main_endpoint(serve: Serve, directory:
     printed = server.stdout().splitlines()
     assert len(printed) == 1
     assert "listening on" not in printed[0]
-    assert node_id_at(read_index(server.folder / "nodes")["i-2"]) == "i-2"
+    assert node_id_at(read_index(server.directory / "nodes")["i-2"]) == "i-2"
 
 
 @pytest.mark.slow

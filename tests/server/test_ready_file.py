@@ -85,7 +85,7 @@ def test_ready_file_is_removed_before_calls_drain(
         server.send(signal.SIGTERM)
 
         wait_until(
-            lambda: not (server.folder / "ready.json").exists(), "the ready file to be removed"
+            lambda: not (server.directory / "ready.json").exists(), "the ready file to be removed"
         )
         assert not publishing.done()
         assert server.signal_until_exit(signal.SIGTERM) == 128 + signal.SIGTERM

@@ -11,20 +11,20 @@ import pytest
 
 from csi_spec import csi_pb2
 from tests.control.test_persistence import PersistedServer
-from tests.driver.mounts.bound_node import own_mounts, read, wanted, write
+from tests.driver.mounts.bound_node import capability_for, private_mount_namespace, read, write
 from tests.requests import call_ok, create, publish
-from tests.serving import Serving, serving
+from tests.serving import ServerHandle, serving
 
 pytestmark = pytest.mark.mounts
 
 
 @pytest.fixture
 def _own_mounts() -> Iterator[None]:
-    with own_mounts():
+    with private_mount_namespace():
         yield
 
 
-def start(state: Path, *flags: str) -> AbstractContextManager[Serving]:
+def start(state: Path, *flags: str) -> AbstractContextManager[ServerHandle]:
     """Start a server in this process's mount namespace.
 
     Setting PYTHONIOENCODING bypasses the fork server, which may be in another namespace.
@@ -37,12 +37,12 @@ def start(state: Path, *flags: str) -> AbstractContextManager[Serving]:
 
 
 @pytest.mark.usefixtures("_own_mounts")
-@pytest.mark.parametrize("kind", ["folder", "ext4", "block"])
+@pytest.mark.parametrize("kind", ["directory", "ext4", "block"])
 def test_volume_data_survives_a_killed_server(kind: str, tmp_path: Path) -> None:
     state, target = tmp_path / "state.db", tmp_path / "target"
     file = target if kind == "block" else target / "file"
     request = csi_pb2.NodePublishVolumeRequest(
-        target_path=str(target), volume_capability=wanted(kind)
+        target_path=str(target), volume_capability=capability_for(kind)
     )
     with start(state) as server:
         with server.connect() as csi:

@@ -15,15 +15,15 @@ from soak.__main__ import Run
 from soak.attacks import many_kills
 from tests.control.test_persistence import PersistedServer
 from tests.requests import call_ok, create
-from tests.serving import Serving, serving
+from tests.serving import ServerHandle, serving
 
 
-def create_volume(server: Serving, name: str) -> str:
+def create_volume(server: ServerHandle, name: str) -> str:
     with server.connect() as csi:
         return str(call_ok(csi.controller.CreateVolume, create(name)).volume.volume_id)
 
 
-def volumes(server: Serving) -> set[str]:
+def volumes(server: ServerHandle) -> set[str]:
     with server.connect() as csi:
         response = call_ok(csi.controller.ListVolumes, csi_pb2.ListVolumesRequest())
         return {entry.volume.volume_id for entry in response.entries}
@@ -69,7 +69,7 @@ def test_change_is_rolled_back_if_it_cannot_be_persisted(tmp_path: Path) -> None
 
 @pytest.mark.slow
 def test_acknowledged_changes_survive_20_kills() -> None:
-    Run(seed=1, size=0.34).go(seconds=1, attacks=[many_kills])
+    Run(seed=1, size=0.34).execute(seconds=1, attacks=[many_kills])
 
 
 @pytest.mark.parametrize("state", ["old.db", "new.db"])
@@ -98,7 +98,7 @@ def test_failed_start_changes_no_files(tmp_path, state, flags, exit_code):
     ) as server:
         assert server.exit_code() == exit_code
         assert server.log().splitlines()[-1].startswith("Error: ")
-        assert {path.name for path in server.folder.iterdir()} == {"stdout", "stderr"}
+        assert {path.name for path in server.directory.iterdir()} == {"stdout", "stderr"}
     assert {path.name: path.read_bytes() for path in tmp_path.iterdir()} == {"old.db": before}
 
 

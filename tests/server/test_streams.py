@@ -10,7 +10,7 @@ import grpc
 from csi_spec import csi_pb2, csi_pb2_grpc
 from mockdriver.endpoint import grpc_target
 from mockdriver.server.mock_server import DriverOverrides
-from tests.driver.test_snapshot_metadata import Images, write
+from tests.driver.test_snapshot_metadata import Images, write_image
 from tests.server.in_process import make
 from tests.waiting import TIMEOUT_SECONDS
 
@@ -35,7 +35,7 @@ def read_stream(stream: Any) -> tuple[list[int], str]:
 
 
 def test_stream_delivers_responses_before_an_injected_error(tmp_path: Path) -> None:
-    write(tmp_path / "snap-1", {1: b"a", 3: b"a", 5: b"a"})
+    write_image(tmp_path / "snap-1", {1: b"a", 3: b"a", 5: b"a"})
     server = make(SCENARIO, overrides=DriverOverrides(contents=Images(tmp_path)))
     socket = tmp_path / "csi.sock"
     try:

@@ -23,12 +23,12 @@ def fake_successful_deletes(server: Server, random: Random, size: float) -> None
 @pytest.mark.slow
 def test_soak_detects_delete_volume_that_succeeds_without_deleting() -> None:
     with pytest.raises(Violation, match=r"(?s)exists after:.* DeleteVolume .* -> OK"):
-        Run(seed=1).go(LIMIT_SECONDS, [fake_successful_deletes])
+        Run(seed=1).execute(LIMIT_SECONDS, [fake_successful_deletes])
 
 
 @pytest.mark.slow
 def test_responses_match_server_state_under_disruptions() -> None:
-    Run(seed=1, size=0.05).go(seconds=10)
+    Run(seed=1, size=0.05).execute(seconds=10)
 
 
 @pytest.mark.slow

@@ -76,7 +76,7 @@ def _value(field: Any, value: Any) -> Any:
 def _item(field: Any, value: Any) -> Any:
     from google.protobuf.json_format import MessageToDict  # noqa: PLC0415 - keeps --help fast
 
-    from mockdriver.client.encoding import whole_and_sorted  # noqa: PLC0415
+    from mockdriver.client.encoding import normalize_struct  # noqa: PLC0415
 
     if field.enum_type is not None:
         known = field.enum_type.values_by_number.get(value)
@@ -84,7 +84,7 @@ def _item(field: Any, value: Any) -> Any:
     if field.message_type is None:
         return value.hex() if isinstance(value, bytes) else value
     if field.message_type.file.package == "google.protobuf":
-        return whole_and_sorted(MessageToDict(value))
+        return normalize_struct(MessageToDict(value))
     return to_dict(value)
 
 

@@ -24,7 +24,7 @@ from mockdriver.cloud import (
     slots,
 )
 from mockdriver.cloud.api import ClientToken
-from mockdriver.cloud.attaching import Judge
+from mockdriver.cloud.attaching import Precondition
 from mockdriver.cloud.errors import ChangeNotKept, DiskNotFound, Throttled, quoted
 from mockdriver.cloud.resources import NO_TAGS, Gib
 from mockdriver.driver import fault_layer
@@ -209,7 +209,7 @@ class CloudClient:
         instance: str,
         caller: RpcContext,
         *,
-        precondition: Judge,
+        precondition: Precondition,
         tags: Mapping[str, str],
         any_zone: bool,
     ) -> Attachment:
@@ -219,7 +219,7 @@ class CloudClient:
             disk,
             instance,
             caller,
-            judge=precondition,
+            precondition=precondition,
             tags=tags,
             any_zone=any_zone,
         )

@@ -12,7 +12,7 @@ from mockdriver.driver.context import DriverContext
 from mockdriver.driver.errors import DriverError, PathInTheWay
 from mockdriver.driver.status import truncate
 from mockdriver.journal import Entry, Journal
-from mockdriver.journal.entry import decoded
+from mockdriver.journal.entry import parse_message
 from mockdriver.journal.violations import Rule
 from mockdriver.runtime import Runtime
 
@@ -53,7 +53,7 @@ class RuleChecker:
                 self._history.end(call)
 
     def failed(self, entry: Entry, error: Exception, code: str) -> None:
-        request = decoded(entry.request_type, entry.request_bytes)
+        request = parse_message(entry.request_type, entry.request_bytes)
         if rule := _violated_rule(error, request, injected=bool(entry.faults)):
             self._journal.note(entry, rule, truncate(str(error)))
         if request is not None and not entry.omitted_bytes:

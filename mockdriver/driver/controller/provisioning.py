@@ -17,7 +17,7 @@ from mockdriver.cloud.errors import (
     ZoneFull,
     quoted,
 )
-from mockdriver.cloud.resources import size_text
+from mockdriver.cloud.resources import format_size
 from mockdriver.driver import access, new_volumes, placement, topology
 from mockdriver.driver.capabilities import (
     CLONE_VOLUME,
@@ -181,9 +181,9 @@ class ProvisioningRpcs(ControllerBase):
 
     def _require_compatible(self, disk: Disk, request: csi_pb2.CreateVolumeRequest) -> None:
         exists = f"volume {quoted(request.name)} exists"
-        if not new_volumes.holds(disk.size_gib, request.capacity_range):
+        if not new_volumes.is_in_range(disk.size_gib, request.capacity_range):
             raise IncompatibleRepeat(
-                f"capacity_range: {exists} with {size_text(disk.size_gib)}, outside the range"
+                f"capacity_range: {exists} with {format_size(disk.size_gib)}, outside the range"
             )
         if request.volume_content_source != new_volumes.source_of(disk):
             raise IncompatibleRepeat(f"volume_content_source: {exists} with a different source")

@@ -42,13 +42,13 @@ class BindTargets(DirectoryTargets):
 
     def publish(self, target: Target) -> Identity | None:
         if self.is_published(target):
-            return target.made
+            return target.identity
         try:
             with self._mounted(target) as (mount, attributes), ExitStack() as undo:
                 identity = super().publish(
                     target._replace(use=VolumeAccess(b"", 0, block=target.use.block))
                 )
-                undo.callback(super().unpublish, target._replace(made=identity))
+                undo.callback(super().unpublish, target._replace(identity=identity))
                 undo.callback(self._volumes.release_device, real_path(target))
                 self._attach(target, mount, attributes)
                 undo.pop_all()

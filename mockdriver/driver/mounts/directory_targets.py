@@ -200,7 +200,7 @@ def _belongs_to_volume(entry: PathEntry, status: os.stat_result, target: Target)
         return False
     mark = _mark_of(entry)
     if mark is None:
-        return (status.st_dev, status.st_ino) == target.made
+        return (status.st_dev, status.st_ino) == target.identity
     return mark == target.volume_id
 
 

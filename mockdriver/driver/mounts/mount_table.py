@@ -15,15 +15,17 @@ from mockdriver.runtime import Lock, Runtime
 
 
 class Published(NamedTuple):
-    """A volume at a target path. `made` is the result of `Targets.publish`."""
+    """A volume at a target path. `identity` is the result of `Targets.publish`."""
 
     volume_id: str
     use: VolumeAccess
-    made: Identity | None
+    identity: Identity | None
     follow_symlinks: bool = False
 
     def at(self, path: str, size_bytes: int = 0) -> Target:
-        return Target(path, self.volume_id, self.use, size_bytes, self.made, self.follow_symlinks)
+        return Target(
+            path, self.volume_id, self.use, size_bytes, self.identity, self.follow_symlinks
+        )
 
 
 _Key = TypeVar("_Key")
@@ -85,7 +87,7 @@ class MountTable:
         self.staged = _Entries[tuple[str, str], VolumeAccess](partial(persist, "staged"), index)
         self.published = _Entries[str, Published](partial(persist, "published"), index)
 
-    def targets_of(self, volume_id: str) -> list[str]:
+    def target_paths_of(self, volume_id: str) -> list[str]:
         # Copying a dict's items is atomic, so this needs no lock.
         return [path for path, entry in list(self.published.items()) if entry[0] == volume_id]
 
@@ -104,7 +106,7 @@ class MountTables:
         self._lock = runtime.lock()
         self._tables: dict[str, MountTable] = {}
         self._by_volume: dict[str, set[tuple[str, Any]]] = {}
-        self.keep: Callable[[str, str, Any, Any], None] | None = None
+        self.persist: Callable[[str, str, Any, Any], None] | None = None
         """Persists a change before it is applied. Takes the node ID, table part, key and entry."""
 
     def of_node(self, node_id: str) -> MountTable:
@@ -117,8 +119,8 @@ class MountTables:
             return self._tables[node_id]
 
     def _persist(self, node_id: str, part: str, key: Any, entry: Any) -> None:
-        if self.keep is not None:
-            self.keep(node_id, part, key, entry)
+        if self.persist is not None:
+            self.persist(node_id, part, key, entry)
 
     def _index(self, node_id: str, key: Any, old: Any, new: Any) -> None:
         with self._lock:
@@ -157,7 +159,7 @@ class MountTables:
         if table is None:
             return [], []
         staged = [path for volume, path in list(table.staged) if volume == volume_id]
-        return table.targets_of(volume_id), staged
+        return table.target_paths_of(volume_id), staged
 
     def state(self) -> MountsState:
         tables = {}
@@ -225,7 +227,7 @@ def _restore_table(
                         else size_of(desired.volume_id)
                     )
                     identity = targets.publish(desired.at(path, size))
-                    table.published[path] = desired._replace(made=identity)
+                    table.published[path] = desired._replace(identity=identity)
         for key in table.staged.keys() - staged.keys():
             del table.staged[key]
         for key, access in staged.items():

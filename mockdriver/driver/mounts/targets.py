@@ -41,7 +41,7 @@ class Target(NamedTuple):
     volume_id: str
     use: VolumeAccess = VolumeAccess(b"", 0)
     size_bytes: int = 0
-    made: Identity | None = None
+    identity: Identity | None = None
     """The result of an earlier `publish` at this path."""
     follow_symlinks: bool = False
     create_missing_directories: bool = False

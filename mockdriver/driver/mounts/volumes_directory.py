@@ -97,7 +97,7 @@ class VolumesDirectory(Contents):
         paths = volume_directories(self.path)
         return [path for path in paths if path.name not in names and _is_volume(path)]
 
-    def set_aside(self, directories: Collection[Path]) -> Path:
+    def move_to_orphaned(self, directories: Collection[Path]) -> Path:
         """Unmount volumes and move them to a new subdirectory that only the user removes."""
         destination = Path(tempfile.mkdtemp(prefix="orphaned.", dir=self.path))
         for directory in directories:

@@ -21,7 +21,7 @@ _RESOLVER: Any = yaml.resolver.Resolver()
 _YAML_1_2_NUMBER = re.compile(r"[-+]?[0-9.]+([eE][-+]?[0-9]+)?|0o[0-7]+")
 
 
-def file_text(data: Mapping[str, Any], comments: Iterable[str] = ()) -> str:
+def format_yaml(data: Mapping[str, Any], comments: Iterable[str] = ()) -> str:
     """Return a YAML document below comment lines. Raises InvalidInput if it exceeds a limit."""
     header = "".join(f"# {printable(comment)}".rstrip() + "\n" for comment in comments)
     body: str = yaml.emit(_stream(data), Dumper=_DUMPER, allow_unicode=True, width=2**30)

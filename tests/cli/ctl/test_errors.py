@@ -13,7 +13,7 @@ import grpc
 import pytest
 
 from mockdriver.control.v1 import journal_pb2
-from tests.cli.ctl.running import ctl
+from tests.cli.ctl.runner import ctl
 from tests.client.fake_control import FakeControl
 from tests.serving import environment
 from tests.waiting import wait_until
@@ -46,7 +46,7 @@ def test_unreachable_server_error_gives_cause_and_remedy(tmp_path: Path) -> None
 
 
 def test_server_without_control_api_is_reported(fake: FakeControl) -> None:
-    fake.refuse("GetServer", grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
+    fake.set_error("GetServer", grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
 
     result = ctl("call", "GetServer", at=fake)
 
@@ -75,7 +75,7 @@ def test_invalid_endpoint_is_a_usage_error(endpoint: str) -> None:
 def test_server_error_sets_message_and_exit_code(
     fake: FakeControl, code: grpc.StatusCode, error: str | None, exit_code: int
 ) -> None:
-    fake.refuse("Attach", code, "a: wrong\nb: \x1b[31mred\u202e", error)
+    fake.set_error("Attach", code, "a: wrong\nb: \x1b[31mred\u202e", error)
 
     result = ctl("attach", "i-1", "d", at=fake)
 
@@ -85,7 +85,7 @@ def test_server_error_sets_message_and_exit_code(
 
 
 def test_unmet_expectation_prints_reason_and_exits_with_1(fake: FakeControl) -> None:
-    fake.answers["ExpectCalls"] = journal_pb2.ExpectCallsResponse(
+    fake.responses["ExpectCalls"] = journal_pb2.ExpectCallsResponse(
         met=False,
         count=1,
         problem="expected exactly 2 calls, found 1",
@@ -100,7 +100,7 @@ def test_unmet_expectation_prints_reason_and_exits_with_1(fake: FakeControl) -> 
 
 
 def test_met_expectation_exits_with_0(fake: FakeControl) -> None:
-    fake.answers["ExpectCalls"] = journal_pb2.ExpectCallsResponse(met=True, count=2)
+    fake.responses["ExpectCalls"] = journal_pb2.ExpectCallsResponse(met=True, count=2)
 
     assert ctl("expect", "Probe", "exactly=2", at=fake).exit_code == 0
     assert ctl("expect", "Probe", "exactly=2", "-o", "json", at=fake).data == {
@@ -113,14 +113,14 @@ def test_met_expectation_exits_with_0(fake: FakeControl) -> None:
 
 @pytest.mark.parametrize("args", [["calls", "--follow"], ["call", "WaitForCalls"]])
 def test_ctrl_c_exits_without_a_traceback(fake: FakeControl, args: list[str]) -> None:
-    fake.streams_have_an_end = False
+    fake.close_streams = False
     finished = threading.Event()
 
     def wait(request: object) -> journal_pb2.WaitForCallsResponse:
         finished.wait(60)
         return journal_pb2.WaitForCallsResponse()
 
-    fake.answers["WaitForCalls"] = wait
+    fake.responses["WaitForCalls"] = wait
     process = subprocess.Popen(
         [sys.executable, "-m", "mockdriver", "ctl", *args, "--endpoint", str(fake.path)],
         env=environment(),
@@ -128,7 +128,7 @@ def test_ctrl_c_exits_without_a_traceback(fake: FakeControl, args: list[str]) ->
         stderr=subprocess.PIPE,
     )
     try:
-        assert wait_until(lambda: fake.asked, "the request")
+        assert wait_until(lambda: fake.requests, "the request")
         process.send_signal(signal.SIGINT)
         _, errors = process.communicate(timeout=60)
     finally:

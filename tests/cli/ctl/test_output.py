@@ -11,7 +11,7 @@ import pytest
 from mockdriver.cli.ctl import ctl as ctl_command
 from mockdriver.cli.ctl import views
 from mockdriver.control.v1 import cloud_pb2, faults_pb2, journal_pb2, state_pb2
-from tests.cli.ctl.running import ctl
+from tests.cli.ctl.runner import ctl
 from tests.cli.test_program import run
 from tests.client.fake_control import FakeControl
 
@@ -36,7 +36,7 @@ UNLIMITED = cloud_pb2.Instance(id="i-9", zone="region-1a", slot_users=1)
 
 
 def test_instance_list_shows_slot_usage(fake: FakeControl) -> None:
-    fake.answers["ListInstances"] = cloud_pb2.ListInstancesResponse(instances=[WORKER, UNLIMITED])
+    fake.responses["ListInstances"] = cloud_pb2.ListInstancesResponse(instances=[WORKER, UNLIMITED])
 
     assert ctl("instances", at=fake).lines == [
         "ID          TYPE       ZONE       SLOTS       USAGE",
@@ -46,7 +46,7 @@ def test_instance_list_shows_slot_usage(fake: FakeControl) -> None:
 
 
 def test_single_instance_shows_all_fields(fake: FakeControl) -> None:
-    fake.answers["GetInstance"] = WORKER
+    fake.responses["GetInstance"] = WORKER
 
     lines = ctl("instances", "i-worker-1", at=fake).lines
 
@@ -63,7 +63,7 @@ def test_devices_over_the_limit_follow_the_slot_map(
     fake: FakeControl, slots: int, users: int, shown: str
 ) -> None:
     instance = cloud_pb2.Instance(id="i", slots=slots, slot_users=users)
-    fake.answers["ListInstances"] = cloud_pb2.ListInstancesResponse(instances=[instance])
+    fake.responses["ListInstances"] = cloud_pb2.ListInstancesResponse(instances=[instance])
 
     assert ctl("instances", at=fake).lines[1].split()[-1] == shown
 
@@ -73,11 +73,11 @@ def test_devices_over_the_limit_follow_the_slot_map(
 
 def test_generic_view_prints_fields_and_tables(fake: FakeControl) -> None:
     fault = faults_pb2.Fault(name="f", rpc="Probe", times=2, request={"a": "b"}, matched=3)
-    fake.answers["GetFault"] = fault
-    fake.answers["ListFaults"] = faults_pb2.ListFaultsResponse(
+    fake.responses["GetFault"] = fault
+    fake.responses["ListFaults"] = faults_pb2.ListFaultsResponse(
         faults=[fault, faults_pb2.Fault(name="g", cloud_api="attach", error="Throttled")]
     )
-    fake.answers["ExplainFaults"] = faults_pb2.ExplainFaultsResponse(
+    fake.responses["ExplainFaults"] = faults_pb2.ExplainFaultsResponse(
         acts="f", verdicts=[faults_pb2.ExplainFaultsResponse.Verdict(fault="f", acts=True)]
     )
 
@@ -110,7 +110,7 @@ def test_empty_result_notice_goes_to_stderr(fake: FakeControl) -> None:
 
 
 def test_json_uses_proto_field_names_and_numeric_integers(fake: FakeControl) -> None:
-    fake.answers["GetInstance"] = WORKER
+    fake.responses["GetInstance"] = WORKER
 
     data = ctl("instances", "i-worker-1", "-o", "json", at=fake).data
 
@@ -121,7 +121,7 @@ def test_json_uses_proto_field_names_and_numeric_integers(fake: FakeControl) -> 
     )
     assert data["attachments"][3]["waits_for"] == "1.5s"
     assert data["attachments"][3]["out_of_band"] is False
-    fake.answers["GetInstance"] = UNLIMITED
+    fake.responses["GetInstance"] = UNLIMITED
     assert "slots" not in ctl("instances", "i-9", "-o", "json", at=fake).data
 
 
@@ -129,7 +129,7 @@ UNPRINTABLE = "é \x1b[31m\u202e\x9b\U000e0001\n"
 
 
 def test_json_escapes_terminal_control_characters(fake: FakeControl) -> None:
-    fake.answers["ListZones"] = cloud_pb2.ListZonesResponse(
+    fake.responses["ListZones"] = cloud_pb2.ListZonesResponse(
         zones=[cloud_pb2.Zone(name=UNPRINTABLE)]
     )
 
@@ -141,7 +141,7 @@ def test_json_escapes_terminal_control_characters(fake: FakeControl) -> None:
 
 def test_table_escapes_control_characters_in_names(fake: FakeControl) -> None:
     zones = [cloud_pb2.Zone(name=name, available_gib=1) for name in ("a\nb\x1b[0m", "z")]
-    fake.answers["ListZones"] = cloud_pb2.ListZonesResponse(zones=zones)
+    fake.responses["ListZones"] = cloud_pb2.ListZonesResponse(zones=zones)
 
     assert ctl("call", "ListZones", at=fake).lines == [
         "NAME           AVAILABLE GIB",
@@ -172,7 +172,7 @@ def publish_call(number: int = 7, code: str = "OK", message: str = "") -> journa
 
 def test_call_list_prints_one_line_per_call(fake: FakeControl) -> None:
     failed = publish_call(8, "NOT_FOUND", "no volume\nof that name")
-    fake.answers["ListCalls"] = journal_pb2.ListCallsResponse(
+    fake.responses["ListCalls"] = journal_pb2.ListCallsResponse(
         calls=[publish_call(), failed], total=5, forgotten=2
     )
 
@@ -196,7 +196,7 @@ def test_call_list_prints_one_line_per_call(fake: FakeControl) -> None:
 
 
 def test_single_call_shows_all_fields(fake: FakeControl) -> None:
-    fake.answers["GetCall"] = publish_call()
+    fake.responses["GetCall"] = publish_call()
 
     lines = ctl("call", "7", at=fake).lines
 
@@ -206,7 +206,7 @@ def test_single_call_shows_all_fields(fake: FakeControl) -> None:
 
 
 def test_follow_streams_table_rows_or_json_lines(fake: FakeControl) -> None:
-    fake.answers["WatchCalls"] = [publish_call(code="RUNNING"), publish_call()]
+    fake.responses["WatchCalls"] = [publish_call(code="RUNNING"), publish_call()]
 
     lines = ctl("calls", "--follow", at=fake).lines
     assert [line.split()[0] for line in lines] == ["NUMBER", "7", "7"]
@@ -223,8 +223,8 @@ def test_follow_streams_table_rows_or_json_lines(fake: FakeControl) -> None:
 
 def test_export_prints_yaml_verbatim_and_load_prints_warnings(fake: FakeControl) -> None:
     text = "# a comment\nscenario: é\n"
-    fake.answers["ExportScenario"] = state_pb2.Scenario(name="é", yaml=text)
-    fake.answers["LoadScenario"] = state_pb2.LoadScenarioResponse(name="x", warnings=["odd"])
+    fake.responses["ExportScenario"] = state_pb2.Scenario(name="é", yaml=text)
+    fake.responses["LoadScenario"] = state_pb2.LoadScenarioResponse(name="x", warnings=["odd"])
 
     assert ctl("export", at=fake).stdout == text
     loaded = ctl("load", "x", at=fake)

@@ -14,39 +14,39 @@ import pytest
 
 from csi_spec import csi_pb2
 from mockdriver.client import ControlClient
-from tests.cli.ctl.running import CommandResult, ctl
-from tests.serving import Serving, environment, serving
+from tests.cli.ctl.runner import CommandResult, ctl
+from tests.serving import ServerHandle, environment, serving
 from tests.waiting import wait_until
 
 
 @pytest.fixture(scope="module")
-def shared_server() -> Iterator[Serving]:
+def shared_server() -> Iterator[ServerHandle]:
     with serving() as server:
         yield server
 
 
 @pytest.fixture
-def server(shared_server: Serving) -> Serving:
+def server(shared_server: ServerHandle) -> ServerHandle:
     """The shared server, reset to its scenario's initial state."""
     with ControlClient(shared_server.path) as control:
         control.state.Reset()
     return shared_server
 
 
-def run_ok(server: Serving, *args: str) -> CommandResult:
+def run_ok(server: ServerHandle, *args: str) -> CommandResult:
     """Run a command against a server, and assert that it exits with 0."""
     result = ctl(*args, "--endpoint", str(server.path))
     assert result.exit_code == 0, result.stderr
     return result
 
 
-def probe(server: Serving) -> None:
+def probe(server: ServerHandle) -> None:
     with server.connect() as client:
         client.identity.Probe(csi_pb2.ProbeRequest(), timeout=60)
 
 
 @contextmanager
-def following(server: Serving, out: Path, *args: str) -> Iterator[subprocess.Popen[bytes]]:
+def following(server: ServerHandle, out: Path, *args: str) -> Iterator[subprocess.Popen[bytes]]:
     """Run `ctl calls --follow` in a subprocess."""
     with (
         out.open("wb") as printed,
@@ -63,7 +63,7 @@ def following(server: Serving, out: Path, *args: str) -> Iterator[subprocess.Pop
             process.kill()
 
 
-def test_instance_view_reflects_attach_and_detach(server: Serving) -> None:
+def test_instance_view_reflects_attach_and_detach(server: ServerHandle) -> None:
     run_ok(server, "call", "AddInstanceType", "tiny", "slots=2")
     run_ok(server, "call", "AddInstance", "i-new", "type=tiny", "boot_disk=vol-new-boot")
     run_ok(server, "attach", "i-new", "vol-new", "published")
@@ -74,7 +74,7 @@ def test_instance_view_reflects_attach_and_detach(server: Serving) -> None:
     assert "1/2 [B.]" in run_ok(server, "instances", "i-new").stdout
 
 
-def test_held_call_is_listed_and_released(server: Serving) -> None:
+def test_held_call_is_listed_and_released(server: ServerHandle) -> None:
     run_ok(server, "hold", "Probe")
     with server.connect() as client:
         call = client.identity.Probe.future(csi_pb2.ProbeRequest(), timeout=60)
@@ -135,7 +135,7 @@ def test_volumes_lists_csi_names_and_attachments(server):
     assert run_ok(server, "volumes", "none-*").stderr == "no volumes\n"
 
 
-def test_csi_call_returns_injected_error_then_succeeds(server: Serving) -> None:
+def test_csi_call_returns_injected_error_then_succeeds(server: ServerHandle) -> None:
     args = ["call", "ControllerGetNodeInfo", "i-worker-1", "--endpoint", str(server.path)]
     run_ok(server, "fail", "ControllerGetNodeInfo", "code=ABORTED", "times=1", "message=no luck")
 
@@ -145,7 +145,7 @@ def test_csi_call_returns_injected_error_then_succeeds(server: Serving) -> None:
     assert "max_volumes_per_node  23" in ctl(*args).lines
 
 
-def test_exported_scenario_restores_the_same_disks(server: Serving, tmp_path: Path) -> None:
+def test_exported_scenario_restores_the_same_disks(server: ServerHandle, tmp_path: Path) -> None:
     run_ok(server, "load", "three-zones")
     run_ok(server, "call", "AddDisk", "vol-extra", "eu-1a")
     exported = tmp_path / "exported.yaml"
@@ -170,7 +170,7 @@ def test_load_reads_utf_16(server, tmp_path):
 
 
 def test_load_reports_each_scenario_error_with_its_position(
-    server: Serving, tmp_path: Path
+    server: ServerHandle, tmp_path: Path
 ) -> None:
     broken = tmp_path / "broken.yaml"
     broken.write_text("scenario: x\nclod: {}\ncloud: {regin: y}\n", encoding="utf-8")
@@ -182,7 +182,7 @@ def test_load_reports_each_scenario_error_with_its_position(
     assert "3:9: cloud.regin: unknown key" in result.stderr
 
 
-def test_follow_streams_calls_until_ctrl_c(server: Serving, tmp_path: Path) -> None:
+def test_follow_streams_calls_until_ctrl_c(server: ServerHandle, tmp_path: Path) -> None:
     out = tmp_path / "out"
     with following(server, out, "Probe", "code=OK") as process:
         assert wait_until(lambda: b"NUMBER" in out.read_bytes(), "the headings")

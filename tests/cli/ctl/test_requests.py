@@ -19,9 +19,9 @@ from mockdriver.cli.ctl import ctl as ctl_command
 from mockdriver.cli.ctl import requests
 from mockdriver.cli.ctl.session import Session
 from mockdriver.control.v1 import cloud_pb2, faults_pb2
-from tests.cli.ctl.running import ctl
+from tests.cli.ctl.runner import ctl
 from tests.client.fake_control import FakeControl
-from tests.filled import fill
+from tests.random_messages import fill
 from tests.seeds import seeds
 
 RPCS = Session("/nowhere.sock").rpcs
@@ -117,7 +117,7 @@ def test_command_sends_the_expected_request(
 ) -> None:
     result = ctl(*shlex.split(args), "--output", output, at=fake)
 
-    [(called_rpc, message)] = fake.asked
+    [(called_rpc, message)] = fake.requests
     assert (called_rpc, MessageToDict(message, preserving_proto_field_name=True)) == (rpc, request_)
     assert result.exit_code == (1 if rpc == "ExpectCalls" else 0), result.stderr
 
@@ -148,7 +148,7 @@ def test_invalid_arguments_are_usage_errors_and_send_no_request(
 ) -> None:
     result = ctl(*shlex.split(args), at=fake)
 
-    assert (result.exit_code, fake.asked) == (2, [])
+    assert (result.exit_code, fake.requests) == (2, [])
     assert problem in result.stderr
 
 
@@ -173,14 +173,16 @@ def completions(fake: FakeControl, *args: str, incomplete: str = "") -> list[str
 @pytest.fixture
 def cloud(fake: FakeControl) -> FakeControl:
     """A fake control API with a few resources."""
-    fake.answers["ListInstances"] = cloud_pb2.ListInstancesResponse(
+    fake.responses["ListInstances"] = cloud_pb2.ListInstancesResponse(
         instances=[cloud_pb2.Instance(id="i-1"), cloud_pb2.Instance(id="j-1")]
     )
-    fake.answers["ListDisks"] = cloud_pb2.ListDisksResponse(disks=[cloud_pb2.Disk(id="vol-1")])
+    fake.responses["ListDisks"] = cloud_pb2.ListDisksResponse(disks=[cloud_pb2.Disk(id="vol-1")])
     snapshots = [cloud_pb2.DiskSnapshot(id="snap-1")]
-    fake.answers["ListDiskSnapshots"] = cloud_pb2.ListDiskSnapshotsResponse(snapshots=snapshots)
-    fake.answers["ListFaults"] = faults_pb2.ListFaultsResponse(faults=[faults_pb2.Fault(name="f")])
-    fake.answers["ListInstanceTypes"] = cloud_pb2.ListInstanceTypesResponse(
+    fake.responses["ListDiskSnapshots"] = cloud_pb2.ListDiskSnapshotsResponse(snapshots=snapshots)
+    fake.responses["ListFaults"] = faults_pb2.ListFaultsResponse(
+        faults=[faults_pb2.Fault(name="f")]
+    )
+    fake.responses["ListInstanceTypes"] = cloud_pb2.ListInstanceTypesResponse(
         instance_types=[cloud_pb2.InstanceType(name="large")]
     )
     return fake

@@ -19,7 +19,7 @@ from mockdriver.story.control_verbs import RPCS as CONTROL_RPCS
 from mockdriver.story.load import loads
 from mockdriver.validation.models import Model, validate
 from mockdriver.validation.proto_json import fill, is_map
-from tests.cli.ctl.running import ctl
+from tests.cli.ctl.runner import ctl
 from tests.serving import serving
 
 RPCS = Session("/nowhere.sock").rpcs
@@ -195,7 +195,7 @@ def test_ctl_keeps_protobuf_json_forms_and_strings(args, expected):
 def test_invalid_quantity_is_a_usage_error(fake, argument, error):
     result = ctl("call", "AddDisk", "d", argument, at=fake)
 
-    assert (result.exit_code, fake.asked) == (2, [])
+    assert (result.exit_code, fake.requests) == (2, [])
     assert error in result.stderr
 
 

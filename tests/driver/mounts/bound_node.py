@@ -20,7 +20,7 @@ _NEW_MOUNTS, _PRIVATE, _RECURSIVE = 0x00020000, 1 << 18, 1 << 14
 
 
 @contextmanager
-def own_mounts() -> Iterator[None]:
+def private_mount_namespace() -> Iterator[None]:
     """Move this thread, and the processes that it starts, to a private mount namespace.
 
     Mounts created in the block disappear when it ends, even if it fails.
@@ -61,19 +61,19 @@ class BoundNode(SmallNode):
 
     def restarted(self) -> BoundNode:
         self.close()
-        return BoundNode(self.folder, self.driver.region)
+        return BoundNode(self.directory, self.driver.region)
 
     def mounts(self) -> list[str]:
         """Return the mount points below the node's directory, relative to it."""
         points = [line.split()[4] for line in Path("/proc/self/mountinfo").read_text().splitlines()]
         return [
-            str(Path(point).relative_to(self.folder))
+            str(Path(point).relative_to(self.directory))
             for point in points
-            if str(self.folder) in point
+            if str(self.directory) in point
         ]
 
 
-def wanted(
+def capability_for(
     kind: str,
     *mount_flags: str,
     group: str = "",
@@ -86,7 +86,7 @@ def wanted(
     if kind == "block":
         capability.block.SetInParent()
     else:
-        capability.mount.fs_type = "" if kind in {"directory", "folder"} else kind
+        capability.mount.fs_type = "" if kind == "directory" else kind
         capability.mount.mount_flags.extend(mount_flags)
         capability.mount.volume_mount_group = group
     return capability

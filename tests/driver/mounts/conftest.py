@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.driver.mounts.bound_node import BoundNode, own_mounts
+from tests.driver.mounts.bound_node import BoundNode, private_mount_namespace
 
 
 @pytest.fixture
 def node(tmp_path: Path) -> Iterator[BoundNode]:
     """The node `i-1`, with `vol-1` and `vol-2` attached."""
-    with own_mounts():
+    with private_mount_namespace():
         node = BoundNode(tmp_path)
         node.attach("vol-2")
         yield node

@@ -19,7 +19,7 @@ from mockdriver.driver.mounts import loop_devices
 from mockdriver.driver.mounts.bind_targets import BindTargets
 from mockdriver.driver.mounts.targets import Target, VolumeAccess
 from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
-from tests.driver.mounts.bound_node import own_mounts, wanted
+from tests.driver.mounts.bound_node import capability_for, private_mount_namespace
 
 MUTATING_CALLS = {
     *("mkdir", "rmdir", "rename", "unlink", "mknod", "truncate", "ftruncate", "ioctl", "flock"),
@@ -56,7 +56,7 @@ def run_in_child(work: Callable[[], None]) -> int:
 def main(directory: Path, kind: str) -> None:
     volumes, target = directory / "volumes", directory / "pods" / "target"
     target.parent.mkdir()
-    capability = wanted(kind, group="77")
+    capability = capability_for(kind, group="77")
     use = VolumeAccess(capability.SerializeToString(), 1, mount_group="77", block=kind == "block")
     file = target if kind == "block" else target / "file"
 
@@ -99,5 +99,5 @@ def main(directory: Path, kind: str) -> None:
 
 
 if __name__ == "__main__":
-    with own_mounts():
+    with private_mount_namespace():
         main(Path(sys.argv[1]), sys.argv[2])

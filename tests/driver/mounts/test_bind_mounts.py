@@ -11,7 +11,7 @@ import pytest
 
 from mockdriver.co.calling import CallResult
 from mockdriver.driver.mounts import loop_devices, mount_api
-from tests.driver.mounts.bound_node import BoundNode, read, wanted, write
+from tests.driver.mounts.bound_node import BoundNode, capability_for, read, write
 from tests.driver.mounts.watched_tree import canaries, state_of
 from tests.driver.small_driver import GIB, Mode, assert_ok
 from tests.waiting import wait_until
@@ -26,9 +26,9 @@ def mount_volume(
     node: BoundNode, kind: str, *mount_flags: str, group: str = "", readonly: bool = False
 ) -> Path:
     """Stage and publish `vol-1`, and return a path to write to."""
-    capability = wanted(kind, *mount_flags, group=group)
-    assert_ok(node.stage(wanted=capability))
-    assert_ok(node.publish(wanted=capability, readonly=readonly))
+    capability = capability_for(kind, *mount_flags, group=group)
+    assert_ok(node.stage(volume_capability=capability))
+    assert_ok(node.publish(volume_capability=capability, readonly=readonly))
     return node.target if kind == "block" else node.target / "file"
 
 
@@ -55,14 +55,14 @@ def test_delete_volume_removes_the_data(kind: str, node: BoundNode) -> None:
     write(mount_volume(node, kind), "hello")
     unmount_volume(node)
     assert_ok(node.driver.unpublish("vol-1"))
-    assert list(node.folder.glob("volumes/*")) != []
+    assert list(node.directory.glob("volumes/*")) != []
     assert_ok(node.driver.delete("vol-1"))
-    assert [path.name for path in (node.folder / "volumes").iterdir()] == [".mockdriver"]
+    assert [path.name for path in (node.directory / "volumes").iterdir()] == [".mockdriver"]
 
 
 @every_kind
 def test_all_targets_of_a_volume_share_its_data(kind: str, node: BoundNode) -> None:
-    capability = wanted(kind, mode=Mode.MULTI_NODE_MULTI_WRITER)
+    capability = capability_for(kind, mode=Mode.MULTI_NODE_MULTI_WRITER)
     volume, remote_target = (
         node.attach("vol-3", "i-1", "i-2", max_attachments=2),
         node.pods / "there",
@@ -72,8 +72,8 @@ def test_all_targets_of_a_volume_share_its_data(kind: str, node: BoundNode) -> N
         (node.pods / "here", "i-1"),
         (remote_target, "i-2"),
     ):
-        assert_ok(node.stage(volume, wanted=capability, node=node_id))
-        assert_ok(node.publish(volume, target, wanted=capability, node=node_id))
+        assert_ok(node.stage(volume, volume_capability=capability, node=node_id))
+        assert_ok(node.publish(volume, target, volume_capability=capability, node=node_id))
     inner = "" if kind == "block" else "file"
     write(node.target / inner, "hello")
     assert read(remote_target / inner) == "hello"
@@ -127,7 +127,7 @@ def test_missing_loop_device_node_is_created(node: BoundNode) -> None:
 def test_volume_is_never_reformatted(node: BoundNode) -> None:
     mount_volume(node, "ext4")
     unmount_volume(node)
-    response = node.stage(wanted=wanted("xfs"))
+    response = node.stage(volume_capability=capability_for("xfs"))
     assert response.code == "FAILED_PRECONDITION"
     assert (
         response.message
@@ -139,7 +139,7 @@ def test_volume_is_never_reformatted(node: BoundNode) -> None:
 
 def stage_error(node: BoundNode, kind: str, *mount_flags: str) -> str:
     """Stage `vol-1`, expect INVALID_ARGUMENT, and return the message without the field prefix."""
-    response = node.stage(wanted=wanted(kind, *mount_flags))
+    response = node.stage(volume_capability=capability_for(kind, *mount_flags))
     assert response.code == "INVALID_ARGUMENT"
     return response.message.removeprefix("volume_capability.mount.")
 
@@ -280,7 +280,7 @@ def test_unpublish_fails_while_the_target_is_busy(node: BoundNode) -> None:
 
 
 def test_publish_does_not_follow_symlinks(node: BoundNode) -> None:
-    protected = canaries(node.folder)
+    protected = canaries(node.directory)
     assert_ok(node.stage())
     before = state_of(protected)
     for target in (protected / "to-the-full", protected / "to-the-full" / "target"):
@@ -292,7 +292,7 @@ def test_publish_does_not_follow_symlinks(node: BoundNode) -> None:
 def test_parent_replaced_by_a_symlink_does_not_redirect_the_mount(
     node: BoundNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    protected, moved = canaries(node.folder), node.folder / "moved"
+    protected, moved = canaries(node.directory), node.directory / "moved"
     (protected / "target").mkdir()
     assert_ok(node.stage())
     original = mount_api.attach

@@ -12,7 +12,13 @@ import pytest
 from mockdriver.cloud import Disk
 from mockdriver.driver.mounts.targets import Target, VolumeAccess
 from tests.cloud.small_region import ZONE
-from tests.driver.mounts.bound_node import BoundNode, own_mounts, read, wanted, write
+from tests.driver.mounts.bound_node import (
+    BoundNode,
+    capability_for,
+    private_mount_namespace,
+    read,
+    write,
+)
 from tests.driver.small_driver import GIB, assert_ok
 
 pytestmark = pytest.mark.mounts
@@ -23,8 +29,8 @@ every_kind = pytest.mark.parametrize("kind", ["directory", "ext4", "xfs", "block
 def mount_volume(node: BoundNode, kind: str, volume: str = "vol-1") -> Path:
     """Stage and publish a volume, and return a path to write to."""
     target = node.pods / volume
-    assert_ok(node.stage(volume, wanted=wanted(kind)))
-    assert_ok(node.publish(volume, target, wanted=wanted(kind)))
+    assert_ok(node.stage(volume, volume_capability=capability_for(kind)))
+    assert_ok(node.publish(volume, target, volume_capability=capability_for(kind)))
     return target if kind == "block" else target / "file"
 
 
@@ -61,7 +67,7 @@ def test_directory_copy_preserves_metadata_links_and_holes(node: BoundNode) -> N
     (root / "directory").mkdir()
     (root / "directory" / "file").write_text("hello")
     os.link(root / "directory" / "file", root / "same")
-    outside = node.folder / "outside"
+    outside = node.directory / "outside"
     outside.write_text("other")
     (root / "link").symlink_to(outside)
     os.mkfifo(root / "pipe")
@@ -101,7 +107,7 @@ def test_directory_copy_preserves_metadata_links_and_holes(node: BoundNode) -> N
 
 
 def test_copy_uses_reflinks_on_xfs(tmp_path: Path) -> None:
-    with own_mounts():
+    with private_mount_namespace():
         image, disk = tmp_path / "image", tmp_path / "disk"
         with image.open("wb") as file:
             file.truncate(GIB)
@@ -119,7 +125,7 @@ def test_copy_uses_reflinks_on_xfs(tmp_path: Path) -> None:
 def test_symlink_race_cannot_copy_files_from_outside_the_volume(
     node: BoundNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    secret = node.folder / "secret"
+    secret = node.directory / "secret"
     secret.mkdir()
     (secret / "key").write_text("hunter2")
     root = mount_volume(node, "directory").parent
@@ -135,7 +141,7 @@ def test_symlink_race_cannot_copy_files_from_outside_the_volume(
     monkeypatch.setattr(os, "mkdir", swap_in_symlink)
     node.contents.copy({"vol-1": "vol-2"})
     assert (root / "a").is_symlink(), "the race must have happened"
-    assert not any(path.name == "key" for path in (node.folder / "volumes").rglob("*"))
+    assert not any(path.name == "key" for path in (node.directory / "volumes").rglob("*"))
 
 
 # ------------------------------------------------------------------------------------------- sizes
@@ -162,7 +168,7 @@ def test_published_volume_can_be_expanded(kind: str, node: BoundNode) -> None:
 def test_staged_volume_can_be_expanded(kind: str, node: BoundNode) -> None:
     write(mount_volume(node, kind), "hello")
     unmount_volume(node)
-    assert_ok(node.stage(wanted=wanted(kind)))
+    assert_ok(node.stage(volume_capability=capability_for(kind)))
     node.targets.grow(Target(str(node.staging), "vol-1", size_bytes=5 * 2**30))
     file = mount_volume(node, kind)
     if kind != "directory":
@@ -188,7 +194,7 @@ def test_clone_with_an_unclean_ext4_journal_mounts_on_a_larger_disk(node: BoundN
     # Copying a mounted image leaves a journal that needs recovery, as a machine crash does.
     image = node.contents.image("vol-1")
     assert image is not None
-    after = node.folder / "volumes" / "vol-large" / "ext4"
+    after = node.directory / "volumes" / "vol-large" / "ext4"
     after.parent.mkdir()
     subprocess.run(["cp", "--sparse=always", image, after], check=True)
     node.driver.operator.add_disk(Disk(id="vol-large", zone=ZONE, size_gib=6))
@@ -226,15 +232,18 @@ def test_removing_a_mounted_volume_unmounts_it(kind: str, node: BoundNode) -> No
 def test_keep_only_removes_other_volumes_and_partial_copies(node: BoundNode) -> None:
     for volume in ("vol-1", "vol-2"):
         write(mount_volume(node, "directory", volume), "hello")
-    (node.folder / "volumes" / ".vol-3").mkdir()  # An interrupted copy.
+    (node.directory / "volumes" / ".vol-3").mkdir()  # An interrupted copy.
     node.contents.keep_only(["vol-2"])
-    assert {path.name for path in (node.folder / "volumes").iterdir()} == {".mockdriver", "vol-2"}
+    assert {path.name for path in (node.directory / "volumes").iterdir()} == {
+        ".mockdriver",
+        "vol-2",
+    }
     assert read(node.pods / "vol-2" / "file") == "hello"
 
 
 @pytest.mark.parametrize("id", ["..", ".", ".mockdriver", "a/b", "\u0434" * 64, "%2E", "x" * 255])
 def test_unusual_volume_ids_get_separate_directories(id: str, node: BoundNode) -> None:
-    before = sorted(node.folder.iterdir())
+    before = sorted(node.directory.iterdir())
     access = VolumeAccess(b"", 0)
     node.attach(id)
     for volume in (id, "vol-2"):
@@ -242,6 +251,6 @@ def test_unusual_volume_ids_get_separate_directories(id: str, node: BoundNode) -
         assert list((node.pods / "x").iterdir()) == []
         (node.pods / "x" / "file").touch()
         assert node.targets.unpublish(Target(str(node.pods / "x"), volume))
-    assert sorted(node.folder.iterdir()) == before
+    assert sorted(node.directory.iterdir()) == before
     node.contents.remove(id)
-    assert [path.name for path in (node.folder / "volumes").glob("[!.]*")] == ["vol-2"]
+    assert [path.name for path in (node.directory / "volumes").glob("[!.]*")] == ["vol-2"]

@@ -7,7 +7,13 @@ import pytest
 from mockdriver.driver.mounts import file_systems
 from mockdriver.driver.mounts.volume_data import VolumeData
 from mockdriver.testing import ControlError, start
-from tests.driver.mounts.bound_node import BoundNode, own_mounts, read, wanted, write
+from tests.driver.mounts.bound_node import (
+    BoundNode,
+    capability_for,
+    private_mount_namespace,
+    read,
+    write,
+)
 from tests.driver.mounts.test_contents import mount_volume
 from tests.driver.mounts.test_snapshots import call_ok, publish_copy, snapshot
 from tests.driver.small_driver import GIB, assert_ok
@@ -16,28 +22,30 @@ pytestmark = pytest.mark.mounts
 
 
 def snapshot_group(node):
-    return node.driver.ask(
+    return node.driver.call_with_fields(
         "CreateVolumeGroupSnapshot", name="g", source_volume_ids=["vol-1", "vol-2"]
     )
 
 
 def clone(node, kind):
     source = {"volume": {"volume_id": "vol-1"}}
-    return node.driver.create("c", volume_capabilities=[wanted(kind)], volume_content_source=source)
+    return node.driver.create(
+        "c", volume_capabilities=[capability_for(kind)], volume_content_source=source
+    )
 
 
 def stored_volumes(node):
-    return sorted(path.name for path in (node.folder / "volumes").iterdir() if path.is_dir())
+    return sorted(path.name for path in (node.directory / "volumes").iterdir() if path.is_dir())
 
 
 @pytest.mark.parametrize("kind", ["directory", "block"])
 def test_copy_on_a_full_disk_leaves_nothing(tmp_path, kind):
-    with own_mounts():
+    with private_mount_namespace():
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "none", tmp_path], check=True)
         node = BoundNode(tmp_path)
         node.attach("vol-2")
         write(mount_volume(node, kind), "x" * 700_000)
-        single = node.driver.ask("CreateSnapshot", name="s", source_volume_id="vol-1")
+        single = node.driver.call_with_fields("CreateSnapshot", name="s", source_volume_id="vol-1")
         assert {single.code, clone(node, kind).code, snapshot_group(node).code} == {
             "RESOURCE_EXHAUSTED"
         }
@@ -112,19 +120,27 @@ def test_incompatible_capability_is_rejected_by_the_controller(node, source, kin
     write(mount_volume(node, source), "hello")
     assert clone(node, kind).code == "INVALID_ARGUMENT"
     response = call_ok(
-        node, "ValidateVolumeCapabilities", volume_id="vol-1", volume_capabilities=[wanted(kind)]
+        node,
+        "ValidateVolumeCapabilities",
+        volume_id="vol-1",
+        volume_capabilities=[capability_for(kind)],
     )
     assert not response.HasField("confirmed")
 
 
 def test_unsupported_file_system_is_rejected_at_creation(node):
-    assert node.driver.create("v", volume_capabilities=[wanted("ext3")]).code == "INVALID_ARGUMENT"
+    assert (
+        node.driver.create("v", volume_capabilities=[capability_for("ext3")]).code
+        == "INVALID_ARGUMENT"
+    )
 
 
 def test_directory_snapshots_require_a_full_backup(node):
     write(mount_volume(node, "directory"), "hello")
     base, target = snapshot(node, "a"), snapshot(node, "b")
-    delta = node.driver.ask("GetMetadataDelta", base_snapshot_id=base, target_snapshot_id=target)
+    delta = node.driver.call_with_fields(
+        "GetMetadataDelta", base_snapshot_id=base, target_snapshot_id=target
+    )
     assert delta.code == "FAILED_PRECONDITION"
     (extent,) = call_ok(node, "GetMetadataAllocated", snapshot_id=target).block_metadata
     assert (extent.byte_offset, extent.size_bytes) == (0, 3 * GIB)
@@ -143,7 +159,7 @@ def test_unaligned_offset_returns_whole_blocks_inside_the_volume(node):
 
 
 def test_control_api_adds_no_snapshot_on_a_full_disk(tmp_path):
-    with own_mounts():
+    with private_mount_namespace():
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "none", tmp_path], check=True)
         with start(serve_options=["--node-mounts=bind", f"--volumes-dir={tmp_path}/v"]) as mock:
             mock.cloud.AddDisk(id="a")

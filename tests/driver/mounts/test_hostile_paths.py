@@ -46,15 +46,15 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SmallNode]:
     """Return a node with `vol-1` staged as a file system and `vol-block` as a block volume."""
     node = SmallNode(tmp_path_factory.mktemp("watched"))
     assert_ok(node.stage())
-    assert_ok(node.stage(node.attach("vol-block"), wanted=BLOCK))
-    canaries(node.folder)
+    assert_ok(node.stage(node.attach("vol-block"), volume_capability=BLOCK))
+    canaries(node.directory)
     yield node
     assert node.driver.keys_in_flight() == 0
 
 
 def changed_paths(node: SmallNode, before: object) -> list[str]:
     """Return the paths that differ from the state `before`."""
-    now = state_of(node.folder)
+    now = state_of(node.directory)
     assert isinstance(before, dict)
     return [path for path in {**before, **now} if before.get(path) != now.get(path)]
 
@@ -64,7 +64,7 @@ def is_inside(path: str, node: SmallNode) -> bool:
 
     The tests send no other paths, so that a bug in the driver cannot damage the host.
     """
-    return Path(os.path.normpath("/" + path.lstrip("/"))).is_relative_to(node.folder)
+    return Path(os.path.normpath("/" + path.lstrip("/"))).is_relative_to(node.directory)
 
 
 @settings(max_examples=examples(400), deadline=None)
@@ -77,11 +77,11 @@ def is_inside(path: str, node: SmallNode) -> bool:
 @example(template="{}/staging", volume="vol-1")
 @given(template=PATHS, volume=st.sampled_from(["vol-1", "vol-block"]))
 def test_publish_changes_only_its_target(template: str, volume: str, node: SmallNode) -> None:
-    path = template.replace("{}", str(node.folder))
+    path = template.replace("{}", str(node.directory))
     assume(is_inside(path, node))
     capability = BLOCK if volume == "vol-block" else None
-    before = state_of(node.folder)
-    published = node.publish(volume, path, wanted=capability)
+    before = state_of(node.directory)
+    published = node.publish(volume, path, volume_capability=capability)
     assert published.code in ALLOWED_CODES
     if published.ok:
         # Only the target changed. It may have replaced an empty directory or file.
@@ -104,9 +104,9 @@ def test_publish_changes_only_its_target(template: str, volume: str, node: Small
 @example(template="{}")
 @given(template=PATHS)
 def test_other_node_rpcs_change_no_files(template: str, node: SmallNode) -> None:
-    path = template.replace("{}", str(node.folder))
+    path = template.replace("{}", str(node.directory))
     assume(is_inside(path, node))
-    before = state_of(node.folder)
+    before = state_of(node.directory)
     for response in (
         node.stage(path=path),
         node.unpublish(path=path),
@@ -115,7 +115,7 @@ def test_other_node_rpcs_change_no_files(template: str, node: SmallNode) -> None
         node.unstage(path=path),
     ):
         assert response.code in ALLOWED_CODES
-    assert state_of(node.folder) == before
+    assert state_of(node.directory) == before
     assert_ok(node.stage())
 
 
@@ -131,10 +131,10 @@ def test_publish_rejects_common_path_traversal_patterns(
     template: str, node: SmallNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A driver that followed one of these paths would create `new` in the watched directory."""
-    monkeypatch.chdir(node.folder)
-    before = state_of(node.folder)
-    with closing(os.open(node.folder, os.O_RDONLY)) as fd:
-        response = node.publish(path=template.format(root=node.folder, fd=fd))
+    monkeypatch.chdir(node.directory)
+    before = state_of(node.directory)
+    with closing(os.open(node.directory, os.O_RDONLY)) as fd:
+        response = node.publish(path=template.format(root=node.directory, fd=fd))
     assert response.code in {"INVALID_ARGUMENT", "FAILED_PRECONDITION"}
     assert response.message.startswith("target_path: ")
-    assert state_of(node.folder) == before
+    assert state_of(node.directory) == before

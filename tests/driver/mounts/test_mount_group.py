@@ -42,8 +42,8 @@ def group_capability(
 
 def publish_with_group(node: SmallNode, group: str | int, **fields: Any) -> os.stat_result:
     """Publish a volume with a mount group, and return the status of the target."""
-    assert_ok(node.stage(wanted=group_capability(group)))
-    assert_ok(node.publish(wanted=group_capability(group), **fields))
+    assert_ok(node.stage(volume_capability=group_capability(group)))
+    assert_ok(node.publish(volume_capability=group_capability(group), **fields))
     return node.target.stat()
 
 
@@ -115,8 +115,8 @@ def test_non_numeric_group_is_recorded_but_not_applied(identifier: str, node: Sm
     status = publish_with_group(node, identifier)
 
     assert (stat.S_IMODE(status.st_mode), status.st_gid) == expected
-    assert node.publish(wanted=group_capability(identifier)).ok
-    assert node.publish(wanted=group_capability("other")).code == "ALREADY_EXISTS"
+    assert node.publish(volume_capability=group_capability(identifier)).ok
+    assert node.publish(volume_capability=group_capability("other")).code == "ALREADY_EXISTS"
 
 
 # ----------------------------------------------------------------------------- capability disabled
@@ -133,9 +133,11 @@ def test_mount_group_is_ignored_without_the_capability(
 ) -> None:
     publish_with_group(node_without_capability, GROUP)
 
-    assert node_without_capability.stage(wanted=group_capability(other)).ok
-    assert node_without_capability.publish(wanted=group_capability(other)).ok
+    assert node_without_capability.stage(volume_capability=group_capability(other)).ok
+    assert node_without_capability.publish(volume_capability=group_capability(other)).ok
     assert (
-        node_without_capability.publish(wanted=group_capability(GROUP), readonly=True).code
+        node_without_capability.publish(
+            volume_capability=group_capability(GROUP), readonly=True
+        ).code
         == "ALREADY_EXISTS"
     )

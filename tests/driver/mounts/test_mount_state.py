@@ -32,7 +32,7 @@ class Node:
     def unmount(self, name: str) -> None:
         table, path = self.tables.of_node("i-1"), str(self.directory / name)
         published = table.published[path]
-        self.targets.unpublish(Target(path, published.volume_id, made=published.made))
+        self.targets.unpublish(Target(path, published.volume_id, identity=published.identity))
         del table.published[path]
 
     def published(self) -> dict[str, str]:
@@ -52,7 +52,7 @@ def test_restore_removes_targets_published_since_the_snapshot(node: Node) -> Non
     node.tables.restore(state, node.targets)
     assert node.published() == {}
     assert not any(path.exists() for path in paths)
-    assert node.tables.of_node("i-1").targets_of("vol") == []
+    assert node.tables.of_node("i-1").target_paths_of("vol") == []
 
 
 def test_restore_recreates_targets_unpublished_since_the_snapshot(node: Node) -> None:

@@ -33,7 +33,7 @@ for block in (False, True):
         identity = DirectoryTargets().publish(Target(target, "vol-1", use))
         assert os.path.exists(target)
         # Where xattrs are supported, the mark alone identifies the target, as after a restart.
-        assert DirectoryTargets().unpublish(Target(target, "vol-1", made=identity)), target
+        assert DirectoryTargets().unpublish(Target(target, "vol-1", identity=identity)), target
         assert not os.path.exists(target)
 try:
     DirectoryTargets().publish(Target(str(foreign / "target"), "vol-1", VolumeAccess(b"", 1)))

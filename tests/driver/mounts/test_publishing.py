@@ -9,7 +9,13 @@ import pytest
 
 from mockdriver.driver.mounts.safe_path import closing
 from mockdriver.driver.mounts.targets import Target, VolumeAccess
-from tests.driver.mounts.bound_node import BoundNode, own_mounts, read, wanted, write
+from tests.driver.mounts.bound_node import (
+    BoundNode,
+    capability_for,
+    private_mount_namespace,
+    read,
+    write,
+)
 from tests.driver.mounts.test_bind_mounts import mount_volume, unmount_volume
 from tests.driver.small_driver import Mode, assert_ok
 from tests.driver.test_inline_volumes import publish_inline
@@ -23,9 +29,9 @@ READ_ONLY = "Read-only file system|Operation not permitted"
 @every_kind
 @pytest.mark.parametrize("mode", [Mode.SINGLE_NODE_READER_ONLY, Mode.MULTI_NODE_READER_ONLY])
 def test_reader_modes_reject_writes(node, kind, mode):
-    volume, capability = node.attach_shared(), wanted(kind, "rw", mode=mode)
-    assert_ok(node.stage(volume, wanted=capability))
-    assert_ok(node.publish(volume, wanted=capability))
+    volume, capability = node.attach_shared(), capability_for(kind, "rw", mode=mode)
+    assert_ok(node.stage(volume, volume_capability=capability))
+    assert_ok(node.publish(volume, volume_capability=capability))
     with pytest.raises(OSError, match=READ_ONLY):
         write(node.target if kind == "block" else node.target / "file", "hello")
 
@@ -37,18 +43,21 @@ def test_readonly_attachment_rejects_writes(node):
 
 
 def test_readonly_device_sees_new_data_with_direct_io_or_at_a_new_target(node):
-    capability, reader = wanted("block", mode=Mode.SINGLE_NODE_MULTI_WRITER), node.pods / "reader"
-    assert_ok(node.stage(wanted=capability))
-    assert_ok(node.publish(wanted=capability))
+    capability, reader = (
+        capability_for("block", mode=Mode.SINGLE_NODE_MULTI_WRITER),
+        node.pods / "reader",
+    )
+    assert_ok(node.stage(volume_capability=capability))
+    assert_ok(node.publish(volume_capability=capability))
     write(node.target, "older")
-    assert_ok(node.publish(path=reader, wanted=capability, readonly=True))
+    assert_ok(node.publish(path=reader, volume_capability=capability, readonly=True))
     assert read(reader) == "older"
     with closing(os.open(node.target, os.O_WRONLY | os.O_SYNC)) as device:
         os.write(device, b"newer")
     with closing(os.open(reader, os.O_DIRECT)) as device, mmap.mmap(-1, 4096) as aligned:
         os.readv(device, [aligned])
         assert aligned[:5] == b"newer"
-    assert_ok(node.publish(path=node.pods / "late", wanted=capability, readonly=True))
+    assert_ok(node.publish(path=node.pods / "late", volume_capability=capability, readonly=True))
     assert read(node.pods / "late") == "newer"
 
 
@@ -80,7 +89,7 @@ def test_repeated_publish_restores_a_missing_mount(node, kind):
 
 
 def test_rejected_stage_does_not_format_the_volume(node):
-    response = node.stage(wanted=wanted("ext4", "commit=hunter2"))
+    response = node.stage(volume_capability=capability_for("ext4", "commit=hunter2"))
     assert response.code == "INVALID_ARGUMENT"
     assert "hunter2" not in response.message
     assert node.contents.image("vol-1") is None
@@ -90,17 +99,20 @@ def test_rejected_publish_changes_no_data(node):
     mount_volume(node, "directory")
     assert_ok(node.unpublish())
     node.target.write_text("occupied")
-    assert node.publish(wanted=wanted("directory", group="77")).code == "FAILED_PRECONDITION"
+    assert (
+        node.publish(volume_capability=capability_for("directory", group="77")).code
+        == "FAILED_PRECONDITION"
+    )
     assert publish_inline(node).code == "FAILED_PRECONDITION"
-    assert (node.folder / "volumes/vol-1/files").stat().st_gid == 0
-    assert list(node.folder.glob("volumes/csi-*")) == []
+    assert (node.directory / "volumes/vol-1/files").stat().st_gid == 0
+    assert list(node.directory.glob("volumes/csi-*")) == []
 
 
 @pytest.mark.parametrize("kind", ["directory", "ext4"])
 def test_inline_data_survives_a_restart_and_is_deleted_by_unpublish(tmp_path, kind):
-    with own_mounts():
+    with private_mount_namespace():
         node = BoundNode(tmp_path)
-        assert_ok(publish_inline(node, wanted=wanted(kind)))
+        assert_ok(publish_inline(node, volume_capability=capability_for(kind)))
         write(node.target / "file", "hello")
         node = node.restarted()
         node.contents.keep_only(())
@@ -114,9 +126,9 @@ def test_inline_data_survives_a_restart_and_is_deleted_by_unpublish(tmp_path, ki
 @pytest.mark.parametrize("kind", ["ext4", "xfs", "block"])
 @pytest.mark.parametrize("size", [1, 2**30 + 1, 10**10])
 def test_any_size_can_be_mounted_below_a_symlink(node, kind, size):
-    (node.folder / "link").symlink_to(node.pods)
-    access = VolumeAccess(wanted(kind).SerializeToString(), 1, block=kind == "block")
-    target = Target(f"{node.folder}/link/target", "v", access, size, follow_symlinks=True)
+    (node.directory / "link").symlink_to(node.pods)
+    access = VolumeAccess(capability_for(kind).SerializeToString(), 1, block=kind == "block")
+    target = Target(f"{node.directory}/link/target", "v", access, size, follow_symlinks=True)
     node.targets.publish(target)
     node.targets.grow(target)
     write(node.target if access.block else node.target / "file", "hello")

@@ -13,7 +13,13 @@ import pytest
 from mockdriver.driver.mounts import loop_devices
 from mockdriver.driver.mounts.volume_mounts import CannotMount
 from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
-from tests.driver.mounts.bound_node import BoundNode, own_mounts, read, wanted, write
+from tests.driver.mounts.bound_node import (
+    BoundNode,
+    capability_for,
+    private_mount_namespace,
+    read,
+    write,
+)
 from tests.driver.small_driver import assert_ok
 from tests.packaging.tree import ROOT
 
@@ -22,7 +28,7 @@ pytestmark = pytest.mark.mounts
 
 @pytest.fixture(autouse=True)
 def _own_mounts() -> Iterator[None]:
-    with own_mounts():
+    with private_mount_namespace():
         yield
 
 
@@ -43,16 +49,16 @@ def test_driver_recovers_from_a_kill_at_any_step(kind: str, tmp_path: Path) -> N
 @pytest.mark.parametrize("kind", ["directory", "block", "ext4"])
 def test_restarted_driver_finds_published_volumes(kind: str, tmp_path: Path) -> None:
     node = BoundNode(tmp_path)
-    capability = wanted(kind)
-    assert_ok(node.stage(wanted=capability))
-    assert_ok(node.publish(wanted=capability))
+    capability = capability_for(kind)
+    assert_ok(node.stage(volume_capability=capability))
+    assert_ok(node.publish(volume_capability=capability))
     file = node.target if kind == "block" else node.target / "file"
     write(file, "hello")
     node = node.restarted()
     assert read(file) == "hello"
     assert assert_ok(node.stats()).usage[0].total > 0
-    assert_ok(node.stage(wanted=capability))
-    assert_ok(node.publish(wanted=capability))
+    assert_ok(node.stage(volume_capability=capability))
+    assert_ok(node.publish(volume_capability=capability))
     assert node.mounts() == ["pods/target"]
     node = node.restarted()
     assert_ok(node.unpublish())
@@ -62,8 +68,8 @@ def test_restarted_driver_finds_published_volumes(kind: str, tmp_path: Path) -> 
 
 def test_restart_unmounts_a_target_whose_loop_device_was_reused(tmp_path: Path) -> None:
     node = BoundNode(tmp_path)
-    assert_ok(node.stage(wanted=wanted("block")))
-    assert_ok(node.publish(wanted=wanted("block")))
+    assert_ok(node.stage(volume_capability=capability_for("block")))
+    assert_ok(node.publish(volume_capability=capability_for("block")))
     image = node.contents.image("vol-1")
     assert image is not None
     (number,) = loop_devices.numbers(image)
@@ -75,8 +81,8 @@ def test_restart_unmounts_a_target_whose_loop_device_was_reused(tmp_path: Path) 
     try:
         node = BoundNode(tmp_path, node.driver.region)
         assert node.mounts() == []
-        assert_ok(node.stage(wanted=wanted("block")))
-        assert_ok(node.publish(wanted=wanted("block")))
+        assert_ok(node.stage(volume_capability=capability_for("block")))
+        assert_ok(node.publish(volume_capability=capability_for("block")))
         assert read(node.target) == "\0" * 5
         node.close()
     finally:
@@ -145,7 +151,7 @@ def test_missing_loop_devices_cause_a_warning_at_startup(
     assert caplog.messages == [
         f"loop devices are unavailable, so block, ext4 and xfs volumes will fail: {message}"
     ]
-    response = node.stage(wanted=wanted("block"))
+    response = node.stage(volume_capability=capability_for("block"))
     assert response.message == f"volume 'vol-1' cannot be used: {message}"
     assert node.stage().ok
     node.close()

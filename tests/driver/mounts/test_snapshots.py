@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from mockdriver.driver.mounts.blocks import BLOCK_BYTES
-from tests.driver.mounts.bound_node import BoundNode, read, wanted, write
+from tests.driver.mounts.bound_node import BoundNode, capability_for, read, write
 from tests.driver.mounts.test_contents import every_kind, mount_volume
 from tests.driver.small_driver import GIB, assert_ok
 
@@ -18,7 +18,7 @@ pytestmark = pytest.mark.mounts
 
 
 def call_ok(node: BoundNode, rpc: str, **fields: Any) -> Any:
-    return assert_ok(node.driver.ask(rpc, **fields))
+    return assert_ok(node.driver.call_with_fields(rpc, **fields))
 
 
 def snapshot(node: BoundNode, name: str, volume: str = "vol-1") -> str:
@@ -29,7 +29,7 @@ def snapshot(node: BoundNode, name: str, volume: str = "vol-1") -> str:
 def publish_copy(node: BoundNode, kind: str, **source: Any) -> Path:
     """Create a volume from a content source, publish it, and return a path to read from."""
     response = node.driver.create(
-        f"of-{source}", volume_capabilities=[wanted(kind)], volume_content_source=source
+        f"of-{source}", volume_capabilities=[capability_for(kind)], volume_content_source=source
     )
     volume = str(assert_ok(response).volume.volume_id)
     assert_ok(node.driver.publish(volume))
@@ -45,7 +45,7 @@ def test_restored_and_cloned_volumes_have_point_in_time_data(kind: str, node: Bo
     assert read(publish_copy(node, kind, snapshot={"snapshot_id": id})) == "older"
     assert read(publish_copy(node, kind, volume={"volume_id": "vol-1"})) == "newer"
     call_ok(node, "DeleteSnapshot", snapshot_id=id)
-    assert not (node.folder / "volumes" / id).exists()
+    assert not (node.directory / "volumes" / id).exists()
 
 
 def test_snapshot_metadata_lists_the_written_blocks(node: BoundNode) -> None:

@@ -53,7 +53,7 @@ def mode_of(path: Path) -> int:
 
 def staged_for_block(node: SmallNode) -> SmallNode:
     assert_ok(node.unstage())
-    assert_ok(node.stage(wanted=BLOCK))
+    assert_ok(node.stage(volume_capability=BLOCK))
     return node
 
 
@@ -61,22 +61,22 @@ def staged_for_block(node: SmallNode) -> SmallNode:
 
 
 def test_publish_creates_a_directory_and_unpublish_removes_it(node: SmallNode) -> None:
-    before = state_of(node.folder)
+    before = state_of(node.directory)
     assert_ok(node.publish())
     assert node.target.is_dir()
     assert list(node.target.iterdir()) == []
     assert_ok(node.unpublish())
-    assert state_of(node.folder) == before
+    assert state_of(node.directory) == before
 
 
 def test_block_target_is_an_empty_file(node: SmallNode) -> None:
     staged_for_block(node)
-    before = state_of(node.folder)
-    assert_ok(node.publish(wanted=BLOCK))
+    before = state_of(node.directory)
+    assert_ok(node.publish(volume_capability=BLOCK))
     assert stat.S_ISREG(node.target.lstat().st_mode)
     assert node.target.read_bytes() == b""
     assert_ok(node.unpublish())
-    assert state_of(node.folder) == before
+    assert state_of(node.directory) == before
 
 
 @pytest.mark.parametrize("requested", [MOUNT, BLOCK], ids=["mount", "block"])
@@ -84,11 +84,11 @@ def test_readonly_target_has_no_write_permission(
     requested: csi_pb2.VolumeCapability, node: SmallNode
 ) -> None:
     assert_ok(node.unstage())
-    assert_ok(node.stage(wanted=requested))
-    assert_ok(node.publish(wanted=requested, readonly=True))
+    assert_ok(node.stage(volume_capability=requested))
+    assert_ok(node.publish(volume_capability=requested, readonly=True))
     assert mode_of(node.target) & 0o222 == 0
     assert_ok(node.unpublish())
-    assert_ok(node.publish(wanted=requested))
+    assert_ok(node.publish(volume_capability=requested))
     assert mode_of(node.target) & 0o200
     assert_ok(node.unpublish())
     assert not node.target.exists()
@@ -96,8 +96,8 @@ def test_readonly_target_has_no_write_permission(
 
 def test_block_volume_is_rejected_when_serving_a_kubelet(tmp_path: Path) -> None:
     node = SmallNode(tmp_path, targets=DirectoryTargets(for_kubelet=True))
-    assert_ok(node.stage(wanted=BLOCK))
-    response = node.publish(wanted=BLOCK)
+    assert_ok(node.stage(volume_capability=BLOCK))
+    response = node.publish(volume_capability=BLOCK)
     assert response.code == "INVALID_ARGUMENT"
     assert response.message == (
         "volume_capability.block: the kubelet requires a real block device; use --node-mounts bind"
@@ -126,14 +126,14 @@ def test_publish_rejects_an_occupied_target_path(
     create: Callable[[Path], object], node: SmallNode
 ) -> None:
     create(node.target)
-    before = state_of(node.folder)
+    before = state_of(node.directory)
     response = node.publish()
     assert response.code == "FAILED_PRECONDITION"
     assert response.message == (
         f"target_path: '{node.target}' already exists and is not an empty directory"
     )
     assert node.unpublish().ok
-    assert state_of(node.folder) == before
+    assert state_of(node.directory) == before
 
 
 @pytest.mark.parametrize(
@@ -145,22 +145,22 @@ def test_symlink_at_the_target_is_rejected_and_left_in_place(
     requested: csi_pb2.VolumeCapability, destination: str, node: SmallNode
 ) -> None:
     assert_ok(node.unstage())
-    assert_ok(node.stage(wanted=requested))
-    canaries(node.folder)
-    node.target.symlink_to(node.folder / destination)
-    before = state_of(node.folder)
-    response = node.publish(wanted=requested)
+    assert_ok(node.stage(volume_capability=requested))
+    canaries(node.directory)
+    node.target.symlink_to(node.directory / destination)
+    before = state_of(node.directory)
+    response = node.publish(volume_capability=requested)
     assert response.code == "INVALID_ARGUMENT"
     assert response.message == (
         f"target_path: '{node.target}' is a symbolic link; the last path component must not be one"
     )
     assert node.unpublish().ok
-    assert state_of(node.folder) == before
+    assert state_of(node.directory) == before
 
 
 def test_symlink_in_a_parent_is_rejected_by_publish_and_unpublish(node: SmallNode) -> None:
-    protected = canaries(node.folder)
-    before = state_of(node.folder)
+    protected = canaries(node.directory)
+    before = state_of(node.directory)
     for link, path in (("to-the-full", "target"), ("to-nowhere", "a/b"), ("to-a-bird", "target")):
         target = protected / link / path
         for response in (node.publish(path=target), node.unpublish(path=target)):
@@ -169,7 +169,7 @@ def test_symlink_in_a_parent_is_rejected_by_publish_and_unpublish(node: SmallNod
                 f"target_path: '{protected / link}' is a symbolic link; to allow it, "
                 "set driver.follow_symlinks: true in the scenario"
             )
-    assert state_of(node.folder) == before
+    assert state_of(node.directory) == before
 
 
 # ----------------------------------------------------------------------------------- staging paths
@@ -199,15 +199,15 @@ def test_symlink_in_a_parent_is_rejected_by_publish_and_unpublish(node: SmallNod
 def test_staging_path_must_be_a_directory(
     create: Callable[[Path], object] | None, code: str, message: str, node: SmallNode
 ) -> None:
-    path = node.folder / "other-staging"
+    path = node.directory / "other-staging"
     if create is not None:
         create(path)
-    before = state_of(node.folder)
+    before = state_of(node.directory)
     response = node.stage(path=path)
     assert response.code == code
     assert response.message == f"staging_target_path: {message.format(path)}"
     assert node.unstage(path=path).ok
-    assert state_of(node.folder) == before
+    assert state_of(node.directory) == before
 
 
 # ----------------------------------------------------------------------------------- foreign files
@@ -217,27 +217,27 @@ def test_unpublish_leaves_a_directory_that_replaced_the_target(node: SmallNode) 
     assert_ok(node.publish())
     node.target.rename(node.pods / "moved")
     non_empty_directory(node.target)
-    before = state_of(node.folder)
+    before = state_of(node.directory)
     assert node.unpublish().ok
-    assert state_of(node.folder) == before
+    assert state_of(node.directory) == before
 
 
 # ------------------------------------------------------------------------------- after a restart
 
 
 def test_restarted_driver_removes_an_earlier_target(xattr_node: SmallNode) -> None:
-    before = state_of(xattr_node.folder)
+    before = state_of(xattr_node.directory)
     assert_ok(xattr_node.publish())
     (xattr_node.target / "data").touch()
     assert_ok(xattr_node.restarted().unpublish())
-    assert state_of(xattr_node.folder) == before
+    assert state_of(xattr_node.directory) == before
 
 
 def test_restarted_driver_leaves_an_earlier_target_without_xattrs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     xattrs.disable(monkeypatch)
-    node = SmallNode(tmp_path).use()
+    node = SmallNode(tmp_path).stage_and_publish()
     before = state_of(tmp_path)
     assert node.restarted().unpublish().ok
     assert state_of(tmp_path) == before
@@ -253,7 +253,7 @@ def test_volume_id_mark_takes_precedence_over_the_inode(
     path = tmp_path / "target"
     assert DirectoryTargets().publish(Target(str(path), "vol-1", VolumeAccess(b"", 1))) is None
     identity = (path.stat().st_dev, path.stat().st_ino)
-    assert not DirectoryTargets().unpublish(Target(str(path), "vol-2", made=identity))
+    assert not DirectoryTargets().unpublish(Target(str(path), "vol-2", identity=identity))
     assert path.is_dir()
     assert DirectoryTargets().unpublish(Target(str(path), "vol-1"))
     assert not path.exists()
@@ -265,7 +265,7 @@ def test_volume_id_mark_takes_precedence_over_the_inode(
 def test_parent_replaced_by_a_symlink_does_not_redirect_publish(
     xattr_node: SmallNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    protected, moved = canaries(xattr_node.folder), xattr_node.folder / "moved"
+    protected, moved = canaries(xattr_node.directory), xattr_node.directory / "moved"
     before = state_of(protected)
 
     original = os.mkdir
@@ -286,7 +286,7 @@ def test_parent_replaced_by_a_symlink_does_not_redirect_publish(
 def test_parent_replaced_by_a_symlink_does_not_redirect_unpublish(
     function: str, xattr_node: SmallNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    protected, moved = canaries(xattr_node.folder), xattr_node.folder / "moved"
+    protected, moved = canaries(xattr_node.directory), xattr_node.directory / "moved"
     (protected / "target").mkdir()
     (protected / "target" / "bird").touch()
     before = state_of(protected)

@@ -140,7 +140,7 @@ REQUESTS = {
 ANY = st.sampled_from(sorted(REQUESTS)).flatmap(lambda rpc: st.tuples(st.just(rpc), REQUESTS[rpc]))
 
 
-class AnyCalls(RuleBasedStateMachine):
+class RandomCalls(RuleBasedStateMachine):
     """Sends random requests: sequentially, concurrently and as retries."""
 
     def __init__(self) -> None:
@@ -269,5 +269,7 @@ def _invoke(client: CsiClient, spec: Call) -> CallResult:
     return call(client.rpc(SERVICES[rpc], rpc), request)
 
 
-TestAnyCalls = pytest.mark.slow(AnyCalls.TestCase)
-TestAnyCalls.settings = settings(max_examples=examples(60), stateful_step_count=30, deadline=None)
+TestRandomCalls = pytest.mark.slow(RandomCalls.TestCase)
+TestRandomCalls.settings = settings(
+    max_examples=examples(60), stateful_step_count=30, deadline=None
+)

@@ -16,7 +16,7 @@ from mockdriver.co.calling import call
 from mockdriver.runtime import WallRuntime
 from tests.dashboard.client import serve_dashboard
 from tests.dashboard.conftest import OpenTab, Tab
-from tests.requests import begin_publish, call_ok, ids_of, is_ready, publish, published_ids
+from tests.requests import begin_publish, call_ok, is_ready, publish, published_ids, volume_ids_in
 from tests.waiting import wait_until
 
 pytestmark = pytest.mark.browser
@@ -71,7 +71,7 @@ def test_node_info_panel_matches_the_driver_response(tab: Tab) -> None:
         request = csi_pb2.ControllerGetNodeInfoRequest(node_id="i-1")
         response = call_ok(client.controller.ControllerGetNodeInfo, request)
     expect(info).to_contain_text(f"max_volumes_per_node{response.max_volumes_per_node}")
-    for id in ids_of(response):
+    for id in volume_ids_in(response):
         expect(info.get_by_text(id, exact=True)).to_be_visible()
     for key, value in response.accessible_topology.segments.items():
         expect(info).to_contain_text(f"{key}: {value}")
