@@ -12,3 +12,7 @@ def is_repeated(field: Any) -> bool:
         return bool(field.is_repeated)
     except AttributeError:
         return bool(field.label == field.LABEL_REPEATED)
+
+
+def is_map(field: Any) -> bool:
+    return field.message_type is not None and bool(field.message_type.GetOptions().map_entry)

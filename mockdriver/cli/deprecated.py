@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import click
 
 from csi_spec import csi_pb2
-from mockdriver.validation.errors import quoted
+from mockdriver.message_text import quoted
 
 _NUMBERS = {
     "GET_NODE_INFO": csi_pb2.ControllerServiceCapability.RPC.GET_NODE_INFO,

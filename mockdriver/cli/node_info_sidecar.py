@@ -15,8 +15,8 @@ import click
 from mockdriver.cli.options import option
 from mockdriver.durations import ALLOWED, parse_duration
 from mockdriver.endpoint import EndpointError, TcpAddress, parse_endpoint, parse_host_port
+from mockdriver.message_text import quoted
 from mockdriver.sidecar.errors import ConfigurationError
-from mockdriver.validation.errors import quoted
 
 
 def _duration(text: str) -> float:

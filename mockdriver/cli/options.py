@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 import click
 
 from mockdriver.endpoint import TcpAddress, parse_host_port
-from mockdriver.validation.errors import quoted
+from mockdriver.message_text import quoted
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 

@@ -7,8 +7,8 @@ from urllib.parse import quote
 import click
 
 from mockdriver.cli.options import option
+from mockdriver.message_text import quoted
 from mockdriver.relay.kube_api import KubeApi, KubeApiError
-from mockdriver.validation.errors import quoted
 
 _HOSTNAME = "kubernetes.io/hostname"
 

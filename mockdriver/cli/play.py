@@ -13,12 +13,13 @@ import click
 
 from mockdriver.cli.shutdown import STOP_SIGNALS, exit_immediately
 from mockdriver.client import ControlError
+from mockdriver.message_text import printable
 from mockdriver.play import StepResult
 from mockdriver.play import play as play_story
 from mockdriver.play.outcome import describe_expectation
 from mockdriver.play.targets import RemoteTarget
 from mockdriver.story.load import PlayableScenario, load
-from mockdriver.validation.errors import ScenarioErrors, plural, printable
+from mockdriver.validation.errors import ScenarioErrors, plural
 
 
 @click.command()

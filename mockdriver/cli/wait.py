@@ -18,8 +18,8 @@ from mockdriver.endpoint import (
     endpoint_url,
     parse_address,
 )
+from mockdriver.message_text import quoted
 from mockdriver.runtime import WallRuntime
-from mockdriver.validation.errors import quoted
 
 _POLL_INTERVAL_SECONDS = 0.1
 

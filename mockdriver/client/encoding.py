@@ -7,7 +7,6 @@ import math
 import reprlib
 from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
-from difflib import get_close_matches
 from enum import Enum
 from typing import Any, Literal, TypeVar, get_args
 
@@ -17,6 +16,7 @@ from google.protobuf.message import Message
 from mockdriver.client.names_of_rpcs import CodeName, OtherCode, RpcName
 from mockdriver.control.v1 import faults_pb2
 from mockdriver.durations import format_duration, parse_duration
+from mockdriver.message_text import nearest
 
 _Message = TypeVar("_Message", bound=Message)
 
@@ -77,9 +77,8 @@ def code(value: CodeFilter) -> str:
 def one_of(kind: str, name: str, known: Sequence[str]) -> None:
     """Raise ValueError if `name` is not in `known`, suggesting the closest match."""
     if name not in known:
-        folded = {item.casefold(): item for item in known}
-        matches = [folded[item] for item in get_close_matches(name.casefold(), folded, n=1)]
-        hint = f"did you mean {matches[0]!r}?" if matches else f"valid names: {', '.join(known)}"
+        similar = nearest(name, known)
+        hint = f"did you mean {similar!r}?" if similar else f"valid names: {', '.join(known)}"
         raise ValueError(f"unknown {kind} {name!r}; {hint}")
 
 

@@ -3,22 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from inspect import get_annotations
 from string import Formatter
 from typing import Any, dataclass_transform
 
+from mockdriver import message_text
 from mockdriver.cloud.resources import Attachment, Gib, format_size
 
-SHOWN_BYTES = 100
 SHOWN_NAMES = 6
 
 
-def quoted(value: str) -> str:
-    """Quote `value` for an error message, truncating it if it is long."""
-    truncated = (
-        value if len(value) <= SHOWN_BYTES else f"{value[:SHOWN_BYTES]}…({len(value)} characters)"
-    )
-    return repr(truncated)
+quoted = partial(message_text.quoted, mark="'")
+"""Errors of the cloud and the driver use single quotes, which JSON output does not escape."""
 
 
 class _MessageFormatter(Formatter):

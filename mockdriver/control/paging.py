@@ -13,7 +13,8 @@ from mockdriver.cloud import Disk
 from mockdriver.control.messages import to_dict
 from mockdriver.control.truncation import MAX_RESPONSE_BYTES, truncate_to_fit
 from mockdriver.faults.pattern import Pattern
-from mockdriver.validation.errors import InvalidInput, quoted
+from mockdriver.message_text import quoted
+from mockdriver.validation.errors import InvalidInput
 from mockdriver.validation.models import validate
 
 MAX_PAGE_SIZE = 5_000

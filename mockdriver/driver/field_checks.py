@@ -16,7 +16,7 @@ from google.protobuf.message import DecodeError, Message
 
 from csi_spec import csi_pb2
 from mockdriver.cloud.errors import quoted
-from mockdriver.descriptors import is_repeated
+from mockdriver.descriptors import is_map, is_repeated
 from mockdriver.driver.errors import InvalidField
 from mockdriver.faults.secret_fields import SERVICE_ACCOUNT_TOKENS, is_secret
 from mockdriver.journal.violations import Rule
@@ -92,7 +92,7 @@ def _check_for(field: FieldDescriptor, id_bytes: int) -> _Check | None:
     if field.name == _FIELD_WITH_TOTAL_LIMIT:
         return _check_total_size
     if field.message_type is not None:
-        if field.message_type.GetOptions().map_entry:
+        if is_map(field):
             return _check_secrets if is_secret(field) else _check_map
         check = partial(_check_message, _checks(field.message_type, id_bytes))
     elif field.type != FieldDescriptor.TYPE_STRING:

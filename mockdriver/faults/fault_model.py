@@ -15,10 +15,10 @@ from mockdriver.faults import call_numbers
 from mockdriver.faults.targets import ERROR_NAMES, short_rpc_name
 from mockdriver.validation.errors import not_allowed
 from mockdriver.validation.field_types import (
-    ANY_NOTATION,
     INT64_MAX,
     Id,
     Int64,
+    Integer,
     OneOf,
     Seconds,
     StatusCode,
@@ -52,7 +52,7 @@ CallNumbers = Annotated[
 ]
 FieldPattern = Annotated[str, BeforeValidator(as_text, json_schema_input_type=str | float | bool)]
 JsonObject = Annotated[dict[str, Any], AfterValidator(as_json)]
-ExitCode = Annotated[int, Field(ge=0, le=255), ANY_NOTATION]
+ExitCode = Annotated[int, Integer(0, 255)]
 CloudErrorName = Annotated[str, OneOf("cloud error", ERROR_NAMES)]
 
 
@@ -71,7 +71,7 @@ class FaultModel(Model):
     """Request fields to match, by path. Values support `*` and `?`."""
     calls: CallNumbers | None = None
     """Which matching calls trigger the fault: `3`, `3-5`, `first 2`, `from 3` or `every 2`."""
-    times: Annotated[int, Field(ge=1, le=INT64_MAX), ANY_NOTATION] | None = None
+    times: Annotated[int, Integer(1, INT64_MAX)] | None = None
     """The maximum number of times that the fault triggers."""
     probability: float | None = Field(default=None, ge=0, le=1)
     """The probability that a matching call triggers the fault."""

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from google.protobuf.message import DecodeError, Message
 
-from mockdriver.descriptors import is_repeated
+from mockdriver.descriptors import is_map, is_repeated
 from mockdriver.faults import field_paths
 from mockdriver.journal.redaction import to_redacted_dict
 
@@ -134,7 +134,7 @@ def _truncate(message: Any) -> None:
     for descriptor, value in message.ListFields():
         if isinstance(value, str):
             setattr(message, descriptor.name, value[:_MAX_CHARACTERS])
-        elif descriptor.message_type is not None and descriptor.message_type.GetOptions().map_entry:
+        elif is_map(descriptor):
             entries = {key[:_MAX_CHARACTERS]: value[key][:_MAX_CHARACTERS] for key in sorted(value)}
             value.clear()
             value.update(list(entries.items())[:_MAX_ITEMS])

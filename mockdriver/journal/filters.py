@@ -10,12 +10,8 @@ from mockdriver.faults.matching import Condition, parse_conditions, size_problem
 from mockdriver.faults.pattern import Pattern
 from mockdriver.faults.targets import rpc_matcher
 from mockdriver.journal.entry import RUNNING, Entry, parse_message
-from mockdriver.validation.errors import (
-    not_allowed,
-    quoted,
-    raise_if_any,
-    unknown_code,
-)
+from mockdriver.message_text import quoted
+from mockdriver.validation.errors import not_allowed, raise_if_any, unknown_code
 from mockdriver.validation.status_codes import STATUS_CODES, code_name
 
 NO_FIELDS: Mapping[str, str] = {}

@@ -10,7 +10,7 @@ from typing import Any
 from google.protobuf.descriptor import FieldDescriptor
 from google.protobuf.message import Message
 
-from mockdriver.descriptors import is_repeated
+from mockdriver.descriptors import is_map, is_repeated
 from mockdriver.faults.secret_fields import (
     SERVICE_ACCOUNT_TOKENS,
     STRIPPED,
@@ -80,7 +80,7 @@ def _converter(descriptor: Any, convert: _Convert) -> Callable[[Message], dict[s
 
 def _field_converter(field: FieldDescriptor, convert: _Convert) -> _Convert:
     convert_item, secret = convert, is_secret(field)
-    if field.message_type is not None and field.message_type.GetOptions().map_entry:
+    if is_map(field):
         return lambda entries: {
             key: STRIPPED if secret or key == SERVICE_ACCOUNT_TOKENS else entries[key]
             for key in sorted(entries)

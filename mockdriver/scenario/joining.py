@@ -7,11 +7,12 @@ from itertools import islice
 
 from mockdriver.cloud import Cloud
 from mockdriver.cloud.errors import ChangeNotKept, CloudError
+from mockdriver.message_text import quoted
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import add_instance, plan_instance
 from mockdriver.scenario.cloud_model import NODE_PLACEHOLDER, InstanceTemplate, NewInstance
 from mockdriver.scenario.report import Report
-from mockdriver.validation.errors import InvalidInput, quoted, unknown_name_error
+from mockdriver.validation.errors import InvalidInput, unknown_name_error
 from mockdriver.validation.field_types import Id
 from mockdriver.validation.models import validate
 

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.matching import compile_fault
 from mockdriver.faults.node_references import node_references
+from mockdriver.message_text import quoted
 from mockdriver.scenario.build import build_from_model
 from mockdriver.scenario.document.source import read_text
 from mockdriver.scenario.driver_model import name_warnings
@@ -14,7 +15,7 @@ from mockdriver.scenario.joining import check_template
 from mockdriver.scenario.model import LoadedScenario, ScenarioModel
 from mockdriver.scenario.report import Report
 from mockdriver.scenario.shipped import resolve
-from mockdriver.validation.errors import ScenarioErrors, quoted
+from mockdriver.validation.errors import ScenarioErrors
 
 
 def load(file_or_name: str) -> LoadedScenario:

@@ -8,6 +8,7 @@ from itertools import chain, islice
 from typing import TypeVar
 
 from mockdriver.faults.node_references import NodeReference, unknown_nodes
+from mockdriver.message_text import printable
 from mockdriver.scenario.document.reader import read_document
 from mockdriver.validation.errors import (
     MAX_ERRORS,
@@ -18,7 +19,6 @@ from mockdriver.validation.errors import (
     ScenarioErrors,
     UnknownName,
     format_path,
-    printable,
 )
 from mockdriver.validation.models import Model, validate
 

@@ -17,10 +17,11 @@ from mockdriver.control.v1.faults_pb2 import CreateFaultRequest
 from mockdriver.faults.matching import compile_fault
 from mockdriver.faults.node_references import node_references
 from mockdriver.journal.filters import CallFilter
+from mockdriver.message_text import quoted
 from mockdriver.scenario.report import Report
 from mockdriver.story.control_verbs import CONTROL_VERBS, Request, named_arguments, requests_of
 from mockdriver.story.model import CO_VERBS, Collect, Expect, Step, StoryFault
-from mockdriver.validation.errors import InvalidInput, Path, not_allowed, quoted, unknown_name_error
+from mockdriver.validation.errors import InvalidInput, Path, not_allowed, unknown_name_error
 from mockdriver.validation.keys import by_fold, respell
 from mockdriver.validation.models import validate
 from mockdriver.validation.scalars import as_json

@@ -5,21 +5,17 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
-from difflib import get_close_matches
 from itertools import islice
 from typing import NamedTuple
 
+from mockdriver.message_text import COMPARED_NAMES, SHOWN_CHARACTERS, nearest, printable, quoted
 from mockdriver.validation.scalars import Unquoted
 from mockdriver.validation.status_codes import STATUS_CODES
 
 MAX_ERRORS = 100
 """Validation stops after this many errors."""
 
-SHOWN_CHARACTERS = 100
 SHOWN_NAMES = 8
-COMPARED_NAMES = 200
-COMPARED_CHARACTERS = 48
-"""Bounds the search for a suggestion, which takes quadratic time."""
 
 Path = tuple[str | int, ...]
 """A location in the input: mapping keys and zero-based list indexes."""
@@ -130,25 +126,6 @@ def format_path(path: Path) -> str:
     return text or "file"
 
 
-def printable(text: str) -> str:
-    """Escape line breaks and other unprintable characters."""
-    return "".join(
-        character if character.isprintable() else _escaped(character) for character in text
-    )
-
-
-def _escaped(character: str) -> str:
-    code = ord(character)
-    return f"\\x{code:02x}" if code < 256 else character.encode("unicode_escape").decode()
-
-
-def quoted(text: str) -> str:
-    """Return `text` in quotes, on one line, truncated to 100 characters."""
-    shown = text[:SHOWN_CHARACTERS].replace("\\", "\\\\").replace('"', '\\"')
-    rest = "" if len(text) <= SHOWN_CHARACTERS else f"… ({len(text)} characters)"
-    return f'"{printable(shown)}"{rest}'
-
-
 def describe_value(value: object) -> str:
     """Describe an input value for an error message."""
     match value:
@@ -189,20 +166,3 @@ def unknown_code(value: object, *others: str) -> UnknownName:
     return UnknownName(
         f"{describe_value(value)} is not a status code", str(value), (*STATUS_CODES, *others)
     )
-
-
-def nearest(name: str, known: Iterable[str]) -> str | None:
-    """Return the most similar known name, if any, ignoring case and `-` versus `_`."""
-    if len(name) > COMPARED_CHARACTERS:
-        return None
-    compared = {
-        _folded(item): item
-        for item in islice(known, COMPARED_NAMES)
-        if len(item) <= COMPARED_CHARACTERS
-    }
-    matches = get_close_matches(_folded(name), compared, n=1)
-    return compared[matches[0]] if matches else None
-
-
-def _folded(name: str) -> str:
-    return name.casefold().replace("-", "_")

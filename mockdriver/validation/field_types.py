@@ -24,12 +24,12 @@ from pydantic_core import CoreSchema, core_schema
 
 from mockdriver import durations
 from mockdriver.cloud import Transition
+from mockdriver.message_text import quoted
 from mockdriver.validation import quantities
 from mockdriver.validation.errors import (
     InvalidInput,
     not_allowed,
     plural,
-    quoted,
     unknown_code,
     unknown_name_error,
 )
@@ -65,7 +65,6 @@ class Integer:
 
 _IntOrQuantity = int | Annotated[str, Field(pattern=quantities.QUANTITY_PATTERN)]
 
-ANY_NOTATION = BeforeValidator(quantities.parse_integer)
 IN_BYTES = BeforeValidator(quantities.parse_bytes, json_schema_input_type=_IntOrQuantity)
 IN_GIB = BeforeValidator(quantities.parse_gib, json_schema_input_type=_IntOrQuantity)
 

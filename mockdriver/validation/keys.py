@@ -8,7 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from mockdriver.validation.errors import InvalidInput, quoted
+from mockdriver.message_text import quoted
+from mockdriver.validation.errors import InvalidInput
 
 EXTENSION_PREFIX = "x-"
 """Keys with this prefix are ignored. They typically hold YAML anchors."""

@@ -15,14 +15,9 @@ from google.protobuf.descriptor import FieldDescriptor
 from google.protobuf.message import Message
 from pydantic import FiniteFloat
 
-from mockdriver.descriptors import is_repeated
-from mockdriver.validation.errors import (
-    InvalidInput,
-    Problem,
-    printable,
-    raise_if_any,
-    unknown_name_error,
-)
+from mockdriver.descriptors import is_map, is_repeated
+from mockdriver.message_text import printable
+from mockdriver.validation.errors import InvalidInput, Problem, raise_if_any, unknown_name_error
 from mockdriver.validation.field_types import Bytes, Int64, Integer, Seconds, UtcTime
 from mockdriver.validation.keys import by_fold, respell
 from mockdriver.validation.models import validate
@@ -87,10 +82,6 @@ def item_json(field: Any, value: object) -> Any:
     except ValueError as error:
         raise InvalidInput((), str(error)) from None
     return validate(_SCALAR_TYPES.get(field.cpp_type, str), value)
-
-
-def is_map(field: Any) -> bool:
-    return field.message_type is not None and bool(field.message_type.GetOptions().map_entry)
 
 
 def _nested_json(descriptor: Any, value: object) -> Any:

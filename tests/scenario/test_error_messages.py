@@ -2,13 +2,12 @@ from __future__ import annotations
 
 import pytest
 
+from mockdriver.message_text import nearest, quoted
 from mockdriver.validation.errors import (
     Diagnostic,
     ScenarioErrors,
     describe_value,
     format_path,
-    nearest,
-    quoted,
     unknown_name,
 )
 

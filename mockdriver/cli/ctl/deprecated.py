@@ -8,7 +8,8 @@ from collections.abc import Collection, Mapping, Sequence
 
 import click
 
-from mockdriver.validation.errors import quoted, unknown_name
+from mockdriver.message_text import quoted
+from mockdriver.validation.errors import unknown_name
 
 COMMANDS: Mapping[str, Mapping[str, str]] = {
     "attach": {"": "attach instance= disk="},

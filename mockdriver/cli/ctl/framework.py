@@ -19,7 +19,8 @@ from mockdriver.cli.ctl.session import (
     setting,
 )
 from mockdriver.endpoint import DEFAULT_ENDPOINT
-from mockdriver.validation.errors import printable, unknown_name
+from mockdriver.message_text import printable
+from mockdriver.validation.errors import unknown_name
 
 Args = Sequence[str]
 

@@ -17,8 +17,9 @@ from typing import Any, TypeAlias
 import click
 
 from mockdriver.cli.ctl.session import Session, setting
-from mockdriver.descriptors import is_repeated
-from mockdriver.validation.errors import quoted, unknown_name
+from mockdriver.descriptors import is_map, is_repeated
+from mockdriver.message_text import quoted
+from mockdriver.validation.errors import unknown_name
 from mockdriver.validation.proto_scalars import parse_scalar
 
 Data = dict[str, Any]
@@ -56,7 +57,7 @@ def _parse_notations(message: Descriptor, data: Data) -> Data:
 def _parse_field(field: FieldDescriptor, value: Any) -> Any:
     if isinstance(value, list):
         return [_parse_field(field, item) for item in value]
-    if isinstance(value, dict) and _is_map(field):
+    if isinstance(value, dict) and is_map(field):
         value_field = field.message_type.fields_by_name["value"]
         return {key: _parse_field(value_field, item) for key, item in value.items()}
     if isinstance(value, dict) and field.message_type is not None:
@@ -99,7 +100,7 @@ def _put(data: Data, request: Descriptor, path: str, text: str) -> None:
     parent, field = known[name]
     if parent:
         data = data.setdefault(parent, {})
-    if _is_map(field) and rest:
+    if is_map(field) and rest:
         data.setdefault(name, {})[rest] = _parse_value(
             field.message_type.fields_by_name["value"], text
         )
@@ -110,7 +111,7 @@ def _put(data: Data, request: Descriptor, path: str, text: str) -> None:
         _put(nested, field.message_type, rest, text)
     elif rest:
         raise click.BadParameter(f"invalid path {quoted(path)}: {name} has no fields")
-    elif _is_map(field):
+    elif is_map(field):
         data.setdefault(name, {}).update(_json_object(text))
     elif is_repeated(field):
         values = _json(text) if text.startswith("[") else [_parse_value(field, text)]
@@ -169,10 +170,6 @@ def _positional_fields(request: Descriptor) -> list[str]:
         for name, (_, field) in fields_of(request).items()
         if field.message_type is None and field.type != field.TYPE_BOOL
     ]
-
-
-def _is_map(field: FieldDescriptor) -> bool:
-    return field.message_type is not None and field.message_type.GetOptions().map_entry
 
 
 def _is_boolean(request: Descriptor, name: str) -> bool:

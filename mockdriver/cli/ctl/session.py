@@ -14,7 +14,8 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import click
 
 from mockdriver.endpoint import DEFAULT_ENDPOINT
-from mockdriver.validation.errors import printable, unknown_name
+from mockdriver.message_text import printable
+from mockdriver.validation.errors import unknown_name
 
 if TYPE_CHECKING:
     from mockdriver.client import CallFailed

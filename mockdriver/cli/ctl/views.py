@@ -16,9 +16,10 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from mockdriver.control.v1 import is_response_field
-from mockdriver.descriptors import is_repeated
+from mockdriver.descriptors import is_map, is_repeated
 from mockdriver.faults import call_numbers
-from mockdriver.validation.errors import plural, printable
+from mockdriver.message_text import printable
+from mockdriver.validation.errors import plural
 
 if TYPE_CHECKING:
     from google.protobuf.message import Message
@@ -67,7 +68,7 @@ def to_dict(message: Message) -> dict[str, Any]:
 
 
 def _value(field: Any, value: Any) -> Any:
-    if field.message_type is not None and field.message_type.GetOptions().map_entry:
+    if is_map(field):
         value_field = field.message_type.fields_by_name["value"]
         return {str(key): _item(value_field, value[key]) for key in sorted(value)}
     return [_item(field, item) for item in value] if is_repeated(field) else _item(field, value)

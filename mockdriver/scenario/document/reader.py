@@ -11,10 +11,11 @@ from typing import Any, NamedTuple
 
 import yaml
 
+from mockdriver.message_text import quoted
 from mockdriver.scenario.document import syntax
 from mockdriver.scenario.document.limits import check_size, check_text
 from mockdriver.scenario.document.tags import NULLS, apply_tag
-from mockdriver.validation.errors import InvalidInput, Path, Position, fatal_error, quoted
+from mockdriver.validation.errors import InvalidInput, Path, Position, fatal_error
 from mockdriver.validation.keys import by_fold, fold
 from mockdriver.validation.scalars import JSON_LITERAL, Unquoted
 

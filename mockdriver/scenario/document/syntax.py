@@ -10,9 +10,10 @@ from typing import Any
 
 import yaml
 
+from mockdriver.message_text import printable
 from mockdriver.scenario.document.limits import MAX_VALUES
 from mockdriver.scenario.document.source import position_at
-from mockdriver.validation.errors import ScenarioErrors, fatal_error, printable
+from mockdriver.validation.errors import ScenarioErrors, fatal_error
 
 _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # some platforms lack libyaml
 

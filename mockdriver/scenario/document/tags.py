@@ -7,7 +7,8 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any
 
-from mockdriver.validation.errors import InvalidInput, describe_value, quoted
+from mockdriver.message_text import quoted
+from mockdriver.validation.errors import InvalidInput, describe_value
 from mockdriver.validation.field_types import Int64, UtcTime
 from mockdriver.validation.models import validate
 

@@ -12,9 +12,9 @@ from typing import Any
 
 import yaml
 
+from mockdriver.message_text import printable
 from mockdriver.scenario.document.limits import check_size
 from mockdriver.scenario.document.syntax import lookalike_problem
-from mockdriver.validation.errors import printable
 
 _DUMPER = getattr(yaml, "CSafeDumper", yaml.SafeDumper)  # some platforms lack libyaml
 _RESOLVER: Any = yaml.resolver.Resolver()

@@ -12,13 +12,13 @@ import pytest
 from mockdriver.cli.ctl import requests
 from mockdriver.cli.ctl.session import Session
 from mockdriver.control.v1 import is_request_field
-from mockdriver.descriptors import is_repeated
+from mockdriver.descriptors import is_map, is_repeated
 from mockdriver.scenario.document.reader import read_document
 from mockdriver.scenario.loader import loads as load_scenario
 from mockdriver.story.control_verbs import RPCS as CONTROL_RPCS
 from mockdriver.story.load import loads
 from mockdriver.validation.models import Model, validate
-from mockdriver.validation.proto_json import fill, is_map
+from mockdriver.validation.proto_json import fill
 from tests.cli.ctl.runner import ctl
 from tests.serving import serving
 
