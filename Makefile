@@ -14,15 +14,16 @@ setting = $(if $(2),MOCKDRIVER_E2E_$(1)='$(2)')
 programs := env $(call setting,PROGRAMS,$(PROGRAMS)) $(call setting,ATTACHER,$(ATTACHER)) $(call setting,GATE,$(GATE))
 
 # pyproject.toml sets the timeout for each test.
-pytest := $(venv)/pytest -n auto --dist worksteal
+# Cached bytecode halves the time that each worker spends collecting tests.
+pytest := env -u PYTHONDONTWRITEBYTECODE $(venv)/pytest -n auto --dist worksteal
 
-# The tests that `make check` runs.
-quick := not browser and not go and not mounts and not packaging and not slow
+# `make check` runs the in-process tests, with a sample of the seeds; see tests/seeds.py.
+quick := $(addprefix tests/,cloud co driver faults journal runtime scenario sidecar state)
 
 help:
 	@echo "make serve          Start the driver. Options: SCENARIO=name|file ENDPOINT=unix:///path DASHBOARD=host:port"
-	@echo "make check          Run the linters, the type checker and the fast tests."
-	@echo "make test           Run make check plus the slow, browser, Go and packaging tests."
+	@echo "make check          Run the linters, the type checker and the unit tests, in about a minute."
+	@echo "make test           Run the linters and all tests except e2e, with all seeds."
 	@echo "make soak           Run the soak test. Options: MINUTES=10 SEED=number ATTACKS='names'"
 	@echo "make e2e            Run the tests against a real Kubernetes cluster. Options: ARGS='pytest options' PROGRAMS=dir ATTACHER=file GATE=off"
 	@echo "make storage-suite  Run the Kubernetes external storage tests. For options, pass ARGS=--help"
@@ -35,7 +36,7 @@ serve: environment-run
 	@exec $(venv)/mockdriver serve $(if $(SCENARIO),--scenario '$(SCENARIO)') $(if $(ENDPOINT),--endpoint '$(ENDPOINT)') $(if $(DASHBOARD),--dashboard '$(DASHBOARD)')
 
 check: lint
-	$(pytest) -q -m '$(quick)'
+	QUICK_TESTS=1 $(pytest) -q -m 'not mounts and not slow' $(quick)
 
 test:
 	$(MAKE) --jobs lint go-programs chromium
