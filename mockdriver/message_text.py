@@ -20,8 +20,7 @@ def printable(text: str) -> str:
 
 
 def _escaped(character: str) -> str:
-    code = ord(character)
-    return f"\\x{code:02x}" if code < 256 else character.encode("unicode_escape").decode()
+    return character.encode("unicode_escape").decode()
 
 
 def quoted(text: str, mark: str = '"') -> str:

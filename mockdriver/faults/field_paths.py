@@ -20,7 +20,7 @@ from google.protobuf import json_format
 from google.protobuf.descriptor import Descriptor, FieldDescriptor, OneofDescriptor
 from google.protobuf.message import Message
 
-from mockdriver.descriptors import is_repeated
+from mockdriver.descriptors import is_map, is_repeated
 from mockdriver.faults.pattern import Pattern
 from mockdriver.faults.secret_fields import SERVICE_ACCOUNT_TOKENS, is_secret
 from mockdriver.validation import proto_json
@@ -117,22 +117,22 @@ def parse(text: str, schema: Schema) -> FieldPath:
             unknown = unknown_name_error(f"{type_.name} field", name, type_.fields_by_name)
             return path._replace(problem=unknown)
         steps, fields = (*path.steps, name), (*path.fields, field)
-        is_map, is_composite = proto_json.is_map(field), is_repeated(field) or is_json_object(field)
-        subscript = (_KEY if is_map else _INDEX).match(text, offset) if is_repeated(field) else None
+        in_map, is_composite = is_map(field), is_repeated(field) or is_json_object(field)
+        subscript = (_KEY if in_map else _INDEX).match(text, offset) if is_repeated(field) else None
         if subscript is not None:
             key, offset = subscript[1] or subscript[subscript.lastindex or 0], subscript.end()
-            steps = (*steps, key if is_map else ANY if key == "*" else int(key))
-            fields, is_composite = (*fields, field), not is_map and is_json_object(field)
+            steps = (*steps, key if in_map else ANY if key == "*" else int(key))
+            fields, is_composite = (*fields, field), not in_map and is_json_object(field)
         path = FieldPath(steps, fields, is_composite=is_composite)
         if offset == len(text):
             return path
         if (
             text[offset] != "."
             or not is_json_object(field)
-            or is_map
+            or in_map
             or is_repeated(field) != bool(subscript)
         ):
-            example = f'{name}["key"]' if is_map else f"{name}[0]" if is_repeated(field) else "a.b"
+            example = f'{name}["key"]' if in_map else f"{name}[0]" if is_repeated(field) else "a.b"
             return path._replace(problem=not_allowed(text, f"a path such as {example}"))
         type_, offset = cast(Descriptor, field.message_type), offset + 1
 

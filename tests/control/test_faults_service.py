@@ -114,7 +114,7 @@ HUGE = "x" * 1_000_000
     [
         ({"times": 1}, "fault: the fault has no action; set one of code, error, no_answer, "),
         ({"rpc": HUGE, "hold": "b"}, 'rpc: "xxxxx'),
-        ({"name": "a\nb", "hold": "b"}, r'name: "a\x0ab" is not allowed'),
+        ({"name": "a\nb", "hold": "b"}, r'name: "a\nb" is not allowed'),
         ({"request": {"volume": "x"}, "hold": "b"}, 'did you mean "volume_id"?'),
         ({"request": {HUGE: "x"}, "hold": "b"}, "at most 1000 characters"),
         ({"request": {"volume_id": HUGE}, "hold": "b"}, "at most 4096 characters"),

@@ -96,7 +96,9 @@ BUGS: dict[str, tuple[Plant, set[str]]] = {
         {"boot-disk-outside-budget", "out-of-band-attach", "misleading-node-reply", "three-zones"},
     ),
     "publish does not adopt an out-of-band attachment": (
-        patch_attribute(attaching, "adopt", lambda store, attachment, tags: attachment),
+        patch_attribute(
+            attaching, "adopt", lambda store, attachment, tags, precondition=None: attachment
+        ),
         {"out-of-band-attach"},
     ),
     "unpublish does not wait": (

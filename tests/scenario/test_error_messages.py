@@ -28,7 +28,7 @@ def test_errors_are_sorted_by_position_and_deduplicated() -> None:
         (("a", 0, "b_c-d", 12), "a[0].b_c-d[12]"),
         ((3,), "[3]"),
         (("instance_types", "m5.large", "slots"), 'instance_types["m5.large"].slots'),
-        (("a\nb",), '["a\\x0ab"]'),
+        (("a\nb",), '["a\\nb"]'),
         (("x" * 300,), f'["{"x" * 100}"… (300 characters)]'),
     ],
 )
@@ -40,7 +40,7 @@ def test_path_is_formatted_with_dots_and_brackets(path: tuple[str | int, ...], t
     ("text", "in_quotes"),
     [
         ('a"b\\', '"a\\"b\\\\"'),
-        ("a\nb\x00\x1b", '"a\\x0ab\\x00\\x1b"'),
+        ("a\nb\x00\x1b", '"a\\nb\\x00\\x1b"'),
         ("å", '"å"'),
         ("\u202ex\ud800\U000e0001", '"\\u202ex\\ud800\\U000e0001"'),
         ("y" * 101, f'"{"y" * 100}"… (101 characters)'),

@@ -66,10 +66,10 @@ def test_errors_use_the_file_name_as_given(tmp_path: Path) -> None:
 def test_control_characters_in_file_names_are_escaped() -> None:
     with pytest.raises(ScenarioErrors) as caught:
         loads("", "a\nb\x1b[2J")
-    assert str(caught.value).startswith("a\\x0ab\\x1b[2J:1:1: scenario: this key is required")
+    assert str(caught.value).startswith("a\\nb\\x1b[2J:1:1: scenario: this key is required")
     with pytest.raises(ScenarioErrors) as caught:
         loads("scenario: !x y", "a\nb")
-    assert str(caught.value).startswith("a\\x0ab:1:11: scenario: unsupported tag")
+    assert str(caught.value).startswith("a\\nb:1:11: scenario: unsupported tag")
 
 
 def test_aliases_and_numeric_keys_are_accepted() -> None:

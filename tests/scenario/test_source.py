@@ -72,7 +72,7 @@ def test_file_name_with_nul_byte_gives_a_one_line_error() -> None:
         load("a\0\n/b.yaml")
     assert (
         str(caught.value)
-        == "a\\x00\\x0a/b.yaml:1:1: file: cannot read the file: its name contains a NUL byte"
+        == "a\\x00\\n/b.yaml:1:1: file: cannot read the file: its name contains a NUL byte"
     )
 
 

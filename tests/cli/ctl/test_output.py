@@ -145,7 +145,7 @@ def test_table_escapes_control_characters_in_names(fake: FakeControl) -> None:
 
     assert ctl("call", "ListZones", at=fake).lines == [
         "NAME           AVAILABLE GIB",
-        "a\\x0ab\\x1b[0m  1",
+        "a\\nb\\x1b[0m  1",
         "z              1",
     ]
 
@@ -187,7 +187,7 @@ def test_call_list_prints_one_line_per_call(fake: FakeControl) -> None:
             "REQUEST, ERROR"
         ),
         f"7       {start}   OK         slow    {details} {violation}",
-        f"8       {start}   NOT_FOUND  slow    {details} -> no volume\\x0aof that name {violation}",
+        f"8       {start}   NOT_FOUND  slow    {details} -> no volume\\nof that name {violation}",
     ]
     assert result.stderr.splitlines() == [
         "showing the newest 2 of 5 calls; use limit=N for more",

@@ -44,7 +44,7 @@ def lstat(path: Path | str) -> os.stat_result | None:
         ("/./.", "must not be the root directory, got '/./.'"),
         (
             "/a/" + "x" * 256,
-            f"a path component must be at most 255 bytes, got '{'x' * 100}…(256 char",
+            f"a path component must be at most 255 bytes, got '{'x' * 100}'… (256 char",
         ),
         ("/" + "€" * 86 + "/b", "a path component must be at most 255 bytes, got '€€"),
     ],

@@ -19,7 +19,7 @@ cloud:
 #> 15: cloud.instances[0].attached: -1 is not allowed; expected at least 0
     - {id: "", attached: [a, a, 3, "b\n"]}
 #> 8: cloud.instances[1].id: "" is not allowed; expected a non-empty string without control characters
-#> 36: cloud.instances[1].attached[3]: "b\x0a" is not allowed; expected a non-empty string without control characters
+#> 36: cloud.instances[1].attached[3]: "b\n" is not allowed; expected a non-empty string without control characters
     - {ip: a, published: x, network_interfaces: 1.5}
 #> 8: cloud.instances[2].ip: unknown key; expected one of: id, type, zone, network_interfaces, boot_disk, attached, published, health …
 #> 15: cloud.instances[2].published: "x" is not allowed; expected a count or a list of IDs
