@@ -144,7 +144,7 @@ def test_table_escapes_control_characters_in_names(fake: FakeControl) -> None:
     fake.responses["ListZones"] = cloud_pb2.ListZonesResponse(zones=zones)
 
     assert ctl("call", "ListZones", at=fake).lines == [
-        "NAME           AVAILABLE GIB",
+        "NAME         AVAILABLE GIB",
         "a\\nb\\x1b[0m  1",
         "z              1",
     ]
