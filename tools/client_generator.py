@@ -70,8 +70,8 @@ def names_module(descriptors: FileDescriptorSet) -> str:
 KEYWORDS = {"Fault": "FaultFields", "CallFilter": "CallConditions"}
 """The messages whose fields the client accepts as keyword arguments, and their TypedDict names."""
 
-_NO_KEYWORDS = {"rpc", "cloud_api", "matched", "acted"}
-"""The RPC or cloud API is a positional argument, and the counters are read-only."""
+_NO_KEYWORDS = {"rpc", "cloud_api", "matched", "acted", "warnings"}
+"""The RPC or cloud API is a positional argument, and the others are output only."""
 
 _TYPES = {1: "float", 3: "int", 5: "int", 8: "bool", 9: "str", 11: "Mapping[str, object]"}
 """Python types by field type number in descriptor.proto. The only message fields are maps."""

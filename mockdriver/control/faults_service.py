@@ -92,7 +92,7 @@ class FaultsService:
 
 
 def _parse_fault(proto: pb.Fault) -> FaultModel:
-    data = to_dict(proto, "matched", "acted")
+    data = to_dict(proto, "matched", "acted", "warnings")
     # The message encodes values of arbitrary type as JSON strings.
     data["reply"] = {
         path: _parse_json(text, "fault", "reply", path) for path, text in proto.reply.items()

@@ -16,10 +16,9 @@ from mockdriver.journal.entry import Entry
 from mockdriver.journal.expectations import Verdict, check_count, in_this_order
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.records import record
-from mockdriver.journal.violations import Rule
 from mockdriver.journal.waiting import wait_for_calls, watch_calls
 from mockdriver.runtime import Runtime
-from mockdriver.validation.errors import InvalidInput, unknown_name_error
+from mockdriver.validation.errors import InvalidInput
 from mockdriver.validation.field_types import Count, Seconds
 from mockdriver.validation.models import validate
 
@@ -31,6 +30,8 @@ _EXACT_IN_DOUBLE = 2**53
 
 
 class JournalService:
+    """The queries and assertions on calls. `verdict_rpcs.py` has the other Journal RPCs."""
+
     def __init__(self, journal: Journal, runtime: Runtime) -> None:
         self._journal = journal
         self._runtime = runtime
@@ -43,7 +44,12 @@ class JournalService:
         calls, dropped = self._journal.view()
         matching = call_filter.matching(calls)
         messages = self._newest(matching, limit)
-        return pb.ListCallsResponse(calls=messages, total=len(matching), forgotten=dropped)
+        return pb.ListCallsResponse(
+            calls=messages,
+            total=len(matching),
+            forgotten=dropped,
+            incomplete=self._journal.gap(call_filter.after),
+        )
 
     def GetCall(self, request: pb.GetCallRequest, caller: CallContext) -> pb.Call:
         calls = self._journal.calls()
@@ -58,8 +64,12 @@ class JournalService:
     def CountCalls(
         self, request: pb.CountCallsRequest, caller: CallContext
     ) -> pb.CountCallsResponse:
-        matching = _parse_filter(request.filter, "filter").matching(self._journal.calls())
-        return pb.CountCallsResponse(count=len(matching))
+        call_filter = _parse_filter(request.filter, "filter")
+        return pb.CountCallsResponse(
+            count=len(call_filter.matching(self._journal.calls())),
+            incomplete=self._journal.gap(call_filter.after),
+            last_sequence=self._journal.sequence,
+        )
 
     def ExpectCalls(
         self, request: pb.ExpectCallsRequest, caller: CallContext
@@ -67,23 +77,10 @@ class JournalService:
         verdict = _evaluate(request, self._journal)
         # The closest matches come first, so truncation drops the least useful ones.
         return message(
-            pb.ExpectCallsResponse, verdict, nearest=self._within_size_limit(verdict.nearest)
-        )
-
-    def VerifyRules(
-        self, request: pb.VerifyRulesRequest, caller: CallContext
-    ) -> pb.VerifyRulesResponse:
-        rules = [rule.value for rule in Rule]
-        for index, name in enumerate(request.ignore):
-            if name not in rules:
-                raise InvalidInput(("ignore", index), unknown_name_error("rule", name, rules))
-        violations, calls = self._journal.violations()
-        lines = [str(item) for item in violations if item.rule not in request.ignore]
-        return pb.VerifyRulesResponse(
-            met=not lines,
-            count=calls,
-            problem="\n".join(lines),
-            violations={item.rule.value: item.times for item in violations},
+            pb.ExpectCallsResponse,
+            verdict,
+            nearest=self._within_size_limit(verdict.nearest),
+            warnings=(),
         )
 
     def WaitForCalls(

@@ -16,12 +16,12 @@ from mockdriver.control.cloud_service import CloudService
 from mockdriver.control.decoding import decode
 from mockdriver.control.errors import NoSuchRpc, TooManyWaiting
 from mockdriver.control.faults_service import FaultsService
-from mockdriver.control.journal_service import JournalService
-from mockdriver.control.selectors import warn_of_unknown_nodes
+from mockdriver.control.name_warnings import add_warnings
 from mockdriver.control.state_service import ClockService, StateService
 from mockdriver.control.status import ERROR_KEY, status_of
 from mockdriver.control.truncation import truncate_to_fit
 from mockdriver.control.v1 import cloud_pb2, faults_pb2, journal_pb2, state_pb2
+from mockdriver.control.verdict_rpcs import VerdictRpcs
 from mockdriver.state.server_state import ServerState
 
 DESCRIPTORS: Mapping[str, ServiceDescriptor] = {
@@ -54,7 +54,7 @@ class ControlServices:
         self._services = {
             "Cloud": CloudService(server_state),
             "Faults": FaultsService(server_state.faults, server_state.runtime),
-            "Journal": JournalService(server_state.journal, server_state.runtime),
+            "Journal": VerdictRpcs(server_state),
             "State": StateService(server_state),
             "Clock": ClockService(server_state),
         }
@@ -68,12 +68,12 @@ class ControlServices:
         if method is None or rpc not in DESCRIPTORS[service].methods_by_name:
             raise NoSuchRpc(f"unknown RPC {service}.{rpc}")
         descriptor = DESCRIPTORS[service].methods_by_name[rpc]
-        warn_of_unknown_nodes(rpc, request, self._state.cloud)
         if descriptor.server_streaming:
             return self._stream(method(request, caller))
         waits = "timeout" in descriptor.input_type.fields_by_name or getattr(request, "wait", False)
         with self._admit("wait") if waits else nullcontext():
             response = method(request, caller)
+        add_warnings(rpc, request, response, self._state)
         return GetMessageClass(descriptor.output_type)() if response is None else response
 
     def _stream(self, responses: Iterator[Message]) -> Iterator[Message]:

@@ -12,6 +12,7 @@ from mockdriver.control.errors import ScenarioRefused
 from mockdriver.control.export import export
 from mockdriver.control.messages import required
 from mockdriver.control.v1 import state_pb2 as pb
+from mockdriver.faults.pattern import Pattern
 from mockdriver.runtime.utc import LAST_SECOND
 from mockdriver.scenario import shipped
 from mockdriver.scenario.document.source import decode, read_text
@@ -90,6 +91,18 @@ class StateService:
     def DeleteSnapshot(self, request: pb.DeleteSnapshotRequest, caller: CallContext) -> None:
         required(request, "name")
         self._state.delete(request.name)
+
+    def ListMounts(
+        self, request: pb.ListMountsRequest, caller: CallContext
+    ) -> pb.ListMountsResponse:
+        node, volume = Pattern(request.node_id or "*"), Pattern(request.volume_id or "*")
+        return pb.ListMountsResponse(
+            mounts=[
+                pb.Mount(**record._asdict())
+                for record in self._state.mounts.records()
+                if node.matches(record.node_id) and volume.matches(record.volume_id)
+            ]
+        )
 
     def FlushLog(self, request: pb.FlushLogRequest, caller: CallContext) -> None:
         for handler in logging.getLogger().handlers:

@@ -19,6 +19,7 @@ from mockdriver.driver.mounts.mount_table import MountTables
 from mockdriver.driver.new_volumes import NAME_TAG
 from mockdriver.driver.node import NodeService
 from mockdriver.driver.node_metadata import NodeMetadata, require_running
+from mockdriver.driver.origins import Origins
 from mockdriver.driver.pipeline import EndProcess, Handlers, RpcPipeline
 from mockdriver.driver.snapshot_metadata import SnapshotMetadataService
 from mockdriver.faults.engine import FaultEngine
@@ -59,6 +60,7 @@ class Driver(DriverContext):
         self.faults = FaultEngine(runtime) if faults is None else faults
         super().__init__(config, cloud, runtime, self.faults, mounts or MountTables(runtime))
         self.rules = RuleChecker(self, runtime, journal)
+        self.origins = Origins(cloud, self.mounts, runtime)
         self._pipeline = RpcPipeline(
             runtime,
             journal,
@@ -66,6 +68,7 @@ class Driver(DriverContext):
             self.faults,
             end_process,
             self.rules,
+            self.origins,
             partial(require_running, cloud),
         )
         self._identity = self._pipeline.handlers("Identity", IdentityService(self), None)

@@ -27,6 +27,7 @@ from mockdriver.driver.context import DriverConfig
 from mockdriver.driver.errors import DriverStopped, NotImplementedRpc
 from mockdriver.driver.field_checks import RequestParser
 from mockdriver.driver.in_flight import InFlight, RpcContext, WaitingCalls
+from mockdriver.driver.origins import Origins
 from mockdriver.driver.rpcs import BY_NAME, SERVICE_CAPABILITIES, Rpc
 from mockdriver.driver.status import codes_of, status_of
 from mockdriver.driver.streams import Stream, StreamHandler, streaming
@@ -70,6 +71,7 @@ class RpcPipeline:
         faults: FaultEngine,
         end_process: EndProcess | None,
         rules: RuleChecker,
+        origins: Origins,
         require_running: Callable[[str], None],
     ) -> None:
         self._runtime = runtime
@@ -78,6 +80,7 @@ class RpcPipeline:
         self._faults = faults
         self._end_process = end_process
         self._rules = rules
+        self._origins = origins
         self._require_running = require_running
         self._codes = codes_of(config.error_mapping)
         self._max_volume_id_bytes = config.max_volume_id_bytes
@@ -121,12 +124,14 @@ class RpcPipeline:
                 call = self._rules.before(entry, request)
                 operation = run_with_faults if faults.may_match(rpc.name) else method
                 with _NO_LOCK if rpc.key is None else guard.holding(rpc.key(request)):
+                    origin = self._origins.track(entry, request)
                     response = operation(request, caller)
                 if caller.abandoned:  # The journal must not show an OK that nobody received.
                     caller.raise_if_canceled()
                 if not isinstance(response, bytes):
                     response = response.SerializeToString()
                 self._rules.succeeded(entry, call, response)
+                self._origins.acknowledge(origin)
             except Exception as error:
                 self._abort(caller, context, error)
             else:

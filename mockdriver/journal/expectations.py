@@ -29,22 +29,20 @@ def check_count(
 ) -> Verdict:
     """Check that the number of matching calls is within the bounds.
 
-    An upper bound fails if the journal has dropped calls that might have matched, because the true
-    count is unknown.
+    An upper bound fails if the journal lacks calls that might have matched, because the true count
+    is unknown.
     """
-    calls, dropped = journal.view(call_filter.after)
+    calls, gap = journal.calls(), journal.gap(call_filter.after)
     matching = call_filter.matching(calls)
     count = len(matching)
     problem = f"expected {_describe_bounds(at_least, at_most)}{call_filter}, found {count}"
     if count < at_least:
-        problem += _dropped_hint(dropped)
+        problem += _gap_hint(gap)
         nearest, description = call_filter.nearest(calls, without=matching)
-    elif at_most is None or (count <= at_most and not dropped):
+    elif at_most is None or (count <= at_most and not gap):
         return Verdict(True, count)
     elif count <= at_most:
-        return Verdict(
-            False, count, f"{problem}, but the count may be incomplete{_dropped_hint(dropped)}"
-        )
+        return Verdict(False, count, f"{problem}, but the count may be incomplete{_gap_hint(gap)}")
     else:
         nearest, description = call_filter.nearest(matching)
     return Verdict(False, count, f"{problem}; {description}", nearest)
@@ -65,7 +63,7 @@ def in_this_order(journal: Journal, within: CallFilter, steps: Sequence[CallFilt
 
     Only calls that match `within` are considered. Other calls may come between the steps.
     """
-    all_calls, dropped = journal.view(within.after)
+    all_calls, gap = journal.calls(), journal.gap(within.after)
     calls = within.matching(all_calls)
     start = 0
     for matched, step in enumerate(steps):
@@ -78,7 +76,7 @@ def in_this_order(journal: Journal, within: CallFilter, steps: Sequence[CallFilt
         if matched:
             previous = calls[start - 1]
             problem += f", after call {previous.sequence}, {previous.rpc}"
-        problem += f": found none{_dropped_hint(dropped)}"
+        problem += f": found none{_gap_hint(gap)}"
         earlier = len(step.matching(calls[:start]))
         if earlier:
             problem += f"; {plural(earlier, 'matching call')} came earlier"
@@ -87,7 +85,5 @@ def in_this_order(journal: Journal, within: CallFilter, steps: Sequence[CallFilt
     return Verdict(True, len(steps))
 
 
-def _dropped_hint(number: int) -> str:
-    if not number:
-        return ""
-    return f" (the journal dropped {plural(number, 'older call')}; raise --journal-size)"
+def _gap_hint(gap: str) -> str:
+    return f" ({gap})" if gap else ""

@@ -12,6 +12,7 @@ from mockdriver.cloud import CallContext
 from mockdriver.journal.entry import MAX_REQUEST_BYTES, Entry
 from mockdriver.journal.violations import Rule, Violations
 from mockdriver.runtime import Runtime
+from mockdriver.validation.errors import plural
 
 DEFAULT_CAPACITY = 10_000
 """The default number of calls to retain."""
@@ -22,6 +23,9 @@ MAX_CAPACITY = 1_000_000
 MAX_BYTES = 256 * 1024 * 1024
 """The limit on the total size of retained messages. The newest call is always retained."""
 
+
+RESTART_STRIDE = 1_000_000
+"""How far sequence numbers skip ahead for each restart of the process."""
 
 MAX_BUFFERED_EVENTS = 10_000
 """The number of events buffered for subscribers. A subscriber further behind misses events."""
@@ -51,6 +55,8 @@ class Journal:
         self._on_end = on_end
         self.sequence = 0
         """The sequence number of the newest call."""
+        self.window_start = 0
+        """Calls up to this sequence number were cleared, or went to an earlier process."""
         self._in_flight = 0
         self._dropped = 0
         self._newest_dropped = 0
@@ -59,6 +65,10 @@ class Journal:
         self._events: deque[Entry] = deque()
         self._event_count = 0
         self._violations: dict[Rule, Violations] = {}
+
+    def skip_earlier_processes(self, count: int) -> None:
+        """Skip the sequence numbers of `count` earlier processes. Call this before serving."""
+        self.sequence = self.window_start = max(self.sequence, count * RESTART_STRIDE)
 
     def begin(
         self,
@@ -141,15 +151,28 @@ class Journal:
         """Return snapshots of the entries, oldest first."""
         return self.view()[0]
 
-    def view(self, after: int = 0) -> tuple[list[Entry], int]:
-        """Return snapshots of the entries, and the number of calls dropped since `clear`.
-
-        The number is 0 if no dropped call has a sequence number greater than `after`.
-        """
+    def view(self) -> tuple[list[Entry], int]:
+        """Return snapshots of the entries, and the number of calls dropped since `clear`."""
         with self._lock:
             entries = list(self._ring)
-            dropped = self._dropped if self._newest_dropped > after else 0
+            dropped = self._dropped
         return [entry.snapshot(ended=entry.ended) for entry in entries], dropped
+
+    def outside_window(self, after: int) -> str:
+        """Explain why the calls since `after` cannot be known, or return an empty string."""
+        if after > self.sequence:
+            return f"there is no call {after} yet, so the server may have restarted since"
+        if 0 < after < self.window_start:
+            return f"the journal was cleared or the server restarted after call {after}"
+        return ""
+
+    def gap(self, after: int) -> str:
+        """Explain why some calls since `after` are missing, or return an empty string."""
+        with self._lock:
+            if self._newest_dropped > after:
+                dropped = plural(self._dropped, "older call")
+                return f"the journal dropped {dropped}; raise --journal-size"
+            return self.outside_window(after)
 
     def clear(self) -> int:
         """Remove all completed calls, and return the number removed.
@@ -159,6 +182,8 @@ class Journal:
         """
         with self._lock:
             before = len(self._ring)
+            cleared = (entry.sequence for entry in reversed(self._ring) if entry.ended)
+            self.window_start = max(self.window_start, self._newest_dropped, next(cleared, 0))
             self._ring = deque(entry for entry in self._ring if not entry.ended)
             self._bytes = sum(len(entry.request_bytes) for entry in self._ring)
             self._dropped = self._newest_dropped = 0

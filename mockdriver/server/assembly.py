@@ -78,6 +78,7 @@ def running_server(config: ServerConfig) -> Iterator[RunningServer]:
         remove_new_directories(config, on_failure)
         writers: list[LineWriter] = [log]
         server = _make_server(config, runtime, writers)
+        server.state.journal.skip_earlier_processes(config.restarts)
         storage = Storage(config, server.state, on_failure)
         if config.node is not None:
             with option_errors("--node", CannotJoin):

@@ -47,6 +47,7 @@ class ServerConfig:
     resets_state: bool
     journal_path: Path | None
     journal_size: int
+    restarts: int
     grace_seconds: float
     until_stdin_closes: bool
     seed: int | None

@@ -22,6 +22,9 @@ from mockdriver.state.state_file import Key, StateFile, StateFileError
 _MOUNT_TYPES: dict[str, Any] = {"staged": VolumeAccess, "published": Published}
 """The record type of each part of a node's mount table, by attribute name."""
 
+_STARTS: Key = ("process", "starts")
+"""The record that counts how many processes have used the file."""
+
 # Unknown fields come from a newer version, and would be lost if they were ignored.
 _JSON = ConfigDict(
     extra="forbid", ser_json_bytes="hex", val_json_bytes="hex", ser_json_inf_nan="constants"
@@ -51,6 +54,7 @@ class StatePersister:
         self._written = Store()
         self.is_new = not self._file.head
         self._mounted: MountsState = {}
+        self._starts = 0 if self.is_new else 1
         if not self.is_new:
             try:
                 self._mounted = self._read_mounts()
@@ -67,6 +71,8 @@ class StatePersister:
                 self._state.agents.apply(
                     {(kind, str(position)): _deserialize(RECORD_TYPES[kind], text)}
                 )
+            elif (kind, position) == _STARTS:
+                self._starts = _deserialize(int, text)
             elif kind not in _MOUNT_TYPES:
                 tables[kind].replace(int(position), _deserialize(tables[kind].type, text))
         for kind, last_position in head.last_places.items():
@@ -105,7 +111,8 @@ class StatePersister:
             pass
         driver = self._state.driver
         mounts.restore(self._mounted, driver.targets, driver.size_of)
-        current: dict[Key, str | None] = {}
+        self._state.journal.skip_earlier_processes(self._starts)
+        current: dict[Key, str | None] = {_STARTS: _serialize(self._starts + 1)}
         for node_id, (staged, published) in mounts.state().items():
             for key, access in staged.items():
                 current[_mount_key(node_id, "staged", *key)] = _serialize(access)

@@ -122,7 +122,8 @@ class ServerState:
         """Load a scenario, replacing all state and deleting all state snapshots."""
         self._require_no_agent_mounts()
         with self._changing, self._driver_stopped(loaded, caller):
-            self.cloud.load(loaded.start)
+            with self.driver.origins.discarding():
+                self.cloud.load(loaded.start)
             self.driver.rules.reset()
             self.mounts.restore({}, self.driver.targets)
             self.driver.contents.keep_only(())
@@ -199,7 +200,8 @@ class ServerState:
 
     def restore_cloud(self, cloud: CloudSnapshot, mounts: MountsState) -> None:
         """Replace the cloud and the mount tables with an earlier state."""
-        self.cloud.restore(cloud)
+        with self.driver.origins.discarding():
+            self.cloud.restore(cloud)
         self.driver.rules.reset()
         self._rejoin(self.loaded)
         local = {node: table for node, table in mounts.items() if node not in self.agents.nodes}
@@ -267,6 +269,7 @@ class ServerState:
         finally:
             driver = self._make_driver(self.loaded, self.mounts)
             driver.rules.continue_from(self.driver.rules)
+            driver.origins.continue_from(self.driver.origins)
             self.driver = driver
             for switch in self._switch_callbacks:
                 switch(self.driver, self.loaded)

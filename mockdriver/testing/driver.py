@@ -81,6 +81,7 @@ class Driver(ServerProcess):
         self._control: ControlClient | None = None
         self._csi: CsiStubs | None = None
         self._channels: list[grpc.Channel] = []
+        self._restarts = 0
         try:
             self._start()
         except BaseException:
@@ -224,6 +225,7 @@ class Driver(ServerProcess):
         To restart only the driver and keep the cloud, call `driver.control.state.RestartDriver()`.
         """
         self._shut_down()
+        self._restarts += 1
         self._start()
 
     def stop(self) -> None:
@@ -247,7 +249,7 @@ class Driver(ServerProcess):
             file = self._directory / "scenario.yaml"
             file.write_text(self._source.yaml, encoding="utf-8")
         timeout = self._options.get("start_timeout_seconds", START_TIMEOUT_SECONDS)
-        self._launch([*flags, "--scenario", str(file)], timeout)
+        self._launch([*flags, f"--restarts={self._restarts}", "--scenario", str(file)], timeout)
 
     def _shut_down(self) -> None:
         for connection in (self._control, self._csi, *self._channels):

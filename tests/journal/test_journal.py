@@ -24,15 +24,15 @@ def test_on_end_receives_each_call_once_when_it_ends() -> None:
 # ------------------------------------------------------------------------------------ dropped calls
 
 
-def dropped(recorder: SmallJournal, after: int = 0) -> int:
-    return recorder.journal.view(after)[1]
-
-
-def test_dropped_count_is_zero_after_the_last_dropped_call() -> None:
+def test_there_is_no_gap_after_the_last_dropped_call() -> None:
     recorder = SmallJournal(capacity=3)
     for _ in range(5):
         recorder.call(DELETE)
-    assert [dropped(recorder, after) for after in (0, 1, 2, 3)] == [2, 2, 0, 0]
+    assert [recorder.journal.gap(after) for after in (0, 1, 2, 3)] == [
+        *["the journal dropped 2 older calls; raise --journal-size"] * 2,
+        "",
+        "",
+    ]
 
 
 # ---------------------------------------------------------------------------------------- snapshots

@@ -28,6 +28,15 @@ class Published(NamedTuple):
         )
 
 
+class MountRecord(NamedTuple):
+    """A staging path or a target path. `state` is "staged" or "published"."""
+
+    node_id: str
+    volume_id: str
+    state: str
+    path: str
+
+
 _Key = TypeVar("_Key")
 _Entry = TypeVar("_Entry")
 _Index = Callable[[Any, Any, Any], None]
@@ -160,6 +169,17 @@ class MountTables:
             return [], []
         staged = [path for volume, path in list(table.staged) if volume == volume_id]
         return table.target_paths_of(volume_id), staged
+
+    def records(self) -> list[MountRecord]:
+        """Return all records, sorted. This takes no table lock, which a stuck node may hold."""
+        records = []
+        for node_id, table in list(self._tables.items()):
+            records += [MountRecord(node_id, id, "staged", path) for id, path in list(table.staged)]
+            records += [
+                MountRecord(node_id, entry.volume_id, "published", path)
+                for path, entry in list(table.published.items())
+            ]
+        return sorted(records)
 
     def state(self) -> MountsState:
         tables = {}

@@ -108,6 +108,7 @@ def test_met_expectation_exits_with_0(fake: FakeControl) -> None:
         "count": 2,
         "problem": "",
         "nearest": [],
+        "warnings": [],
     }
 
 

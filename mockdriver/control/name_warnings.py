@@ -1,0 +1,137 @@
+"""Warns about names in faults and call filters that match nothing.
+
+A misspelled name makes a `never` assertion pass and keeps a fault from firing. It is not an error,
+because the resource may be created later, or be unknown on purpose.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any
+
+from mockdriver.cloud.store import Store
+from mockdriver.control.selectors import selectors
+from mockdriver.faults.pattern import Pattern
+from mockdriver.journal import Entry
+from mockdriver.journal.violations import Rule
+from mockdriver.message_text import quoted
+from mockdriver.state.server_state import ServerState
+from mockdriver.validation.errors import Path, format_path, unknown_name_error
+from mockdriver.validation.keys import fold
+
+_log = logging.getLogger(__name__)
+
+_LOGGED_RPCS = ("CreateFault", "UpdateFault", "ExpectCalls", "CountCalls", "WaitForCalls")
+"""ListCalls is excluded because the dashboard sends it while the user types."""
+
+_KINDS_BY_FIELD = {
+    "nodeid": "node",
+    "instance": "node",
+    "volumeid": "volume",
+    "sourcevolumeid": "volume",
+    "sourcevolumeids": "volume",
+    "disk": "volume",
+    "snapshotid": "snapshot",
+    "snapshotids": "snapshot",
+    "basesnapshotid": "snapshot",
+    "targetsnapshotid": "snapshot",
+    "snapshot": "snapshot",
+}
+"""The kind of resource that a field names, by the folded last part of its path."""
+
+_TABLES: Mapping[str, Callable[[Store], Any]] = {
+    "node": lambda store: store.instances,
+    "volume": lambda store: store.disks,
+    "snapshot": lambda store: store.snapshots,
+}
+
+
+def add_warnings(rpc: str, request: Any, response: Any, state: ServerState) -> None:
+    """Add the request's warnings to a response that has a `warnings` field."""
+    if hasattr(response, "warnings"):
+        for path, problem in _problems(rpc, request, state):
+            response.warnings.append(f"{format_path(path)}: {problem}")
+            if rpc in _LOGGED_RPCS:
+                _log.warning("%s: %s", rpc, response.warnings[-1])
+
+
+def _problems(rpc: str, request: Any, state: ServerState) -> Iterator[tuple[Path, object]]:
+    for path, selector in [((), request)] if rpc == "ListMounts" else selectors(request):
+        for field, kind, name in _references(selector):
+            if (known := _known_names_if_unmatched(kind, name, state)) is not None:
+                yield (*path, *field), unknown_name_error(kind, name, known)
+        if problem := _note_problem(getattr(selector, "note", ""), state):
+            yield (*path, "note"), problem
+        # An upper bound fails in this case. Other assertions pass on the calls that remain.
+        if rpc in ("ExpectCalls", "WaitForCalls") and (
+            reason := state.journal.outside_window(selector.after)
+        ):
+            yield (*path, "after"), reason
+
+
+def _references(selector: Any) -> Iterator[tuple[Path, str, str]]:
+    """Yield the location, kind and value of each name in a fault or a filter."""
+    for field, kind in (("node_id", "node"), ("volume_id", "volume"), ("fault", "fault")):
+        if name := getattr(selector, field, ""):
+            yield (field,), kind, name
+    for side in ("request", "response"):
+        for field, name in sorted(getattr(selector, side, {}).items()):
+            if name and (found := _kind_of(field)):
+                yield (side, field), found, name
+
+
+def _kind_of(field_path: str) -> str | None:
+    return _KINDS_BY_FIELD.get(fold(field_path.rpartition(".")[2].partition("[")[0]))
+
+
+def _known_names_if_unmatched(kind: str, name: str, state: ServerState) -> list[str] | None:
+    """Return the known names of a kind, or None if `name` matches one or is only a wildcard.
+
+    Names in the journal count too, so a deleted volume or a removed fault is still known.
+    """
+    if not name.strip("*"):
+        return None
+    if kind == "fault":
+        known = [item.name for item in state.faults.snapshot().faults]
+    elif state.cloud.inspect(lambda store: name in _TABLES[kind](store)):
+        return None
+    else:
+        known = state.cloud.inspect(lambda store: [item.id for item in _TABLES[kind](store)])
+    pattern = Pattern(name)
+    if any(map(pattern.matches, known)):
+        return None
+    for entry in reversed(state.journal.entries()):
+        for used in _names_in_call(entry, kind):
+            if pattern.matches(used):
+                return None
+            known.append(used)
+    return list(dict.fromkeys(known))
+
+
+def _names_in_call(entry: Entry, kind: str) -> Iterable[str]:
+    if kind == "fault":
+        return entry.faults
+    names = [entry.node_id] if kind == "node" and entry.node_id else []
+    return [*names, *_names_in([entry.fields("request"), entry.fields("response")], kind)]
+
+
+def _names_in(value: Any, kind: str, field: str = "") -> Iterator[str]:
+    if isinstance(value, dict):
+        for key, item in value.items():
+            yield from _names_in(item, kind, key)
+    elif isinstance(value, list):
+        for item in value:
+            yield from _names_in(item, kind, field)
+    elif value and isinstance(value, str) and _kind_of(field) == kind:
+        yield value
+
+
+def _note_problem(note: str, state: ServerState) -> str:
+    """Return a warning if a note filter matches neither a rule name nor a recorded note."""
+    rules, pattern = [rule.value for rule in Rule], Pattern(f"*{note}*")
+    if not note or note.partition(":")[0] in rules or any(map(pattern.matches, rules)):
+        return ""
+    if any(pattern.matches(text) for entry in state.journal.entries() for text in entry.notes):
+        return ""
+    return f"no note contains {quoted(note)}: {unknown_name_error('rule', note, rules)}"

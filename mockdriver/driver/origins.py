@@ -1,0 +1,178 @@
+"""Remembers which CSI call created each resource, so that leaks can be reported.
+
+A call is recorded before it runs, because it can create the resource and still fail or time out.
+A record is a leak only while its resource exists. The records are independent of the journal's
+size limit.
+"""
+
+from __future__ import annotations
+
+import weakref
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from mockdriver.cloud import Cloud
+from mockdriver.cloud.errors import quoted
+from mockdriver.driver import new_volumes, snapshots
+from mockdriver.driver.access import is_out_of_band
+from mockdriver.driver.mounts.mount_table import MountTables
+from mockdriver.driver.mounts.safe_path import normalize
+from mockdriver.journal import Entry
+from mockdriver.runtime import Runtime
+
+KINDS = ("volume", "snapshot", "attachment", "mount")
+
+_MIN_RECORDS_TO_PRUNE = 1_000
+
+
+class _Resource(NamedTuple):
+    """A resource as its request identifies it. `subject` is a CSI name or a volume ID."""
+
+    kind: str
+    rpc: str
+    subject: str
+    node_id: str = ""
+    path: str = ""
+
+
+_RESOURCES: Mapping[str, Callable[[str, Any, str], _Resource]] = {
+    "CreateVolume": lambda rpc, request, _: _Resource("volume", rpc, request.name),
+    "CreateSnapshot": lambda rpc, request, _: _Resource("snapshot", rpc, request.name),
+    "CreateVolumeGroupSnapshot": lambda rpc, request, _: _Resource("snapshot", rpc, request.name),
+    "ControllerPublishVolume": lambda rpc, request, _: _Resource(
+        "attachment", rpc, request.volume_id, request.node_id
+    ),
+    "NodeStageVolume": lambda rpc, request, node_id: _Resource(
+        "mount", rpc, request.volume_id, node_id, normalize(request.staging_target_path)
+    ),
+    "NodePublishVolume": lambda rpc, request, node_id: _Resource(
+        "mount", rpc, request.volume_id, node_id, normalize(request.target_path)
+    ),
+}
+"""For each RPC that creates something, a function of the RPC name, the request and the node."""
+
+
+@dataclass(slots=True)
+class Origin:
+    sequence: int
+    entry: weakref.ref[Entry]
+    """A weak reference, so that the journal's size limit still bounds memory."""
+    acknowledged: bool = False
+    """Whether the CO has received a successful response for the resource."""
+
+    def is_running(self) -> bool:
+        entry = self.entry()
+        return entry is not None and not entry.ended
+
+
+class Leak(NamedTuple):
+    """See the Leak message in journal.proto."""
+
+    sequence: int
+    rpc: str
+    kind: str
+    id: str
+    name: str
+    node_id: str
+    path: str
+    acknowledged: bool
+
+    def __str__(self) -> str:
+        text = f"{self.kind} {'of volume ' if self.node_id else ''}{quoted(self.id)}"
+        text += f" named {quoted(self.name)}" if self.name else ""
+        text += f" on node {quoted(self.node_id)}" if self.node_id else ""
+        text += f" at {quoted(self.path)}" if self.path else ""
+        outcome = "" if self.acknowledged else ", which did not return OK"
+        return f"{text}: created by call {self.sequence}, {self.rpc}{outcome}"
+
+
+class Origins:
+    def __init__(self, cloud: Cloud, mounts: MountTables, runtime: Runtime) -> None:
+        self._cloud = cloud
+        self._mounts = mounts
+        self._lock = runtime.lock()
+        self._records: dict[_Resource, Origin] = {}
+        self._prune_at = _MIN_RECORDS_TO_PRUNE
+        self.newest_discarded = 0
+        """The newest call whose resource still existed when the cloud was replaced."""
+
+    def continue_from(self, stopped: Origins) -> None:
+        """Take over the records of a stopped driver."""
+        self._records, self.newest_discarded = stopped._records, stopped.newest_discarded
+
+    def track(self, entry: Entry, request: object) -> Origin | None:
+        """Record a call that is about to run, unless its resource already exists.
+
+        The caller holds the in-flight lock. Returns the resource's origin, if it has one.
+        """
+        identify = _RESOURCES.get(entry.rpc)
+        if identify is None:
+            return None
+        resource = identify(entry.rpc, request, entry.node_id or "")
+        if self._ids(resource):
+            return self._records.get(resource)
+        origin = Origin(entry.sequence, weakref.ref(entry))
+        with self._lock:
+            self._records[resource] = origin
+            if len(self._records) >= self._prune_at:
+                self._prune()
+        return origin
+
+    def acknowledge(self, origin: Origin | None) -> None:
+        """Record that a tracked call has succeeded."""
+        if origin is not None:
+            origin.acknowledged = True
+
+    def leaks(self, after: int) -> list[Leak]:
+        """Return the existing resources that calls after this sequence number created."""
+        with self._lock:
+            records = [item for item in self._records.items() if item[1].sequence > after]
+        return sorted(
+            Leak(
+                origin.sequence,
+                resource.rpc,
+                resource.kind,
+                id,
+                "" if resource.node_id else resource.subject,
+                resource.node_id,
+                resource.path,
+                origin.acknowledged,
+            )
+            for resource, origin in records
+            for id in self._ids(resource)
+        )
+
+    @contextmanager
+    def discarding(self) -> Iterator[None]:
+        """Forget all records if the block succeeds in replacing the cloud."""
+        leaks = self.leaks(after=0)
+        yield
+        with self._lock:
+            self._records = {}
+            self.newest_discarded = leaks[-1].sequence if leaks else self.newest_discarded
+
+    def _prune(self) -> None:
+        """Drop the records of resources that no longer exist, in amortized constant time."""
+        self._records = {
+            resource: origin
+            for resource, origin in self._records.items()
+            if origin.is_running() or self._ids(resource)
+        }
+        self._prune_at = max(_MIN_RECORDS_TO_PRUNE, 2 * len(self._records))
+
+    def _ids(self, resource: _Resource) -> list[str]:
+        """Return the IDs of a resource if it exists. A group snapshot has several."""
+        kind, rpc, subject, node_id, path = resource
+        if kind == "mount":
+            published, staged = self._mounts.paths_of(subject, node_id)
+            return [subject] if path in (staged if rpc == "NodeStageVolume" else published) else []
+        with self._cloud.core as store:
+            if kind == "attachment":
+                attachment = store.attachments.get((subject, node_id))
+                return [] if attachment is None or is_out_of_band(attachment.tags) else [subject]
+            if kind == "volume":
+                return [disk.id for disk in store.disks_tagged((new_volumes.NAME_TAG, subject))]
+            tag = snapshots.NAME_TAG if rpc == "CreateSnapshot" else snapshots.GROUP_NAME_TAG
+            return [snapshot.id for snapshot in store.snapshots_tagged((tag, subject))]
