@@ -146,7 +146,7 @@ def test_table_escapes_control_characters_in_names(fake: FakeControl) -> None:
     assert ctl("call", "ListZones", at=fake).lines == [
         "NAME         AVAILABLE GIB",
         "a\\nb\\x1b[0m  1",
-        "z              1",
+        "z            1",
     ]
 
 
