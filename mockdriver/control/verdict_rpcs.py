@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from mockdriver.cloud import CallContext
 from mockdriver.control.journal_service import JournalService
 from mockdriver.control.v1 import journal_pb2 as pb
 from mockdriver.driver.origins import KINDS, Leak
-from mockdriver.journal.violations import Rule
+from mockdriver.journal.violations import PRESETS, Hazard, Rule, Violations, merge
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import InvalidInput, plural, unknown_name_error
 from mockdriver.validation.field_types import Count, Seconds
@@ -26,17 +28,19 @@ class VerdictRpcs(JournalService):
     def VerifyRules(
         self, request: pb.VerifyRulesRequest, caller: CallContext
     ) -> pb.VerifyRulesResponse:
-        rules = [rule.value for rule in Rule]
-        for index, name in enumerate(request.ignore):
-            if name not in rules:
-                raise InvalidInput(("ignore", index), unknown_name_error("rule", name, rules))
-        violations, calls = self._journal.violations()
-        lines = [str(item) for item in violations if item.rule not in request.ignore]
+        tolerated = _tolerated(request)
+        tallies, calls = self._journal.violations()
+        reported = merge(item for item in tallies if not {item.rule, item.deviation} & tolerated)
+        violations = [item for item in reported if isinstance(item.rule, Rule)]
+        hazards = [item for item in reported if isinstance(item.rule, Hazard)]
         return pb.VerifyRulesResponse(
-            met=not lines,
+            met=not violations,
             count=calls,
-            problem="\n".join(lines),
-            violations={item.rule.value: item.times for item in violations},
+            problem="\n".join(map(str, violations)),
+            violations=_counts(item for item in merge(tallies) if isinstance(item.rule, Rule)),
+            warnings=[*map(str, hazards), *([] if calls else ["no calls were checked"])],
+            reported_violations=_counts(violations),
+            reported_warnings=_counts(hazards),
         )
 
     def ExpectNoLeaks(
@@ -82,3 +86,18 @@ class VerdictRpcs(JournalService):
         if (discarded := self._state.driver.origins.newest_discarded) > after:
             return f"the cloud was replaced while a resource from call {discarded} still existed"
         return self._journal.outside_window(after)
+
+
+def _tolerated(request: pb.VerifyRulesRequest) -> set[str]:
+    """Return the rules, warnings and deviations that a request ignores."""
+    names = [item.value for item in (*Rule, *Hazard)]
+    for index, name in enumerate(request.ignore):
+        if name not in names:
+            raise InvalidInput(("ignore", index), unknown_name_error("rule", name, names))
+    if request.preset and request.preset not in PRESETS:
+        raise InvalidInput(("preset",), unknown_name_error("preset", request.preset, PRESETS))
+    return {*request.ignore, *PRESETS.get(request.preset, ())}
+
+
+def _counts(tallies: Iterable[Violations]) -> dict[str, int]:
+    return {item.rule.value: item.times for item in tallies}

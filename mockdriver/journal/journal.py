@@ -10,7 +10,7 @@ from google.protobuf.message import Message
 
 from mockdriver.cloud import CallContext
 from mockdriver.journal.entry import MAX_REQUEST_BYTES, Entry
-from mockdriver.journal.violations import Rule, Violations
+from mockdriver.journal.violations import Deviation, Finding, Hazard, Rule, Violations
 from mockdriver.runtime import Runtime
 from mockdriver.validation.errors import plural
 
@@ -64,7 +64,7 @@ class Journal:
         self._subscribers: tuple[CallContext, ...] = ()
         self._events: deque[Entry] = deque()
         self._event_count = 0
-        self._violations: dict[Rule, Violations] = {}
+        self._violations: dict[tuple[Rule | Hazard, Deviation | None], Violations] = {}
 
     def skip_earlier_processes(self, count: int) -> None:
         """Skip the sequence numbers of `count` earlier processes. Call this before serving."""
@@ -128,17 +128,24 @@ class Journal:
         if self._on_end is not None:
             self._on_end(entry)
 
-    def note(self, entry: Entry, rule: Rule, detail: str) -> None:
-        """Record that the CO broke a rule with a call."""
-        entry.notes = (*entry.notes, f"{rule}: {detail}")
+    def note(self, entry: Entry, finding: Finding) -> None:
+        """Record a violation in the call's notes, or dangerous behavior in its warnings."""
+        rule, detail, deviation = finding
+        if isinstance(rule, Rule):
+            entry.notes = (*entry.notes, f"{rule}: {detail}")
+        else:
+            entry.warnings = (*entry.warnings, f"{rule}: {detail}")
         with self._lock:
-            tally = self._violations.get(rule) or Violations(
-                rule, 0, entry.sequence, entry.rpc, detail
+            tally = self._violations.get((rule, deviation)) or Violations(
+                rule, 0, entry.sequence, entry.rpc, detail, deviation
             )
-            self._violations[rule] = tally._replace(times=tally.times + 1)
+            self._violations[rule, deviation] = tally._replace(times=tally.times + 1)
 
     def violations(self) -> tuple[list[Violations], int]:
-        """Return the violations and the number of calls since `clear`, dropped calls included."""
+        """Return the tallies of findings, and the number of calls, dropped calls included.
+
+        Both cover the time since `clear`.
+        """
         with self._lock:
             return list(self._violations.values()), len(self._ring) + self._dropped
 

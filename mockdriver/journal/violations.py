@@ -1,7 +1,8 @@
-"""The rules that CSI 1.14.0 requires a CO to follow, and a tally of violations."""
+"""The rules that CSI 1.14.0 sets for a CO, the warnings, and the presets that tolerate some."""
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Mapping
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -32,15 +33,51 @@ class Rule(StrEnum):
     EXHAUSTED_RETRY = "exhausted-retry"
 
 
-class Violations(NamedTuple):
-    """How often one rule was broken, and the first occurrence."""
+class Hazard(StrEnum):
+    """Dangerous behavior that breaks no MUST. It is reported as a warning."""
 
-    rule: Rule
+    SECOND_NODE = "second-node"
+
+
+class Deviation(StrEnum):
+    """Circumstances in which an orchestrator is known to break a rule or cause a warning."""
+
+    FORCED_DETACH = "forced detach"
+
+
+PRESETS: Mapping[str, frozenset[Rule | Hazard | Deviation]] = {
+    "kubernetes": frozenset({Rule.UNCHANGED_RETRY, Rule.EXHAUSTED_RETRY, *Deviation}),
+}
+"""What each preset tolerates: a rule or a warning as a whole, or only in some circumstances."""
+
+
+class Finding(NamedTuple):
+    """One violation or warning."""
+
+    rule: Rule | Hazard
+    detail: str
+    deviation: Deviation | None = None
+
+
+class Violations(NamedTuple):
+    """How often one rule was broken or one warning was given, and the first occurrence."""
+
+    rule: Rule | Hazard
     times: int
     sequence: int
     rpc: str
     detail: str
+    deviation: Deviation | None = None
 
     def __str__(self) -> str:
         more = f" ({self.times - 1} more)" if self.times > 1 else ""
         return f"{self.rule}: call {self.sequence}, {self.rpc}: {self.detail}{more}"
+
+
+def merge(tallies: Iterable[Violations]) -> list[Violations]:
+    """Combine the tallies of each rule, which the journal keeps separately for each deviation."""
+    merged: dict[Rule | Hazard, Violations] = {}
+    for tally in tallies:
+        first = merged.get(tally.rule)
+        merged[tally.rule] = first._replace(times=first.times + tally.times) if first else tally
+    return list(merged.values())

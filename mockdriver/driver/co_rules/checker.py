@@ -13,7 +13,7 @@ from mockdriver.driver.errors import DriverError, PathInTheWay
 from mockdriver.driver.status import truncate
 from mockdriver.journal import Entry, Journal
 from mockdriver.journal.entry import parse_message
-from mockdriver.journal.violations import Rule
+from mockdriver.journal.violations import Finding, Rule
 from mockdriver.runtime import Runtime
 
 
@@ -55,7 +55,7 @@ class RuleChecker:
     def failed(self, entry: Entry, error: Exception, code: str) -> None:
         request = parse_message(entry.request_type, entry.request_bytes)
         if rule := _violated_rule(error, request, injected=bool(entry.faults)):
-            self._journal.note(entry, rule, truncate(str(error)))
+            self._journal.note(entry, Finding(rule, truncate(str(error))))
         if request is not None and not entry.omitted_bytes:
             call = _call(entry, request)
             with self._lock:
@@ -64,7 +64,7 @@ class RuleChecker:
 
     def _record(self, entry: Entry, findings: Findings) -> None:
         for rule, detail in findings:
-            self._journal.note(entry, rule, detail)
+            self._journal.note(entry, Finding(rule, detail))
 
 
 def _call(entry: Entry, request: object) -> Call:
