@@ -89,7 +89,11 @@ def test_only_the_creation_parameters_are_confirmed() -> None:
     assert reason(driver, "vol", parameters=parameters).startswith("parameters: ")
 
 
-def test_mismatched_context_or_mutable_parameters_are_not_confirmed() -> None:
+def test_mismatched_mutable_parameters_are_not_confirmed() -> None:
     driver = small_driver()
-    assert reason(driver, volume_context={"a": "b"}).startswith("volume_context: ")
     assert reason(driver, mutable_parameters={"a": "b"}).startswith("mutable_parameters: ")
+
+
+def test_volume_context_is_confirmed_and_echoed() -> None:
+    response = assert_ok(validate(small_driver(), volume_context={"pool": "fast"}))
+    assert response.confirmed.volume_context == {"pool": "fast"}

@@ -45,7 +45,8 @@ class QueryRpcs(ControllerBase):
         """Confirm that the volume supports the requested capabilities and parameters.
 
         If it does not, the call still succeeds, and the response's message gives the reason (CSI
-        spec, ValidateVolumeCapabilities).
+        spec, ValidateVolumeCapabilities). Any volume_context is confirmed, because provisioners add
+        their own keys to it.
         """
         disk = self._context.describe_volume(request.volume_id, caller).disk
         response = csi_pb2.ValidateVolumeCapabilitiesResponse()
@@ -73,8 +74,6 @@ class QueryRpcs(ControllerBase):
             self._context.contents.check(request.volume_capabilities, disk.id)
         except InvalidField as error:
             return str(error)
-        if request.volume_context:
-            return "volume_context: must be empty, because the volume has no context"
         if request.parameters and dict(request.parameters) != new_volumes.parameters_of(disk):
             return "parameters: the volume was created with different values"
         if not new_volumes.has_mutable_parameters(disk, request.mutable_parameters):
