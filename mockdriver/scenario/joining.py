@@ -70,11 +70,17 @@ def _create(cloud: Cloud, template: InstanceTemplate, node: str) -> None:
     digest = sha256(name).hexdigest()
     prefix = node if len(name) <= _MAX_PREFIX_BYTES else digest
     zones = template.zones or (cloud.inspect(lambda store: store.region.default_zone),)
-    fields = {
+    fields: dict[str, object] = {
         "type": template.type,
         "network_interfaces": template.network_interfaces,
-        "boot_disk": template.boot_disk and template.boot_disk.replace(NODE_PLACEHOLDER, prefix),
         "attached": [f"{prefix}-attached-{n + 1}" for n in range(template.attached)],
     }
+    boot_disk = template.boot_disk
+    if boot_disk is True and cloud.settings.id_formats.boot_disk is None:
+        boot_disk = f"{NODE_PLACEHOLDER}-boot"
+    if isinstance(boot_disk, str):
+        boot_disk = boot_disk.replace(NODE_PLACEHOLDER, prefix)
+    if boot_disk is not None:
+        fields["boot_disk"] = boot_disk
     zone = zones[int(digest, 16) % len(zones)]
     add_instance(cloud, plan_instance(validate(NewInstance, fields), node, zone=zone))
