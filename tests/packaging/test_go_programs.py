@@ -13,13 +13,13 @@ LOCAL_PROGRAMS = {"csi-client", "csi-load", "e2e-lines"}
 
 
 def test_version_of_a_local_program_follows_its_source(tmp_path: Path) -> None:
-    folder = tmp_path / "one"
-    folder.mkdir()
-    (folder / "go.mod").write_text("module a.invalid/one\n\ngo 1.25\n\ntool a.invalid/one\n")
-    (folder / "go.sum").write_text("")
-    source = folder / "main.go"
+    directory = tmp_path / "one"
+    directory.mkdir()
+    (directory / "go.mod").write_text("module a.invalid/one\n\ngo 1.25\n\ntool a.invalid/one\n")
+    (directory / "go.sum").write_text("")
+    source = directory / "main.go"
     source.write_text("package main\n")
-    before = GoProgram(folder)
+    before = GoProgram(directory)
     versions = {before.version}
     source.write_text("package main\n\nfunc main() {}\n")
 
