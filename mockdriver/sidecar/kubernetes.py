@@ -5,18 +5,16 @@ from __future__ import annotations
 import asyncio
 import json
 import logging
-import warnings
 from collections.abc import AsyncIterator
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from http import HTTPStatus
 from typing import Any
 
 import httpx
-import kr8s.asyncio
-import yaml
 
-from mockdriver.sidecar.errors import ApiError, ConfigurationError
+from mockdriver.sidecar.api_session import ApiSession
+from mockdriver.sidecar.errors import ApiError
 
 log = logging.getLogger(__name__)
 
@@ -26,7 +24,8 @@ _REQUEST_TIMEOUT_SECONDS = 30
 _WATCH_SECONDS = 60
 _PAGE_SIZE = 500
 _CONCURRENT_REQUESTS = 4  # httpx scans its whole connection pool for each request
-_CONNECTION_ERRORS = (httpx.HTTPError, kr8s.APITimeoutError, kr8s.ServerError, OSError)
+_RETRIES = 10  # as in client-go
+_MAX_RETRY_AFTER_SECONDS = 300
 
 
 @dataclass(frozen=True)
@@ -45,9 +44,12 @@ VOLUME_ATTACHMENTS = Resource("storage.k8s.io/v1", "volumeattachments")
 
 
 class Kubernetes:
-    """A client of the API server. Every request raises ApiError if it fails."""
+    """A client of the API server. Every request raises ApiError if it fails.
 
-    def __init__(self, api: kr8s.asyncio.Api) -> None:
+    Throttled requests are retried, except for watches: their callers must know about the delay.
+    """
+
+    def __init__(self, api: ApiSession) -> None:
         self._api = api
         self._request_slots = asyncio.Semaphore(_CONCURRENT_REQUESTS)
 
@@ -63,7 +65,15 @@ class Kubernetes:
     async def create(self, resource: Resource, manifest: Json) -> Json:
         return await self._request("POST", resource, json=manifest)
 
-    async def patch(self, resource: Resource, snapshot: Json, patch: Json, **query: str) -> Json:
+    async def patch(
+        self,
+        resource: Resource,
+        snapshot: Json,
+        patch: Json,
+        *,
+        retries: int = _RETRIES,
+        **query: str,
+    ) -> Json:
         """Apply a merge patch. Fails with status 409 if the object has changed since `snapshot`."""
         metadata = snapshot["metadata"]
         precondition = {"resourceVersion": metadata["resourceVersion"]}
@@ -74,6 +84,7 @@ class Kubernetes:
             json=patch | {"metadata": patch.get("metadata", {}) | precondition},
             headers={"Content-Type": "application/merge-patch+json"},
             params=query,
+            retries=retries,
         )
 
     async def pages(self, resource: Resource) -> AsyncIterator[Json]:
@@ -100,14 +111,29 @@ class Kubernetes:
             yield _watch_events(body)
 
     async def _request(
-        self, method: str, resource: Resource, name: str = "", **options: Any
+        self,
+        method: str,
+        resource: Resource,
+        name: str = "",
+        *,
+        retries: int = _RETRIES,
+        **options: Any,
     ) -> Json:
-        async with (
-            self._request_slots,
-            self._open(method, resource, name, timeout=_REQUEST_TIMEOUT_SECONDS, **options) as body,
-        ):
-            result: Json = body.json()
-            return result
+        options["timeout"] = _REQUEST_TIMEOUT_SECONDS
+        while True:
+            try:
+                async with (
+                    self._request_slots,
+                    self._open(method, resource, name, **options) as body,
+                ):
+                    result: Json = body.json()
+                    return result
+            except ApiError as error:
+                if not error.retry_after or not retries:
+                    raise
+                retries -= 1
+                log.info("The API server is busy, retrying in %gs: %s", error.retry_after, error)
+                await asyncio.sleep(error.retry_after)
 
     @asynccontextmanager
     async def _open(
@@ -116,45 +142,31 @@ class Kubernetes:
         url = f"{resource.plural}/{name}".rstrip("/")
         options |= {"version": resource.version, "namespace": resource.namespace, "url": url}
         try:
-            async with AsyncExitStack() as stack:
-                # With raise_for_status, kr8s reloads its credentials and closes all connections
-                # after a 401 or 403. That suits an expired token, but not a missing permission.
-                for reload_credentials in (False, True):
-                    response = await stack.enter_async_context(
-                        self._api.call_api(method, raise_for_status=reload_credentials, **options)
-                    )
-                    if response.status_code != HTTPStatus.UNAUTHORIZED:
-                        break
+            async with self._api.call_api(method, **options) as response:
                 if response.is_error:
                     await response.aread()
-                    raise ApiError(response.status_code, f"{method} {url}: {_message(response)}")
+                    status = response.status_code
+                    delay = _retry_after(status, response.headers.get("Retry-After"))
+                    raise ApiError(status, f"{method} {url}: {_message(response)}", delay)
                 yield response
-        except _CONNECTION_ERRORS as error:
+        except (httpx.HTTPError, OSError) as error:
             raise ApiError(None, f"{method} {url}: {error!r}") from error
 
 
 async def connect(kubeconfig: str | None) -> Kubernetes:
-    """Wait for the API server. Raises ConfigurationError if there are no usable credentials."""
-    # kr8s warns about versions newer than its object classes, which this package does not use.
-    warnings.filterwarnings("ignore", message="Kubernetes version .* is not supported")
-    account = "" if kubeconfig else None  # an invalid file must not fall back to the pod's token
-    while True:
-        try:
-            async with asyncio.timeout(_REQUEST_TIMEOUT_SECONDS):
-                return Kubernetes(
-                    await kr8s.asyncio.api(kubeconfig=kubeconfig, serviceaccount=account)
-                )
-        except _CONNECTION_ERRORS as error:
-            log.warning("Cannot connect to the Kubernetes API server, retrying: %r", error)
-            await asyncio.sleep(2)
-        except (ValueError, LookupError, TypeError, AttributeError, yaml.YAMLError) as error:
-            source = f"--kubeconfig {kubeconfig!r}" if kubeconfig else "the environment"
-            # A YAML error quotes the file, which contains credentials.
-            cause = "invalid YAML" if isinstance(error, yaml.YAMLError) else error
-            raise ConfigurationError(
-                f"cannot load Kubernetes credentials from {source}: {cause}. "
-                "Pass a valid --kubeconfig, or run in a pod that has a ServiceAccount token."
-            ) from error
+    """Return a client. Raises ConfigurationError if there are no usable credentials."""
+    return Kubernetes(await ApiSession.open(kubeconfig))
+
+
+def _retry_after(status: int | None, seconds: str | int | None) -> int:
+    """Return the delay that an error response requests, or 0. A 429 always requests one."""
+    throttled = status == HTTPStatus.TOO_MANY_REQUESTS
+    if not throttled and (status or 0) < HTTPStatus.INTERNAL_SERVER_ERROR:
+        return 0
+    try:
+        return min(max(int(str(seconds)), 1), _MAX_RETRY_AFTER_SECONDS)
+    except ValueError:
+        return 1 if throttled else 0
 
 
 async def _watch_events(response: httpx.Response) -> AsyncIterator[Json]:
@@ -164,7 +176,10 @@ async def _watch_events(response: httpx.Response) -> AsyncIterator[Json]:
         *lines, rest = (rest + chunk).split(b"\n")
         for event in map(json.loads, lines):
             if event["type"] == "ERROR":
-                raise ApiError(event["object"].get("code"), event["object"].get("message", ""))
+                status = event["object"]
+                code = status.get("code", HTTPStatus.INTERNAL_SERVER_ERROR)
+                delay = _retry_after(code, (status.get("details") or {}).get("retryAfterSeconds"))
+                raise ApiError(code, status.get("message", ""), delay)
             yield event
 
 

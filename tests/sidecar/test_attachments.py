@@ -27,7 +27,7 @@ def attachment(volume, attacher="driver"):
 
 
 class ApiServer:
-    """Replaces kr8s. Lists have one item per page, and a GET of a PersistentVolume takes 1 s."""
+    """Replaces ApiSession. A list page has one item, and a PersistentVolume GET takes 1 s."""
 
     def __init__(self):
         self.listed = []

@@ -30,7 +30,7 @@ def merge(target, patch):
 
 
 class ApiServer:
-    """Replaces kr8s. It stores a Node and its CSINode, and enforces resourceVersion."""
+    """Replaces ApiSession. It stores a Node and its CSINode, and enforces resourceVersion."""
 
     def __init__(self):
         metadata = {"name": "worker", "resourceVersion": "1"}
