@@ -6,7 +6,7 @@ import asyncio
 import logging
 import socket
 from collections.abc import AsyncIterator
-from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
@@ -83,10 +83,8 @@ class Controller:
         return task
 
     async def _refresh(self, node_id: str) -> None:
-        with suppress(TimeoutError):
-            async with asyncio.timeout(self._settings.timeout):
-                for informer in self._triggers:  # just after a start, node and period are unknown
-                    await informer.synced.wait()
+        for informer in self._triggers:  # just after a start, node and period are unknown
+            await informer.listed.wait()
         await asyncio.gather(*map(self._queue.refresh_now, self._queue.names_of(node_id)))
 
 

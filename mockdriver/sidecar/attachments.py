@@ -10,7 +10,7 @@ from dataclasses import dataclass
 import grpc
 
 from mockdriver.co.volume_records import VolumeRecords
-from mockdriver.sidecar.errors import LookupFailed, StaleSnapshot
+from mockdriver.sidecar.errors import ApiError, LookupFailed, StaleSnapshot
 from mockdriver.sidecar.informer import Informer
 from mockdriver.sidecar.kubernetes import PERSISTENT_VOLUMES, VOLUME_ATTACHMENTS, Json, Kubernetes
 
@@ -46,19 +46,23 @@ class Attachments(Informer):
     @asynccontextmanager
     async def recording(self, node: str) -> AsyncIterator[set[str]]:
         """Yield the ids of all volumes that are managed on `node` at any time during the block."""
-        try:
-            async with asyncio.timeout(self._sync_timeout):
-                await self.synced.wait()
-        except TimeoutError:
-            raise LookupFailed(f"cannot read VolumeAttachments: {self.last_error}") from None
+        await self._wait_for(self.synced)
         interruptions = self.interruptions
         with self._records.recording(node) as managed:
             yield managed
+            await self._wait_for(self.caught_up)
             async with self._updating:  # an event may still be waiting for its PersistentVolume
                 if self.interruptions != interruptions or not self.synced.is_set():
                     raise StaleSnapshot("the VolumeAttachment watch was interrupted")
         if _IN_TREE in managed:
             raise LookupFailed("the node has a migrated in-tree volume, which is not supported")
+
+    async def _wait_for(self, event: asyncio.Event) -> None:
+        try:
+            async with asyncio.timeout(self._sync_timeout):
+                await event.wait()
+        except TimeoutError:
+            raise ApiError(None, f"cannot read VolumeAttachments: {self.last_error}") from None
 
     def record(self, node: str, volume_id: str) -> None:
         """Count a volume as managed until its VolumeAttachment is deleted."""

@@ -1,31 +1,52 @@
-"""List and watch one resource, and list it again whenever the watch fails."""
+"""List and watch one resource, and list it again if the watch cannot be resumed."""
 
 from __future__ import annotations
 
 import asyncio
 import logging
 from abc import ABC, abstractmethod
+from http import HTTPStatus
 
 from mockdriver.sidecar.errors import ApiError
 from mockdriver.sidecar.kubernetes import Json, Kubernetes, Resource
 
 log = logging.getLogger(__name__)
 
-_FIRST_BACKOFF_SECONDS = 0.1
+_FIRST_BACKOFF_SECONDS = 0.5
 _MAX_BACKOFF_SECONDS = 5.0
+
+_STABLE_WATCH_SECONDS = 1.0
+"""A watch that ends sooner is short. One that lasts this long has delivered its backlog."""
+_SHORT_WATCH_DELAY_SECONDS = 2.0
+_MAX_SHORT_WATCHES = 10
+"""After this many short watches in a row without an event, only a list can make progress."""
+
+_RESUMABLE_STATUSES = (
+    None,
+    HTTPStatus.UNAUTHORIZED,
+    HTTPStatus.TOO_MANY_REQUESTS,
+    HTTPStatus.SERVICE_UNAVAILABLE,
+)
 
 
 class Informer(ABC):
     """Reports changes to its subclass, which stores only the fields that it needs."""
 
     def __init__(self, kubernetes: Kubernetes, resource: Resource) -> None:
+        self.listed = asyncio.Event()
+        """Set after the first complete list."""
         self.synced = asyncio.Event()
-        """Set while the list is complete and the watch is open."""
+        """Set from the first watch after a list until another list is needed."""
+        self.caught_up = asyncio.Event()
+        """Cleared while events may be waiting on the server for the watch to resume."""
         self.interruptions = 0
+        """How often events were lost, so that a new list was needed."""
         self.last_error = "the initial list has not finished"
         self._kubernetes = kubernetes
         self._resource = resource
         self._names: set[str] = set()
+        self._version = ""
+        self._backoff = _FIRST_BACKOFF_SECONDS
 
     @abstractmethod
     async def updated(self, name: str, item: Json) -> None:
@@ -36,20 +57,16 @@ class Informer(ABC):
         """Handle a deletion, including one that happened while the watch was down."""
 
     async def run(self) -> None:
-        backoff = _FIRST_BACKOFF_SECONDS
         while True:
             try:
-                version = await self.relist()
-                while True:
-                    version = await self._watch(version)
-                    backoff = _FIRST_BACKOFF_SECONDS
+                self._version = await self.relist()
+                self.listed.set()
+                self.caught_up.set()
+                await self._follow()
             except ApiError as error:
                 self.synced.clear()
                 self.interruptions += 1
-                self.last_error = str(error)
-                log.warning("Cannot watch %s, listing again: %s", self._resource.plural, error)
-                await asyncio.sleep(backoff)
-                backoff = min(2 * backoff, _MAX_BACKOFF_SECONDS)
+                await self._back_off(error, "listing again")
 
     async def relist(self) -> str:
         """Report all objects, and return the resourceVersion of the list."""
@@ -62,17 +79,53 @@ class Informer(ABC):
             self._delete(name)
         return str(page["metadata"]["resourceVersion"])
 
-    async def _watch(self, version: str) -> str:
-        async with self._kubernetes.watch(self._resource, version) as events:
+    async def _follow(self) -> None:
+        """Watch and resume until a new list is needed, and then raise ApiError."""
+        loop, short_watches = asyncio.get_running_loop(), 0
+        while short_watches < _MAX_SHORT_WATCHES:
+            started, version = loop.time(), self._version
+            try:
+                await self._watch()
+            except ApiError as error:
+                if error.status not in _RESUMABLE_STATUSES:
+                    raise
+                self.caught_up.clear()
+                await self._back_off(error, "resuming")
+                continue
+            self._mark_caught_up()
+            short = loop.time() - started < _STABLE_WATCH_SECONDS
+            short_watches = short_watches + 1 if short and self._version == version else 0
+            if short:
+                self.caught_up.clear()  # current waiters have already been woken
+                await asyncio.sleep(_SHORT_WATCH_DELAY_SECONDS)
+        raise ApiError(None, f"{short_watches} watches in a row ended immediately")
+
+    async def _watch(self) -> None:
+        async with self._kubernetes.watch(self._resource, self._version) as events:
             self.synced.set()
-            async for event in events:
-                metadata = event["object"]["metadata"]
-                version = metadata["resourceVersion"]
-                if event["type"] == "DELETED":
-                    self._delete(metadata["name"])
-                elif event["type"] != "BOOKMARK":
-                    await self._update(event["object"])
-        return version
+            loop = asyncio.get_running_loop()
+            stable = loop.call_later(_STABLE_WATCH_SECONDS, self._mark_caught_up)
+            try:
+                async for event in events:
+                    metadata = event["object"]["metadata"]
+                    if event["type"] == "DELETED":
+                        self._delete(metadata["name"])
+                    elif event["type"] != "BOOKMARK":
+                        await self._update(event["object"])
+                    self._version = metadata["resourceVersion"]  # a failed event is replayed
+            finally:
+                stable.cancel()
+
+    def _mark_caught_up(self) -> None:
+        self.caught_up.set()
+        self._backoff = _FIRST_BACKOFF_SECONDS
+
+    async def _back_off(self, error: ApiError, action: str) -> None:
+        self.last_error = str(error)
+        delay = max(self._backoff, error.retry_after)
+        self._backoff = min(2 * self._backoff, _MAX_BACKOFF_SECONDS)
+        log.warning("Cannot watch %s, %s in %gs: %s", self._resource.plural, action, delay, error)
+        await asyncio.sleep(delay)
 
     async def _update(self, item: Json) -> None:
         self._names.add(item["metadata"]["name"])

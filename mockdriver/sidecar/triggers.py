@@ -54,8 +54,11 @@ class CsiNodes(Informer):
         """Use a dry run to find out whether the API server drops `driverRegistrations`."""
         probe = {"spec": {"driverRegistrations": [{"name": "gate.invalid", "nodeID": "probe"}]}}
         try:
-            result = await self._kubernetes.patch(CSI_NODES, csinode, probe, dryRun="All")
+            result = await self._kubernetes.patch(
+                CSI_NODES, csinode, probe, retries=0, dryRun="All"
+            )
         except ApiError as error:
+            self._gate_checked = bool(error.retry_after)  # spare a busy server one request per node
             log.debug("Cannot check the API server's feature gate: %s", error)
             return
         self._gate_checked = True

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Protocol
 
-from mockdriver.sidecar.errors import LookupFailed, StaleSnapshot
+from mockdriver.sidecar.errors import ApiError, LookupFailed, StaleSnapshot
 
 log = logging.getLogger(__name__)
 
@@ -100,31 +100,36 @@ class WorkQueue:
 
     async def _process(self, node: _Node) -> None:
         refresh, node.refresh_due = node.refresh_due, False
-        succeeded = await self._look_up(node.name, refresh=refresh)
+        error = await self._look_up(node.name, refresh=refresh)
         if self._nodes.get(node.name) is not node:
             return
-        if succeeded or not node.pending:
+        # KEP-6011 retries a failed refresh only if the API server was unavailable.
+        unavailable = isinstance(error, ApiError) and error.transient
+        if error is None or not (node.pending or unavailable):
             node.backoff = 0
             self._schedule_refresh(node, 1 - _JITTER, 1 + _JITTER)
-        else:
-            node.backoff = min(2 * node.backoff or self._first_backoff, self._max_backoff)
-            node.cancel_timer()
-            node.timer = asyncio.get_running_loop().call_later(node.backoff, self._retry, node)
+            return
+        node.backoff = min(2 * node.backoff or self._first_backoff, self._max_backoff)
+        delay = max(node.backoff, error.retry_after if isinstance(error, ApiError) else 0)
+        node.cancel_timer()
+        node.timer = asyncio.get_running_loop().call_later(delay, self._retry, node, refresh)
 
-    async def _look_up(self, name: str, *, refresh: bool) -> bool:
+    async def _look_up(self, name: str, *, refresh: bool) -> LookupFailed | None:
         while True:
             try:
                 await self._reconcile(name, refresh=refresh)
-                return True
+                return None
             except StaleSnapshot as reason:
                 log.info("Node %s: discarding the lookup result because %s", name, reason)
             except LookupFailed as error:
                 log.warning("Node %s: %s", name, error)
-                return False
+                return error
 
-    def _retry(self, node: _Node) -> None:
+    def _retry(self, node: _Node, refresh: bool) -> None:
         node.timer = None
         self.track(node.name, node.node_id, pending=node.pending)
+        if refresh:
+            self.request_refresh(node.name)
 
     def _schedule_refresh(self, node: _Node, earliest: float, latest: float) -> None:
         """Refresh the node at a random time between two multiples of the period."""
