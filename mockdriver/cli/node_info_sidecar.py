@@ -27,9 +27,11 @@ def _duration(text: str) -> float:
 
 
 def _host_and_port(text: str) -> TcpAddress:
-    """As in the CSI sidecars, an empty host means all interfaces."""
+    """As in the CSI sidecars, an empty host means all interfaces, with IPv4 and IPv6."""
     try:
-        return parse_host_port(f"0.0.0.0{text}" if text.startswith(":") else text)  # noqa: S104
+        if text.startswith(":"):
+            return TcpAddress("", parse_host_port(f"localhost{text}").port)
+        return parse_host_port(text)
     except EndpointError:
         raise ValueError(
             f"{quoted(text)} must be [HOST]:PORT, such as :8080 or 127.0.0.1:8080"
@@ -60,7 +62,7 @@ def _host_and_port(text: str) -> TcpAddress:
     "--http-endpoint",
     read=_host_and_port,
     metavar="[HOST]:PORT",
-    help="Address for /metrics and /healthz.",
+    help="Address for /metrics and /healthz. An empty host serves IPv4 and IPv6.",
 )
 @option(
     "--timeout", read=_duration, default="15s", metavar="DURATION", help="Timeout of a CSI request."
@@ -70,7 +72,8 @@ def _host_and_port(text: str) -> TcpAddress:
     read=_duration,
     default="1s",
     metavar="DURATION",
-    help="Initial backoff for a failed registration. It doubles after each failure.",
+    help="Initial backoff for a failed registration, and for a refresh while the API server is "
+    "unavailable. It doubles after each failure.",
 )
 @option(
     "--retry-interval-max",

@@ -4,22 +4,20 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import socket
-from collections.abc import AsyncIterator
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AsyncExitStack
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
 
-import grpc
-from prometheus_client import CollectorRegistry, start_http_server
+from prometheus_client import CollectorRegistry
 
-from mockdriver.endpoint import grpc_target
+from mockdriver.endpoint import TcpAddress
 from mockdriver.sidecar.attachments import Attachments
 from mockdriver.sidecar.csi_plugin import CsiPlugin, open_channel
 from mockdriver.sidecar.errors import ConfigurationError
 from mockdriver.sidecar.events import Events
 from mockdriver.sidecar.kubernetes import Kubernetes, connect
+from mockdriver.sidecar.metrics_server import serve_metrics
 from mockdriver.sidecar.proxy import Proxy
 from mockdriver.sidecar.reconciler import Reconciler
 from mockdriver.sidecar.triggers import CsiDrivers, CsiNodes
@@ -35,7 +33,7 @@ class Settings:
     csi_address: Path
     proxy_address: Path | None
     kubeconfig: str | None
-    http_endpoint: tuple[str, int] | None
+    http_endpoint: TcpAddress | None
     timeout: float
     retry_interval_start: float
     retry_interval_max: float
@@ -91,45 +89,20 @@ class Controller:
 async def run(settings: Settings) -> None:
     """Run until cancelled. Raises ConfigurationError."""
     registry = CollectorRegistry()
-    if settings.http_endpoint is not None:
-        _serve_metrics(*settings.http_endpoint, registry)
-    kubernetes = await connect(settings.kubeconfig)
-    async with open_channel(settings.csi_address) as channel, AsyncExitStack() as stack:
+    async with AsyncExitStack() as stack:
+        if settings.http_endpoint is not None:
+            stack.enter_context(serve_metrics(settings.http_endpoint, registry))
+        kubernetes = await connect(settings.kubeconfig)
+        channel = await stack.enter_async_context(open_channel(settings.csi_address))
         plugin = CsiPlugin(channel, settings.timeout, registry)
         log.info("Connecting to the CSI driver at %s", settings.csi_address)
         await plugin.wait_for_name()
         controller = Controller(kubernetes, plugin, settings)
-        if settings.proxy_address is not None:
-            proxy = Proxy(channel, controller)
-            await stack.enter_async_context(_serve_proxy(settings.proxy_address, proxy))
         log.info("Processing node registrations of the driver %s", plugin.name)
-        await controller.run()
-
-
-def _serve_metrics(host: str, port: int, registry: CollectorRegistry) -> None:
-    try:
-        server, _ = start_http_server(port, host, registry)
-    except OSError as error:
-        raise ConfigurationError(f"--http-endpoint {host}:{port}: {error.strerror}") from error
-    log.info("Serving metrics on port %d", server.server_port)
-
-
-@asynccontextmanager
-async def _serve_proxy(path: Path, proxy: Proxy) -> AsyncIterator[None]:
-    with socket.socket(socket.AF_UNIX) as probe:  # gRPC would replace a socket that is in use
-        if probe.connect_ex(str(path)) == 0:
-            raise ConfigurationError(
-                f"--proxy-address {str(path)!r}: another process listens there; use a new path"
-            )
-    server = grpc.aio.server(handlers=[proxy])
-    try:
-        server.add_insecure_port(grpc_target(path))
-    except RuntimeError as error:
-        raise ConfigurationError(
-            f"--proxy-address {str(path)!r}: cannot listen; use a new path in a writable directory"
-        ) from error
-    await server.start()
-    try:
-        yield
-    finally:
-        await server.stop(grace=1)
+        try:
+            async with asyncio.TaskGroup() as tasks:
+                if settings.proxy_address is not None:
+                    tasks.create_task(Proxy(channel, controller).serve(settings.proxy_address))
+                tasks.create_task(controller.run())
+        except* ConfigurationError as errors:
+            raise errors.exceptions[0] from None

@@ -1,19 +1,25 @@
 """A gRPC proxy between csi-attacher and the driver.
 
 It forwards requests and responses unchanged. It records each volume before it is published, and
-holds back RESOURCE_EXHAUSTED briefly so that the node's count is corrected first.
+holds back RESOURCE_EXHAUSTED briefly so that the node's count is corrected first. It listens only
+while the driver is connected, so that the attacher notices a driver restart.
 """
 
 from __future__ import annotations
 
 import asyncio
 import logging
+import socket
 from functools import partial
+from pathlib import Path
 from typing import Any, Protocol
 
 import grpc
 
 from csi_spec import csi_pb2
+from mockdriver.endpoint import grpc_target
+from mockdriver.sidecar.csi_plugin import SIZE_LIMITS
+from mockdriver.sidecar.errors import ConfigurationError
 
 log = logging.getLogger(__name__)
 
@@ -35,6 +41,34 @@ class Proxy(grpc.GenericRpcHandler):
         self._channel = channel
         self._observer = observer
 
+    async def serve(self, path: Path) -> None:
+        """Run until cancelled. Raises ConfigurationError if the socket cannot be created."""
+        while True:
+            await self._channel.channel_ready()
+            server = self._listen(path)
+            try:
+                await server.start()
+                await self._channel.wait_for_state_change(grpc.ChannelConnectivity.READY)
+                log.warning("Lost the CSI driver; closing the proxy socket until it is back")
+            finally:
+                await server.stop(grace=1)
+
+    def _listen(self, path: Path) -> grpc.aio.Server:
+        with socket.socket(socket.AF_UNIX) as probe:  # gRPC would replace a socket that is in use
+            if probe.connect_ex(str(path)) == 0:
+                raise ConfigurationError(
+                    f"--proxy-address {str(path)!r}: another process listens there; use a new path"
+                )
+        server = grpc.aio.server(handlers=[self], options=list(SIZE_LIMITS.items()))
+        try:
+            server.add_insecure_port(grpc_target(path))
+        except RuntimeError as error:
+            raise ConfigurationError(
+                f"--proxy-address {str(path)!r}: cannot listen; "
+                "use a new path in a writable directory"
+            ) from error
+        return server
+
     def service(
         self, handler_call_details: grpc.HandlerCallDetails
     ) -> grpc.RpcMethodHandler[Any, Any]:
@@ -53,7 +87,6 @@ class Proxy(grpc.GenericRpcHandler):
                 request,
                 timeout=context.time_remaining(),
                 metadata=context.invocation_metadata(),
-                wait_for_ready=True,  # csi-attacher exits if its first requests fail
             )
         except grpc.aio.AioRpcError as error:
             if publish is not None and error.code() is grpc.StatusCode.RESOURCE_EXHAUSTED:
