@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import sys
 from importlib import import_module
-from typing import Any
+from typing import Any, NamedTuple
 
 import click
 
@@ -17,32 +17,50 @@ from mockdriver.validation.errors import ScenarioErrors, unknown_name
 # JSON log. Set GRPC_VERBOSITY to see them.
 os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
 
+
+class _Entry(NamedTuple):
+    """`module` defines the command, as a function named after it.
+
+    `summary` repeats the first line of the command's help, so that `--help` imports no command.
+    tests/cli/test_program.py compares the two. A command without a summary is hidden.
+    """
+
+    module: str
+    summary: str | None
+
+
 COMMANDS = {
-    "serve": "mockdriver.cli.serve",
-    "agent": "mockdriver.cli.agent",
-    "wait": "mockdriver.cli.wait",
-    "node-info-sidecar": "mockdriver.cli.node_info_sidecar",
-    "play": "mockdriver.cli.play",
-    "ctl": "mockdriver.cli.ctl",
-    "check": "mockdriver.cli.scenarios",
-    "scenarios": "mockdriver.cli.scenarios",
-    "schema": "mockdriver.cli.scenarios",
-    "pin-volume": "mockdriver.cli.pin_volume",
+    "serve": _Entry("serve", "Serve the CSI services until SIGTERM or Ctrl-C."),
+    "agent": _Entry("agent", "Run the node plugin for a controller on another machine."),
+    "wait": _Entry("wait", "Wait until a server's gRPC health service reports that it is ready."),
+    "node-info-sidecar": _Entry(
+        "node_info_sidecar", "Complete KEP-6011 node registrations for any CSI driver."
+    ),
+    "play": _Entry("play", "Run the stories in scenario files."),
+    "ctl": _Entry("ctl", "Inspect and control a running server."),
+    "check": _Entry("scenarios", "Validate scenario files."),
+    "scenarios": _Entry("scenarios", "List the built-in scenarios."),
+    "schema": _Entry("scenarios", "Print the JSON Schema of scenario files, for editors."),
+    "pin-volume": _Entry("pin_volume", None),
 }
-"""The module that defines each command, as a function named after the command."""
+_LISTED = {name: entry.summary for name, entry in COMMANDS.items() if entry.summary}
 
 
 class _LazyCommands(click.Group):
     """Imports commands on demand, because gRPC is slow to import and not every command uses it."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        return list(COMMANDS)
+        return list(_LISTED)
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        with formatter.section("Commands"):
+            formatter.write_dl(list(_LISTED.items()))
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        module = COMMANDS.get(cmd_name)
-        if module is None:
+        entry = COMMANDS.get(cmd_name)
+        if entry is None:
             return None
-        command = getattr(import_module(module), cmd_name.replace("-", "_"))
+        command = getattr(import_module(f"{__name__}.{entry.module}"), cmd_name.replace("-", "_"))
         assert isinstance(command, click.Command)
         return command
 
@@ -51,7 +69,7 @@ class _LazyCommands(click.Group):
     ) -> tuple[str | None, click.Command | None, list[str]]:
         # click suggests only commands that are already imported.
         if args[0] not in COMMANDS and not args[0].startswith("-"):
-            ctx.fail(unknown_name("command", args[0], COMMANDS))
+            ctx.fail(unknown_name("command", args[0], _LISTED))
         return super().resolve_command(ctx, args)
 
     def invoke(self, ctx: click.Context) -> Any:

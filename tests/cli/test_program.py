@@ -8,6 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import click
 import pytest
 from click.testing import CliRunner
 
@@ -45,8 +46,28 @@ def test_help_lists_all_commands(arguments: tuple[str, ...]) -> None:
     code, output = invoke(*arguments)
 
     assert code == (0 if arguments else 2)
-    for command in COMMANDS:
-        assert re.search(rf"^  {command} +\w", output, re.MULTILINE)
+    listed = re.findall(r"^  (\w\S*) +\w", output.partition("Commands:")[2], re.MULTILINE)
+    assert listed == [command for command in COMMANDS if command != "pin-volume"]
+
+
+@pytest.mark.parametrize("name", [name for name in COMMANDS if name != "pin-volume"])
+def test_summary_is_the_first_line_of_the_help(name: str) -> None:
+    command = main.get_command(click.Context(main), name)
+
+    assert COMMANDS[name].summary == command.help.partition("\n")[0]
+
+
+def test_help_imports_no_command() -> None:
+    script = (
+        "import sys; from mockdriver.cli import main; main(['--help'], standalone_mode=False); "
+        "print([name for name in sys.modules if name.startswith(('mockdriver.cli.', 'grpc'))])"
+    )
+
+    assert run(sys.executable, "-c", script).stdout.endswith("\n[]\n")
+
+
+def test_hidden_command_is_not_suggested() -> None:
+    assert "pin-volume" not in invoke("pin-volum")[1]
 
 
 @pytest.mark.parametrize("command", COMMANDS)
