@@ -36,6 +36,7 @@ COMMANDS = {
     "node-info-sidecar": _Entry(
         "node_info_sidecar", "Complete KEP-6011 node registrations for any CSI driver."
     ),
+    "conformance": _Entry("conformance", "Check any CSI driver against KEP-6011."),
     "play": _Entry("play", "Run the stories in scenario files."),
     "ctl": _Entry("ctl", "Inspect and control a running server."),
     "check": _Entry("scenarios", "Validate scenario files."),

@@ -1,0 +1,274 @@
+"""``mockdriver conformance``."""
+
+from __future__ import annotations
+
+import json
+import signal
+import sys
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from types import FrameType
+from typing import Any
+
+import click
+import yaml
+
+from mockdriver import junit
+from mockdriver.cli.options import option
+from mockdriver.conformance.report import Report, Result, Status
+from mockdriver.conformance.requirements import REQUIREMENTS
+from mockdriver.conformance.run import Run
+from mockdriver.conformance.settings import MAX_NODE_ID_BYTES, MAX_STRING_BYTES, Settings
+from mockdriver.durations import ALLOWED, parse_duration
+from mockdriver.endpoint import parse_address
+from mockdriver.message_text import quoted
+from mockdriver.runtime import Runtime, WallRuntime
+
+_MAX_SECRETS_BYTES = 65536
+_DEBOUNCE_SECONDS = 0.5
+"""Signals within this interval count as one, because timeout(1) sends its signal twice."""
+
+_OUTCOMES: Mapping[Status, junit.Outcome] = {
+    "pass": "passed",
+    "warn": "passed",
+    "fail": "failure",
+    "skip": "skipped",
+}
+
+
+def _timeout(text: str) -> float:
+    if seconds := parse_duration(text):
+        return seconds
+    raise ValueError(f"{quoted(text)} must be greater than zero and {ALLOWED}")
+
+
+def _is_utf8(text: object) -> bool:
+    return isinstance(text, str) and text.encode(errors="ignore").decode() == text
+
+
+def _node_id(text: str) -> str:
+    if _is_utf8(text) and 0 < len(text.encode()) <= MAX_NODE_ID_BYTES:
+        return text
+    raise ValueError(f"{quoted(text)} must be 1 to {MAX_NODE_ID_BYTES} bytes of UTF-8")
+
+
+def _parameters(items: tuple[str, ...]) -> dict[str, str]:
+    parameters = {}
+    for item in items:
+        key, equals, value = item.partition("=")
+        if not (key and equals and _is_utf8(item)):
+            raise ValueError(f"{quoted(item)} must be KEY=VALUE in UTF-8, such as type=gp3")
+        parameters[key] = value
+    return parameters
+
+
+def _secrets(path: str) -> dict[str, str]:
+    """Read the secrets. Errors quote neither the file nor its name, which could be a secret."""
+    try:
+        with Path(path).open("rb") as file:
+            data = file.read(_MAX_SECRETS_BYTES + 1)
+    except OSError as error:
+        raise ValueError(f"cannot read the file: {error.strerror}") from None
+    if len(data) > _MAX_SECRETS_BYTES:
+        raise ValueError(f"the file must have at most {_MAX_SECRETS_BYTES} bytes")
+    secrets = None
+    try:
+        secrets = json.loads(data)  # YAML rejects JSON that is indented with tabs.
+    except (ValueError, RecursionError):
+        with suppress(yaml.YAMLError, ValueError, OverflowError, RecursionError):
+            secrets = yaml.load(data, yaml.BaseLoader)  # noqa: S506 - every scalar is a string
+    if isinstance(secrets, dict) and all(map(_is_utf8, (*secrets, *secrets.values()))):
+        return secrets
+    raise ValueError("the file must be a YAML or JSON map of strings, such as `password: example`")
+
+
+@click.command()
+@option(
+    "--controller-endpoint",
+    read=parse_address,
+    required=True,
+    metavar="ENDPOINT",
+    help="The controller plugin: a Unix socket, or tcp://HOST:PORT on loopback.",
+)
+@option("--node-endpoint", read=parse_address, metavar="ENDPOINT", help="The node plugin.")
+@click.option(
+    "--node-id",
+    envvar="MOCKDRIVER_CONFORMANCE_NODE_ID",  # MOCKDRIVER_NODE_ID configures a node plugin.
+    type=_node_id,
+    metavar="ID",
+    help="The node to look up, instead of --node-endpoint. Skips the node plugin's checks.",
+)
+@option(
+    "--unknown-node-id",
+    read=_node_id,
+    metavar="ID",
+    help="A well-formed ID of a node that does not exist.  [default: derived from the node's ID]",
+)
+@option(
+    "--max-id-bytes",
+    type=click.IntRange(MAX_STRING_BYTES),
+    default=MAX_STRING_BYTES,
+    metavar="BYTES",
+    help="Accept volume IDs up to this size, and node IDs too, up to 256 bytes.",
+)
+@option("--timeout", read=_timeout, default="1m", metavar="DURATION", help="Timeout of each call.")
+@click.option(
+    "--attach",
+    envvar="MOCKDRIVER_CONFORMANCE_ATTACH",
+    is_flag=True,
+    help="Create, attach and delete one real volume. The node must be idle.",
+)
+@click.option(
+    "--fill",
+    envvar="MOCKDRIVER_CONFORMANCE_FILL",
+    type=click.IntRange(1),
+    metavar="MAX",
+    help="Like --attach, and then attach up to MAX real volumes until the node refuses one.",
+)
+@option(
+    "--volume-gib",
+    type=click.IntRange(1, 65536),
+    default=20,
+    metavar="GIB",
+    help="Size of each test volume.",
+)
+@option(
+    "--access-type",
+    type=click.Choice(["mount", "block"]),
+    default="mount",
+    help="Access type of the test volumes.",
+)
+@option(
+    "--parameter",
+    "parameters",
+    read=_parameters,
+    multiple=True,
+    metavar="KEY=VALUE",
+    help="A CreateVolume parameter. Repeatable.",
+)
+@option(
+    "--secrets",
+    read=_secrets,
+    metavar="FILE",
+    help="A YAML or JSON map of secrets for creating, attaching and deleting volumes.",
+)
+@option(
+    "--output",
+    type=click.Choice(["text", "json"]),
+    default="text",
+    help="Output format. json prints one object per check.",
+)
+@option(
+    "--junit",
+    "junit_file",
+    type=click.Path(dir_okay=False, path_type=Path),
+    metavar="FILE",
+    help="Also write the results to this file as JUnit XML.",
+)
+def conformance(
+    output: str, junit_file: Path | None, secrets: dict[str, str] | None, **options: Any
+) -> None:
+    """Check any CSI driver against KEP-6011.
+
+    Creates and attaches nothing unless you pass --attach or --fill. Exits with 0 if no check fails,
+    1 if one fails, 2 if nothing could be checked, and 128 plus the signal number if interrupted.
+    The first Ctrl-C deletes the test volumes, and a second one only lists them.
+    """
+    settings = Settings(secrets=secrets or {}, **options)
+    if (settings.node_endpoint is None) == (settings.node_id is None):
+        raise click.UsageError("pass exactly one of --node-endpoint and --node-id")
+    if junit_file:
+        _write(junit_file, b"")  # Fail before any volume is created.
+    runtime = WallRuntime()
+    with _recorded_signals(runtime) as signals:
+        report = Run(settings, runtime, _notify, signals.__len__).execute()
+        _print_report(report, output, junit_file)
+    if signals:
+        sys.exit(128 + signals[0])
+    sys.exit(2 if report.error else int(any(r.status == "fail" for r in report.results())))
+
+
+def _print_report(report: Report, output: str, junit_file: Path | None) -> None:
+    for name, volume_id, reason in report.leftovers:
+        _notify(f"Volume {name} (ID {volume_id or 'unknown'}) may remain: {reason}")
+    if report.error:
+        _notify(f"Error: nothing could be checked: {report.error}")
+    if junit_file:
+        _write(junit_file, junit.to_xml({"kep-6011": _junit_cases(report)}))
+    if output == "json":
+        click.echo("\n".join(_json_line(result, report) for result in report.results()))
+    elif not report.error:
+        click.echo("\n".join(_text_lines(report.results())))
+
+
+def _notify(message: str) -> None:
+    with suppress(OSError):  # A closed terminal or pipe must not stop the cleanup.
+        click.echo(message, err=True)
+
+
+def _write(path: Path, data: bytes) -> None:
+    try:
+        path.write_bytes(data)
+    except OSError as error:
+        message = f"cannot write {quoted(str(path))}: {error.strerror}"
+        raise click.BadParameter(message, param_hint="'--junit'") from None
+
+
+@contextmanager
+def _recorded_signals(runtime: Runtime) -> Iterator[list[int]]:
+    """Yield a list that collects the stop signals, instead of letting them end the process."""
+    received: list[int] = []
+    debounce_end = float("-inf")
+
+    def record(number: int, frame: FrameType | None) -> None:
+        nonlocal debounce_end
+        if runtime.now() >= debounce_end:
+            debounce_end = runtime.now() + _DEBOUNCE_SECONDS
+            received.append(number)
+
+    numbers = [signal.SIGINT, signal.SIGTERM]
+    if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:  # nohup
+        numbers.append(signal.SIGHUP)
+    previous = {number: signal.signal(number, record) for number in numbers}
+    try:
+        yield received
+    finally:
+        for number, handler in previous.items():
+            signal.signal(number, handler)
+
+
+def _requirement(result: Result) -> str:
+    requirement = REQUIREMENTS[result.check]
+    return f"{requirement.text} ({requirement.source})"
+
+
+def _text_lines(results: list[Result]) -> Iterator[str]:
+    for result in results:
+        status = result.status.upper() if result.status in {"fail", "warn"} else result.status
+        yield f"{status}  {result.check}: {_requirement(result)}"
+        yield f"      {result.observed}"
+    counts = Counter(result.status for result in results)
+    yield ", ".join(f"{counts[status]} {status}" for status in _OUTCOMES)
+
+
+def _json_line(result: Result, report: Report) -> str:
+    requirement = REQUIREMENTS[result.check]
+    line = {**result._asdict(), "requirement": requirement.text, "source": requirement.source}
+    if result.check == "cleanup":
+        line["may_remain"] = [leftover._asdict() for leftover in report.leftovers]
+    return json.dumps(line)
+
+
+def _junit_cases(report: Report) -> list[junit.Case]:
+    cases = [
+        junit.Case(
+            result.check,
+            _OUTCOMES[result.status],
+            f"{_requirement(result)}: {result.observed}",
+            f"{result.status}: {_requirement(result)}: {result.observed}",
+        )
+        for result in report.results()
+    ]
+    return [junit.Case("driver", "error", report.error), *cases] if report.error else cases

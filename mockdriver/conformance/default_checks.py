@@ -1,0 +1,249 @@
+"""The checks that create and attach nothing."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from typing import Any, NamedTuple
+
+from csi_spec import csi_pb2
+from mockdriver.conformance.plugin import CallError, Plugin
+from mockdriver.conformance.report import Report
+from mockdriver.conformance.settings import MAX_NODE_ID_BYTES, Settings
+from mockdriver.conformance.topology import check_topology
+
+SLOW_LOOKUP_SECONDS = 10.0
+_MAX_INT32 = 2**31 - 1
+_CONTROLLER = csi_pb2.ControllerServiceCapability.RPC
+_NODE = csi_pb2.NodeServiceCapability.RPC
+_TOPOLOGY_CHECKS = ("topology-capability", "topology-syntax", "one-prefix")
+
+
+class CannotCheck(Exception):
+    """The driver is unreachable or does not implement KEP-6011."""
+
+
+class NodeInfo(NamedTuple):
+    limit: int
+    topology: dict[str, str]
+    volumes: frozenset[str] = frozenset()
+
+
+class DefaultChecks:
+    def __init__(
+        self, settings: Settings, controller: Plugin, node: Plugin | None, report: Report
+    ) -> None:
+        self._settings = settings
+        self._controller = controller
+        self._node = node
+        self._report = report
+        self._show = controller.show
+        self._topology_error = ""
+        self.capabilities: set[int] = set()
+        self.node_id = settings.node_id or ""
+
+    def run(self) -> NodeInfo | None:
+        """Return the result of a lookup, or None if none succeeded. Raises CannotCheck."""
+        has_flag = self._check_capabilities()
+        node_side = self._check_node(self._node, has_flag=has_flag) if self._node else None
+        if _CONTROLLER.GET_NODE_INFO not in self.capabilities:
+            return None
+        info = self.lookup() if self.node_id else None
+        if info is not None:
+            self._check_idempotency(info)
+            if node_side is not None:
+                self._compare_flows(node_side, info)
+        self._check_errors()
+        return info
+
+    def lookup(self, check: str = "lookup") -> NodeInfo | None:
+        """Look up the node and check the response. An error fails `check` and returns None."""
+        report, now = self._report, self._controller.runtime.now
+        start = now()
+        try:
+            response = self._controller.call("ControllerGetNodeInfo", node_id=self.node_id)
+        except CallError as error:
+            report.check(check, False, str(error))
+            self.check_error_format(error)
+            return None
+        seconds = now() - start
+        report.check("lookup", True, f"node_id {self._show.text(self.node_id)}")
+        report.check("latency", seconds <= SLOW_LOOKUP_SECONDS, f"{seconds:.3f} s")
+        ids = [volume.volume_id for volume in response.published_volumes]
+        info = self._check_limit_and_topology("ControllerGetNodeInfo", response)
+        info = info._replace(volumes=frozenset(ids))
+        self._check_volumes(ids)
+        fits = info.limit <= 0 or len(info.volumes) <= info.limit <= _MAX_INT32
+        report.check("limit-range", fits, f"limit {info.limit}, {len(info.volumes)} listed")
+        return info
+
+    def check_error_format(self, error: CallError) -> None:
+        problems = ["no message"] * (not error.has_message) + ["has details"] * error.has_details
+        observed = f"{error} ({', '.join(problems)})" if problems else str(error)
+        self._report.check("error-format", not problems, observed)
+
+    def _check_capabilities(self) -> bool:
+        """Return whether the node has NODE_INFO_FROM_CONTROLLER."""
+        report = self._report
+        self.capabilities = _capabilities(self._controller, "ControllerGetCapabilities")
+        has_lookup = _CONTROLLER.GET_NODE_INFO in self.capabilities
+        has_flag = self._node is not None and (
+            _NODE.NODE_INFO_FROM_CONTROLLER in _capabilities(self._node, "NodeGetCapabilities")
+        )
+        if not has_lookup and not has_flag:
+            missing = " or NODE_INFO_FROM_CONTROLLER" if self._node else ""
+            raise CannotCheck(
+                f"the driver has no GET_NODE_INFO{missing} capability, so it lacks KEP-6011"
+            )
+        if self._node is None:
+            checks = ("needs-controller", "node-capability", "node-id", "short-node-id")
+            comparisons = ("same-node-id", "old-flow", "same-keys", "same-values")
+            report.skip((*checks, *comparisons), "requires --node-endpoint")
+        else:
+            report.check("needs-controller", has_lookup, _presence("GET_NODE_INFO", has_lookup))
+            observed = _presence("NODE_INFO_FROM_CONTROLLER", has_flag)
+            report.check("node-capability", has_flag, observed)
+        if has_lookup:
+            publishes = _CONTROLLER.PUBLISH_UNPUBLISH_VOLUME in self.capabilities
+            observed = _presence("PUBLISH_UNPUBLISH_VOLUME", publishes)
+            report.check("needs-publish", publishes, observed)
+        self._topology_error = self._missing_topology_capability()
+        return has_flag
+
+    def _missing_topology_capability(self) -> str:
+        try:
+            response = self._controller.call("GetPluginCapabilities")
+        except CallError as error:
+            return str(error)
+        wanted = csi_pb2.PluginCapability.Service.VOLUME_ACCESSIBILITY_CONSTRAINTS
+        present = any(item.service.type == wanted for item in response.capabilities)
+        return "" if present else _presence("VOLUME_ACCESSIBILITY_CONSTRAINTS", present)
+
+    def _check_node(self, node: Plugin, *, has_flag: bool) -> NodeInfo | None:
+        """Find the node's ID, and return what the node reports in the traditional flow."""
+        report, show = self._report, self._show
+        try:
+            # The spec forbids the flag unless the node has the capability.
+            response = node.call("NodeGetInfo", controller_get_node_info=has_flag)
+        except CallError as error:
+            report.check("node-id", False, str(error))
+            self.check_error_format(error)
+            return None
+        self._check_node_id(response.node_id)
+        if has_flag:
+            first_id = response.node_id
+            self._check_limit_and_topology("NodeGetInfo", response)
+            try:
+                response = node.call("NodeGetInfo")
+            except CallError as error:  # A node without credentials may refuse.
+                report.check("old-flow", False, str(error))
+                checks = ("same-node-id", "same-keys", "same-values")
+                report.skip(checks, "NodeGetInfo failed without controller_get_node_info")
+                return None
+            observed = f"{show.text(first_id)} with the flag, {show.text(response.node_id)} without"
+            report.check("same-node-id", first_id == response.node_id, observed)
+        else:
+            report.skip(["same-node-id"], "requires NODE_INFO_FROM_CONTROLLER")
+        return self._check_limit_and_topology("NodeGetInfo", response)
+
+    def _check_node_id(self, node_id: str) -> None:
+        size, limit = len(node_id.encode()), self._settings.max_id_bytes
+        valid = 0 < size <= MAX_NODE_ID_BYTES
+        self._report.check("node-id", valid, f"{self._show.text(node_id)}, {size} bytes")
+        if valid:
+            self.node_id = node_id
+            self._report.check("short-node-id", size <= limit, f"{size} of {limit} bytes")
+        else:
+            self._report.skip(["short-node-id"], "the node ID is invalid")
+
+    def _check_limit_and_topology(self, rpc: str, response: Any) -> NodeInfo:
+        report = self._report
+        info = NodeInfo(response.max_volumes_per_node, dict(response.accessible_topology.segments))
+        if info.limit < 0 or rpc == "ControllerGetNodeInfo":
+            report.check("limit-sign", info.limit >= 0, f"{rpc} reports {info.limit}")
+        if info.topology:
+            error = self._topology_error
+            observed = error or _presence("VOLUME_ACCESSIBILITY_CONSTRAINTS", True)
+            report.check("topology-capability", not error, observed)
+            check_topology(info.topology, report, self._show)
+        else:
+            report.skip(_TOPOLOGY_CHECKS, "the driver reports no topology")
+        return info
+
+    def _check_volumes(self, ids: list[str]) -> None:
+        report, show, limit = self._report, self._show, self._settings.max_id_bytes
+        if not ids:
+            report.skip(("volume-ids", "no-duplicates"), "published_volumes is empty")
+            return
+        invalid = next((id for id in ids if not 0 < len(id.encode()) <= limit), None)
+        observed = show.items(ids)
+        if invalid is not None:
+            observed = f"{show.text(invalid)} has {len(invalid.encode())} bytes"
+            observed += f"; expected 1 to {limit} (--max-id-bytes)"
+        report.check("volume-ids", invalid is None, observed)
+        repeated = [id for id, count in Counter(ids).items() if count > 1]
+        report.check("no-duplicates", not repeated, f"repeated: {show.items(repeated)}")
+
+    def _check_idempotency(self, first: NodeInfo) -> None:
+        if (second := self.lookup("idempotent")) is None:
+            return
+        before, after = (
+            f"limit {info.limit}, topology {self._show.segments(info.topology)}"
+            for info in (first, second)
+        )
+        same = (first.limit, first.topology) == (second.limit, second.topology)
+        self._report.check("idempotent", same, before if same else f"{before}; then {after}")
+
+    def _compare_flows(self, node: NodeInfo, controller: NodeInfo) -> None:
+        report, show = self._report, self._show
+        # The limits may differ: the node subtracts non-CSI disks, and the controller lists them.
+        observed = f"the node reports {node.limit}, the controller {controller.limit}"
+        report.check("old-flow", node.limit or not controller.limit, observed)
+        ours, theirs = node.topology, controller.topology
+        observed = show.items(ours)
+        if ours.keys() != theirs.keys():
+            observed = f"only on the node: {show.items(ours.keys() - theirs.keys())}"
+            observed += f"; only on the controller: {show.items(theirs.keys() - ours.keys())}"
+        report.check("same-keys", ours.keys() == theirs.keys(), observed)
+        differences = [
+            f"{key}: {ours[key]} on the node, {theirs[key]} on the controller"
+            for key in ours.keys() & theirs.keys()
+            if ours[key] != theirs[key]
+        ]
+        report.check("same-values", not differences, f"differences: {show.items(differences)}")
+
+    def _check_errors(self) -> None:
+        self._expect_error("empty-id", "", "INVALID_ARGUMENT")
+        unknown = self._settings.unknown_node_id or _similar_id(self.node_id)
+        self._expect_error("unknown-node", unknown, "NOT_FOUND")
+
+    def _expect_error(self, check: str, node_id: str, expected: str) -> None:
+        try:
+            self._controller.call("ControllerGetNodeInfo", node_id=node_id)
+            code = outcome = "OK"
+        except CallError as error:
+            self.check_error_format(error)
+            code, outcome = error.code, str(error).removeprefix("ControllerGetNodeInfo: ")
+        observed = f"node_id {self._show.text(node_id)}: {outcome}"
+        if node_id and code in {"OK", "INVALID_ARGUMENT"} and not self._settings.unknown_node_id:
+            observed += " (if this ID exists or is malformed, pass --unknown-node-id)"
+        self._report.check(check, code == expected, observed)
+        self._report.skip(["error-format"], "the driver returned no error")
+
+
+def _capabilities(plugin: Plugin, rpc: str) -> set[int]:
+    try:
+        return {capability.rpc.type for capability in plugin.call(rpc).capabilities}
+    except CallError as error:
+        raise CannotCheck(str(error)) from None
+
+
+def _presence(capability: str, present: bool) -> str:
+    return f"{capability} is {'present' if present else 'missing'}"
+
+
+def _similar_id(node_id: str) -> str:
+    """Return an ID that is unlikely to exist, in a format that the driver is likely to accept."""
+    digits = "98989898" if node_id.endswith("99999999") else "99999999"
+    stem = re.sub(r"[0-9a-fA-F]{8}\Z", "", node_id).encode()[: MAX_NODE_ID_BYTES - len(digits)]
+    return stem.decode(errors="ignore") + digits

@@ -1,0 +1,109 @@
+"""Calls the driver under test, and turns every kind of bad response into `CallError`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import grpc
+from google.protobuf.message import DecodeError
+from google.rpc import status_pb2
+
+from csi_spec import csi_pb2
+from mockdriver.conformance.redaction import Redactor
+from mockdriver.endpoint import Address, grpc_target
+from mockdriver.runtime import Runtime
+
+_OPTIONS = (
+    ("grpc.default_authority", "localhost"),  # Some servers reject a socket path here.
+    ("grpc.enable_http_proxy", 0),  # Requests can contain secrets.
+    ("grpc.use_local_subchannel_pool", 1),
+    ("grpc.initial_reconnect_backoff_ms", 100),  # The cleanup resumes if the driver restarts.
+    ("grpc.max_reconnect_backoff_ms", 500),
+    ("grpc.max_receive_message_length", 64 << 20),
+)
+_SERVICES = {
+    method.name: service.full_name
+    for service in csi_pb2.DESCRIPTOR.services_by_name.values()
+    for method in service.methods
+}
+_POLL_SECONDS = 0.05
+
+
+class Interrupted(Exception):
+    """The user stopped the run."""
+
+
+class CallError(Exception):
+    """A call failed. `code` is a status code name, or INVALID_RESPONSE. The text has no secrets."""
+
+    def __init__(self, rpc: str, code: str, message: str, *, has_details: bool = False) -> None:
+        super().__init__(f"{rpc}: {code}: {message}" if message else f"{rpc}: {code}")
+        self.code = code
+        self.has_message = bool(message.strip())
+        self.has_details = has_details
+
+
+class Plugin:
+    """A connection to one endpoint.
+
+    Calls and pauses raise `Interrupted` once `interrupted` returns true. They poll it, because an
+    exception from a signal handler could arrive while gRPC holds a lock.
+    """
+
+    def __init__(
+        self,
+        address: Address,
+        timeout_seconds: float,
+        show: Redactor,
+        runtime: Runtime,
+        interrupted: Callable[[], bool],
+    ) -> None:
+        self._channel = grpc.insecure_channel(grpc_target(address), _OPTIONS)
+        self._timeout_seconds = timeout_seconds
+        self.show = show
+        self.runtime = runtime
+        self.interrupted = interrupted
+
+    def close(self) -> None:
+        self._channel.close()
+
+    def call(self, rpc: str, **fields: Any) -> Any:
+        """Return the response. Raises CallError or Interrupted."""
+        if self.interrupted():
+            raise Interrupted
+        request = getattr(csi_pb2, f"{rpc}Request")(**fields).SerializeToString()
+        method: Any = self._channel.unary_unary(f"/{_SERVICES[rpc]}/{rpc}")
+        future = method.future(request, timeout=self._timeout_seconds)
+        try:
+            return getattr(csi_pb2, f"{rpc}Response").FromString(self._result(future))
+        except grpc.RpcError as error:
+            message = self.show.redact(error.details() or "")
+            details = _has_details(error)
+            raise CallError(rpc, error.code().name, message, has_details=details) from None
+        except (DecodeError, UnicodeDecodeError, TypeError):  # TypeError: there is no message.
+            raise CallError(rpc, "INVALID_RESPONSE", f"not a valid {rpc}Response") from None
+
+    def pause(self, seconds: float) -> None:
+        end = self.runtime.now() + seconds
+        while self.runtime.now() < end:
+            if self.interrupted():
+                raise Interrupted
+            self.runtime.wait(self.runtime.event(), self.runtime.now() + _POLL_SECONDS)
+
+    def _result(self, future: Any) -> Any:
+        while True:
+            try:
+                return future.result(_POLL_SECONDS)
+            except grpc.FutureTimeoutError:
+                if self.interrupted() and future.cancel():
+                    raise Interrupted from None
+
+
+def _has_details(error: Any) -> bool:
+    trailers = dict(error.trailing_metadata() or ())
+    status = trailers.get("grpc-status-details-bin", b"")
+    try:
+        return bool(status_pb2.Status.FromString(status).details)
+    except (DecodeError, UnicodeDecodeError):
+        return True

@@ -1,0 +1,68 @@
+"""Formats text from the driver for the report, without the secrets that it may echo."""
+
+from __future__ import annotations
+
+import json
+from base64 import b64encode
+from collections.abc import Collection, Iterable, Mapping
+from itertools import groupby, islice
+from urllib.parse import quote, quote_plus
+
+from google.protobuf.text_encoding import CEscape
+
+from mockdriver.message_text import printable
+
+_FRAGMENT_CHARACTERS = 6
+"""Any part of a secret this long is hidden, because a driver may truncate or wrap the secret."""
+
+_SHOWN_CHARACTERS = 300
+_SHOWN_ITEMS = 8
+
+
+def _encodings(secret: str) -> set[str]:
+    data = secret.encode()
+    return {
+        secret,
+        *secret.split(),
+        repr(secret)[1:-1],
+        json.dumps(secret)[1:-1],
+        CEscape(data, as_utf8=False),
+        quote(secret, safe=""),
+        quote_plus(secret),
+        b64encode(data).decode(),
+        data.hex(),
+    } - {""}
+
+
+class Redactor:
+    def __init__(self, secrets: Iterable[str]) -> None:
+        self._fragments = {
+            text[start : start + _FRAGMENT_CHARACTERS]
+            for secret in secrets
+            for text in _encodings(secret)
+            for start in range(max(1, len(text) - _FRAGMENT_CHARACTERS + 1))
+        }
+
+    def redact(self, text: str) -> str:
+        """Return `text` on one line, truncated, with each secret replaced by `***`."""
+        shown = text[:_SHOWN_CHARACTERS]
+        hidden: set[int] = set()
+        for start in range(len(shown)):
+            for end in range(start + 1, start + _FRAGMENT_CHARACTERS + 1):
+                if text[start:end] in self._fragments:
+                    hidden.update(range(start, end))
+        runs = groupby(range(len(shown)), hidden.__contains__)
+        parts = ("***" if secret else "".join(shown[i] for i in run) for secret, run in runs)
+        return printable("".join(parts)) + ("" if shown == text else "…")
+
+    def text(self, text: str) -> str:
+        return f'"{self.redact(text)}"'
+
+    def items(self, items: Collection[str]) -> str:
+        shown = [self.text(item) for item in islice(sorted(items), _SHOWN_ITEMS)]
+        if len(items) > _SHOWN_ITEMS:
+            shown.append(f"and {len(items) - _SHOWN_ITEMS} more")
+        return f"[{', '.join(shown)}]"
+
+    def segments(self, segments: Mapping[str, str]) -> str:
+        return self.items([f"{key}={value}" for key, value in segments.items()])

@@ -1,0 +1,25 @@
+from contextlib import ExitStack
+
+import pytest
+
+from mockdriver.conformance import volumes
+from tests.conformance.stub_driver import StubDriver
+
+
+@pytest.fixture(autouse=True)
+def _no_backoff(monkeypatch):
+    monkeypatch.setattr(volumes, "BACKOFF_SECONDS", (0,) * len(volumes.BACKOFF_SECONDS))
+
+
+@pytest.fixture
+def stub(tmp_path_factory):
+    """Start a `StubDriver`, whose `endpoint` is its socket."""
+    with ExitStack() as stack:
+
+        def start(**overrides):
+            driver = StubDriver(**overrides)
+            path = tmp_path_factory.mktemp("stub") / "csi.sock"
+            driver.endpoint = stack.enter_context(driver.listening(path))
+            return driver
+
+        yield start

@@ -1,0 +1,189 @@
+"""mockdriver passes the check, and the check cleans up after faults and signals."""
+
+import signal
+import subprocess
+import sys
+from contextlib import contextmanager
+from select import select
+
+import pytest
+
+from tests.conformance.stub_driver import check, parse
+from tests.serving import environment
+from tests.waiting import wait_until
+
+SCENARIO = {
+    "scenario": "small",
+    "cloud": {
+        "instance_types": {"t": {"slots": 3}},
+        "instances": [{"id": "i-1", "type": "t", "boot_disk": "boot"}],
+        "disks": [{"id": "precious"}],
+    },
+}
+CALLS = {
+    "ControllerGetNodeInfo": 11,
+    "ListVolumes": 2,
+    "CreateVolume": 3,
+    "ControllerPublishVolume": 4,
+    "ControllerUnpublishVolume": 4,
+    "DeleteVolume": 3,
+}
+"""The calls of an undisturbed run."""
+
+MUTATIONS = ["CreateVolume", "ControllerPublishVolume", "ControllerUnpublishVolume", "DeleteVolume"]
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def driver(mockdriver_factory):
+    return mockdriver_factory(SCENARIO)
+
+
+def remaining_names(driver):
+    """Return the names of the test volumes that exist. The other disks must be intact."""
+    disks = {disk.id: disk for disk in driver.cloud.ListDisks().disks}
+    del disks["boot"]
+    del disks["precious"]
+    return {
+        next(tag for tag in disk.tags.values() if tag.startswith("mockdriver-conformance-"))
+        for disk in disks.values()
+    }
+
+
+def named(checks):
+    return {leftover["name"] for leftover in checks["cleanup"]["may_remain"]}
+
+
+@pytest.mark.parametrize(
+    ("provider", "type"),
+    [
+        ("aws", "m5.large"),
+        ("alibaba", "ecs.g7.xlarge"),
+        ("gcp", "e2-medium"),
+        ("azure", "Standard_D2s_v3"),
+    ],
+)
+def test_each_provider_passes(mockdriver_factory, provider, type):
+    cloud = {"provider": provider, "instances": [{"type": type}]}
+    driver = mockdriver_factory({"scenario": provider, "cloud": cloud})
+    result = check(driver.endpoint, "--fill=130")
+
+    assert result.problems in ({}, {"one-prefix": "warn"})
+    assert result.checks["exhausted-code"]["status"] == "pass"
+
+
+def test_wrong_code_scenario_fails(mockdriver_factory):
+    result = check(mockdriver_factory("full-node-wrong-code").endpoint, "--fill=130")
+
+    assert result.problems.get("exhausted-code") == "fail"
+
+
+def test_undisturbed_run(driver):
+    assert check(driver.endpoint, "--fill=9").problems == {}
+    assert remaining_names(driver) == set()
+    for rpc, count in CALLS.items():
+        driver.calls(rpc).expect(exactly=count)
+
+
+@pytest.mark.parametrize(
+    ("rpc", "number"), [(rpc, n + 1) for rpc, count in CALLS.items() for n in range(count)]
+)
+@pytest.mark.parametrize(
+    "fault",
+    [
+        {"code": "INTERNAL"},
+        {"code": "INVALID_ARGUMENT", "when": "after"},
+        {"code": "OK"},
+    ],
+    ids=str,
+)
+def test_nothing_remains_after_one_fault(driver, rpc, number, fault):
+    driver.fail(rpc, calls=str(number), **fault)
+    result = check(driver.endpoint, "--fill=9")
+
+    assert remaining_names(driver) == named(result.checks) == set()
+
+
+@pytest.mark.parametrize("rpc", MUTATIONS)
+def test_nothing_remains_after_a_timeout(driver, rpc):
+    driver.fail(rpc, times=1, no_answer=True, when="after")
+    check(driver.endpoint, "--fill=9", "--timeout=1s")
+
+    assert remaining_names(driver) == set()
+
+
+@pytest.mark.parametrize(
+    ("rpc", "fault"),
+    [
+        ("CreateVolume", {"code": "INVALID_ARGUMENT", "when": "after"}),
+        ("ControllerUnpublishVolume", {"code": "INTERNAL"}),
+        ("ControllerUnpublishVolume", {"code": "OK"}),
+        ("DeleteVolume", {"code": "UNAVAILABLE"}),
+        ("DeleteVolume", {"code": "OK"}),
+    ],
+)
+def test_every_remaining_volume_is_named(driver, rpc, fault):
+    driver.fail(rpc, calls="from 2", **fault)
+    result = check(driver.endpoint, "--fill=9")
+
+    remaining = remaining_names(driver)
+    assert remaining
+    assert remaining <= named(result.checks)
+    assert all(f"Volume {name} (ID" in result.stderr for name in remaining)
+
+
+def test_crash_names_the_volumes(serve, tmp_path):
+    file = tmp_path / "crash.yaml"
+    file.write_text(str(SCENARIO | {"faults": [{"rpc": "CreateVolume", "calls": 2, "exit": 1}]}))
+    result = check(serve("--scenario", file).path, "--fill=9")
+
+    assert (result.exit_code, len(named(result.checks))) == (1, 2)
+
+
+@contextmanager
+def held_run(driver, rpc, **fault):
+    """Yield a running check that is blocked in a call of `rpc`."""
+    driver.fail(rpc, hold="barrier", **fault)
+    flags = [f"--{side}-endpoint={driver.endpoint}" for side in ("controller", "node")]
+    command = [
+        sys.executable,
+        "-m",
+        "mockdriver",
+        "conformance",
+        *flags,
+        "--fill=9",
+        "--output=json",
+    ]
+    pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
+    with subprocess.Popen(command, env=environment(), **pipes) as process:
+        try:
+            driver.control.faults.WaitForHeld(barrier="barrier", timeout="60s")
+            yield process
+        finally:
+            process.kill()
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+@pytest.mark.parametrize("rpc", MUTATIONS[:3])
+def test_signal_cleans_up(driver, rpc, number):
+    calls = "1" if rpc == "ControllerUnpublishVolume" else "2"
+    with held_run(driver, rpc, calls=calls, when="after") as process:
+        process.send_signal(number)
+        stdout, stderr = process.communicate(timeout=60)
+
+    assert (process.returncode, remaining_names(driver)) == (128 + number, set())
+    assert parse(stdout)["cleanup"]["status"] == "pass"
+    assert "Traceback" not in stderr
+
+
+def test_second_signal_abandons_the_cleanup_and_names_the_volumes(driver):
+    with held_run(driver, "DeleteVolume") as process:
+        wait_until(
+            lambda: process.send_signal(signal.SIGINT) or select([process.stdout], [], [], 0)[0],
+            "the report is printed",
+        )
+        stdout, _ = process.communicate(timeout=60)
+
+    assert len(remaining_names(driver)) == 3
+    assert named(parse(stdout)) == remaining_names(driver)
