@@ -11,9 +11,10 @@ PYTEST_DONT_REWRITE: it has no assertions.
 
 from __future__ import annotations
 
+import logging
 import sys
 from collections.abc import Generator, Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Unpack
 
@@ -32,9 +33,24 @@ _MARKER_HELP = (
 )
 
 
+_STRICT = "mockdriver_strict"
+_STRICT_HELP = "Fail a test that causes a mockdriver warning, such as a fault that never fired."
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.getgroup("mockdriver").addoption(
+        "--mockdriver-strict", action="store_true", help=_STRICT_HELP
+    )
+    parser.addini(_STRICT, _STRICT_HELP, type="bool", default=False)
+
+
 def pytest_configure(config: pytest.Config) -> None:
-    """Register the marker for `--strict-markers` and `--markers`."""
+    """Register the marker, and collect the warnings of every client in this process."""
     config.addinivalue_line("markers", _MARKER_HELP)
+    logger = logging.getLogger("mockdriver.client.warnings")
+    outer_handlers = logger.handlers
+    logger.handlers = [config.stash.setdefault(_COLLECTOR, _WarningCollector())]
+    config.add_cleanup(lambda: setattr(logger, "handlers", outer_handlers))
 
 
 # ---------------------------------------------------------------------------------------- fixtures
@@ -83,8 +99,12 @@ def _factory_for_test(request: pytest.FixtureRequest, pool: Pool) -> Iterator[Mo
     try:
         yield factory
     finally:
-        for driver in reversed(factory.used):
-            pool.give_back(driver)
+        with ExitStack() as stack:
+            for driver in factory.used:
+                stack.callback(pool.give_back, driver)
+                # A test that failed or was skipped may have ended before its faults could fire.
+                if not request.node.stash.get(_ENDED_EARLY, False):
+                    stack.callback(driver.check_faults)
 
 
 @pytest.fixture
@@ -126,6 +146,60 @@ def _marker_options(item: pytest.Item) -> dict[str, Any]:
     return options
 
 
+# ---------------------------------------------------------------------------------------- warnings
+
+
+class _WarningCollector(logging.Handler):
+    def __init__(self) -> None:
+        super().__init__()
+        self.pending: dict[str, bool] = {}
+        """The warnings since the last report, each with whether strict mode applies to it."""
+
+    def emit(self, record: logging.LogRecord) -> None:
+        self.pending[record.getMessage()] = not getattr(record, "opted_out", False)
+
+
+_COLLECTOR = pytest.StashKey[_WarningCollector]()
+_ENDED_EARLY = pytest.StashKey[bool]()
+_REPORT_ATTRIBUTE = "mockdriver_warnings"
+_MAX_WARNINGS_PER_REPORT = 20
+
+
+def _add_warnings(item: pytest.Item, report: pytest.TestReport) -> None:
+    """Move the pending warnings to a report, and fail it in strict mode."""
+    collector = item.config.stash[_COLLECTOR]
+    warnings, collector.pending = collector.pending, {}
+    if not warnings:
+        return
+    lines = list(warnings)[:_MAX_WARNINGS_PER_REPORT]
+    if len(warnings) > len(lines):
+        lines.append(f"and {len(warnings) - len(lines)} more")
+    # pytest-xdist sends a report's attributes to the main process.
+    setattr(report, _REPORT_ATTRIBUTE, lines)
+    if report.passed and any(warnings.values()) and _is_strict(item):
+        report.outcome = "failed"
+        report.longrepr = "\n  ".join(["mockdriver warnings are errors in strict mode:", *lines])
+
+
+def _is_strict(item: pytest.Item) -> bool:
+    default = item.config.getoption(_STRICT) or item.config.getini(_STRICT)
+    settings = (marker.kwargs.get("strict") for marker in item.iter_markers(MARKER))
+    return bool(next((strict for strict in settings if strict is not None), default))
+
+
+def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> None:
+    lines = [
+        f"{report.nodeid}: {warning}"
+        for reports in terminalreporter.stats.values()
+        for report in reports
+        for warning in getattr(report, _REPORT_ATTRIBUTE, ())
+    ]
+    if lines := [*sorted(set(lines)), *config.stash[_COLLECTOR].pending]:
+        terminalreporter.section("mockdriver warnings", yellow=True)
+        for line in lines:
+            terminalreporter.line(line)
+
+
 # ----------------------------------------------------------------------------------------- reports
 
 
@@ -133,8 +207,11 @@ def _marker_options(item: pytest.Item) -> dict[str, Any]:
 def pytest_runtest_makereport(
     item: pytest.Item,
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Add the calls and log of each driver that a failed test used to its report."""
+    """Add the warnings to a report and, if it failed, the calls and log of each driver."""
     report = yield
+    _add_warnings(item, report)
+    if not report.passed:
+        item.stash[_ENDED_EARLY] = True
     # If this module was never imported, the test cannot have used a driver.
     if report.failed and "mockdriver.testing.driver" in sys.modules:
         from mockdriver.testing.report import sections

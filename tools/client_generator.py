@@ -7,8 +7,8 @@ faults and call filters.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING
+from collections.abc import Iterable, Iterator, Mapping
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from google.protobuf.descriptor_pb2 import FileDescriptorProto, FileDescriptorSet
@@ -39,7 +39,8 @@ def rpc_module(descriptors: FileDescriptorSet, files: list[str], prefix: str) ->
             "from mockdriver.client.rpc import Connection, Rpc, StreamRpc",
             *(line for file in own_files for line in _classes(file, modules)),
             *(line for file in own_files for line in _keywords(file)),
-            f"SERVICES = ({services},)\n",
+            f"SERVICES = ({services},)",
+            f"DESCRIPTIONS = {dict(item for file in own_files for item in _descriptions(file))}\n",
         ]
     )
 
@@ -108,6 +109,19 @@ def _comments(file: FileDescriptorProto) -> dict[tuple[int, ...], str]:
         tuple(item.path): " ".join(item.leading_comments.split())
         for item in file.source_code_info.location
     }
+
+
+def _descriptions(file: FileDescriptorProto) -> Iterator[tuple[str, str]]:
+    """Yield the comments of RPCs and fields, keyed by `Service.Rpc` or `Message.field`."""
+    comments = _comments(file)
+    parents: list[tuple[int, int, str, Iterable[Any]]] = [
+        *((6, index, item.name, item.method) for index, item in enumerate(file.service)),
+        *((4, index, item.name, item.field) for index, item in enumerate(file.message_type)),
+    ]
+    for kind, index, parent, members in parents:
+        for position, member in enumerate(members):
+            if comment := comments.get((kind, index, 2, position)):
+                yield f"{parent}.{member.name}", comment
 
 
 def _classes(file: FileDescriptorProto, modules: Mapping[str, str]) -> Iterator[str]:

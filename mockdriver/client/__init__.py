@@ -10,12 +10,14 @@
 This package does not import the CSI stubs, so it works in a process that has its own csi.proto.
 """
 
-from mockdriver.client.calls import Call, CallFilter, Calls, CallsNotAsExpected
+from mockdriver.client.calls import Call, CallFilter, Calls
 from mockdriver.client.control_client import ControlClient
 from mockdriver.client.control_rpcs import CallConditions, FaultFields
-from mockdriver.client.errors import CallFailed, ControlError, CsiError
+from mockdriver.client.errors import CallFailed, CallsNotAsExpected, ControlError, CsiError
 from mockdriver.client.faults import ActiveFault, Held
 from mockdriver.client.names_of_rpcs import CodeName, RpcName
+from mockdriver.client.partial_results import EvidenceMissing
+from mockdriver.client.warning_reporter import StrictModeError
 from mockdriver.deprecated import forward_names
 from mockdriver.endpoint import EndpointError
 
@@ -36,9 +38,11 @@ __all__ = [
     "CsiError",
     "EndpointError",
     "EndpointMistake",
+    "EvidenceMissing",
     "FaultFields",
     "Held",
     "RpcName",
+    "StrictModeError",
 ]
 
 forward_names(globals())

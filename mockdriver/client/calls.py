@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import UTC
-from typing import Any, TypeAlias, cast
+from itertools import takewhile
+from typing import Any, TypeAlias, cast, get_args
 
 from google.protobuf.json_format import MessageToDict
 
@@ -18,11 +19,18 @@ from mockdriver.client.encoding import (
     duration,
     encoded,
     normalize_struct,
+    one_of,
     rpc_name,
 )
+from mockdriver.client.errors import CallsNotAsExpected as CallsNotAsExpected  # noqa: PLC0414 - its import path in earlier releases
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
+from mockdriver.client.partial_results import EvidenceMissing, PartialCount, PartialList
+from mockdriver.client.warning_reporter import WarningReporter, blank_warnings
 from mockdriver.control.v1 import journal_pb2
 from mockdriver.deprecated import warn
+
+_REPLAY_SECONDS = 120.0
+"""The deadline for reading the calls that do not fit in one response."""
 
 
 class CallFilter(CallConditions, total=False):
@@ -59,7 +67,7 @@ class Call:
         self.cloud_calls = tuple(call.cloud_calls)
         """The cloud API calls that the driver made to serve this call."""
         self.warnings = tuple(call.warnings)
-        """Problems that are not the CO's fault."""
+        """Problems that are not spec violations, such as dangerous behavior of the CO."""
         self.notes = tuple(call.notes)
         """Descriptions of the spec violations in this call."""
 
@@ -80,6 +88,7 @@ class Call:
         elapsed = "" if self.code == "RUNNING" else f"  [{self.duration_seconds * 1000:.1f} ms]"
         faults = f"  [faults: {', '.join(self.faults)}]" if self.faults else ""
         notes = "".join(f"  [spec violation: {note}]" for note in self.notes)
+        notes += "".join(f"  [warning: {warning}]" for warning in self.warnings)
         line = f"#{self.sequence} {self.rpc}{location} {_json(self.request)} -> {result}{elapsed}"
         return f"{line}{faults}{notes}"
 
@@ -91,37 +100,115 @@ def _json(value: object) -> str:
     return json.dumps(value, ensure_ascii=False, separators=(",", ":"))
 
 
-class CallsNotAsExpected(AssertionError):
-    """An assertion on the journal failed. The message lists the closest calls."""
-
-
 class Calls:
-    """The calls that match a filter. Every access queries the server again."""
+    """The calls that match a filter. Every access queries the server again.
 
-    def __init__(self, journal: Journal, filter: CallFilter) -> None:
+    `bool`, `len`, `in` and iteration work as they do on a list. If the journal has lost calls that
+    could change the result, `bool`, `len` and `in` raise EvidenceMissing, and iteration warns.
+    """
+
+    def __init__(
+        self, journal: Journal, filter: CallFilter, warnings: WarningReporter | None = None
+    ) -> None:
         """Raise TypeError if the filter has an unknown field."""
         self._journal = journal
         self._conditions = filter
         self._filter = filter_message(filter)
+        self._warnings = warnings or WarningReporter()
+        self._warnings.report(blank_warnings(filter))
 
     @property
     def count(self) -> int:
-        """The number of matching calls, including calls in flight."""
-        return self._journal.CountCalls(filter=self._filter).count
+        """The number of matching calls, including calls in flight.
+
+        If the journal has lost calls, this warns, and `==`, `<`, `<=` and `not` raise
+        EvidenceMissing where they would be true.
+        """
+        response = self._count()
+        problem = self._warn_if_incomplete(response.incomplete)
+        return PartialCount(response.count, problem) if problem else response.count
 
     def list(self, limit: int = 0) -> _Calls:
-        """Return the newest `limit` calls, oldest first. A limit of 0 means 1000."""
-        response = self._journal.ListCalls(filter=self._filter, limit=limit)
-        return [Call(call) for call in response.calls]
+        """Return the newest `limit` calls, or all calls if `limit` is 0, oldest first.
+
+        If the journal has lost calls, this warns, and `==` and `not` raise EvidenceMissing where
+        they would be true.
+        """
+        calls, reason = self._fetch(limit)
+        problem = "" if 0 < limit == len(calls) else self._warn_if_incomplete(reason)
+        return PartialList(calls, problem) if problem else calls
+
+    def _count(self) -> journal_pb2.CountCallsResponse:
+        return self._warnings.check(self._journal.CountCalls(filter=self._filter))
+
+    def _fetch(self, limit: int) -> tuple[_Calls, str]:
+        """Return the newest calls, and the reason why the journal may lack older ones."""
+        response = self._warnings.check(self._journal.ListCalls(filter=self._filter, limit=limit))
+        calls = [Call(call) for call in response.calls]
+        if 0 < len(calls) < min(response.total, limit or response.total):
+            # A response has a size limit, so the older calls come from a stream.
+            first = calls[0].sequence
+            with self.watch(from_start=True, timeout_seconds=_REPLAY_SECONDS) as stream:
+                calls[:0] = takewhile(lambda call: call.sequence < first, stream)
+        return calls[-limit:], response.incomplete
+
+    def _warn_if_incomplete(self, reason: str) -> str:
+        """Report why calls may be missing. Return the problem if comparisons must fail too."""
+        if not reason:
+            return ""
+        self._warnings.report([self._problem(reason)])
+        # These two queries describe the journal itself: what it retains and what is in flight.
+        if self._filter.code == "RUNNING" or not self._filter.ListFields():
+            return ""
+        return self._problem(reason)
+
+    def _problem(self, reason: str) -> str:
+        return f"{self!r} may be incomplete: {reason}"
 
     def __iter__(self) -> Iterator[Call]:
         return iter(self.list())
 
+    def __bool__(self) -> bool:
+        response = self._count()
+        if response.incomplete and not response.count:
+            raise EvidenceMissing(self._problem(response.incomplete))
+        return response.count > 0
+
+    def __len__(self) -> int:
+        response = self._count()
+        if response.incomplete:
+            raise EvidenceMissing(self._problem(response.incomplete))
+        return response.count
+
+    def __contains__(self, item: Call | RpcName) -> bool:
+        """Return whether a call, or any call of an RPC, matches the filter."""
+        if not isinstance(item, Call):
+            one_of("RPC", str(item), get_args(RpcName))
+        calls, reason = self._fetch(0)
+        if isinstance(item, Call):
+            found = any(call.sequence == item.sequence for call in calls)
+        else:
+            found = any(call.rpc == item for call in calls)
+        if reason and not found:
+            raise EvidenceMissing(self._problem(reason))
+        return found
+
+    def __eq__(self, other: object) -> bool:
+        """Reject comparisons such as `calls != []`, which would always be true."""
+        if isinstance(other, int | list | tuple):
+            raise TypeError(f"cannot compare {self!r} with {other!r}; use .count or .list()")
+        return NotImplemented
+
+    __hash__ = object.__hash__
+
     def last(self) -> Call:
         """Return the newest call. Raises LookupError if there is none."""
-        if calls := self.list(1):
+        calls, reason = self._fetch(1)
+        if calls:
             return calls[0]
-        raise LookupError(f"the journal has no match for {self!r}")
+        self._warn_if_incomplete(reason)
+        suffix = f" ({reason})" if reason else ""
+        raise LookupError(f"the journal has no match for {self!r}{suffix}")
 
     def wait(
         self, count: int = 1, *, timeout_seconds: float = 10.0, arrived: bool = False
@@ -134,7 +221,7 @@ class Calls:
         response = self._journal.WaitForCalls(
             filter=self._filter, count=count, timeout=duration(timeout_seconds), arrived=arrived
         )
-        return [Call(call) for call in response.calls]
+        return [Call(call) for call in self._warnings.check(response).calls]
 
     def expect(
         self,
@@ -150,6 +237,7 @@ class Calls:
         Pass exactly one argument. Each item of `in_this_order` is a filter or an RPC name, and
         other calls may occur between the items.
         """
+        self._warnings.report(expectation_warnings(at_least, in_this_order))
         response = self._journal.ExpectCalls(
             filter=self._filter,
             exactly=exactly,
@@ -158,7 +246,7 @@ class Calls:
             never=never,
             in_this_order=order_messages(in_this_order),
         )
-        if not response.met:
+        if not self._warnings.check(response).met:
             nearest = [f"  {Call(call)}" for call in response.nearest]
             raise CallsNotAsExpected("\n".join([response.problem, *nearest]))
 
@@ -182,6 +270,18 @@ class Calls:
 
 # Inside `Calls`, the method `list` shadows the built-in type.
 _Calls: TypeAlias = list[Call]
+
+
+def expectation_warnings(
+    at_least: int | None, steps: Sequence[CallFilter | RpcName | RpcPattern]
+) -> list[str]:
+    """Describe the parts of an expectation that any call, or no call at all, would satisfy."""
+    warnings = ["at_least=0 is always true"] if at_least == 0 else []
+    for number, step in enumerate(steps, start=1):
+        fields: Mapping[str, object] = {"rpc": step} if isinstance(step, str) else step
+        fields = fields or {"rpc": ""}
+        warnings += [f"step {number}: {warning}" for warning in blank_warnings(fields)]
+    return warnings
 
 
 def order_messages(

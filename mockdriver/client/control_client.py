@@ -4,23 +4,26 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Self, TypedDict, Unpack
+from typing import Literal, Self, TypedDict, Unpack
 
 import grpc
 
 from mockdriver.client import control_rpcs, deprecated
-from mockdriver.client.calls import CallFilter, Calls, CallsNotAsExpected
+from mockdriver.client.calls import CallFilter, Calls
 from mockdriver.client.control_rpcs import CallConditions
 from mockdriver.client.encoding import Duration, duration
-from mockdriver.client.errors import ControlError
+from mockdriver.client.errors import CallsNotAsExpected, ControlError
 from mockdriver.client.faults import Faults
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
 from mockdriver.client.rpc import TRANSITION_SECONDS, Connection
+from mockdriver.client.warning_reporter import WarningReporter
 from mockdriver.control.v1 import cloud_pb2, state_pb2
 from mockdriver.deprecated import with_attributes
 
 DEADLINE_SECONDS = 10.0
 """The default deadline of a call that does not block."""
+
+LeakKind = Literal["volume", "snapshot", "attachment", "mount"]
 
 
 class Detaching(TypedDict, total=False):
@@ -106,12 +109,21 @@ class ControlClient:
     connects on first use and is thread-safe.
     """
 
-    def __init__(self, endpoint: str | Path, *, deadline_seconds: float = DEADLINE_SECONDS) -> None:
+    def __init__(
+        self,
+        endpoint: str | Path,
+        *,
+        deadline_seconds: float = DEADLINE_SECONDS,
+        strict: bool | None = None,
+    ) -> None:
         """Create a client. By default, a server offers the control API on its CSI endpoint.
 
-        `deadline_seconds` applies on top of any wait that a request asks for. Raises
+        `deadline_seconds` applies on top of any wait that a request asks for. With `strict`,
+        warnings raise StrictModeError; the default comes from MOCKDRIVER_STRICT. Raises
         EndpointError if the endpoint is invalid.
         """
+        self.warnings = WarningReporter(strict)
+        """Reports the warnings of the convenience methods. The RPCs only return theirs."""
         connection = Connection(endpoint, deadline_seconds, ControlError)
         self.endpoint = connection.endpoint
         """The server address, for example `unix:///run/csi.sock`."""
@@ -119,7 +131,7 @@ class ControlClient:
         """The gRPC channel, for use with your own stubs."""
         self.cloud = Cloud(connection)
         """Reads cloud resources and changes them out of band."""
-        self.faults = Faults(connection)
+        self.faults = Faults(connection, self.warnings)
         """Fault injection and barriers."""
         self.journal = control_rpcs.Journal(connection)
         """The journal RPCs. `calls` is usually more convenient."""
@@ -134,16 +146,35 @@ class ControlClient:
         Narrow the result with filters such as `code="!OK"`, `node_id="i-1"` or
         `request={"volume_id": "pvc-1"}`.
         """
-        return Calls(self.journal, CallFilter(rpc=rpc, **filter))
+        return Calls(self.journal, CallFilter(rpc=rpc, **filter), self.warnings)
 
-    def verify_rules(self, *, ignore: Sequence[str] = ()) -> None:
+    def verify_rules(self, *, ignore: Sequence[str] = (), preset: str = "") -> None:
         """Raise CallsNotAsExpected, an AssertionError, if the CO has violated the CSI spec.
 
-        `ignore` lists rules to tolerate, such as "unchanged-retry".
+        `ignore` lists rules to tolerate, such as "unchanged-retry". `preset="kubernetes"` tolerates
+        the documented deviations of Kubernetes.
         """
-        result = self.journal.VerifyRules(ignore=[ignore] if isinstance(ignore, str) else ignore)
-        if not result.met:
+        result = self.journal.VerifyRules(ignore=_as_list(ignore), preset=preset)
+        if not self.warnings.check(result).met:
             raise CallsNotAsExpected(f"the CO violated the CSI specification:\n{result.problem}")
+
+    def mark(self) -> int:
+        """Return the newest call's sequence number, to pass as `after` later."""
+        return self.journal.CountCalls().last_sequence
+
+    def expect_no_leaks(
+        self, *, after: int = 0, timeout_seconds: float = 0, ignore: Sequence[LeakKind] = ()
+    ) -> None:
+        """Raise CallsNotAsExpected if resources that CSI calls created still exist.
+
+        Only calls since `after`, a result of `mark()`, count. `timeout_seconds` is how long to wait
+        for the CO to clean up, and `ignore` lists the kinds of resource to tolerate.
+        """
+        result = self.journal.ExpectNoLeaks(
+            after=after, timeout=duration(timeout_seconds), ignore=_as_list(ignore)
+        )
+        if not self.warnings.check(result).met:
+            raise CallsNotAsExpected(f"the leak check failed:\n{result.problem}")
 
     def close(self) -> None:
         """Close the connection; calls in flight end with CANCELLED."""
@@ -157,3 +188,7 @@ class ControlClient:
 
     def __repr__(self) -> str:
         return f"<ControlClient {self.endpoint}>"
+
+
+def _as_list(names: Sequence[str]) -> list[str]:
+    return [names] if isinstance(names, str) else list(names)

@@ -10,9 +10,11 @@ from typing import Any, Self, TypeVar, cast
 
 from google.protobuf.message import Message
 
-from mockdriver.client.calls import Call, CallsNotAsExpected, filter_message, order_messages
+from mockdriver.client.calls import Call, expectation_warnings, filter_message, order_messages
 from mockdriver.client.encoding import duration, fault_message
+from mockdriver.client.errors import CallsNotAsExpected
 from mockdriver.client.rpc import ResponseStream
+from mockdriver.client.warning_reporter import blank_warnings
 from mockdriver.control.v1 import cloud_pb2, faults_pb2, journal_pb2
 from mockdriver.deprecated import Attribute, warn, with_attributes
 
@@ -71,7 +73,7 @@ def _reset(rpc: Any, *parts: str) -> None:
 
 
 def _fault_field(name: str, fault: Any) -> Any:
-    return getattr(fault._faults.GetFault(name=fault.name), name)
+    return getattr(fault._current(), name)
 
 
 CLOUD = {
@@ -219,8 +221,12 @@ def _split(fields: Any, *request_fields: str) -> dict[str, Any]:
 
 
 def _expect(client: Any, *, in_this_order: Any = (), **fields: Any) -> Expectation:
+    client.warnings.report(
+        [*blank_warnings(fields), *expectation_warnings(fields.get("at_least"), in_this_order)]
+    )
     request = _split(fields, "exactly", "at_least", "at_most", "never")
     response = client.journal.ExpectCalls(in_this_order=order_messages(in_this_order), **request)
+    client.warnings.check(response)
     return Expectation(
         response.met, response.count, response.problem, tuple(map(Call, response.nearest))
     )
@@ -251,7 +257,9 @@ CALLS = {
     "watch": _client_alias("calls(...).watch()", _watch),
     "record": _client_alias(
         "journal.ListCalls()",
-        lambda client, **fields: client.journal.ListCalls(**_split(fields, "limit")),
+        lambda client, **fields: client.warnings.check(
+            client.journal.ListCalls(**_split(fields, "limit"))
+        ),
     ),
     "get": _client_alias(
         "journal.GetCall()",

@@ -1,4 +1,4 @@
-"""Exceptions for failed RPCs."""
+"""Exceptions for failed RPCs and assertions."""
 
 from __future__ import annotations
 
@@ -12,6 +12,10 @@ from mockdriver.endpoint import TcpAddress, parse_address
 
 ERROR_METADATA = "mockdriver-error"
 """The trailing metadata in which the control API names the class of an error."""
+
+
+class CallsNotAsExpected(AssertionError):
+    """An assertion on the journal failed. The message lists the closest calls."""
 
 
 class CallFailed(Exception):

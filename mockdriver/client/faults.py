@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Mapping
-from typing import Self, Unpack
+from typing import Self, TypeVar, Unpack
+from weakref import WeakValueDictionary
 
 import grpc
 
@@ -13,16 +14,26 @@ from mockdriver.client.control_rpcs import FaultFields
 from mockdriver.client.encoding import ApiName, duration, fault_message
 from mockdriver.client.errors import ControlError
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
+from mockdriver.client.partial_results import EvidenceMissing
+from mockdriver.client.rpc import Connection
+from mockdriver.client.warning_reporter import StrictModeError, WarningReporter, blank_warnings
 from mockdriver.control.v1 import faults_pb2
 from mockdriver.deprecated import with_attributes
 
 Target = RpcName | RpcPattern | ApiName
 """The target of a fault: a CSI RPC, a glob pattern of RPCs, or a cloud API."""
 
+_Handle = TypeVar("_Handle", bound="ActiveFault")
+
 
 @with_attributes(deprecated.FAULTS)
 class Faults(control_rpcs.Faults):
     """The ordered list of faults. The first fault that matches a call acts on it."""
+
+    def __init__(self, connection: Connection, warnings: WarningReporter | None = None) -> None:
+        super().__init__(connection)
+        self._warnings = warnings or WarningReporter()
+        self._handles = WeakValueDictionary[str, ActiveFault]()
 
     @deprecated.accepts_cloud_api
     def add(self, rpc: Target, *, before: str = "", **fault: Unpack[FaultFields]) -> ActiveFault:
@@ -30,15 +41,31 @@ class Faults(control_rpcs.Faults):
 
         `rpc` is a CSI RPC or a glob pattern. Lowercase names select cloud APIs.
         """
-        return ActiveFault(self, self._create(rpc, fault, before))
+        return self._create(ActiveFault, rpc, fault, before)
 
     def hold(self, rpc: Target, **conditions: Unpack[FaultFields]) -> Held:
         """Block calls at a barrier until you release them or the `with` block exits."""
         barrier = f"{rpc}-{next(_BARRIER_NUMBERS)}"
-        return Held(self, self._create(rpc, {**conditions, "hold": barrier}))
+        return self._create(Held, rpc, {**conditions, "hold": barrier})
 
-    def _create(self, rpc: str, fields: Mapping[str, object], before: str = "") -> faults_pb2.Fault:
-        return self.CreateFault(fault=fault_message(rpc, fields), before=before)
+    def _create(
+        self, kind: type[_Handle], rpc: str, fields: Mapping[str, object], before: str = ""
+    ) -> _Handle:
+        fault = fault_message(rpc, fields)
+        self._warnings.report(blank_warnings(fields, is_fault=True))
+        created = self.CreateFault(fault=fault, before=before)
+        handle = kind(self, created)
+        try:
+            self._warnings.check(created)
+        except StrictModeError:
+            handle.remove()
+            raise
+        if not fault.name:
+            # Generated names start over after a reset or a restart.
+            if earlier := self._handles.get(handle.name):
+                earlier._is_stale = True
+            self._handles[handle.name] = handle
+        return handle
 
 
 _BARRIER_NUMBERS = itertools.count(1)
@@ -51,19 +78,27 @@ class ActiveFault:
     def __init__(self, faults: control_rpcs.Faults, fault: faults_pb2.Fault) -> None:
         self._faults = faults
         self.name = fault.name
+        self._is_stale = False
+
+    def _current(self) -> faults_pb2.Fault:
+        if self._is_stale:
+            raise EvidenceMissing(f"{self!r} was discarded, and a newer fault has its name")
+        return self._faults.GetFault(name=self.name)
 
     @property
     def matched(self) -> int:
         """The number of matching calls, before `calls`, `times` and `probability` are applied."""
-        return self._faults.GetFault(name=self.name).matched
+        return self._current().matched
 
     @property
     def acted(self) -> int:
         """The number of calls that the fault has acted on."""
-        return self._faults.GetFault(name=self.name).acted
+        return self._current().acted
 
     def remove(self) -> None:
         """Remove the fault. This does nothing if the fault no longer exists."""
+        if self._is_stale:
+            return
         try:
             self._faults.DeleteFault(name=self.name)
         except ControlError as error:

@@ -70,6 +70,12 @@ class FaultsService:
             verdicts=[verdict_type(**verdict._asdict()) for verdict in verdicts],
         )
 
+    def CheckFaults(
+        self, request: pb.CheckFaultsRequest, caller: CallContext
+    ) -> pb.CheckFaultsResponse:
+        warnings = self._faults.check_unfired(forget=request.forget, added_only=request.added_only)
+        return pb.CheckFaultsResponse(warnings=warnings)
+
     def ListBarriers(
         self, request: pb.ListBarriersRequest, caller: CallContext
     ) -> pb.ListBarriersResponse:

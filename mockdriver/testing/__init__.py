@@ -17,7 +17,9 @@ from mockdriver.client import (
     CallsNotAsExpected,
     ControlError,
     CsiError,
+    EvidenceMissing,
     Held,
+    StrictModeError,
 )
 from mockdriver.deprecated import forward_names
 from mockdriver.testing.csi_stubs import CsiStubs, CsiStubsConflict
@@ -39,10 +41,12 @@ __all__ = [
     "CsiStubsCollide",
     "CsiStubsConflict",
     "Driver",
+    "EvidenceMissing",
     "Held",
     "Scenario",
     "ServeOptions",
     "StartFailed",
+    "StrictModeError",
     "start",
 ]
 

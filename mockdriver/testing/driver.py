@@ -19,10 +19,12 @@ from mockdriver.client import (
     FaultFields,
     Held,
 )
-from mockdriver.client.control_client import Clock, Cloud
+from mockdriver.client.control_client import Clock, Cloud, LeakKind
+from mockdriver.client.control_rpcs import Faults
 from mockdriver.client.faults import Target
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
-from mockdriver.client.rpc import open_channel
+from mockdriver.client.rpc import Connection, open_channel
+from mockdriver.client.warning_reporter import WarningReporter
 from mockdriver.deprecated import Attribute, with_attributes
 from mockdriver.testing.csi_stubs import CsiStubs, socket_of
 from mockdriver.testing.options import (
@@ -35,13 +37,14 @@ from mockdriver.testing.options import (
     ScenarioSource,
     ServeOptions,
     arguments,
+    flag_value,
     known_options,
     scenario_source,
 )
 from mockdriver.testing.process import ServerProcess
 
 _FLUSH_SECONDS = 5.0
-"""The timeout for flushing the log, in case the server hangs."""
+"""The timeout for flushing the log and checking faults, in case the server hangs."""
 
 Part = Literal["cloud", "driver", "faults", "journal", "clock"]
 """A part of the state that can be reset separately."""
@@ -82,6 +85,9 @@ class Driver(ServerProcess):
         self._csi: CsiStubs | None = None
         self._channels: list[grpc.Channel] = []
         self._restarts = 0
+        self._strict = options.get("strict")
+        self._restarted_in_test = False
+        self._unfired_before_restart: list[str] = []
         try:
             self._start()
         except BaseException:
@@ -110,6 +116,15 @@ class Driver(ServerProcess):
         paths = json.loads(index.read_text(encoding="utf-8"))
         return {str(id): Path(path) for id, path in paths.items()}
 
+    @property
+    def dashboard_url(self) -> str:
+        """The dashboard's URL. Raises LookupError unless the `dashboard` option is set."""
+        flags = arguments(self._options, self._directory)
+        if not flag_value(flags, "--dashboard"):
+            raise LookupError("the dashboard is not running; start the driver with dashboard=True")
+        ready_file = self._directory / flag_value(flags, "--ready-file")
+        return str(json.loads(ready_file.read_text(encoding="utf-8"))["dashboard"])
+
     def channel(self, node_id: str | None = None) -> grpc.Channel:
         """Open a gRPC channel to the endpoint or to a node's socket, for your own stubs.
 
@@ -136,7 +151,7 @@ class Driver(ServerProcess):
     def control(self) -> ControlClient:
         """The control API client."""
         if self._control is None:
-            self._control = ControlClient(self.control_endpoint)
+            self._control = ControlClient(self.control_endpoint, strict=self._strict)
         return self._control
 
     @property
@@ -171,12 +186,57 @@ class Driver(ServerProcess):
         """
         return self.control.calls(rpc, **filter)
 
-    def verify_rules(self, *, ignore: Sequence[str] = ()) -> None:
+    def verify_rules(self, *, ignore: Sequence[str] = (), preset: str = "") -> None:
         """Raise CallsNotAsExpected, an AssertionError, if the CO has violated the CSI spec.
 
-        `ignore` lists rules to tolerate, such as "unchanged-retry".
+        `ignore` lists rules to tolerate, such as "unchanged-retry". `preset="kubernetes"` tolerates
+        the documented deviations of Kubernetes.
         """
-        self.control.verify_rules(ignore=ignore)
+        self.control.verify_rules(ignore=ignore, preset=preset)
+
+    def mark(self) -> int:
+        """Return the newest call's sequence number, to pass as `after` later."""
+        return self.control.mark()
+
+    def expect_no_leaks(
+        self, *, after: int = 0, timeout_seconds: float = 0, ignore: Sequence[LeakKind] = ()
+    ) -> None:
+        """Raise CallsNotAsExpected if resources that CSI calls created still exist.
+
+        Only calls since `after`, a result of `mark()`, count. `timeout_seconds` is how long to wait
+        for the CO to clean up, and `ignore` lists the kinds of resource to tolerate.
+        """
+        self.control.expect_no_leaks(after=after, timeout_seconds=timeout_seconds, ignore=ignore)
+
+    def check_faults(self) -> None:
+        """Warn about each fault that has not fired, even if it was removed.
+
+        The fixtures, `stop()` and the end of a `with` block call this.
+        """
+        WarningReporter(self._strict).report(self._unfired_faults())
+
+    def _unfired_faults(self) -> list[str]:
+        earlier, self._unfired_before_restart = self._unfired_before_restart, []
+        # A scenario's fault may have fired in the process before a restart.
+        return [*earlier, *self._query_unfired(added_only=self._restarted_in_test)]
+
+    def _query_unfired(self, *, added_only: bool = False, forget: bool = False) -> list[str]:
+        """Return the server's warnings about faults, or none if it is unreachable."""
+        if not self.is_running:
+            return []
+        # Use a separate connection, because the test may have closed `self.control`.
+        connection = Connection(self.control_endpoint, _FLUSH_SECONDS, ControlError)
+        with connection.channel, suppress(ControlError):
+            response = Faults(connection).CheckFaults(added_only=added_only, forget=forget)
+            return list(response.warnings)
+        return []
+
+    def _begin_test(self, strict: bool | None) -> None:
+        """Forget the faults of earlier tests, and set the mode for this one."""
+        self._query_unfired(forget=True)
+        self._unfired_before_restart, self._restarted_in_test = [], False
+        self._strict = strict
+        self.control.warnings.set_strict(strict)
 
     # --------------------------------------------------------------------------------------- state
 
@@ -190,8 +250,12 @@ class Driver(ServerProcess):
         Raises ControlError with the validation errors if the scenario is invalid.
         """
         source = scenario if isinstance(scenario, ScenarioSource) else scenario_source(scenario)
-        self.control.state.LoadScenario(name=source.name, yaml=source.yaml)
+        self.control.warnings.report(self._load(source))
+
+    def _load(self, source: ScenarioSource) -> Sequence[str]:
+        response = self.control.state.LoadScenario(name=source.name, yaml=source.yaml)
         self._source = source
+        return response.warnings
 
     # ------------------------------------------------------------------------------------- process
 
@@ -224,12 +288,20 @@ class Driver(ServerProcess):
 
         To restart only the driver and keep the cloud, call `driver.control.state.RestartDriver()`.
         """
+        self._unfired_before_restart += self._query_unfired(added_only=True)
+        self._restarted_in_test = True
         self._shut_down()
         self._restarts += 1
         self._start()
 
     def stop(self) -> None:
-        """Stop the process and remove its directory. This method is idempotent."""
+        """Check the faults, stop the process and remove its directory. This is idempotent."""
+        try:
+            self.check_faults()
+        finally:
+            self._discard()
+
+    def _discard(self) -> None:
         self._shut_down()
         self._remove()
 
@@ -237,7 +309,11 @@ class Driver(ServerProcess):
         return self
 
     def __exit__(self, *error: object) -> None:
-        self.stop()
+        # A strict mode failure must not replace the error that ended the block.
+        try:
+            WarningReporter(self._strict).report(self._unfired_faults(), may_raise=not any(error))
+        finally:
+            self._discard()
 
     def __repr__(self) -> str:
         return f"<mockdriver {self._source} at {self.endpoint}>"

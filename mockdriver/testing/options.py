@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
+from itertools import pairwise
 from pathlib import Path
 from typing import Literal, NamedTuple, TypedDict, cast
 
@@ -12,7 +13,8 @@ GRACE_SECONDS = 1.0
 
 NODE_SOCKETS = "nodes"
 CONTROL_SOCKET = "control.sock"
-"""`NODE_SOCKETS` and `CONTROL_SOCKET` are relative to the driver's temporary directory."""
+READY_FILE = "ready.json"
+"""These three paths are relative to the driver's temporary directory."""
 
 Scenario = str | Path | Mapping[str, object]
 """The name of a built-in scenario, a path, a YAML string or a dict."""
@@ -86,6 +88,10 @@ class ServeOptions(TypedDict, total=False):
     """Additional command-line arguments for `mockdriver serve`."""
     start_timeout_seconds: float
     """The startup timeout. Defaults to 60."""
+    dashboard: bool
+    """Serve the dashboard on a free loopback port. See `Driver.dashboard_url`."""
+    strict: bool | None
+    """Turn warnings into failures. Defaults to the MOCKDRIVER_STRICT environment variable."""
 
 
 _PASS_THROUGH = ("driver_name", "node", "node_info_reply", "node_mounts", "seed", "grace_seconds")
@@ -115,4 +121,19 @@ def arguments(options: ServeOptions, folder: Path) -> list[str]:
             flags += ["--nodes", pattern]
     if options.get("own_control_socket", False):
         flags += ["--control-endpoint", str(folder / CONTROL_SOCKET)]
-    return [*flags, *options.get("serve_options", ())]
+    if options.get("dashboard", False):
+        flags += ["--dashboard", "127.0.0.1:0"]
+    flags += options.get("serve_options", ())
+    if flag_value(flags, "--dashboard") and not flag_value(flags, "--ready-file"):
+        flags += ["--ready-file", str(folder / READY_FILE)]
+    return flags
+
+
+def flag_value(flags: Sequence[str], name: str) -> str:
+    """Return the value of the last `NAME VALUE` or `NAME=VALUE`, or "" if there is none."""
+    words = [
+        word
+        for flag in flags
+        for word in (str(flag).split("=", 1) if str(flag).startswith("--") else [str(flag)])
+    ]
+    return next((value for flag, value in reversed([*pairwise(words)]) if flag == name), "")

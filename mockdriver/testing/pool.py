@@ -25,6 +25,13 @@ class Pool:
         An idle driver with the same options is reused, and loads the scenario without a restart.
         Raises StartFailed, or ControlError if a reused driver rejects the scenario.
         """
+        options = options.copy()
+        strict = options.pop("strict", None)
+        driver = self._reuse_or_start(source, options)
+        driver._begin_test(strict)
+        return driver
+
+    def _reuse_or_start(self, source: ScenarioSource, options: ServeOptions) -> Driver:
         # A process selects its nodes from the scenario at startup, and cannot change them later.
         serves_nodes = options.keys() & {"nodes", "node", "serve_options"}
         for driver in reversed(self._idle):
@@ -34,7 +41,7 @@ class Pool:
                     _prepare(driver, source)
                 except ControlError as error:
                     # The driver has exited or cannot be reset, so replace it.
-                    driver.stop()
+                    driver._discard()
                     if error.rpc == "LoadScenario" and error.error:
                         raise
                 else:
@@ -48,15 +55,15 @@ class Pool:
         try:
             driver.control.faults.ClearFaults()
         except ControlError:
-            driver.stop()
+            driver._discard()
         else:
             self._idle.append(driver)
         while len(self._idle) > MAX_IDLE:
-            self._idle.pop(0).stop()
+            self._idle.pop(0)._discard()
 
     def close(self) -> None:
         while self._idle:
-            self._idle.pop().stop()
+            self._idle.pop()._discard()
 
 
 def _prepare(driver: Driver, source: ScenarioSource) -> None:
@@ -70,5 +77,5 @@ def _prepare(driver: Driver, source: ScenarioSource) -> None:
             if name != _MARKER_SNAPSHOT:
                 state.DeleteSnapshot(name=name)
     else:
-        driver.load(source)
+        driver._load(source)
         state.SaveSnapshot(name=_MARKER_SNAPSHOT)

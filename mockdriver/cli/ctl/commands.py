@@ -9,7 +9,7 @@ from os.path import isfile
 
 import click
 
-from mockdriver.cli.ctl import requests, views
+from mockdriver.cli.ctl import field_help, requests, views
 from mockdriver.cli.ctl.framework import (
     Args,
     call_and_print,
@@ -57,6 +57,14 @@ def volumes(session: Session, args: Args) -> None:
         call_and_print(session, "GetDisk", args)
     else:
         views.show("volumes", call_rpc(session, "ListDisks", args), output_format())
+
+
+@subcommand(
+    "[NODE] [VOLUME]", "ctl mounts i-worker-1", "ctl mounts volume_id='vol-*'", rpc="ListMounts"
+)
+def mounts(session: Session, args: Args) -> None:
+    """List the paths at which volumes are staged and published."""
+    call_and_print(session, "ListMounts", args)
 
 
 @subcommand("INSTANCE DISK [FIELD=VALUE]...", rpc="Attach")
@@ -129,9 +137,17 @@ def _quote_reply_value(arg: str) -> str:
 
 
 @subcommand("[NAME]", rpc="GetFault")
-def faults(session: Session, args: Args) -> None:
+@click.option(
+    "--check",
+    is_flag=True,
+    help="Warn about each fault that has not fired, even if it was removed. Add `forget` at the "
+    "end of a test to start over.",
+)
+def faults(session: Session, args: Args, check: bool) -> None:
     """List faults in matching order, or show one fault."""
-    if args:
+    if check:
+        call_and_print(session, "CheckFaults", args)
+    elif args:
         call_and_print(session, "GetFault", args)
     else:
         views.show("faults", call_rpc(session, "ListFaults", ()), output_format())
@@ -221,8 +237,9 @@ def expect(session: Session, args: Args) -> None:
 
 
 @subcommand(
-    "[ignore=RULE]...",
+    "[preset=NAME] [ignore=RULE]...",
     "ctl verify",
+    "ctl verify preset=kubernetes",
     "ctl verify ignore=unchanged-retry ignore=exhausted-retry",
     rpc="VerifyRules",
 )
@@ -232,6 +249,30 @@ def verify(session: Session, args: Args) -> None:
     Prints the first violation of each rule, and exits with 1 if there is any.
     """
     call_and_print(session, "VerifyRules", args)
+
+
+@subcommand(
+    "[FIELD=VALUE]...",
+    "ctl leaks",
+    "ctl leaks after=42 timeout=30s ignore=snapshot",
+    rpc="ExpectNoLeaks",
+)
+def leaks(session: Session, args: Args) -> None:
+    """Assert that the CO has removed everything it created.
+
+    Prints each remaining volume, snapshot, attachment and mount with the call that created it, and
+    exits with 1 if there is any. `ctl mark` prints a value for `after`.
+    """
+    call_and_print(session, "ExpectNoLeaks", args)
+
+
+@subcommand("", 'start=$(ctl mark); ...; ctl leaks after="$start"')
+def mark(session: Session, args: Args) -> None:
+    """Print the newest call's number, to pass as `after` later."""
+    if args:
+        raise click.UsageError("expected no arguments")
+    sequence = session.rpc("CountCalls")().last_sequence
+    views.show("mark", {"sequence": sequence}, output_format())
 
 
 # ------------------------------------------------------------------------------------- server state
@@ -292,10 +333,13 @@ def _complete_rpc(ctx: click.Context, args: Args, incomplete: str) -> Iterable[s
     complete=_complete_rpc,
 )
 def call(session: Session, args: Args) -> None:
-    """Call any control API or CSI RPC, or list the RPCs."""
+    """Call any control API or CSI RPC, or list the RPCs.
+
+    `ctl call RPC --help` describes the fields of an RPC.
+    """
     if not args:
         rpcs = [
-            {"rpc": name, "fields": [*requests.fields_of(rpc.request_type.DESCRIPTOR)]}
+            {"rpc": name, "fields": [*field_help.input_fields(rpc)]}
             for name, rpc in session.rpcs.items()
         ]
         views.show("", {"rpcs": rpcs}, output_format())

@@ -10,7 +10,7 @@ from typing import Any
 
 import click
 
-from mockdriver.cli.ctl import deprecated, requests, views
+from mockdriver.cli.ctl import deprecated, field_help, request_warnings, requests, views
 from mockdriver.cli.ctl.session import (
     ENDPOINT_VARIABLES,
     REJECTED,
@@ -28,8 +28,8 @@ EPILOG = """\
 Pass request fields by position or as FIELD=VALUE. Use a path for a nested field, as in
 `request.volume_id=vol-1`. The name of a boolean field alone sets it to true.
 
-Exit codes: 0 success; 1 request rejected or assertion failed; 2 invalid usage or argument;
-3 server unreachable; 4 timeout."""
+Exit codes: 0 success; 1 request rejected, assertion failed, or warning with --strict; 2 invalid
+usage or argument; 3 server unreachable; 4 timeout."""
 
 
 class _Commands(click.Group):
@@ -73,11 +73,17 @@ def _common_options(*, for_subcommand: bool) -> list[click.Parameter]:
             help="Server address: a socket path, unix://PATH or tcp://HOST:PORT.  "
             f"[default: {DEFAULT_ENDPOINT}]",
         ),
+        click.Option(
+            ["--strict"],
+            is_flag=True,
+            envvar=None if for_subcommand else "MOCKDRIVER_STRICT",
+            help="Exit with 1 on a warning, such as a name that matches nothing.",
+        ),
     ]
 
 
 @click.command(cls=_Commands, params=_common_options(for_subcommand=False), epilog=EPILOG)
-def ctl(endpoint: str | None, output: str | None) -> None:
+def ctl(endpoint: str | None, output: str | None, strict: bool) -> None:
     """Inspect and control a running server."""
 
 
@@ -87,9 +93,16 @@ class _Command(click.Command):
 
     def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         if self.rpc:
-            request = Session("/").rpc(self.rpc).request_type.DESCRIPTOR
-            with formatter.section("Fields"):
-                formatter.write_text(", ".join(requests.fields_of(request)))
+            field_help.write_fields(formatter, Session("/").rpc(self.rpc))
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Describe the RPC instead of the command for `ctl call RPC --help`."""
+        if self.name == "call" and {*args} & {*ctx.help_option_names} and not ctx.resilient_parsing:
+            words = self.make_parser(ctx).parse_args(list(args))[0].get("args")
+            if isinstance(words, tuple) and words and not words[0].isdecimal():
+                click.echo(field_help.rpc_help(ctx, Session("/").rpc(words[0])))
+                ctx.exit()
+        return super().parse_args(ctx, args)
 
 
 def subcommand(
@@ -109,7 +122,9 @@ def subcommand(
         return requests.complete(ctx, args, incomplete, rpc, _POSITIONAL_FIELDS.get(rpc, ()))
 
     def decorate(function: Callable[..., None]) -> click.Command:
-        def run(args: Args, endpoint: str | None, output: str | None, **options: Any) -> None:
+        def run(
+            args: Args, endpoint: str | None, output: str | None, strict: bool, **options: Any
+        ) -> None:
             with connected() as session:
                 function(session, args, **options)
 
@@ -137,9 +152,14 @@ _POSITIONAL_FIELDS = {"CreateFault": ("rpc",)}
 def call_rpc(session: Session, name: str, args: Args) -> dict[str, Any]:
     """Call an RPC and return its response, with all pages unless the arguments select one."""
     method: Any = session.rpc(name)
-    request = requests.read(method, args, _POSITIONAL_FIELDS.get(name, ()))
+    positional = _POSITIONAL_FIELDS.get(name, ())
+    request = requests.read(method, args, positional)
+    data = requests.data_of(request.DESCRIPTOR, args, positional)
+    session.warnings += request_warnings.before_call(method.name, data)
     is_paginated = getattr(request, "page_size", 0) or getattr(request, "page_token", "")
-    return views.to_dict(method(request) if is_paginated else method.all(request))
+    response = method(request) if is_paginated else method.all(request)
+    session.warnings += request_warnings.after_call(request, response)
+    return views.to_dict(response)
 
 
 def call_and_print(session: Session, name: str, args: Args) -> None:

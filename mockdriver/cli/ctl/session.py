@@ -45,6 +45,8 @@ class Session:
         self._endpoint = endpoint or DEFAULT_ENDPOINT
         self._deadline_seconds = deadline_seconds
         self._connections: list[Connection] = []
+        self.warnings: list[str] = []
+        """The warnings to print when the command ends."""
 
     @cached_property
     def rpcs(self) -> Mapping[str, Any]:
@@ -96,17 +98,24 @@ def setting(context: click.Context | None, name: str) -> str | None:
 
 @contextmanager
 def connected() -> Iterator[Session]:
-    """Yield a Session, and exit with the matching code if a call fails."""
+    """Yield a Session, and exit with the matching code if a call fails.
+
+    Warnings go to standard error, and are failures in strict mode.
+    """
     from mockdriver.client import CallFailed  # noqa: PLC0415 - see above
 
     session = Session(setting(click.get_current_context(), "endpoint"))
     try:
         yield session
+        if session.warnings and setting(click.get_current_context(), "strict"):
+            raise CommandError("warnings are errors in strict mode")
     except CallFailed as error:
         _raise_command_error(error)
     except KeyboardInterrupt:
         sys.exit(INTERRUPTED)
     finally:
+        for warning in dict.fromkeys(session.warnings):
+            click.echo(f"warning: {printable(warning)}", err=True)
         session.close()
 
 

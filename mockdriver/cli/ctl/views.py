@@ -38,7 +38,13 @@ def show(rpc: str, response: Data, output: str) -> None:
     elif output == "yaml":
         click.echo(_yaml_text(response))
     else:
-        _VIEWS.get(rpc, _generic_view)(response)
+        # The session prints the response's own warnings to standard error.
+        shown = (
+            response
+            if rpc == "GetCall" or "warnings" not in response
+            else {**response, "warnings": []}
+        )
+        _VIEWS.get(rpc, _generic_view)(shown)
 
 
 def json_text(value: object, indent: int | None = None) -> str:
@@ -348,7 +354,7 @@ def _calls(response: Data) -> None:
     table(_HEADINGS, map(_call_row, response["calls"]))
     if (total := response.get("total", 0)) > len(response["calls"]):
         _hint(f"showing the newest {len(response['calls'])} of {total} calls; use limit=N for more")
-    if response.get("forgotten"):
+    if response.get("forgotten") and not response.get("incomplete"):
         _hint(f"the journal has dropped {plural(response['forgotten'], 'older call')}")
 
 
@@ -365,6 +371,19 @@ def _rules(response: Data) -> None:
         ignored = sum(response["violations"].values())
         suffix = f" ({ignored} ignored)" if ignored else ""
         _line(f"no spec violations in {plural(response['count'], 'call')}{suffix}")
+
+
+def _leaks(response: Data) -> None:
+    for line in response["problem"].splitlines() or ["no leaks"]:
+        _line(line)
+
+
+def _mounts(response: Data) -> None:
+    columns = ("node_id", "volume_id", "state", "path")
+    if rows := [[mount[name] for name in columns] for mount in response["mounts"]]:
+        table(["NODE", "VOLUME", "STATE", "PATH"], rows)
+    else:
+        _hint("no mounts")
 
 
 def follow(calls: Iterable[Data], output: str) -> None:
@@ -385,22 +404,23 @@ def _file(response: Data) -> None:
 
 def _loaded(response: Data) -> None:
     _line(f"loaded scenario {response['name']}")
-    for warning in response["warnings"]:
-        _hint(f"warning: {warning}")
 
 
 _VIEWS: Mapping[str, Callable[[Any], None]] = {
     "AddInstance": _instance,
     "Attach": _attachment,
     "ChangeInstance": _instance,
+    "CheckFaults": lambda response: None,
     "Detach": _detached,
     "ExpectCalls": _expectation,
+    "ExpectNoLeaks": _leaks,
     "VerifyRules": _rules,
     "ExportScenario": _file,
     "GetInstance": _instance,
     "GetScenario": _file,
     "ListCalls": _calls,
     "ListInstances": _instances,
+    "ListMounts": _mounts,
     "LoadScenario": _loaded,
     "RebootInstance": _power_state,
     "StartInstance": _power_state,
@@ -408,6 +428,7 @@ _VIEWS: Mapping[str, Callable[[Any], None]] = {
     "WaitForCalls": _calls,
     "count": lambda response: _line(str(response["count"])),
     "faults": _faults,
+    "mark": lambda response: _line(str(response["sequence"])),
     "release": _released,
     "volumes": _volumes,
 }

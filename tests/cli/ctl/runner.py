@@ -17,6 +17,7 @@ VARIABLES = (
     "MOCKDRIVER_CONTROL_ENDPOINT",
     "MOCKDRIVER_CTL_OUTPUT",
     "MOCKDRIVER_ENDPOINT",
+    "MOCKDRIVER_STRICT",
     "NO_COLOR",
 )
 """Environment variables that affect `ctl`. They are unset unless a test sets them."""

@@ -192,6 +192,7 @@ def test_call_list_prints_one_line_per_call(fake: FakeControl) -> None:
     assert result.stderr.splitlines() == [
         "showing the newest 2 of 5 calls; use limit=N for more",
         "the journal has dropped 2 older calls",
+        "warning: the result omits the oldest of 5 matching calls",
     ]
 
 

@@ -1,0 +1,44 @@
+"""Finds reasons to doubt the result of a command, in its arguments and in the response."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from mockdriver.cli.ctl.field_help import OUTPUT_ONLY_FAULT_FIELDS
+from mockdriver.cli.ctl.requests import Data
+
+
+def before_call(rpc: str, data: Data) -> list[str]:
+    """Describe the arguments that have no effect. `data` must be a valid request."""
+    from mockdriver.client.calls import expectation_warnings  # noqa: PLC0415 - keeps --help fast
+    from mockdriver.client.warning_reporter import blank_warnings  # noqa: PLC0415
+
+    if rpc in ("CreateFault", "UpdateFault"):
+        fault = data.get("fault") or {}
+        ignored = [name for name in OUTPUT_ONLY_FAULT_FIELDS if name in fault]
+        return [
+            *blank_warnings(fault, is_fault=True),
+            *(f"{name} is output only and was ignored" for name in ignored),
+        ]
+    if rpc == "ListMounts":
+        return blank_warnings(data)
+    at_least = 0 if data.get("at_least") in (0, "0") else None
+    return [
+        *blank_warnings(data.get("filter") or {}),
+        *expectation_warnings(at_least, data.get("in_this_order") or ()),
+    ]
+
+
+def after_call(request: Any, response: Any) -> list[str]:
+    """Return the server's warnings, and the reasons why a query's result is incomplete."""
+    from mockdriver.client.warning_reporter import response_warnings  # noqa: PLC0415 - keeps --help fast
+
+    warnings = response_warnings(response)
+    is_list = response.DESCRIPTOR.name == "ListCallsResponse"
+    if is_list and 0 < request.limit == len(response.calls):
+        return warnings
+    if reason := getattr(response, "incomplete", ""):
+        warnings.append(f"the result may be incomplete: {reason}")
+    if is_list and response.total > len(response.calls):
+        warnings.append(f"the result omits the oldest of {response.total} matching calls")
+    return warnings
