@@ -56,10 +56,13 @@ BUCKETS_SECONDS = (
 )
 
 MAX_NODES = 1_000
-"""The number of instances that get per-node series (six each). Totals cover all instances."""
+"""The number of instances that get per-node series (up to 8 each). Totals cover all of them."""
 
 USERS = ("boot", "network_interface", "csi", "out_of_band")
 """The kinds of device that can occupy a slot."""
+
+BUILT_IN_USERS = ("gpu", "local_disk")
+"""More kinds of user. Few instances have them, and only those get a per-node series."""
 
 
 class Metric(NamedTuple):
@@ -190,14 +193,14 @@ class StateMetrics(Collector):
             id = description.instance.id
             if type_.slots is not None:
                 yield NODE_SLOTS, type_.slots, id
-            for user in USERS:
+            for user in (*USERS, *(user for user in BUILT_IN_USERS if users[user])):
                 yield NODE_SLOT_USERS, users[user], id, user
             info = volume_limits.controller_side_limit(description, type_)
             yield NODE_MAX_VOLUMES, info.max_volumes_per_node, id
         yield NODES, nodes
         yield NODES_SHOWN, min(nodes, MAX_NODES)
         yield SLOTS, total_slots
-        for user in USERS:
+        for user in (*USERS, *BUILT_IN_USERS):
             yield SLOT_USERS, total_users[user], user
 
 
@@ -206,6 +209,7 @@ def slot_users(description: InstanceDescription, type_: InstanceType) -> Mapping
     users["network_interface"] = slots.interfaces_using_slots(
         type_, len(description.network_interfaces)
     )
+    users["gpu"], users["local_disk"] = type_.gpus, type_.local_disks
     for item in description.attachments_using_slots(type_):
         if item.boot:
             users["boot"] += 1

@@ -56,6 +56,14 @@ def scraper() -> Scraper:
     return Scraper(MIXED)
 
 
+def test_gpus_and_local_disks_use_slots() -> None:
+    scraper = Scraper(MIXED.replace("{slots: 8,", "{slots: 8, gpus: 2, local_disks: 1,"))
+
+    for user, slots in (("gpu", 2), ("local_disk", 1)):
+        assert scraper.value("csi_mock_node_slot_users", node_id="i-2", user=user) == slots
+        assert scraper.value("csi_mock_slot_users", user=user) == slots
+
+
 def test_slot_users_are_reported_per_instance_and_kind(scraper: Scraper) -> None:
     assert scraper.users("i-1") == {"boot": 1, "network_interface": 2, "csi": 8, "out_of_band": 1}
     # Neither its boot disk nor its interfaces use slots.
