@@ -83,6 +83,7 @@ _TYPES_BY_NAME = {
     "delay": "Duration",
     "details": "Sequence[Mapping[str, object]]",
     "lifetime": "Duration",
+    "max_delay": "Duration",
     "when": 'Literal["before", "after"]',
 }
 

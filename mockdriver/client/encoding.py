@@ -139,6 +139,7 @@ _FAULT_ENCODERS: Encoders = {
     "calls": str,
     "lifetime": duration,
     "delay": duration,
+    "max_delay": duration,
     "details": lambda details: [json.dumps(detail) for detail in details],
     "reply": as_json,
 }

@@ -29,9 +29,10 @@ def parse(text: str) -> range | None:
     return by_keyword.get(text.split(maxsplit=1)[0], numbers) or None
 
 
-def draw(seed: int, number: int) -> float:
+def draw(seed: int, number: int, purpose: str = "") -> float:
     """Return a deterministic pseudorandom value in [0, 1) for the `number`-th call.
 
-    It depends only on the two arguments, so other calls and faults cannot affect it.
+    It depends only on the arguments, so other calls and faults cannot affect it. Draws for
+    different purposes are independent.
     """
-    return int.from_bytes(sha256(f"{seed}:{number}".encode()).digest()[:8]) / 2**64
+    return int.from_bytes(sha256(f"{seed}:{number}{purpose}".encode()).digest()[:8]) / 2**64

@@ -76,7 +76,7 @@ class FaultModel(Model):
     probability: float | None = Field(default=None, ge=0, le=1)
     """The probability that a matching call triggers the fault."""
     seed: Int64 = 0
-    """The random seed for `probability`. The same seed selects the same calls."""
+    """The random seed for `probability` and `max_delay`. The same seed gives the same results."""
     when: Literal["before", "after"] | None = None
     """Whether the fault triggers before or after the operation runs. Default: `before`, or
     `after` if `reply` is set."""
@@ -90,6 +90,10 @@ class FaultModel(Model):
     """The error that the cloud API returns."""
     delay_seconds: Annotated[Seconds, ActionKind.WAIT] = Field(default=0.0, alias="delay")
     """The latency to add, as a duration."""
+    max_delay_seconds: Annotated[Seconds | None, ActionKind.WAIT] = Field(
+        default=None, alias="max_delay"
+    )
+    """Makes the latency of each call a uniformly random time from `delay` to this duration."""
     hold: Annotated[Id | None, ActionKind.WAIT] = None
     """The name of a barrier at which calls block until they are released."""
     no_answer: Annotated[bool, ActionKind.RESPONSE] = False

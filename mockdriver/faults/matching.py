@@ -15,6 +15,7 @@ from urllib.parse import quote
 from google.protobuf import descriptor_pool
 from google.protobuf.descriptor import MethodDescriptor
 
+from mockdriver.durations import format_duration
 from mockdriver.faults import error_details, field_paths
 from mockdriver.faults.errors import InjectedFailure
 from mockdriver.faults.fault_model import ActionKind, FaultModel
@@ -234,6 +235,9 @@ def _action_problems(fault: FaultModel) -> Iterator[Problem]:
     if not responses and not fault.actions(ActionKind.WAIT):
         waits = ", ".join(fault.action_keys(ActionKind.WAIT))
         yield (), f"the fault has no action; set one of {allowed}, {waits}"
+    if fault.max_delay_seconds is not None and fault.max_delay_seconds < fault.delay_seconds:
+        minimum = f"at least the delay, {format_duration(fault.delay_seconds)}"
+        yield ("max_delay",), not_allowed(format_duration(fault.max_delay_seconds), minimum)
     if fault.error and fault.rpc:
         yield ("error",), "error requires cloud_api; use code with rpc"
     if fault.cloud_api and (fault.reply or fault.code == OK):

@@ -66,6 +66,7 @@ EVERY_KEY: dict[str, Any] = {
     "message": "später",
     "details": ['{"@type": "google.rpc.RetryInfo", "retryDelay": "1s"}'],
     "delay": "1.5s",
+    "max_delay": "2s",
     "hold": "gate",
     "lifetime": "3600s",
     "enabled": False,
