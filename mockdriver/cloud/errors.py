@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from functools import partial
 from inspect import get_annotations
 from string import Formatter
-from typing import Any, dataclass_transform
+from typing import Any, Self, dataclass_transform
 
 from mockdriver import message_text
 from mockdriver.cloud.resources import Attachment, Gib, format_size
@@ -45,8 +45,12 @@ class CloudError(Exception):
             setattr(self, name, tuple(value) if isinstance(value, list) else value)
         super().__init__(*values)
 
+    @classmethod
+    def with_message(cls, message: str) -> Self:
+        """Return an error that has a custom message and no fields."""
+        return cls.__new__(cls, message)
+
     def __str__(self) -> str:
-        # An error injected by a fault has a custom message and no fields.
         return (
             _MessageFormatter().vformat(self.text, (), vars(self))
             if vars(self)

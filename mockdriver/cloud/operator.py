@@ -41,7 +41,8 @@ class Operator:
     """The cloud administrator's operations. Each change is one atomic transaction.
 
     `force` skips a method's safety checks, so it can create states that a real cloud would reject.
-    Errors for missing or duplicate resources are raised even with `force`.
+    Errors for missing or duplicate resources are raised even with `force`. `new_type` is an
+    instance type to add in the same transaction, unless the cloud already has it.
     """
 
     def __init__(self, core: CloudCore) -> None:
@@ -82,11 +83,15 @@ class Operator:
             store.instance_types.add(type_)
 
     def change_type(
-        self, name: str, changed: Callable[[InstanceType], InstanceType]
+        self,
+        name: str,
+        changed: Callable[[InstanceType], InstanceType],
+        *,
+        new_type: InstanceType | None = None,
     ) -> InstanceType:
         """Replace an instance type with `changed(type)`, even if that leaves too few slots."""
         with self._core as store:
-            type_ = changed(store.instance_types[name])
+            type_ = changed(_instance_type(store, name, new_type))
             _require_disk_types(store, *type_.disk_types)
             store.instance_types.put(type_)
             return type_
@@ -98,9 +103,13 @@ class Operator:
             if not force and (users := store.type_users(name)):
                 raise InstanceTypeInUse(name, users)
 
-    def add_disk_type(self, type_: DiskType) -> None:
+    def add_disk_type(self, type_: DiskType, *, replaces: DiskType | None = None) -> None:
+        """Add a disk type. Raises AlreadyExists, unless the existing type equals `replaces`."""
         with self._core as store:
-            store.disk_types.add(type_)
+            if store.disk_types.get(type_.name) == replaces:
+                store.disk_types.put(type_)
+            else:
+                store.disk_types.add(type_)
 
     def change_disk_type(self, name: str, changed: Callable[[DiskType], DiskType]) -> DiskType:
         """Replace a disk type. Existing disks keep their zones."""
@@ -128,6 +137,7 @@ class Operator:
         network_interfaces: int | Sequence[str] = 1,
         boot_disk: str | None = None,
         disks: Sequence[DiskToAttach] = (),
+        new_type: InstanceType | None = None,
         force: bool = False,
     ) -> Instance:
         """Atomically add an instance with its network interfaces, boot disk and other disks.
@@ -143,7 +153,7 @@ class Operator:
             ]
         with self._core as store:
             if instance.type is not None:
-                store.instance_types[instance.type]
+                _instance_type(store, instance.type, new_type)
             self._core.require_zone_if_fixed(instance.zone)
             store.instances.add(instance)
             store.zones.put(Zone(instance.zone))
@@ -163,7 +173,12 @@ class Operator:
             return instance
 
     def change_instance(
-        self, id: str, changed: Callable[[Instance], Instance], *, force: bool = False
+        self,
+        id: str,
+        changed: Callable[[Instance], Instance],
+        *,
+        new_type: InstanceType | None = None,
+        force: bool = False,
     ) -> Instance:
         """Replace an instance with `changed(instance)`, even if that leaves too few slots.
 
@@ -173,7 +188,7 @@ class Operator:
             previous = store.instances[id]
             instance = changed(previous)
             if instance.type is not None and instance.type != previous.type:
-                store.instance_types[instance.type]
+                _instance_type(store, instance.type, new_type)
             if instance.zone != previous.zone:
                 self._core.require_zone_if_fixed(instance.zone)
                 for attachment in () if force else store.attachments_on(id):
@@ -406,6 +421,12 @@ class Operator:
                 if existing is None or existing.pending is None:
                     return existing
                 caller.wait(existing.pending.due_seconds)
+
+
+def _instance_type(store: Store, name: str, new_type: InstanceType | None) -> InstanceType:
+    if new_type is not None and name not in store.instance_types:
+        store.instance_types.add(new_type)
+    return store.instance_types[name]
 
 
 def _require_disk_types(store: Store, *names: str | None) -> None:

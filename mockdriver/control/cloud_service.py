@@ -23,7 +23,7 @@ from mockdriver.cloud import (
     Zone,
     slots,
 )
-from mockdriver.cloud.errors import InstanceNotRunning, quoted
+from mockdriver.cloud.errors import InstanceNotRunning, InstanceTypeNotFound, quoted
 from mockdriver.cloud.resources import GIB, NO_TAGS
 from mockdriver.cloud.store import Store
 from mockdriver.control.errors import AttachmentGone
@@ -34,6 +34,7 @@ from mockdriver.control.v1 import cloud_pb2 as pb
 from mockdriver.driver import volume_limits
 from mockdriver.driver.access import is_out_of_band
 from mockdriver.driver.errors import DriverError
+from mockdriver.scenario import instance_types
 from mockdriver.scenario.build import PUBLISHED_TAGS, add_instance, add_snapshot, plan_instance
 from mockdriver.scenario.cloud_model import (
     ApiName,
@@ -169,7 +170,7 @@ class CloudService:
                 return message(pb.DiskSnapshot, record, waits_for=waits_for, **_sizes(record))
             case Attachment():
                 return self._attachment(store, record)
-        return message(getattr(pb, type(record).__name__), record)
+        return message(getattr(pb, type(record).__name__), record, warnings=None)
 
     def _instance(self, store: Store, instance: Instance) -> pb.Instance:
         type_, attachments = store.type_of(instance), store.attachments_on(instance.id)
@@ -185,6 +186,7 @@ class CloudService:
             gpus=type_.gpus,
             local_disks=type_.local_disks,
             slot_users=store.slot_users(instance),
+            warnings=None,
         )
 
     def _attachment(self, store: Store, item: Attachment) -> pb.Attachment:
@@ -212,10 +214,28 @@ class CloudService:
         self._operator.remove_zone(request.name, force=request.force)
 
     ListInstanceTypes = _list(pb.ListInstanceTypesResponse)
-    GetInstanceType = _get("instance_types", "name")
+
+    def GetInstanceType(self, request: pb.GetInstanceTypeRequest, caller: CallContext) -> Any:
+        required(request, "name")
+        new_type, warning = self._resolve(request.name)
+        response = self._describe(lambda store: new_type or store.instance_types[request.name])
+        return _with_warning(response, warning)
+
+    def _resolve(self, type_name: str | None) -> instance_types.Resolved:
+        """Resolve a real instance type. Raises InstanceTypeNotFound if it needs a definition."""
+
+        def resolve(store: Store) -> instance_types.Resolved:
+            resolved = instance_types.resolve(store, type_name)
+            if type_name and not resolved.type and type_name not in store.instance_types:
+                problem = instance_types.unknown_type_error(store, type_name)
+                if isinstance(problem, str):
+                    raise InstanceTypeNotFound.with_message(problem)
+            return resolved
+
+        return self._state.cloud.inspect(resolve)
 
     def AddInstanceType(self, request: pb.AddInstanceTypeRequest, caller: CallContext) -> Any:
-        fields = to_dict(request.instance_type, "name")
+        fields = to_dict(request.instance_type, "name", "warnings")
         name = validate(Id, request.instance_type.name, "instance_type", "name")
         declared = validate(InstanceTypeModel, fields, "instance_type")
         model = provider(self._state.cloud.settings.provider).instance_type(name, declared)
@@ -225,11 +245,14 @@ class CloudService:
 
     def ChangeInstanceType(self, request: pb.InstanceType, caller: CallContext) -> Any:
         required(request, "name")
-        changes = to_dict(request, "name")
+        changes = to_dict(request, "name", "warnings")
+        new_type, warning = self._resolve(request.name)
         type_ = self._operator.change_type(
-            request.name, lambda current: apply_changes(current, InstanceTypeModel, changes)
+            request.name,
+            lambda current: apply_changes(current, InstanceTypeModel, changes),
+            new_type=new_type,
         )
-        return self._describe(lambda _: type_)
+        return _with_warning(self._describe(lambda _: type_), "" if "slots" in changes else warning)
 
     def RemoveInstanceType(
         self, request: pb.RemoveInstanceTypeRequest, caller: CallContext
@@ -244,8 +267,15 @@ class CloudService:
         required(request, "name")
         model = validate(DiskTypeModel, to_dict(request, "name"))
         type_ = record(DiskType, model, name=validate(Id, request.name, "name"))
-        self._operator.add_disk_type(type_)
+        self._operator.add_disk_type(type_, replaces=self._provider_disk_type(type_.name))
         return self._describe(lambda _: type_)
+
+    def _provider_disk_type(self, name: str) -> DiskType | None:
+        """Return a provider's own type. Stories define types that a later catalog may include."""
+        profile = provider(self._state.cloud.settings.provider)
+        if name not in profile.cloud.disk_types:
+            return None
+        return record(DiskType, profile.disk_type(name), name=name)
 
     def ChangeDiskType(self, request: pb.DiskType, caller: CallContext) -> Any:
         required(request, "name")
@@ -279,8 +309,9 @@ class CloudService:
         plan = plan_instance(validate(NewInstance, fields), request.id, zone=zone)
         for key, id in plan.disks():
             self._state.loaded.driver.check_volume_id(id, key)
-        instance = add_instance(cloud, plan, force=request.force)
-        return self._describe(lambda _: instance)
+        new_type, warning = self._resolve(plan.instance.type)
+        instance = add_instance(cloud, plan, new_type=new_type, force=request.force)
+        return _with_warning(self._describe(lambda _: instance), warning)
 
     def ChangeInstance(self, request: pb.Instance, caller: CallContext) -> Any:
         _warn_about_reasons(request.health)
@@ -288,14 +319,16 @@ class CloudService:
         changes = to_dict(request, "force")
         if "type" in changes:
             changes["type"] = request.type or None
+        new_type, warning = self._resolve(changes.get("type"))
         instance = self._operator.change_instance(
             request.id,
             lambda current: apply_changes(current, NewInstance, changes),
+            new_type=new_type,
             force=request.force,
         )
         if instance.state is InstanceState.STOPPED:
             self._drop_mounts(request.id)
-        return self._describe(lambda _: instance)
+        return _with_warning(self._describe(lambda _: instance), warning)
 
     def StopInstance(self, request: pb.StopInstanceRequest, caller: CallContext) -> Any:
         return self.ChangeInstance(pb.Instance(id=request.id, state=InstanceState.STOPPED), caller)
@@ -516,6 +549,13 @@ def _waits_for(store: Store, item: Attachment | DiskSnapshot) -> str | None:
     if item.pending is None:
         return None
     return format_wait(item.pending.remaining(store.now_seconds))
+
+
+def _with_warning(response: Any, warning: str) -> Any:
+    if warning:
+        logging.getLogger("mockdriver").warning("%s", warning)
+        response.warnings.append(warning)
+    return response
 
 
 def _warn_about_reasons(health: Iterable[str]) -> None:

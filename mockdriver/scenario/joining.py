@@ -9,6 +9,7 @@ from mockdriver.cloud import Cloud
 from mockdriver.cloud.errors import ChangeNotKept, CloudError
 from mockdriver.message_text import quoted
 from mockdriver.runtime import VirtualRuntime
+from mockdriver.scenario import instance_types
 from mockdriver.scenario.build import add_instance, plan_instance
 from mockdriver.scenario.cloud_model import NODE_PLACEHOLDER, InstanceTemplate, NewInstance
 from mockdriver.scenario.report import Report
@@ -50,9 +51,11 @@ def ensure_instance(cloud: Cloud, template: InstanceTemplate | None, node: str) 
 def check_template(template: InstanceTemplate, cloud: Cloud, report: Report) -> None:
     """Report at load time what would otherwise fail when the first node joins."""
     path, store = ("cloud", "instance_template"), cloud.core.store
-    types = [item.name for item in store.instance_types]
-    if template.type is not None and template.type not in types:
-        report.add((*path, "type"), unknown_name_error("instance type", template.type, types))
+    new_type, warning = instance_types.resolve(store, template.type)
+    if warning:
+        report.warn((*path, "type"), warning)
+    if template.type is not None and template.type not in store.instance_types and not new_type:
+        report.add((*path, "type"), instance_types.unknown_type_error(store, template.type))
     for index, zone in enumerate(template.zones):
         if store.region.zones_are_fixed and zone not in store.zones:
             report.add((*path, "zones", index), unknown_name_error("zone", zone, cloud.zones()))
@@ -72,6 +75,7 @@ def _create(cloud: Cloud, template: InstanceTemplate, node: str) -> None:
     zones = template.zones or (cloud.inspect(lambda store: store.region.default_zone),)
     fields: dict[str, object] = {
         "type": template.type,
+        "topology": template.topology,
         "network_interfaces": template.network_interfaces,
         "attached": [f"{prefix}-attached-{n + 1}" for n in range(template.attached)],
     }
@@ -83,4 +87,6 @@ def _create(cloud: Cloud, template: InstanceTemplate, node: str) -> None:
     if boot_disk is not None:
         fields["boot_disk"] = boot_disk
     zone = zones[int(digest, 16) % len(zones)]
-    add_instance(cloud, plan_instance(validate(NewInstance, fields), node, zone=zone))
+    plan = plan_instance(validate(NewInstance, fields), node, zone=zone)
+    resolved = cloud.inspect(lambda store: instance_types.resolve(store, template.type))
+    add_instance(cloud, plan, new_type=resolved.type)

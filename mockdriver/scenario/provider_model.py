@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from functools import cache
 from typing import Annotated, TypeVar
 
@@ -18,6 +19,7 @@ from mockdriver.scenario.cloud_model import (
 )
 from mockdriver.scenario.document.reader import read_document
 from mockdriver.scenario.driver_model import TopologyKeysModel
+from mockdriver.scenario.instance_rules import InstanceRule
 from mockdriver.scenario.providers import FILES
 from mockdriver.validation.field_types import OneOf, StatusCode
 from mockdriver.validation.models import Model, validate
@@ -40,6 +42,13 @@ class Provider(Model):
     id_formats: IdFormats = GENERIC_IDS
     slot_rules: InstanceTypeModel = Field(default_factory=InstanceTypeModel.model_construct)
     """Defaults for every instance type, including those that a scenario adds."""
+    instance_names: str | None = None
+    """A regular expression for well-formed instance types, with the groups `family`, `variant` and
+    a numeric `size`."""
+    instance_rules: tuple[InstanceRule, ...] = ()
+    """The limits of well-formed instance types. The first matching rule applies."""
+    default_slots: int | None = None
+    """The real driver's limit for an instance type that it does not know."""
     cloud: CloudModel = Field(default_factory=CloudModel.model_construct)
     """Defaults for a scenario's `cloud` section, including the catalog of types."""
     rate_limits: dict[ApiName, QuotaModel] = Field(default_factory=dict)
@@ -47,10 +56,25 @@ class Provider(Model):
     error_codes: dict[_ErrorName, StatusCode] = Field(default_factory=dict)
     """Where the real driver deviates from the CSI spec; used by `driver.error_mapping`."""
 
+    def name_parts(self, name: str) -> dict[str, str] | None:
+        """Split the name of an instance type, or return None if it is not well formed."""
+        match = self.instance_names and re.fullmatch(self.instance_names, name, re.ASCII)
+        return match.groupdict("") if match else None
+
+    def type_by_rule(self, name: str) -> InstanceTypeModel | None:
+        parts = self.name_parts(name)
+        rule = parts and next((rule for rule in self.instance_rules if rule.matches(parts)), None)
+        return rule.instance_type(int(parts["size"] or 1)) if parts and rule else None
+
     def instance_type(
         self, name: str, overrides: InstanceTypeModel | None = None
     ) -> InstanceTypeModel:
-        return _merged(self.slot_rules, self.cloud.instance_types.get(name), overrides)
+        """Return a type with a scenario's overrides. A definition with `slots` ignores rules."""
+        base = self.cloud.instance_types.get(name)
+        definition = base or overrides
+        has_slots = definition is not None and "slots" in definition.model_fields_set
+        by_rule = None if has_slots else self.type_by_rule(name)
+        return _merged(self.slot_rules, by_rule, base, overrides)
 
     def disk_type(self, name: str, overrides: DiskTypeModel | None = None) -> DiskTypeModel:
         return _merged(DiskTypeModel(), self.cloud.disk_types.get(name), overrides)

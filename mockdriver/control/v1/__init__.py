@@ -31,6 +31,8 @@ _RESPONSE_ONLY = frozenset(
         "Instance.local_disks",
         "Instance.slot_users",
         "Instance.slots",
+        "Instance.warnings",
+        "InstanceType.warnings",
     }
 )
 

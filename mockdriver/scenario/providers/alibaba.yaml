@@ -11,6 +11,8 @@ id_formats:
   disk: "d-{hex:.20}"
   snapshot: "s-{hex:.20}"
 slot_rules: {network_interfaces_share_slots: false, boot_disk_uses_slot: true}
+# The driver has neither a table nor a default: it asks the ECS API for each type's limit.
+instance_names: 'ecs\.[a-z0-9-]+\.[a-z0-9]+'
 cloud:
   region: cn-hangzhou
   default_disk_type: cloud_essd

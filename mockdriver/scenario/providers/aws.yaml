@@ -8,6 +8,60 @@ id_formats:
   disk: "vol-{hex:.17}"
   snapshot: "snap-{hex:.17}"
 slot_rules: {network_interfaces_share_slots: true, boot_disk_uses_slot: true}
+# The size is the number before "xlarge" or "xl", or 1 without one.
+instance_names: '(?P<family>[a-z][a-z0-9-]*)\.(?P<variant>nano|micro|small|medium|large|(metal-)?(?P<size>\d{1,4})?xl(arge)?|metal)'
+# pkg/cloud/limits. A shared limit there is one less than the slots here, because it has already
+# subtracted the primary network interface. Types that it does not list get a shared 27.
+default_slots: 28
+instance_rules:
+  # Xen instances.
+  - {family: 'c[134]|d2|h1|i2|m[1-4]|r[34]|t[12]|x1e?', slots: 39, dedicated: true}
+  - {family: i3, variant: '.*large', slots: 39, dedicated: true}
+  # Exceptions among the dedicated limits.
+  - {family: 'm8azn|x8aedz', variant: 'metal.*', slots: {12: 64, 24: 79}, dedicated: true}
+  - {family: 'm8azn|x8aedz', slots: {6: 32, 12: 64, 24: 128}, dedicated: true}
+  - {family: 'hpc[78]a', slots: 27, dedicated: true}
+  - {family: 'p4de?', slots: 28, dedicated: true}
+  - {family: 'p5|p5en?|p6-b[23]00|trn2', slots: {4: 32, 48: 64}, dedicated: true}
+  # Bare metal with dedicated limits, in a half and a full size.
+  - {family: '[cmr]8id?[bn]', variant: 'metal.*', slots: {48: 64, 96: 78}, dedicated: true}
+  - {family: '[cmrx]8id?', variant: 'metal.*', slots: {48: 64, 96: 79}, dedicated: true}
+  - {family: '[cmr]8g[bn]', variant: 'metal.*', slots: {24: 39, 48: 78}, dedicated: true}
+  - {family: '[cmr]8a', variant: 'metal.*', slots: {24: 64, 48: 79}, dedicated: true}
+  - family: &dedicated '[cmr]7(a|iz?|i-flex)|[cmrx][89](a|g[bdn]?|id?[bn]?|ine|i-flex)|i7ie?|i8ge?|f2|gr?6[ef]?|g7e?|u7in?-\d+tb'
+    variant: 'metal.*'
+    slots: {24: 39, 48: 79}
+    dedicated: true
+  # Dedicated limits, which most families have since the seventh generation.
+  - {family: *dedicated, slots: {12: 32, 18: 48, 24: 64, 32: 88, 48: 128}, dedicated: true}
+  # Bare metal with shared limits.
+  - {family: mac1, slots: 17}
+  - {family: 'mac2(-\w+)?|mac-(m3ultra|m4max)', slots: 11}
+  - {family: 'a1|[cmr][56]\w*|[cmr]7g[dn]?|g4dn|g5g|i3en|i4i|x2\w+|z1d|mac-m4(pro)?', variant: metal, slots: 32}
+  # Shared limits, where each local disk uses a slot.
+  - {family: c5ad, slots: 28, local_disks: {2: 1, 24: 2}}
+  - {family: 'c5d|[cmr]6idn?|[cmrx][267]gd', slots: 28, local_disks: {9: 1, 18: 2, 32: 4}}
+  - {family: '[mr]5(ad|dn?)', slots: 28, local_disks: {2: 1, 12: 2, 24: 4}}
+  - {family: 'x2ie?dn', slots: 28, local_disks: {16: 1, 32: 2}}
+  - {family: z1d, slots: 28, local_disks: {6: 1, 12: 2}}
+  - {family: hpc6id, slots: 28, local_disks: 4}
+  - {family: 'i4[gi]|im4gn', slots: 28, local_disks: {4: 1, 8: 2, 12: 3, 16: 4, 24: 6, 32: 8}}
+  - {family: is4gen, slots: 28, local_disks: {2: 1, 4: 2, 8: 4}}
+  - {family: i3en, slots: 28, local_disks: {1: 1, 2: 2, 3: 1, 6: 2, 12: 4, 24: 8}}
+  - {family: d3, slots: 28, local_disks: {1: 3, 2: 6, 4: 12, 8: 24}}
+  - {family: d3en, slots: 28, local_disks: {1: 2, 2: 4, 4: 8, 6: 12, 8: 16, 12: 24}}
+  # Shared limits with accelerators. The driver does not itemize devices, so these are net figures.
+  - {family: g4ad, slots: {4: 26, 8: 25, 16: 22}}
+  - {family: 'g4dn|g5', slots: {8: 26, 12: 23, 16: 26, 24: 23, 48: 10}}
+  - {family: g5g, slots: {8: 27, 16: 26}}
+  - {family: inf1, slots: {2: 27, 6: 24, 24: 12}}
+  - {family: inf2, slots: {8: 27, 48: 29}}
+  - {family: 'trn1n?', slots: {2: 26, 32: 29}}
+  - {family: vt1, slots: {3: 26, 6: 24, 24: 28}}
+  - {family: dl2q, slots: 20}
+  - {family: p3dn, slots: 18}
+  # Shared limits without local devices.
+  - {family: 'a1|t3a?|t4g|[cmr]5(a|b|n|zn)?|[cmr]6(a|gn?|in?)|[cmr]7gn?|x2iezn|hpc6a|hpc7g', slots: 28}
 cloud:
   region: us-east-1
   default_disk_type: gp3

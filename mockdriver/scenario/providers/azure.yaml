@@ -9,6 +9,42 @@ id_formats:
   snapshot: "/subscriptions/00000000-0000-0000-0000-000000000000/resourceGroups/mock/providers/Microsoft.Compute/snapshots/s-{serial}"
 # Azure counts data disks only.
 slot_rules: {network_interfaces_share_slots: false, boot_disk_uses_slot: false}
+# The size is the number of vCPUs before any constraint: 8 in Standard_E8-4s_v5. The driver also
+# lists sizes of other tiers, such as Basic_A1 and SQLG7.
+instance_names: '(?i)standard_(?P<family>[a-z]+)(?P<size>\d{1,4})(-\d+)?(?P<variant>[\w-]*)|[a-z][\w-]*_[\w.-]+|(?-i:[A-Z][A-Z0-9]{4,})'
+# pkg/azuredisk/azure_dd_max_disk_count.go, and defaultAzureVolumeLimit in nodeserver.go.
+default_slots: 16
+instance_rules:
+  # The first D generations, whose sizes are not vCPU counts.
+  - {family: 'DS?', variant: '_v2_internal', slots: {1: 2, 2: 4, 3: 8, 4: 16, 5: 32, 11: 4, 12: 8, 13: 16, 14: 32}}
+  - {family: 'DS?', variant: '(i?_v2.*)?', slots: {1: 4, 2: 8, 3: 16, 4: 32, 5: 64, 11: 8, 12: 16, 13: 32, 14: 64}}
+  # Exceptions to the generations below.
+  - {family: B, variant: 'ms', slots: {1: 2, 2: 4, 4: 8, 12: 16, 16: 32}}
+  - {family: DC, variant: 's?(_v2)?', slots: {1: 1, 2: 2, 4: 4, 8: 8}}
+  - {family: DC, variant: 'd?m?s_v3', slots: &four_per_cpu {1: 4, 2: 8, 4: 16, 8: 32}}
+  - {family: F, variant: 's?', slots: {<<: *four_per_cpu, 16: 64}}
+  - {family: FX, variant: 'mds', slots: {4: 8, 12: 24, 24: 32}}
+  - {family: FX, variant: '.*_v2', slots: {2: 8, 4: 12, 8: 24, 24: 48, 32: 64}}
+  - {family: E, variant: 'i.*_v[45]', slots: {64: 32, 80: 64, 96: 32, 104: 64}}
+  - {family: E, variant: 'ia.*_v[67]', slots: 64}
+  - {family: E, variant: 'and?s_v7|ns_v6_special', slots: &two_per_cpu {1: 2, 2: 4, 4: 8, 8: 16, 16: 32}}
+  - {family: D, variant: 'anl?d?s_v7', slots: *two_per_cpu}
+  # Generation 7, then 6. AMD sizes ("a") changed one generation after Intel and Arm ("p") sizes.
+  - {family: F, variant: 'a.*_v7', slots: {1: 10, 2: 12, 4: 26, 8: 48, 16: 64}}
+  - {family: '[DE]', variant: '(?!p).*_v7', slots: {2: 10, 4: 12, 8: 26, 20: 48, 32: 64}}
+  - family: '[DEF]C?'
+    variant: '.*_v7|(?!i?a).*_v6.*|darm_v3'
+    slots: {1: 4, 2: 8, 4: 12, 8: 24, 20: 48, 32: 64}
+  # Earlier generations: two disks per vCPU, up to 32.
+  - {family: B, variant: '[a-z]*(_v2)?', slots: *two_per_cpu}
+  - {family: '[DEF][CX]?', variant: '[a-z]*(_cc)?_v[2-6](_.*)?', slots: *two_per_cpu}
+  # Common sizes of other families.
+  - {family: A, variant: 'm?_v2', slots: *two_per_cpu}
+  - {family: L, variant: 'a?s_v[23]', slots: *two_per_cpu}
+  - {family: M, variant: 'm?s', slots: {8: 8, 16: 16, 32: 32, 64: 64}}
+  - {family: NC, variant: 'as_T4_v3', slots: *two_per_cpu}
+  - {family: NC, variant: 'r?s_v3', slots: {6: 12, 12: 24, 24: 32}}
+  - {family: NC, variant: 'ads_A100_v4', slots: {24: 8, 48: 16, 96: 32}}
 cloud:
   region: eastus
   disk_type_parameter: skuName

@@ -10,21 +10,78 @@ id_formats:
   snapshot: "projects/mock/global/snapshots/snapshot-{serial}"
 # The driver's figures have already subtracted the boot disk.
 slot_rules: {network_interfaces_share_slots: false, boot_disk_uses_slot: false}
+# The size is the number of vCPUs, or of GPUs in a name such as a4x-highgpu-4g.
+instance_names: '(?P<family>[a-z][a-z0-9]*)-(?P<variant>[a-z]+(-(?P<size>\d{1,4})g?)?(-[a-z0-9]+)*|\d+(-[a-z0-9]+)*)'
+# Slots: getVolumeLimits in pkg/gce-pd-csi-driver/node.go, and pkg/constants.
+# Disk types: by generation, after deploy/kubernetes/overlays/node-labeler/configmap.yaml. Unlike
+# that file, N2 refuses hyperdisk-balanced, and N4 and C4A refuse all Persistent Disk types.
+default_slots: 127
+instance_rules:
+  # Shared-core types.
+  - family: 'e2|f1|g1'
+    variant: 'micro|small|medium'
+    slots: 15
+    disk_types: &pd [pd-standard, pd-balanced, pd-ssd, pd-extreme]
+  # Generation 4, which takes only Hyperdisk.
+  - family: 'n4[ad]?'
+    variant: &sized '(standard|custom|high(mem|cpu|gpu)|(mega|ultra|hyper)mem|(mega|ultra|edge|max)gpu)-\d.*'
+    slots: {8: 15, 16: 31}
+    disk_types: &hyperdisk
+      - hyperdisk-balanced
+      - hyperdisk-balanced-high-availability
+      - hyperdisk-extreme
+      - hyperdisk-ml
+      - hyperdisk-throughput
+  - {family: c4, variant: *sized, slots: {2: 7, 4: 15, 24: 31, 48: 63, 96: 127}, disk_types: *hyperdisk}
+  - {family: c4a, variant: *sized, slots: {2: 7, 8: 15, 48: 31, 72: 63}, disk_types: *hyperdisk}
+  - {family: c4d, variant: *sized, slots: {2: 3, 4: 7, 8: 15, 96: 31, 192: 63, 384: 127}, disk_types: *hyperdisk}
+  - {family: a4x, variant: '[a-z]+-metal', slots: 31, disk_types: *hyperdisk}
+  - {family: a4x, variant: '[a-z]+-\d.*', slots: {1: 63, 2: 127}, disk_types: *hyperdisk}
+  - {family: x4, slots: 39, disk_types: *hyperdisk}
+  - {family: 'a4|g4|h4d|m4|ct6e|tpu7x', variant: *sized, slots: 127, disk_types: *hyperdisk}
+  # Generation 3, which takes both kinds except pd-standard.
+  - {family: c3, variant: '.*-metal', slots: 15, disk_types: *hyperdisk}
+  - family: 'a3|c3d?|h3|z3'
+    variant: *sized
+    slots: 127
+    disk_types: [pd-balanced, pd-ssd, pd-extreme, hyperdisk-balanced, hyperdisk-balanced-high-availability, hyperdisk-extreme, hyperdisk-ml, hyperdisk-throughput]
+  # Generations 1 and 2. N1 custom types have no family in their name.
+  - {family: 'n1|e2|c2d?|t2a', variant: *sized, slots: 127, disk_types: *pd}
+  - {family: e2, variant: 'custom-(micro|small|medium)-\d+', slots: 127, disk_types: *pd}
+  - {family: custom, variant: '\d+-\d+(-ext)?', slots: 127, disk_types: *pd}
+  - family: 'n2d?|t2d'
+    variant: *sized
+    slots: 127
+    disk_types: [pd-standard, pd-balanced, pd-ssd, pd-extreme, hyperdisk-extreme, hyperdisk-throughput]
+  # Memory-optimized and accelerator families, whose disk types are not restricted here.
+  - {family: 'm[123]|[ag]2', variant: *sized, slots: 127}
+  - {family: 'ct[345](l|p|lp)?', slots: 127}
 cloud:
   region: us-central1
   default_disk_type: pd-standard
   regional_parameters: {replication-type: regional-pd}
-  disk_types: {pd-standard: {}, pd-balanced: {}, pd-ssd: {}, hyperdisk-balanced: {}}
+  # The node labeler's ConfigMap, and IsRegional in pkg/parameters/types.go.
+  disk_types:
+    pd-standard: {}
+    pd-balanced: {}
+    pd-ssd: {}
+    hyperdisk-balanced: {}
+    pd-extreme: {}
+    hyperdisk-balanced-high-availability: {replicas: 2}
+    hyperdisk-extreme: {}
+    hyperdisk-ml: {}
+    hyperdisk-throughput: {}
+  # Listed from the start, with the figures of the rules above.
   instance_types:
-    e2-medium: {slots: 15, disk_types: {pd-standard: 15, pd-balanced: 15, pd-ssd: 15}}
-    n2-standard-4: {slots: 127, disk_types: {pd-standard: 127, pd-balanced: 127, pd-ssd: 127}}
-    n4-standard-4: {slots: 15, disk_types: {hyperdisk-balanced: 15}}
-    n4-standard-8: {slots: 15, disk_types: {hyperdisk-balanced: 15}}
-    n4-standard-16: {slots: 31, disk_types: {hyperdisk-balanced: 31}}
-    n4d-standard-16: {slots: 31, disk_types: {hyperdisk-balanced: 31}}
-    c4-standard-2: {slots: 7, disk_types: {hyperdisk-balanced: 7}}
-    c4a-standard-8: {slots: 15, disk_types: {hyperdisk-balanced: 15}}
-    c4d-standard-2: {slots: 3, disk_types: {hyperdisk-balanced: 3}}
+    e2-medium: {}
+    n2-standard-4: {}
+    n4-standard-4: {}
+    n4-standard-8: {}
+    n4-standard-16: {}
+    n4d-standard-16: {}
+    c4-standard-2: {}
+    c4a-standard-8: {}
+    c4d-standard-2: {}
 rate_limits:
   describe_instances: &per_minute {burst: 1500, per_second: 25}
   describe_types: *per_minute

@@ -1,0 +1,51 @@
+"""The rules that derive an instance type's limits from its name, as written in a provider file."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+
+from mockdriver.scenario.cloud_model import InstanceTypeModel
+from mockdriver.validation.models import Model
+
+BySize = int | dict[int, int]
+"""One figure for all sizes, or figures by the largest size that each applies to, in ascending
+order. The last figure also applies to larger sizes."""
+
+
+class InstanceRule(Model):
+    """The limits of some families. Patterns are case-insensitive regular expressions."""
+
+    family: str
+    """A pattern for the `family` part of the name."""
+    variant: str = ".*"
+    """A pattern for the `variant` part of the name."""
+    slots: BySize
+    local_disks: BySize = 0
+    dedicated: bool = False
+    """Whether network interfaces use no slots, even if they do on the provider's other types."""
+    disk_types: tuple[str, ...] = ()
+    """The accepted disk types, each limited only by `slots`. Default: all types."""
+
+    def matches(self, parts: Mapping[str, str]) -> bool:
+        """Return whether the rule covers a name, given its `family`, `size` and `variant`."""
+        return bool(
+            re.fullmatch(self.family, parts["family"], re.IGNORECASE)
+            and re.fullmatch(self.variant, parts["variant"], re.IGNORECASE)
+        )
+
+    def instance_type(self, size: int) -> InstanceTypeModel:
+        slots = _for_size(self.slots, size)
+        type_ = InstanceTypeModel.model_construct(
+            slots=slots,
+            local_disks=_for_size(self.local_disks, size),
+            disk_types=dict.fromkeys(self.disk_types, slots),
+        )
+        dedicated = {"network_interfaces_share_slots": False} if self.dedicated else {}
+        return type_.model_copy(update=dedicated)
+
+
+def _for_size(figures: BySize, size: int) -> int:
+    if isinstance(figures, int):
+        return figures
+    return figures[min((largest for largest in figures if size <= largest), default=max(figures))]

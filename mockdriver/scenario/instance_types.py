@@ -1,0 +1,59 @@
+"""Resolves the name of a real instance type when it is first used."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import NamedTuple
+
+from mockdriver.cloud import InstanceType
+from mockdriver.cloud.store import Store
+from mockdriver.message_text import quoted
+from mockdriver.scenario.codec import record
+from mockdriver.scenario.provider_model import provider
+from mockdriver.validation.errors import UnknownName, unknown_name_error
+
+
+class Resolved(NamedTuple):
+    """A type to add to the cloud, if any. `warning` is set if its limit is only a default."""
+
+    type: InstanceType | None = None
+    warning: str = ""
+
+
+def resolve(store: Store, name: str | None) -> Resolved:
+    """Return the provider's type for a name that the cloud does not have yet."""
+    profile = provider(store.region.provider)
+    # A catalog type that is missing from the cloud was removed on purpose.
+    if name is None or name in store.instance_types or name in profile.cloud.instance_types:
+        return Resolved()
+    if profile.type_by_rule(name) is not None:
+        type_ = record(InstanceType, profile.instance_type(name), name=name)
+        accepted = {key: n for key, n in type_.disk_types.items() if key in store.disk_types}
+        return Resolved(replace(type_, disk_types=accepted))
+    if profile.default_slots is None or profile.name_parts(name) is None:
+        return Resolved()
+    slots = profile.default_slots
+    return Resolved(
+        record(InstanceType, profile.slot_rules, name=name, slots=slots),
+        f"no {store.region.provider} rule covers instance type {quoted(name)}, so it gets the real "
+        f"driver's default of {slots} slots; {_how_to_define(name, slots)}",
+    )
+
+
+def unknown_type_error(store: Store, name: str) -> str | UnknownName:
+    """Return the error for a name that neither exists nor resolves.
+
+    A well-formed name gets no suggestion, because a similar name can have a very different limit.
+    """
+    profile = provider(store.region.provider)
+    if profile.name_parts(name) is None or name in profile.cloud.instance_types:
+        known = [type_.name for type_ in store.instance_types]
+        return unknown_name_error("instance type", name, known)
+    return (
+        f"unknown instance type {quoted(name)}, and the real {store.region.provider} driver has no "
+        f"default limit; {_how_to_define(name, '<limit>')}"
+    )
+
+
+def _how_to_define(name: str, slots: int | str) -> str:
+    return f"to define the type, add `instance_types: {{{name}: {{slots: {slots}}}}}` to `cloud`"
