@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import re
 import ssl
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -11,12 +13,13 @@ import grpc
 
 from mockdriver.endpoint import TcpAddress
 from mockdriver.relay import relay_pb2 as pb
-from mockdriver.relay.credentials import TokenFileError, read_token
+from mockdriver.relay.credentials import TokenFile, TokenFileError
 from mockdriver.relay.protocol import KEEPALIVE, NODE_KEY
 from mockdriver.relay.relay_pb2_grpc import AgentsStub
 from mockdriver.server.config import OptionError, option_errors
 
 _JOIN_TIMEOUT_SECONDS = 20
+_LOOKUP_FAILED = re.compile(r"errors resolving|DNS resolution failed")
 
 _OPTIONS = (
     *KEEPALIVE,
@@ -41,28 +44,42 @@ class ControllerClient:
     ) -> None:
         """Load the credentials; the first call connects. Raises OptionError."""
         self.address = address
-        self._token_file = token_file
-        self._metadata: dict[str, str | bytes] = {NODE_KEY: node.encode(errors="replace")}
+        self._node = node.encode(errors="replace")
         with option_errors("--token-file", TokenFileError):
-            self.reload_token()
-        target = f"dns:///{address}"
-        if tls_ca is None:
-            self._channel = grpc.insecure_channel(target, _OPTIONS)
-        else:
-            self._channel = grpc.secure_channel(target, _tls(tls_ca), _OPTIONS)
-        self._stub = AgentsStub(self._channel)
-
-    def reload_token(self) -> None:
-        """Read the token again, since the kubelet rotates it. Raises TokenFileError."""
-        if self._token_file is not None:
-            self._metadata["authorization"] = f"Bearer {read_token(self._token_file)}"
+            self._token_file = None if token_file is None else TokenFile(token_file)
+        self._tls = None if tls_ca is None else _tls(tls_ca)
+        self._connect()
 
     def join(self, request: pb.JoinRequest) -> pb.JoinResponse:
-        return self._stub.Join(request, _JOIN_TIMEOUT_SECONDS, tuple(self._metadata.items()))
+        try:
+            return self._stub.Join(request, _JOIN_TIMEOUT_SECONDS, self._metadata())
+        except grpc.RpcError as error:
+            # gRPC backs off for up to two minutes after a failed lookup, and has no option for it.
+            if _LOOKUP_FAILED.match(error.details() or ""):
+                previous = self._channel
+                self._connect()
+                previous.close()
+            raise
 
     def relay(self, messages: Iterator[pb.AgentMessage], timeout_seconds: float) -> Any:
         """Return the stream of the controller's messages, which is also a grpc.Call."""
-        return self._stub.Relay(messages, timeout_seconds, tuple(self._metadata.items()))
+        with suppress(ValueError):  # `join` has just replaced the channel.
+            return self._stub.Relay(messages, timeout_seconds, self._metadata())
+        return self._stub.Relay(messages, timeout_seconds, self._metadata())
+
+    def _connect(self) -> None:
+        target = f"dns:///{self.address}"
+        if self._tls is None:
+            self._channel = grpc.insecure_channel(target, _OPTIONS)
+        else:
+            self._channel = grpc.secure_channel(target, self._tls, _OPTIONS)
+        self._stub = AgentsStub(self._channel)
+
+    def _metadata(self) -> tuple[tuple[str, str | bytes], ...]:
+        node = (NODE_KEY, self._node)
+        if self._token_file is None:
+            return (node,)
+        return node, ("authorization", f"Bearer {self._token_file.read()}")
 
     def close(self) -> None:
         self._channel.close()

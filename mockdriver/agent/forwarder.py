@@ -41,7 +41,9 @@ class Forwarder:
         if self.storage is None:
             self._unavailable(context, "the agent has not joined yet")
         try:
-            return self._relay(pb.Call(rpc=rpc, request=request), context, self.storage)
+            return self._relay(
+                pb.Call(rpc=rpc, request=request, checks_tokens=True), context, self.storage
+            )
         except grpc.RpcError as error:
             self._fail(context, error)
 

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import logging
-from contextlib import suppress
+import re
+from contextlib import ExitStack, suppress
 from functools import partial
 
 import grpc
@@ -16,21 +17,26 @@ from mockdriver.driver.driver import Role
 from mockdriver.journal import Journal
 from mockdriver.journal.log_writer import LogWriter
 from mockdriver.relay import relay_pb2 as pb
-from mockdriver.relay.credentials import TokenFileError
 from mockdriver.runtime import Runtime
+from mockdriver.runtime.tokens import unique_token
 from mockdriver.server.assembly import crash
+from mockdriver.server.config import option_errors
 from mockdriver.server.kubelet_registration import RegistrationSocket, plan_registrations
 from mockdriver.server.listening import ListeningPlan
 from mockdriver.server.plugin_server import PluginServer
 from mockdriver.server.router import Router
+from mockdriver.state.agent_presence import SYNC_SECONDS
 
-SYNC_SECONDS = 5.0
 _RETRY_SECONDS = 0.5
 _GRACE_SECONDS = 5.0
 _TRANSIENT = (
     grpc.StatusCode.UNAVAILABLE,
     grpc.StatusCode.DEADLINE_EXCEEDED,
     grpc.StatusCode.CANCELLED,
+)
+_UNPROVEN_DELETIONS = (
+    "keeping the data of deleted volumes until the controller is upgraded, because its release "
+    "cannot prove that it owns the data"
 )
 
 _log = logging.getLogger("mockdriver")
@@ -56,28 +62,41 @@ class NodeAgent:
         self._server = PluginServer(runtime, "", Journal(runtime, capacity=1, on_end=log.call))
         self._registration: RegistrationSocket | None = None
         self._stopping = runtime.event()
+        self._process_id = unique_token()
 
     def start(self) -> None:
         """Return when the node has joined. Until then, CSI calls fail with UNAVAILABLE."""
         self._listen()
-        self._server.name = self._join(pb.JoinRequest(starting=True)).driver_name
+        # Join only after everything is checked, so that a failed start creates no instance.
+        self._server.name = self._join(pb.JoinRequest(starting=True, dry_run=True)).driver_name
         self._storage: NodeStorage = open_storage(self._config, self._runtime)
+        with ExitStack() as on_failure:
+            on_failure.callback(self._storage.abandon)
+            registration = self._plan_registration()
+            self._join(pb.JoinRequest(starting=True))
+            on_failure.pop_all()
         self._forwarder.storage = self._storage
         self._server.health.serving = True
-        if self._config.registration_dir is not None:
-            self._register(self._config.registration_dir)
+        self._registration = registration
+        if registration is not None:
+            registration.open()
 
     def run(self) -> None:
         """Stay joined and remove deleted volumes, until AgentStopped or AgentError is raised."""
-        reclaimed: list[str] = []
+        completed: list[pb.Deletion] = []
+        logged = ""
         while True:
-            response = self._join(pb.JoinRequest(reclaimed_volumes=reclaimed))
+            response = self._join(pb.JoinRequest(completed_deletions=completed))
             if response.driver_name != self._server.name:
                 raise AgentError(
                     f"the driver was renamed to {response.driver_name!r}; restart the agent"
                 )
-            reclaimed = self._storage.reclaim(response.deleted_volumes)
-            self._pause(0 if reclaimed else SYNC_SECONDS)
+            warning = _UNPROVEN_DELETIONS if response.deleted_volumes else response.warning
+            if warning and warning != logged:
+                _log.warning("%s", warning)
+            logged = warning
+            completed = self._storage.reclaim(response.deletions)
+            self._pause(0 if completed else SYNC_SECONDS)
 
     def stop(self) -> None:
         self._stopping.set()
@@ -100,24 +119,26 @@ class NodeAgent:
         if config.health_address is not None:
             server.open_health(config.health_address)
 
-    def _register(self, directory: str) -> None:
+    def _plan_registration(self) -> RegistrationSocket | None:
         config = self._config
+        if config.registration_dir is None:
+            return None
         (registration,) = plan_registrations(
             ListeningPlan(config.endpoint, Role.NODE, config.node),
-            directory=directory,
+            directory=config.registration_dir,
             csi_socket=config.csi_socket,
             driver_name=self._server.name,
         )
-        self._registration = RegistrationSocket(self._server, registration)
-        self._registration.open()
+        with option_errors("--kubelet-registration-dir", OSError):
+            registration.path.parent.mkdir(parents=True, exist_ok=True)
+        return RegistrationSocket(self._server, registration)
 
     def _join(self, request: pb.JoinRequest) -> pb.JoinResponse:
         """Retry until the controller accepts. A rejection is fatal only at startup."""
         request.shared_volumes = self._config.shared_volumes
-        address, logged = self._config.controller, None
+        request.process_id = self._process_id
+        address, logged = self._config.controller, set[str]()
         while True:
-            with suppress(TokenFileError):  # Keep the previous token while the file is replaced.
-                self._controller.reload_token()
             try:
                 response = self._controller.join(request)
             except grpc.RpcError as error:
@@ -125,12 +146,13 @@ class NodeAgent:
                 problem = f"cannot join the controller at {address}: {code.name}: {error.details()}"
                 if request.starting and code not in _TRANSIENT:
                     raise AgentError(problem) from None
-                if code != logged:
+                # Log each cause once. The numbers in a message, such as addresses, can vary.
+                if (cause := re.sub(r"\d+", "", problem)) not in logged:
                     _log.warning("%s; retrying", problem)
-                    logged = code
+                    logged.add(cause)
                 self._pause(_RETRY_SECONDS if code in _TRANSIENT else SYNC_SECONDS)
             else:
-                if logged is not None:
+                if logged:
                     _log.info("connected to the controller at %s", address)
                 return response
 

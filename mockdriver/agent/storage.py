@@ -11,29 +11,43 @@ from pathlib import Path, PurePosixPath
 from csi_spec import csi_pb2
 from mockdriver.agent.config import AgentConfig
 from mockdriver.cloud.errors import quoted
-from mockdriver.driver.errors import DriverError, InvalidField, NodeUnavailable
+from mockdriver.driver.errors import DriverError, InvalidField, NodeUnavailable, NotUsable
+from mockdriver.driver.mounts import ownership
 from mockdriver.driver.mounts.bind_targets import BindTargets
 from mockdriver.driver.mounts.directory_targets import DirectoryTargets
 from mockdriver.driver.mounts.targets import Target, Targets
-from mockdriver.driver.mounts.volume_mounts import CannotMount, VolumeMounts, require_mounts
+from mockdriver.driver.mounts.volume_mounts import (
+    CannotMount,
+    VolumeMounts,
+    reporting_errors,
+    require_mounts,
+)
 from mockdriver.driver.mounts.volumes_directory import VolumesDirectory, is_claimed
 from mockdriver.relay import relay_pb2 as pb
 from mockdriver.relay.protocol import RESULTS, TARGET
 from mockdriver.runtime import Runtime
 from mockdriver.server.config import BIND, DIRECTORY, OptionError, option_errors
+from mockdriver.state.volume_ownership import TEMPORARY
 
 _READ_ONLY = ("usage", "is_published")
+_USES_DATA = ("stage", "publish", "grow")
 
 _log = logging.getLogger("mockdriver")
 
 
 class NodeStorage:
     def __init__(
-        self, runtime: Runtime, targets: Targets, volumes: VolumesDirectory | None = None
+        self,
+        runtime: Runtime,
+        targets: Targets,
+        mounts: VolumeMounts | None = None,
+        volumes: VolumesDirectory | None = None,
     ) -> None:
-        """`volumes` is the node's own volumes directory, if it has one."""
+        """`mounts` is set in bind mode, and `volumes` too unless the directory is shared."""
         self._targets = targets
+        self._mounts = mounts
         self._volumes = volumes
+        self._logged_problems: set[str] = set()
         # The controller serializes a node's changes, but an operation can outlive its call.
         self._changing = runtime.lock()
 
@@ -58,9 +72,39 @@ class NodeStorage:
         with nullcontext() if operation.name in _READ_ONLY else self._changing:
             if not is_active():
                 raise NodeUnavailable("the call ended before the operation started")
+            self._check_owner(operation, target)
             had_data = bool(self._volumes and self._volumes.mounts.data(target.volume_id).kind)
             value = self._dispatch(operation.name, target)
         return pb.Result(value=serializer.dump_json(value), had_data=had_data)
+
+    def _check_owner(self, operation: pb.Operation, target: Target) -> None:
+        """Raise NotUsable if the operation would use the data of another volume."""
+        if self._mounts is None or operation.name not in _USES_DATA or target.use.ephemeral:
+            return
+        id, token = target.volume_id, operation.token
+        directory = self._mounts.data(id).directory
+        with reporting_errors(id):
+            if self._is_data_of_a_server(directory):
+                raise ownership.foreign_data_error(id, quoted(str(directory)))
+            ownership.require_not_foreign(directory, id, token)
+            if operation.name == "grow":
+                return
+            if self._volumes is not None:
+                ownership.acquire(directory, id, token)
+            elif token != (ownership.stored_token(directory) or ownership.LEGACY):
+                raise NotUsable(
+                    f"{quoted(str(directory.parent))} is not the directory that the controller "
+                    "uses; check the agent's --volumes-dir"
+                )
+
+    def _is_data_of_a_server(self, directory: Path) -> bool:
+        """Return whether `serve --state` of a release without tokens wrote the directory."""
+        return (
+            self._volumes is not None
+            and ownership.stored_token(directory) is None
+            and ownership.is_foreign(directory, None)
+            and self._volumes.owner() not in ("", TEMPORARY)
+        )
 
     def _dispatch(self, name: str, target: Target) -> object:
         methods: dict[str, Callable[[Target], object]] = {
@@ -73,17 +117,41 @@ class NodeStorage:
         }
         return methods[name](target)
 
-    def reclaim(self, ids: Iterable[str]) -> list[str]:
-        """Remove the data of deleted volumes, and return the IDs for which that succeeded."""
-        reclaimed = []
-        for id in filter(None, ids):  # An empty ID would name the whole directory.
+    def reclaim(self, deletions: Iterable[pb.Deletion]) -> list[pb.Deletion]:
+        """Remove the data of deleted volumes, and return the deletions that are complete."""
+        completed, problems = [], set()
+        for deletion in deletions:
             try:
-                if self._volumes is not None:
-                    self._volumes.remove(id)
-                reclaimed.append(id)
+                with reporting_errors(deletion.volume_id):
+                    self._remove(deletion.volume_id, deletion.token)
+                completed.append(deletion)
             except DriverError as error:
-                _log.warning("cannot remove the data of a deleted volume: %s", error)
-        return reclaimed
+                problems.add(str(error))
+        for problem in sorted(problems - self._logged_problems):
+            _log.warning("cannot remove the data of a deleted volume yet: %s", problem)
+        self._logged_problems = problems
+        return completed
+
+    def _remove(self, id: str, token: str) -> None:
+        if self._mounts is None or not id:  # An empty ID would name the whole directory.
+            return
+        directory = self._mounts.data(id).directory
+        if ownership.is_foreign(directory, token) or self._is_data_of_a_server(directory):
+            _log.warning("keeping %s, which holds the data of another volume", directory)
+            return
+        with self._changing:
+            self._mounts.release_unmounted_devices()
+            # Other nodes can hold the loop devices of a shared volume, and they report that.
+            is_in_use = self._mounts.is_in_use if self._volumes else self._mounts.mounts_of
+            if is_in_use(directory):
+                raise NotUsable(f"volume {quoted(id)} is still mounted")
+        if self._volumes is not None:
+            ownership.release(directory, token)
+
+    def abandon(self) -> None:
+        """Undo the claim to a volumes directory that was never used."""
+        if self._volumes is not None:
+            self._volumes.abandon()
 
 
 def open_storage(config: AgentConfig, runtime: Runtime) -> NodeStorage:
@@ -98,14 +166,15 @@ def open_storage(config: AgentConfig, runtime: Runtime) -> NodeStorage:
     if not config.shared_volumes:
         with option_errors("--volumes-dir", CannotMount):
             volumes = VolumesDirectory(directory)
-        return NodeStorage(runtime, BindTargets(volumes.mounts), volumes)
+        return NodeStorage(runtime, BindTargets(volumes.mounts), volumes.mounts, volumes)
     if not is_claimed(directory):
         raise OptionError(
             "--shared-volumes",
             f"{directory} is not the directory that the controller uses; all nodes must share "
             "that directory and one kernel",
         )
-    return NodeStorage(runtime, BindTargets(VolumeMounts(directory)))
+    mounts = VolumeMounts(directory)
+    return NodeStorage(runtime, BindTargets(mounts), mounts)
 
 
 def _require_requested(target: Target, call: pb.Call) -> None:

@@ -51,7 +51,7 @@ _PATH = click.Path(path_type=Path)
     "--token-file",
     type=_PATH,
     metavar="FILE",
-    help="Authenticate with the token in this file, which is reread every few seconds.",
+    help="Authenticate with the token in this file, which is reread for each call.",
 )
 @option(
     "--tls-ca",

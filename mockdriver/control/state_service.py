@@ -12,6 +12,7 @@ from mockdriver.control.errors import ScenarioRefused
 from mockdriver.control.export import export
 from mockdriver.control.messages import required
 from mockdriver.control.v1 import state_pb2 as pb
+from mockdriver.driver.mounts.mount_table import MountRecord
 from mockdriver.faults.pattern import Pattern
 from mockdriver.runtime.utc import LAST_SECOND
 from mockdriver.scenario import shipped
@@ -95,14 +96,16 @@ class StateService:
     def ListMounts(
         self, request: pb.ListMountsRequest, caller: CallContext
     ) -> pb.ListMountsResponse:
-        node, volume = Pattern(request.node_id or "*"), Pattern(request.volume_id or "*")
-        return pb.ListMountsResponse(
-            mounts=[
-                pb.Mount(**record._asdict())
-                for record in self._state.mounts.records()
-                if node.matches(record.node_id) and volume.matches(record.volume_id)
-            ]
-        )
+        records = self._mount_records(request)
+        return pb.ListMountsResponse(mounts=[pb.Mount(**item._asdict()) for item in records])
+
+    def ClearMounts(
+        self, request: pb.ClearMountsRequest, caller: CallContext
+    ) -> pb.ClearMountsResponse:
+        records = self._mount_records(request)
+        for record in records:
+            self._state.mounts.forget(record, self._state.driver.targets)
+        return pb.ClearMountsResponse(mounts=[pb.Mount(**item._asdict()) for item in records])
 
     def FlushLog(self, request: pb.FlushLogRequest, caller: CallContext) -> None:
         for handler in logging.getLogger().handlers:
@@ -110,6 +113,16 @@ class StateService:
 
     def RestartDriver(self, request: pb.RestartDriverRequest, caller: CallContext) -> None:
         self._state.restart_driver(caller)
+
+    def _mount_records(
+        self, request: pb.ListMountsRequest | pb.ClearMountsRequest
+    ) -> list[MountRecord]:
+        node, volume = Pattern(request.node_id or "*"), Pattern(request.volume_id or "*")
+        return [
+            record
+            for record in self._state.mounts.records()
+            if node.matches(record.node_id) and volume.matches(record.volume_id)
+        ]
 
     def _snapshot(self, name: str, snapshot: StateSnapshot) -> pb.Snapshot:
         taken = _timestamp(self._state.runtime.epoch_seconds + snapshot.taken_seconds)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hmac
 import re
+from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 
@@ -43,6 +44,21 @@ def read_token(path: Path) -> str:
     return token
 
 
+class TokenFile:
+    """A token that can be rotated without a restart. The constructor raises TokenFileError."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self._token = read_token(path)
+
+    def read(self) -> str:
+        # Keep the previous token while the file is replaced. A pipe can be read only once.
+        with suppress(TokenFileError, OSError):
+            if self._path.is_file():
+                self._token = read_token(self._path)
+        return self._token
+
+
 class Authenticator:
     """This base class accepts every agent, and is used only on loopback."""
 
@@ -53,11 +69,11 @@ class Authenticator:
 class SharedToken(Authenticator):
     """One token for all nodes."""
 
-    def __init__(self, token: str) -> None:
-        self._token = token.encode()
+    def __init__(self, file: TokenFile) -> None:
+        self._file = file
 
     def check(self, token: str, node: str) -> None:
-        if not hmac.compare_digest(token.encode(errors="replace"), self._token):
+        if not hmac.compare_digest(token.encode(errors="replace"), self._file.read().encode()):
             raise Unauthenticated
 
 

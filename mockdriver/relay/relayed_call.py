@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from typing import Any, cast
 
 import grpc
 
-from mockdriver.cloud.errors import CallerGone, quoted
+from mockdriver.cloud.errors import CallerGone, ChangeNotKept, quoted
 from mockdriver.driver import errors
 from mockdriver.driver.in_flight import RpcContext, WaitingCalls
 from mockdriver.driver.mounts.targets import Amount, Identity, Target, Targets
 from mockdriver.journal import Entry
 from mockdriver.relay import relay_pb2 as pb
+from mockdriver.relay.data_guard import DataGuard
 from mockdriver.relay.protocol import RESULTS, TARGET
 from mockdriver.runtime import Runtime
 from mockdriver.state.agent_registry import AgentRegistry
@@ -60,15 +62,15 @@ class RelayedContext(RpcContext):
         context: grpc.ServicerContext,
         messages: Iterator[pb.AgentMessage],
         send: Send,
-        node: str,
-        registry: AgentRegistry | None,
+        guard: DataGuard,
+        registry: AgentRegistry,
     ) -> None:
-        """`registry` tracks node-local data. It is None if the volumes directory is shared."""
         super().__init__(runtime, context)
         self._context = context
         self._messages = messages
         self._send = send
-        self._node = node
+        self._node = guard.node
+        self._guard = guard
         self._registry = registry
         self._awaits_agent = False
         self.targets = RemoteTargets(self)
@@ -90,23 +92,48 @@ class RelayedContext(RpcContext):
         """Run an operation on the agent, and return its result or raise its error."""
         # The data of an inline volume is removed when it is unpublished.
         stores_data = name in ("stage", "publish") and not target.use.ephemeral
-        registry = self._registry if stores_data else None
-        if registry is not None:
-            registry.reserve(target.volume_id, self._node)
-        result = self._exchange(pb.Operation(name=name, target=TARGET.dump_json(target)))
+        guard, id = self._guard, target.volume_id
+        if stores_data:
+            token = guard.claim(id, lambda: self._run("is_published", target).had_data)
+        else:
+            token = guard.token(id)
+        if stores_data and name == "publish":
+            result = self._publish(target, token)
+        else:
+            result = self._run(name, target, token)
+        if name == "unpublish" and guard.ledger.mounted_at(self._node, target.path) == id:
+            with suppress(ChangeNotKept):  # A leftover record only delays the removal of data.
+                guard.ledger.set_mount(self._node, target.path, None)
+        if stores_data and not guard.is_shared:
+            reason = self._registry.record_mount(
+                id, self._node, had_data=result.had_data, published=name == "publish"
+            )
+            if reason is not None:
+                self._warn_of_missing_data(id, reason)
+        return RESULTS[name].validate_json(result.value)
+
+    def _publish(self, target: Target, token: str) -> pb.Result:
+        """Record the mount first, because it may succeed even if the result never arrives."""
+        ledger = self._guard.ledger
+        previous = ledger.set_mount(self._node, target.path, target.volume_id)
+        try:
+            return self._run("publish", target, token)
+        except errors.DriverError as error:
+            if not isinstance(error, errors.NodeUnavailable):
+                ledger.set_mount(self._node, target.path, previous)
+            raise
+
+    def _run(self, name: str, target: Target, token: str = "") -> pb.Result:
+        result = self._exchange(
+            pb.Operation(name=name, target=TARGET.dump_json(target), token=token)
+        )
         if result.error:
             kind = _ERRORS.get(result.error, RuntimeError)
             # The constructors differ, and the message is already complete.
             error = kind.__new__(kind, result.message)
             vars(error).update(json.loads(result.value))
             raise error
-        if registry is not None:
-            reason = registry.record_mount(
-                target.volume_id, self._node, had_data=result.had_data, published=name == "publish"
-            )
-            if reason is not None:
-                self._warn_of_missing_data(target.volume_id, reason)
-        return RESULTS[name].validate_json(result.value)
+        return result
 
     def _exchange(self, operation: pb.Operation) -> pb.Result:
         self._awaits_agent = True

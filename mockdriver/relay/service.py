@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import logging
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
+from itertools import islice
 from typing import Any, TypeVar
 
 import grpc
@@ -13,13 +15,16 @@ import grpc
 from mockdriver.cloud.errors import ChangeNotKept, quoted
 from mockdriver.driver.driver import Role
 from mockdriver.driver.errors import InvalidField, NodeUnavailable
+from mockdriver.driver.mounts.ownership import LEGACY
 from mockdriver.driver.status import truncate
 from mockdriver.relay import relay_pb2 as pb
 from mockdriver.relay.credentials import Authenticator, PermissionDenied, Unauthenticated
+from mockdriver.relay.data_guard import DataGuard
 from mockdriver.relay.kube_api import KubeApiError
 from mockdriver.relay.protocol import CSI_STATUS_KEY, NODE_KEY
 from mockdriver.relay.relayed_call import RelayedContext, Send
 from mockdriver.scenario.joining import CannotJoin
+from mockdriver.state.owned_volumes import OwnedVolumes
 from mockdriver.state.server_state import ServerState
 
 SERVICE = pb.DESCRIPTOR.services_by_name["Agents"].full_name
@@ -41,6 +46,8 @@ _CODES: dict[type[Exception], grpc.StatusCode] = {
 }
 
 _Message = TypeVar("_Message")
+
+_log = logging.getLogger("mockdriver")
 
 
 class AgentsService:
@@ -78,14 +85,41 @@ class AgentsService:
                     "--shared-volumes on the agent and --node-mounts bind on the controller must "
                     "be used together"
                 )
-            if request.starting or node not in state.agents.nodes:
-                state.join(node, has_agent=True)
-            if request.reclaimed_volumes:
-                state.agents.confirm_reclaimed(node, set(request.reclaimed_volumes))
-            return pb.JoinResponse(
-                driver_name=state.driver.config.name,
-                deleted_volumes=state.agents.nodes[node].deleted[:_DELETIONS_PER_RESPONSE],
+            response = pb.JoinResponse(driver_name=state.driver.config.name)
+            if not request.dry_run:
+                if request.starting or node not in state.agents.nodes:
+                    state.join(node, has_agent=True)
+                self._sync(node, request, response)
+            return response
+
+    def _sync(self, node: str, request: pb.JoinRequest, response: pb.JoinResponse) -> None:
+        """Take an agent's confirmations, and list the deletions that remain."""
+        presence = self._state.presence
+        found_duplicate = presence.record(node, request.process_id, starting=request.starting)
+        self._state.rejoin_if_missed(node)
+        if presence.is_duplicate(node):
+            # The agent without the data would confirm a deletion, and the other would keep it.
+            response.warning = (
+                f"two agents use the node name {quoted(node)}; stop one, or change its --node"
             )
+            if found_duplicate:
+                _log.warning("%s", response.warning)
+            return
+        guard = self._guard(node, checks_tokens=bool(request.process_id))
+        guard.confirm(
+            dict.fromkeys(request.reclaimed_volumes, LEGACY)
+            | {item.volume_id: item.token for item in request.completed_deletions}
+        )
+        for id, token in islice(guard.deletions().items(), _DELETIONS_PER_RESPONSE):
+            if request.process_id:
+                response.deletions.add(volume_id=id, token=token)
+            else:
+                response.deleted_volumes.append(id)
+
+    def _guard(self, node: str, *, checks_tokens: bool) -> DataGuard:
+        contents = self._state.driver.contents
+        shared = contents if isinstance(contents, OwnedVolumes) else None
+        return DataGuard(self._state.agents.ledger, shared, node, checks_tokens=checks_tokens)
 
     def _relay(
         self, messages: Iterator[pb.AgentMessage], context: grpc.ServicerContext, send: Send
@@ -94,8 +128,8 @@ class AgentsService:
         with self._authenticated(context) as node:
             call = _first(messages).call
             handler = self._handler(node, call.rpc)
-            registry = None if self._shared_volumes else state.agents
-            caller = RelayedContext(state.runtime, context, messages, send, node, registry)
+            guard = self._guard(node, checks_tokens=call.checks_tokens)
+            caller = RelayedContext(state.runtime, context, messages, send, guard, state.agents)
             try:
                 response = handler(call.request, context, caller)
             except Exception:  # This is how context.abort() ends a handler.
@@ -108,6 +142,7 @@ class AgentsService:
     def _handler(self, node: str, rpc: str) -> Any:
         if node not in self._state.agents.nodes:
             raise NodeUnavailable(f"node {quoted(node)} has not joined the controller yet")
+        self._state.rejoin_if_missed(node)
         for handlers in self._state.driver.handlers(node, Role.NODE).values():
             if rpc in handlers:
                 return handlers[rpc]

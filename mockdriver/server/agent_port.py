@@ -12,8 +12,8 @@ from mockdriver.relay.credentials import (
     Authenticator,
     ServiceAccountTokens,
     SharedToken,
+    TokenFile,
     TokenFileError,
-    read_token,
 )
 from mockdriver.relay.kube_api import KubeApi, KubeApiError
 from mockdriver.relay.protocol import KEEPALIVE
@@ -50,7 +50,7 @@ def _authenticator(address: TcpAddress, config: ServerConfig) -> Authenticator:
         if config.agent_service_account is not None:
             raise OptionError("--agent-token-file", "it conflicts with --agent-service-account")
         with option_errors("--agent-token-file", TokenFileError):
-            return SharedToken(read_token(config.agent_token_file))
+            return SharedToken(TokenFile(config.agent_token_file))
     if config.agent_service_account is not None:
         with option_errors("--agent-service-account", KubeApiError):
             return ServiceAccountTokens(KubeApi(), WallRuntime(), config.agent_service_account)

@@ -13,7 +13,6 @@ from functools import partial
 import mockdriver
 from mockdriver.cloud import Cloud
 from mockdriver.driver.driver import Role
-from mockdriver.driver.mounts.bind_targets import BindTargets
 from mockdriver.driver.mounts.contents import Contents
 from mockdriver.driver.mounts.directory_targets import DirectoryTargets
 from mockdriver.driver.mounts.targets import Targets
@@ -47,6 +46,7 @@ from mockdriver.server.runtime_files import ReadyFile
 from mockdriver.server.storage import Storage, remove_new_directories, volumes_dir
 from mockdriver.server.threads import require_threads
 from mockdriver.state.agent_registry import AgentRegistry
+from mockdriver.state.owned_volumes import OwnedTargets, OwnedVolumes
 
 _log = logging.getLogger("mockdriver")
 
@@ -137,7 +137,7 @@ def _make_server(
     if config.seed is None:
         cloud.core.run_id = f"{runtime.id}-"
     agents = AgentRegistry(runtime)
-    targets, contents = _node_mounts(config, agents)
+    targets, contents = _node_mounts(config, runtime, agents)
     overrides = DriverOverrides(
         name=config.driver_name,
         node_info_reply=config.node_info_reply,
@@ -172,14 +172,16 @@ def crash(writers: Sequence[LineWriter], fault: str, exit_code: int) -> None:
     os._exit(exit_code)
 
 
-def _node_mounts(config: ServerConfig, agents: AgentRegistry) -> tuple[Targets, Contents]:
+def _node_mounts(
+    config: ServerConfig, runtime: WallRuntime, agents: AgentRegistry
+) -> tuple[Targets, Contents]:
     if config.node_mounts == DIRECTORY:
         return DirectoryTargets(for_kubelet=config.registration_dir is not None), agents
     if config.node_mounts != BIND:
         return Targets(), agents
     with option_errors("--node-mounts", CannotMount):
-        contents = VolumesDirectory(volumes_dir(config))
-    return BindTargets(contents.mounts), contents
+        contents = OwnedVolumes(runtime, VolumesDirectory(volumes_dir(config)), agents.ledger)
+    return OwnedTargets(contents), contents
 
 
 def _plan(config: ServerConfig, cloud: Cloud) -> ListeningPlan:

@@ -7,9 +7,9 @@ import os
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
 from mockdriver.endpoint import DEFAULT_ENDPOINT, TcpAddress, parse_address
 from mockdriver.server.config import BIND, OptionError, ServerConfig, option_errors
+from mockdriver.state.owned_volumes import OwnedVolumes
 from mockdriver.state.persistence import StatePersister
 from mockdriver.state.server_state import ServerState
 from mockdriver.state.state_file import StateFileError
@@ -26,8 +26,8 @@ class Storage:
         self._persister: StatePersister | None = None
         self._claim: VolumeClaim | None = None
         path, contents = config.state_path, state.driver.contents
-        if isinstance(contents, VolumesDirectory):
-            on_failure.callback(contents.abandon)
+        if isinstance(contents, OwnedVolumes):
+            on_failure.callback(contents.directory.abandon)
         _require_distinct_files(config)
         if path is not None:
             with option_errors("--state", StateFileError):
@@ -35,14 +35,16 @@ class Storage:
         resumes = self._persister is not None and not self._persister.is_new
         if resumes:
             _log.info("using %s instead of the cloud of scenario %s", path, state.loaded.name)
-        if isinstance(contents, VolumesDirectory):
+        if isinstance(contents, OwnedVolumes):
             self._claim = VolumeClaim(
-                contents,
+                contents.directory,
+                contents.ledger,
                 owner=TEMPORARY if path is None else os.path.realpath(path),
                 ids=state.content_ids(),
                 resumes=resumes,
                 resets=config.resets_state,
                 is_default=config.volumes_dir is None,
+                has_agents=config.agents_address is not None,
             )
             with option_errors("--volumes-dir", ForeignVolumes):
                 self._claim.check()

@@ -3,25 +3,27 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any
 
 from mockdriver.cloud.errors import quoted
-from mockdriver.driver.errors import NodeUnavailable
 from mockdriver.driver.mounts.contents import Contents
+from mockdriver.driver.mounts.mount_table import MountsState
+from mockdriver.driver.mounts.ownership import LEGACY
 from mockdriver.runtime import Runtime
+from mockdriver.state.ownership_ledger import CLAIM, SERVER, Claim, OwnershipLedger
 
 
 @dataclass(frozen=True, slots=True)
 class AgentRecord:
     deleted: tuple[str, ...] = ()
-    """Deleted volumes whose data the agent still has to remove."""
+    """Deleted volumes that still had data. Only releases without ownership tokens wrote this."""
 
 
 @dataclass(frozen=True, slots=True)
 class DataLocation:
     nodes: tuple[str, ...] = ()
-    """The nodes that may have a directory for the volume."""
+    """The nodes that had its data. Only releases without ownership tokens wrote this."""
     latest: str = ""
     """The node that published it last."""
     source: str = ""
@@ -38,12 +40,12 @@ Changes = dict[tuple[str, str], AgentRecord | DataLocation | None]
 class AgentRegistry(Contents):
     """Stands in for volume contents when they are stored on the nodes.
 
-    An agent removes only the data that is listed for it, so a controller that has lost its state
-    destroys nothing.
+    `ledger` says which data the cloud owns. The rest serves to warn of data that a node lacks.
     """
 
     def __init__(self, runtime: Runtime) -> None:
         self.nodes: dict[str, AgentRecord] = {}
+        self.ledger = OwnershipLedger(runtime)
         self.persist: Callable[[Changes], None] | None = None
         self._locations: dict[str, DataLocation] = {}
         self._lock = runtime.lock()
@@ -53,21 +55,18 @@ class AgentRegistry(Contents):
             if node not in self.nodes:
                 self.apply({(AGENT, node): AgentRecord()})
 
-    def confirm_reclaimed(self, node: str, ids: Collection[str]) -> None:
-        with self._lock:
-            remaining = tuple(id for id in self.nodes[node].deleted if id not in ids)
-            self.apply({(AGENT, node): AgentRecord(remaining)})
-
-    def reserve(self, id: str, node: str) -> None:
-        """Record that a node is about to store data for a volume. Raises NodeUnavailable."""
-        with self._lock:
-            if id in self.nodes[node].deleted:
-                raise NodeUnavailable(
-                    f"the node is still removing an earlier volume with the ID {quoted(id)}"
-                )
-            location = self._locations.get(id, DataLocation())
-            if node not in location.nodes:
-                self.apply({(LOCATION, id): replace(location, nodes=(*location.nodes, node))})
+    def adopt_earlier_data(self, ids: Collection[str], mounts: MountsState) -> None:
+        """Claim the data that a state file from a release without ownership tokens lists."""
+        owned = [(SERVER, id) for id in ids]
+        owned += [(node, id) for id, location in self._locations.items() for node in location.nodes]
+        self.ledger.apply({(CLAIM, node, id): Claim(LEGACY) for node, id in owned})
+        for node, record in self.nodes.items():
+            self.ledger.apply({(CLAIM, node, id): Claim(LEGACY, True) for id in record.deleted})
+            _, published = mounts.get(node, ({}, {}))
+            known = {*ids, *record.deleted} if published else set()
+            for path, entry in published.items():
+                if entry.volume_id in known:
+                    self.ledger.set_mount(node, path, entry.volume_id)
 
     def record_mount(self, id: str, node: str, *, had_data: bool, published: bool) -> str | None:
         """Record a stage or a publish. Return why the volume lacks its data, if it does."""
@@ -76,8 +75,10 @@ class AgentRegistry(Contents):
             if location.latest == node and not location.source:
                 return None if had_data else "this node did not keep the data"
             if not published:
+                if id not in self._locations:
+                    self.apply({(LOCATION, id): location})
                 return None
-            self.apply({(LOCATION, id): DataLocation(location.nodes, latest=node)})
+            self.apply({(LOCATION, id): DataLocation(latest=node)})
         if location.source:
             return (
                 f"it is a copy of volume {quoted(location.source)}, and copying data requires a "
@@ -101,24 +102,18 @@ class AgentRegistry(Contents):
                     self.apply({(LOCATION, id): DataLocation(source=location.source or source)})
 
     def remove(self, id: str) -> None:
+        self.ledger.delete([id])
         with self._lock:
             if id in self._locations:
-                self._delete([id])
+                self._forget([id])
 
     def keep_only(self, ids: Collection[str]) -> None:
+        self.ledger.keep_only(ids)
         with self._lock:
-            self._delete(self._locations.keys() - ids)
+            self._forget(self._locations.keys() - ids)
 
-    def _delete(self, ids: Iterable[str]) -> None:
-        changes: Changes = {}
-        by_node: dict[str, list[str]] = {}
-        for id in ids:
-            changes[LOCATION, id] = None
-            for node in self._locations[id].nodes:
-                by_node.setdefault(node, []).append(id)
-        for node, deleted in by_node.items():
-            changes[AGENT, node] = AgentRecord((*self.nodes[node].deleted, *deleted))
-        self.apply(changes)
+    def _forget(self, ids: Iterable[str]) -> None:
+        self.apply({(LOCATION, id): None for id in ids})
 
     def apply(self, changes: Changes) -> None:
         """Persist changes in one transaction, then make them visible."""

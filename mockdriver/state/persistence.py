@@ -16,6 +16,7 @@ from mockdriver.cloud.store import Store
 from mockdriver.driver.mounts.mount_table import MountsState, Published, TableState
 from mockdriver.driver.mounts.targets import VolumeAccess
 from mockdriver.state.agent_registry import RECORD_TYPES, Changes
+from mockdriver.state.ownership_ledger import LEDGER_TYPES, LedgerChanges
 from mockdriver.state.server_state import ServerState
 from mockdriver.state.state_file import Key, StateFile, StateFileError
 
@@ -24,6 +25,9 @@ _MOUNT_TYPES: dict[str, Any] = {"staged": VolumeAccess, "published": Published}
 
 _STARTS: Key = ("process", "starts")
 """The record that counts how many processes have used the file."""
+
+_HAS_LEDGER: Key = ("process", "has_ledger")
+"""The record that files from releases without ownership tokens lack."""
 
 # Unknown fields come from a newer version, and would be lost if they were ignored.
 _JSON = ConfigDict(
@@ -71,9 +75,13 @@ class StatePersister:
                 self._state.agents.apply(
                     {(kind, str(position)): _deserialize(RECORD_TYPES[kind], text)}
                 )
+            elif kind in LEDGER_TYPES:
+                node, key = json.loads(str(position))
+                record = _deserialize(LEDGER_TYPES[kind], text)
+                self._state.agents.ledger.apply({(kind, node, key): record})
             elif (kind, position) == _STARTS:
                 self._starts = _deserialize(int, text)
-            elif kind not in _MOUNT_TYPES:
+            elif kind not in _MOUNT_TYPES and (kind, position) != _HAS_LEDGER:
                 tables[kind].replace(int(position), _deserialize(tables[kind].type, text))
         for kind, last_position in head.last_places.items():
             tables[kind].last_position = last_position
@@ -85,6 +93,8 @@ class StatePersister:
         now_seconds = head.now_seconds + max(0.0, downtime_seconds)
         meters = [Meter(name) for name in API_NAMES]
         self._state.cloud.restore(CloudSnapshot(now_seconds, store, meters))
+        if _HAS_LEDGER not in self._file.records:
+            self._state.agents.adopt_earlier_data(self._state.content_ids(), self._mounted)
 
     def _read_mounts(self) -> MountsState:
         tables: dict[str, TableState] = {}
@@ -106,6 +116,9 @@ class StatePersister:
     def start(self) -> None:
         """Restore the mounts, write the current state, and then write every change."""
         core, mounts = self._state.cloud.core, self._state.mounts
+        ledger = self._state.agents.ledger
+        self._file.write(_ledger_records(ledger.records()) | {_HAS_LEDGER: _serialize(True)})
+        ledger.persist = lambda changes: self._file.write(_ledger_records(changes))
         core.persist = self._persist_cloud
         with core:  # An empty transaction writes the differences from the loaded state.
             pass
@@ -125,6 +138,7 @@ class StatePersister:
         self._state.agents.persist = self._persist_agents
         # The previous process may have been killed between deleting a disk and its data.
         self._state.agents.keep_only(self._state.content_ids())
+        self._state.remove_orphaned_data()
 
     def close(self) -> None:
         self._file.close()
@@ -159,6 +173,10 @@ class StatePersister:
     def _persist_mount(self, node_id: str, part: str, key: Any, entry: Any) -> None:
         fields = (key,) if isinstance(key, str) else key
         self._file.write({_mount_key(node_id, part, *fields): _serialize(entry)})
+
+
+def _ledger_records(changes: LedgerChanges) -> dict[Key, str | None]:
+    return {(kind, json.dumps(key)): _serialize(record) for (kind, *key), record in changes.items()}
 
 
 def _mount_key(node_id: str, part: str, *fields: str) -> Key:

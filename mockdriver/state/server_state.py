@@ -16,13 +16,14 @@ from mockdriver.cloud import CallContext, Cloud, CloudSnapshot
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.context import DriverConfig
 from mockdriver.driver.driver import Driver
-from mockdriver.driver.mounts.mount_table import MountsState, MountTables
+from mockdriver.driver.mounts.mount_table import MountRecord, MountsState, MountTables
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.faults.engine import Snapshot as FaultsSnapshot
 from mockdriver.journal import Journal
 from mockdriver.runtime import Runtime
 from mockdriver.scenario.joining import CannotJoin, ensure_instance
 from mockdriver.scenario.model import LoadedScenario
+from mockdriver.state.agent_presence import AgentPresence
 from mockdriver.state.agent_registry import AgentRegistry
 from mockdriver.validation.errors import InvalidInput, unknown_name_error
 
@@ -31,6 +32,8 @@ PARTS = ("cloud", "driver", "faults", "journal", "clock")
 
 MAX_SNAPSHOTS = 100
 """Bounds memory use: a snapshot of 5,000 instances takes several megabytes."""
+
+_MAX_NAMED_RECORDS = 5
 
 SwitchCallback = Callable[[Driver, LoadedScenario], None]
 """A callback that routes the sockets to a new driver, possibly for a new scenario."""
@@ -95,6 +98,7 @@ class ServerState:
         self.journal = journal
         self.faults = faults
         self.agents = agents or AgentRegistry(runtime)
+        self.presence = AgentPresence()
         self.mounts = MountTables(runtime, remote=self.agents.nodes)
         self.driver = make_driver(loaded, self.mounts)
         self.endpoints = Endpoints()
@@ -103,6 +107,7 @@ class ServerState:
         self._changing = runtime.lock()
         self._joining = runtime.lock()
         self._local_nodes: list[str] = []
+        self._missed_nodes: set[str] = set()
         self._initial = self._snapshot()
         self._snapshots: dict[str, StateSnapshot] = {}
 
@@ -115,11 +120,20 @@ class ServerState:
             ensure_instance(self.cloud, self.loaded.instance_template, node)
             if has_agent:
                 self.agents.add_node(node)
+                self._missed_nodes.discard(node)
             else:
                 self._local_nodes.append(node)
 
+    def rejoin_if_missed(self, node: str) -> None:
+        """Recreate the instance of a node whose agent was away when the cloud was replaced."""
+        if node in self._missed_nodes:
+            with self._joining:
+                self._missed_nodes.discard(node)
+                self._ensure_instance(self.loaded, node)
+
     def load(self, loaded: LoadedScenario, caller: CallContext) -> None:
         """Load a scenario, replacing all state and deleting all state snapshots."""
+        gone = self._departed_nodes()
         self._require_no_agent_mounts()
         with self._changing, self._driver_stopped(loaded, caller):
             with self.driver.origins.discarding():
@@ -132,7 +146,7 @@ class ServerState:
             self.runtime.start_clock()
             self._initial = self._snapshot()
             self._snapshots.clear()
-            self._rejoin(loaded)
+            self._rejoin(loaded, gone)
 
     def reset(self, parts: Collection[str], caller: CallContext) -> None:
         """Reset `parts`, or all parts, to the loaded scenario. Raises InvalidInput.
@@ -144,13 +158,15 @@ class ServerState:
             if part not in PARTS:
                 raise InvalidInput(("parts", index), unknown_name_error("part", part, PARTS))
         selected = frozenset(parts or PARTS)
+        gone: Collection[str] = ()
         if "cloud" in selected:
+            gone = self._departed_nodes()
             self._require_no_agent_mounts()
         with self._changing, ExitStack() as stack:
             if "driver" in selected:
                 stack.enter_context(self._driver_stopped(self.loaded, caller))
             if "cloud" in selected:  # First, because writing the state file can fail.
-                self.restore_cloud(self._initial.cloud, self._initial.mounts)
+                self.restore_cloud(self._initial.cloud, self._initial.mounts, gone)
                 self.driver.contents.keep_only(())
             if "faults" in selected:
                 self.faults.restore(self._initial.faults)
@@ -176,9 +192,10 @@ class ServerState:
         """
         with self._changing:
             snapshot = self._find_snapshot(name)
+            gone = self._departed_nodes()
             self._require_no_agent_mounts()
             with self._driver_stopped(self.loaded, caller):
-                self.restore_cloud(snapshot.cloud, snapshot.mounts)
+                self.restore_cloud(snapshot.cloud, snapshot.mounts, gone)
                 self.faults.restore(snapshot.faults)
                 self.journal.clear()
             return snapshot
@@ -198,12 +215,14 @@ class ServerState:
             self._find_snapshot(name)
             del self._snapshots[name]
 
-    def restore_cloud(self, cloud: CloudSnapshot, mounts: MountsState) -> None:
-        """Replace the cloud and the mount tables with an earlier state."""
+    def restore_cloud(
+        self, cloud: CloudSnapshot, mounts: MountsState, gone: Collection[str] = ()
+    ) -> None:
+        """Replace the cloud and the mount tables. The nodes in `gone` do not join again."""
         with self.driver.origins.discarding():
             self.cloud.restore(cloud)
         self.driver.rules.reset()
-        self._rejoin(self.loaded)
+        self._rejoin(self.loaded, gone)
         local = {node: table for node, table in mounts.items() if node not in self.agents.nodes}
         self.mounts.restore(local, self.driver.targets, self.driver.size_of)
         self.remove_orphaned_data()
@@ -226,21 +245,62 @@ class ServerState:
         with self._changing:
             self.driver.stop(CallContext(self.runtime))
 
-    def _rejoin(self, loaded: LoadedScenario) -> None:
+    def _departed_nodes(self) -> set[str]:
+        """Return the nodes whose instance was removed and whose agent has stopped calling."""
+        nodes = list(self.agents.nodes)
+        if not nodes:
+            return set()
+        removed = self.cloud.inspect(
+            lambda store: {id for id in nodes if id not in store.instances}
+        )
+        return removed - self.presence.responding(removed)
+
+    def _rejoin(self, loaded: LoadedScenario, gone: Collection[str]) -> None:
         """Recreate the instances of joined nodes, because kubelets do not register again."""
         with self._joining:
+            self._missed_nodes = set(gone)
             for node in (*self._local_nodes, *self.agents.nodes):
-                try:
-                    ensure_instance(self.cloud, loaded.instance_template, node)
-                except CannotJoin as error:
-                    _log.warning("%s", error)
+                if node not in gone:
+                    self._ensure_instance(loaded, node)
+
+    def _ensure_instance(self, loaded: LoadedScenario, node: str) -> None:
+        try:
+            ensure_instance(self.cloud, loaded.instance_template, node)
+        except CannotJoin as error:
+            _log.warning("%s", error)
 
     def _require_no_agent_mounts(self) -> None:
-        if nodes := self.mounts.remote_nodes_with_mounts():
+        """Raise VolumesMounted unless all records on agents' nodes are leftovers."""
+        in_use, deleted = self._agent_mounts()
+        if deleted and not in_use:  # The agents report at their next Join what is unmounted.
+            nodes = {record.node_id for record in deleted}
+            self.presence.wait(nodes, lambda: not self._agent_mounts()[1])
+            in_use, deleted = self._agent_mounts()
+        if records := sorted(in_use + deleted):
+            named = [
+                f"{quoted(record.volume_id)} is {record.state} on node {quoted(record.node_id)}"
+                for record in records[:_MAX_NAMED_RECORDS]
+            ]
+            if len(records) > len(named):
+                named.append(f"and {len(records) - len(named):,} more")
             raise VolumesMounted(
-                f"the cloud cannot be replaced while volumes are mounted on node "
-                f"{quoted(nodes[0])}; delete the pods first, or reset only faults and journal"
+                "the cloud cannot be replaced while volumes are mounted; delete the pods first, "
+                "reset only faults and journal, or clear leftover records with "
+                "`mockdriver ctl call ClearMounts` (ListMounts shows their paths): "
+                + ", ".join(named)
             )
+
+    def _agent_mounts(self) -> tuple[list[MountRecord], list[MountRecord]]:
+        """Return the records of existing volumes, and of deleted ones that may be mounted."""
+        records = [item for item in self.mounts.records() if item.node_id in self.agents.nodes]
+        ids = set(self.content_ids()) if records else set()
+        in_use, deleted = [], []
+        for record in records:
+            if record.volume_id in ids or self.mounts.is_inline(record):
+                in_use.append(record)
+            elif self.agents.ledger.mounted_at(record.node_id, record.path) == record.volume_id:
+                deleted.append(record)
+        return in_use, deleted
 
     def _find_snapshot(self, name: str) -> StateSnapshot:
         snapshot = self._snapshots.get(name)

@@ -1,7 +1,8 @@
 """Decides what a starting server may do with the data that it finds in `--volumes-dir`.
 
 The directory records its owner: the path of a state file, or TEMPORARY. Directories of earlier
-releases have an empty owner.
+releases and of agents have an empty owner. After the start, tokens decide for each volume (see
+mockdriver/driver/mounts/ownership.py).
 """
 
 from __future__ import annotations
@@ -9,8 +10,11 @@ from __future__ import annotations
 import logging
 from collections.abc import Collection
 from dataclasses import dataclass
+from pathlib import Path
 
+from mockdriver.driver.mounts.ownership import LEGACY, stored_token
 from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
+from mockdriver.state.ownership_ledger import AGENT_PREFIX, SERVER, OwnershipLedger
 from mockdriver.validation.errors import plural
 
 TEMPORARY = "temporary"
@@ -32,19 +36,21 @@ class VolumeClaim:
     """
 
     directory: VolumesDirectory
+    ledger: OwnershipLedger
     owner: str
     ids: Collection[str]
     resumes: bool = False
     resets: bool = False
     is_default: bool = False
+    has_agents: bool = False
 
     def check(self) -> None:
         """Raise ForeignVolumes if this server must not use the directory."""
         previous = self._previous_owner()
-        if previous == TEMPORARY or not self.directory.others(self.ids if self.resumes else ()):
+        if previous == TEMPORARY or not self._others(self.ids if self.resumes else ()):
             return
         is_ours = previous in (self.owner, "")
-        if is_ours and (self.resumes or self.resets):
+        if is_ours and (self.resumes or self.resets or self._lost_its_state(previous)):
             return
         if is_ours and self.owner != TEMPORARY:
             problem = (
@@ -61,10 +67,11 @@ class VolumeClaim:
     def acquire(self) -> None:
         """Become the owner. In a directory that the user chose, only --reset-state deletes."""
         self.directory.remove_partial_copies()
+        lost_its_state = self._lost_its_state(self._previous_owner())
         if self.resets:
-            self.directory.keep_only(())
-        elif unknown := self.directory.others(self.ids):
-            if self.resumes:
+            self._discard(self._disposable(()))
+        elif unknown := self._disposable(self.ids):
+            if self.resumes or lost_its_state:
                 message = "keeping %s that the state file does not list, such as %s"
                 _log.warning(message, plural(len(unknown), "volume"), unknown[0])
             elif self.is_default:
@@ -72,7 +79,7 @@ class VolumeClaim:
                     "deleting %s of an earlier server without --state",
                     plural(len(unknown), "volume"),
                 )
-                self.directory.keep_only(self.ids)
+                self._discard(unknown)
             else:  # With --seed, new volumes would get the same IDs and inherit the data.
                 message = "moved %s of an earlier server without --state to %s"
                 _log.warning(
@@ -80,7 +87,37 @@ class VolumeClaim:
                     plural(len(unknown), "volume"),
                     self.directory.move_to_orphaned(unknown),
                 )
+        if not (self.resumes or self.resets or lost_its_state):
+            self._keep_scenario_data()
         self.directory.set_owner(self.owner)
+
+    def _lost_its_state(self, previous: str) -> bool:
+        """Return whether a cluster's controller starts afresh next to its earlier volumes.
+
+        It must start, because nobody can pass --reset-state to a pod for just one run.
+        """
+        return self.has_agents and previous == self.owner != TEMPORARY and not self.resumes
+
+    def _keep_scenario_data(self) -> None:
+        """Take over the data that a server without --state left for the scenario's own disks."""
+        paths = set(self._disposable(()))
+        for id in self.ids if paths else ():
+            if (path := self.directory.path_of(id)) in paths:
+                self.ledger.claim(SERVER, id, stored_token(path) or LEGACY)
+
+    def _others(self, ids: Collection[str]) -> list[Path]:
+        """Return the volume directories of all other IDs, except those that an agent wrote."""
+        paths = self.directory.others(ids)
+        return [path for path in paths if not (stored_token(path) or "").startswith(AGENT_PREFIX)]
+
+    def _disposable(self, ids: Collection[str]) -> list[Path]:
+        """Also leave out the volumes that the pods of agents are still using."""
+        is_in_use = self.directory.mounts.is_in_use
+        return [path for path in self._others(ids) if not (self.has_agents and is_in_use(path))]
+
+    def _discard(self, paths: Collection[Path]) -> None:
+        for path in paths:
+            self.directory.discard(path)
 
     def _previous_owner(self) -> str:
         previous = self.directory.owner()

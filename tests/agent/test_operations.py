@@ -9,9 +9,11 @@ from csi_spec import csi_pb2
 from mockdriver.agent.storage import NodeStorage
 from mockdriver.driver.mounts.targets import Amount, Target, Targets
 from mockdriver.relay import relay_pb2 as pb
+from mockdriver.relay.data_guard import DataGuard
 from mockdriver.relay.protocol import RESULTS
 from mockdriver.relay.relayed_call import RelayedContext
 from mockdriver.runtime import WallRuntime
+from mockdriver.state.agent_registry import AgentRegistry
 
 RETURN_VALUES = {
     "stage": None,
@@ -37,7 +39,10 @@ def test_operation_runs_on_the_agent_and_returns_its_result(name):
         results.put(pb.AgentMessage(result=storage.perform(message.operation, call, lambda: True)))
 
     context = Mock(**{"time_remaining.return_value": 60})
-    remote = RelayedContext(runtime, context, iter(results.get, None), send, "a", None).targets
+    registry = AgentRegistry(runtime)
+    guard = DataGuard(registry.ledger, None, "a", checks_tokens=True)
+    messages = iter(results.get, None)
+    remote = RelayedContext(runtime, context, messages, send, guard, registry).targets
 
     assert getattr(remote, name)(target) == RETURN_VALUES[name]
     assert local.mock_calls == [(name, (target,), {})]

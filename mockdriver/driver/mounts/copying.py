@@ -7,13 +7,17 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from mockdriver.driver.errors import NotUsable
+from mockdriver.driver.mounts.ownership import store_token
 from mockdriver.driver.mounts.volume_data import VolumeData, remove
 
 _ATTEMPTS = 3
 
 
-def copy_all(copies: Mapping[Path, Path]) -> None:
-    """Copy each source directory (key) to its destination, unless that exists. Raises OSError."""
+def copy_all(copies: Mapping[Path, Path], tokens: Mapping[Path, str] | None = None) -> None:
+    """Copy each source directory (key) to its destination, unless that exists. Raises OSError.
+
+    `tokens` has the ownership token of each destination.
+    """
     # Sorting gives concurrent calls the same lock order.
     pending = {
         VolumeData(source): destination
@@ -30,6 +34,8 @@ def copy_all(copies: Mapping[Path, Path]) -> None:
             stack.callback(remove, path)
         _copy_consistently(partial)
         for source, destination in pending.items():
+            if tokens:
+                store_token(partial[source], tokens[destination])
             partial[source].rename(destination)
 
 

@@ -211,15 +211,22 @@ class MountTables:
         if node_id in self.node_ids():
             _restore_table(self.of_node(node_id), ({}, {}), self._targets_for(node_id, targets))
 
-    def remote_nodes_with_mounts(self) -> list[str]:
-        """Return the remote nodes that have mounts.
+    def forget(self, record: MountRecord, targets: Targets) -> None:
+        """Remove a record, and unpublish its target unless the node is remote."""
+        table = self.of_node(record.node_id)
+        with table.lock:
+            entry = table.published.get(record.path)
+            if record.state == "staged":
+                if (record.volume_id, record.path) in table.staged:
+                    del table.staged[record.volume_id, record.path]
+            elif entry is not None and entry.volume_id == record.volume_id:
+                with suppress(DriverError, CloudError):
+                    self._targets_for(record.node_id, targets).unpublish(entry.at(record.path))
+                del table.published[record.path]
 
-        This takes no table lock, because a call holds that lock while it waits for an agent.
-        """
-        tables = list(self._tables.items())
-        return [
-            id for id, table in tables if id in self._remote and (table.staged or table.published)
-        ]
+    def is_inline(self, record: MountRecord) -> bool:
+        entry = self.of_node(record.node_id).published.get(record.path)
+        return entry is not None and entry.use.ephemeral
 
     def _targets_for(self, node_id: str, targets: Targets) -> Targets:
         return Targets() if node_id in self._remote else targets

@@ -133,10 +133,10 @@ class VolumeData:
         with ExitStack() as undo:
             if not path.exists():
                 partial = self.directory / f".{kind}"
-                undo.callback(_discard, partial)
+                undo.callback(discard, partial)
                 self._create(partial, kind, size_bytes)
                 partial.rename(path)
-                undo.callback(_discard, path)
+                undo.callback(discard, path)
             yield path
             undo.pop_all()
 
@@ -214,8 +214,9 @@ def _is_blank(image: Path) -> bool:
     return not any(blocks.allocated(image, 0))
 
 
-def _discard(path: Path) -> None:
-    if path.is_dir():
+def discard(path: Path) -> None:
+    """Remove a file or directory, if it exists."""
+    if path.is_dir() and not path.is_symlink():
         remove(path)
     else:
         path.unlink(missing_ok=True)

@@ -89,6 +89,18 @@ class VolumeMounts:
             or (mount.device == self._device and self._root / directory.name in mount.root.parents)
         }
 
+    def is_in_use(self, directory: Path) -> bool:
+        """Return whether a volume is mounted here, or its image is in use anywhere."""
+        if self.mounts_of(directory):
+            return True
+        image = VolumeData(directory).image
+        return image is not None and bool(loop_devices.numbers(image))
+
+    def release_unmounted_devices(self) -> None:
+        """Close the loop devices of block targets that someone else has unmounted."""
+        for path in self.open_devices.keys() - {mount.point for mount in mount_api.mounts()}:
+            self.release_device(path)
+
     def unmount_all(self, directory: Path) -> None:
         """Unmount every target of a volume, even those in use."""
         for mount in self.mounts_of(directory).values():

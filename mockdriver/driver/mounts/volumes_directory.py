@@ -16,6 +16,7 @@ from mockdriver.driver.errors import InvalidField, NotUsable
 from mockdriver.driver.mounts import file_systems
 from mockdriver.driver.mounts.contents import Contents
 from mockdriver.driver.mounts.copying import copy_all
+from mockdriver.driver.mounts.ownership import TOKEN_FILE
 from mockdriver.driver.mounts.removal import MOVED_PREFIX
 from mockdriver.driver.mounts.volume_data import (
     BLOCK,
@@ -71,25 +72,27 @@ class VolumesDirectory(Contents):
     def tracks_blocks(self, id: str) -> bool:
         return self.mounts.data(id).kind != FILES
 
-    def copy(self, copies: Mapping[str, str]) -> None:
+    def copy(self, copies: Mapping[str, str], tokens: Mapping[str, str] | None = None) -> None:
+        """`tokens` has the ownership token of each new ID."""
         with reporting_errors(", ".join(copies)):
             copy_all(
                 {
-                    self._path_of(source): self._path_of(destination)
+                    self.path_of(source): self.path_of(destination)
                     for source, destination in copies.items()
-                }
+                },
+                {self.path_of(id): token for id, token in (tokens or {}).items()},
             )
 
     def remove(self, id: str) -> None:
         with reporting_errors(id):
-            self._remove(self._path_of(id))
+            self._remove(self.path_of(id))
 
     def image(self, id: str) -> Path | None:
         return self.mounts.data(id).image
 
     def keep_only(self, ids: Collection[str]) -> None:
         for directory in self.others(ids):
-            self._discard(directory)
+            self.discard(directory)
 
     def others(self, ids: Collection[str]) -> list[Path]:
         """Return the volume directories of all other IDs. A user's own directories are ignored."""
@@ -108,7 +111,7 @@ class VolumesDirectory(Contents):
     def remove_partial_copies(self) -> None:
         for directory in self.others(()):
             if directory.name.startswith("."):
-                self._discard(directory)
+                self.discard(directory)
 
     def owner(self) -> str:
         return os.fsdecode((self.path / _CLAIM).read_bytes())
@@ -122,7 +125,8 @@ class VolumesDirectory(Contents):
         if not self.owner() and len(_entries(self.path)) == 1:
             (self.path / _CLAIM).unlink()
 
-    def _discard(self, directory: Path) -> None:
+    def discard(self, directory: Path) -> None:
+        """Unmount and remove a volume directory. A failure is only logged."""
         try:
             self._remove(directory)
         except OSError as error:
@@ -130,7 +134,7 @@ class VolumesDirectory(Contents):
                 "cannot remove the volume data in %s: %s", directory, describe_error(error)
             )
 
-    def _path_of(self, id: str) -> Path:
+    def path_of(self, id: str) -> Path:
         return self.path / directory_name(id)
 
     def _remove(self, directory: Path) -> None:
@@ -144,6 +148,7 @@ def _is_volume(directory: Path) -> bool:
     kinds = (FILES, BLOCK, *file_systems.KINDS)
     return all(
         item.name.lstrip(".") in kinds
+        or item.name == TOKEN_FILE
         or item.name.startswith(MOVED_PREFIX)
         or item.is_block_device()
         for item in directory.iterdir()

@@ -1,0 +1,75 @@
+"""Proves that a volume's directory belongs to a volume, which its ID alone cannot do.
+
+The controller issues a random token for each volume and volumes directory. `serve` and `agent`
+store it in the volume's directory, and use or delete the data only for the same token.
+"""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from mockdriver.cloud.errors import quoted
+from mockdriver.driver.errors import NotUsable
+from mockdriver.driver.mounts.volume_data import discard, remove
+
+TOKEN_FILE = "owner"  # noqa: S105
+
+LEGACY = ""
+"""The token of volumes from releases that had no tokens. It matches a directory without one."""
+
+
+def stored_token(directory: Path) -> str | None:
+    try:
+        return (directory / TOKEN_FILE).read_text(encoding="ascii", errors="replace")
+    except (FileNotFoundError, NotADirectoryError):
+        return None
+
+
+def store_token(directory: Path, token: str) -> None:
+    with (directory / TOKEN_FILE).open("w", encoding="ascii") as file:
+        file.write(token)
+        file.flush()
+        os.fsync(file.fileno())  # Data that outlived its token in a power failure would be lost.
+
+
+def is_foreign(directory: Path, token: str | None) -> bool:
+    """Return whether a directory holds data that `token` does not own. None owns nothing."""
+    if directory.is_symlink() or directory.is_file():
+        return True
+    return bool(_data_in(directory)) and (stored_token(directory) or LEGACY) != token
+
+
+def require_not_foreign(directory: Path, id: str, token: str | None) -> None:
+    if is_foreign(directory, token):
+        raise foreign_data_error(id, quoted(str(directory)))
+
+
+def foreign_data_error(id: str, place: str) -> NotUsable:
+    return NotUsable(
+        f"{place} holds the data of another volume with the ID {quoted(id)}; start the controller "
+        "with the state file of that volume, or move its directory away"
+    )
+
+
+def acquire(directory: Path, id: str, token: str) -> None:
+    """Create a volume's directory if necessary. Raises NotUsable if it holds foreign data."""
+    require_not_foreign(directory, id, token)
+    if stored_token(directory) != token:
+        directory.mkdir(mode=0o700, exist_ok=True)
+        store_token(directory, token)
+
+
+def release(directory: Path, token: str) -> None:
+    """Remove a directory unless it is foreign. The token goes last, so a retry can finish."""
+    if not is_foreign(directory, token):
+        for path in _data_in(directory):
+            discard(path)
+        remove(directory)
+
+
+def _data_in(directory: Path) -> list[Path]:
+    try:
+        return [path for path in directory.iterdir() if path.name != TOKEN_FILE]
+    except FileNotFoundError:
+        return []

@@ -1,0 +1,63 @@
+"""Applies the ownership ledger to one node's agent, which may be of a release without tokens."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+
+from mockdriver.cloud.errors import quoted
+from mockdriver.driver.mounts.ownership import LEGACY, foreign_data_error
+from mockdriver.state.owned_volumes import OwnedVolumes
+from mockdriver.state.ownership_ledger import SERVER, OwnershipLedger
+
+NO_CLAIM = "none"
+"""A token that matches no directory."""
+
+
+class DataGuard:
+    def __init__(
+        self,
+        ledger: OwnershipLedger,
+        shared: OwnedVolumes | None,
+        node: str,
+        *,
+        checks_tokens: bool,
+    ) -> None:
+        """`shared` is the controller's directory if the agents use it."""
+        self.ledger = ledger
+        self.is_shared = shared is not None
+        self.node = node
+        self._shared = shared
+        self._checks_tokens = checks_tokens
+
+    def claim(self, id: str, has_data: Callable[[], bool]) -> str:
+        """Return the token for storing a volume's data. `has_data` queries the agent."""
+        if self._shared is not None:
+            return self._shared.acquire(id)
+        if self._checks_tokens:
+            return self.ledger.claim(self.node, id)
+        is_new = self.ledger.token(self.node, id) is None
+        if is_new and id not in self.ledger.deletions(self.node) and has_data():
+            raise foreign_data_error(id, f"the volumes directory of node {quoted(self.node)}")
+        return self.ledger.claim(self.node, id, LEGACY)
+
+    def token(self, id: str) -> str:
+        token = self.ledger.token(SERVER if self.is_shared else self.node, id)
+        return NO_CLAIM if token is None else token
+
+    def deletions(self) -> dict[str, str]:
+        """Return the tokens, by ID, of the deleted volumes that the agent must confirm."""
+        tokens = self.ledger.deletions(SERVER if self.is_shared else self.node)
+        mounted = self.ledger.mounted(self.node)
+        if self.is_shared:
+            return {id: tokens[id] for id in tokens.keys() & mounted if self._checks_tokens}
+        if self._checks_tokens:
+            return tokens
+        # An earlier agent unmounts and deletes whatever it is told to.
+        return {id: LEGACY for id, token in tokens.items() if token == LEGACY and id not in mounted}
+
+    def confirm(self, tokens: Mapping[str, str]) -> None:
+        if self._shared is None:
+            self.ledger.confirm_removed(self.node, tokens)
+        else:
+            self.ledger.confirm_unmounted(self.node, tokens)
+            self._shared.remove_deleted()

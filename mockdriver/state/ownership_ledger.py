@@ -1,0 +1,159 @@
+"""The controller's half of volume ownership. See mockdriver/driver/mounts/ownership.py."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass, replace
+from typing import Any
+
+from mockdriver.cloud.errors import quoted
+from mockdriver.driver.errors import NodeUnavailable
+from mockdriver.runtime import Runtime
+from mockdriver.runtime.tokens import unique_token
+
+SERVER = ""
+"""Stands for the server's own volumes directory where a node name is expected."""
+
+AGENT_PREFIX = "agent-"
+"""Starts the tokens in agents' directories, so that a starting server leaves their data alone."""
+
+
+@dataclass(frozen=True, slots=True)
+class Claim:
+    """The right to a volume's data in one volumes directory."""
+
+    token: str
+    deleted: bool = False
+    """The volume is gone, and its data has not been removed yet."""
+
+
+@dataclass(frozen=True, slots=True)
+class AgentMount:
+    """A target that an agent may have mounted. A simulated reboot does not remove it."""
+
+    volume_id: str
+
+
+CLAIM, AGENT_MOUNT = "claim", "agent_mount"
+LEDGER_TYPES: Mapping[str, type[Any]] = {CLAIM: Claim, AGENT_MOUNT: AgentMount}
+
+LedgerChanges = dict[tuple[str, str, str], Claim | AgentMount | None]
+"""New records by kind, node, and volume ID or target path. None deletes a record."""
+
+
+class OwnershipLedger:
+    """Records which data this cloud owns in each volumes directory, and where it is mounted."""
+
+    def __init__(self, runtime: Runtime) -> None:
+        self.persist: Callable[[LedgerChanges], None] | None = None
+        self._claims: dict[str, dict[str, Claim]] = {}
+        self._mounts: dict[str, dict[str, AgentMount]] = {}
+        self._lock = runtime.lock()
+
+    def token(self, node: str, id: str) -> str | None:
+        """Return the token of an existing volume, or None if it has no data on the node."""
+        claim = self._claims.get(node, {}).get(id)
+        return None if claim is None or claim.deleted else claim.token
+
+    def claim(self, node: str, id: str, token: str | None = None) -> str:
+        """Return a volume's token, which is `token` or random if new. Raises NodeUnavailable."""
+        with self._lock:
+            claim = self._claims.get(node, {}).get(id)
+            if claim is None:
+                prefix = "" if node == SERVER else AGENT_PREFIX
+                claim = Claim(prefix + unique_token() if token is None else token)
+                self.apply({(CLAIM, node, id): claim})
+            if claim.deleted:
+                raise NodeUnavailable(
+                    f"the node is still removing an earlier volume with the ID {quoted(id)}, "
+                    "which must be unmounted first"
+                )
+            return claim.token
+
+    def delete(self, ids: Iterable[str]) -> None:
+        """Schedule the removal of these volumes' data."""
+        with self._lock:
+            self._delete((node, id) for id in ids for node in self._claims)
+
+    def keep_only(self, ids: Collection[str]) -> None:
+        with self._lock:
+            self._delete(
+                (node, id) for node, claims in self._claims.items() for id in claims.keys() - ids
+            )
+
+    def deletions(self, node: str) -> dict[str, str]:
+        """Return the tokens of the deleted volumes that still have data, by ID."""
+        with self._lock:
+            claims = self._claims.get(node, {})
+            return {id: claim.token for id, claim in claims.items() if claim.deleted}
+
+    def confirm_removed(self, node: str, tokens: Mapping[str, str]) -> None:
+        """Forget deleted volumes whose data is gone."""
+        with self._lock:
+            ids = self._still_deleted(node, tokens)
+            self.apply(self._unmounted(node, ids) | {(CLAIM, node, id): None for id in ids})
+
+    def confirm_unmounted(self, node: str, tokens: Mapping[str, str]) -> None:
+        """Record that a node no longer mounts deleted volumes of the shared directory."""
+        with self._lock:
+            self.apply(self._unmounted(node, self._still_deleted(SERVER, tokens)))
+
+    def set_mount(self, node: str, path: str, id: str | None) -> str | None:
+        """Record the volume at a target path, or None. Return the previous one."""
+        with self._lock:
+            mount = self._mounts.get(node, {}).get(path)
+            previous = None if mount is None else mount.volume_id
+            if id != previous:
+                self.apply({(AGENT_MOUNT, node, path): None if id is None else AgentMount(id)})
+            return previous
+
+    def mounted_at(self, node: str, path: str) -> str | None:
+        mount = self._mounts.get(node, {}).get(path)
+        return None if mount is None else mount.volume_id
+
+    def mounted(self, node: str | None = None) -> set[str]:
+        """Return the volumes that may be mounted by a node's agent, or by any agent."""
+        with self._lock:
+            tables = self._mounts.values() if node is None else [self._mounts.get(node, {})]
+            return {mount.volume_id for table in tables for mount in table.values()}
+
+    def records(self) -> LedgerChanges:
+        with self._lock:
+            return {
+                (kind, node, key): record
+                for kind in LEDGER_TYPES
+                for node, table in self._tables(kind).items()
+                for key, record in table.items()
+            }
+
+    def apply(self, changes: LedgerChanges) -> None:
+        """Persist changes in one transaction, then make them visible."""
+        if changes and self.persist is not None:
+            self.persist(changes)
+        for (kind, node, key), record in changes.items():
+            table = self._tables(kind).setdefault(node, {})
+            if record is None:
+                del table[key]
+            else:
+                table[key] = record
+
+    def _tables(self, kind: str) -> dict[str, dict[str, Any]]:
+        return self._claims if kind == CLAIM else self._mounts
+
+    def _delete(self, keys: Iterable[tuple[str, str]]) -> None:
+        self.apply(
+            {
+                (CLAIM, node, id): replace(claim, deleted=True)
+                for node, id in keys
+                if (claim := self._claims[node].get(id)) and not claim.deleted
+            }
+        )
+
+    def _still_deleted(self, node: str, tokens: Mapping[str, str]) -> set[str]:
+        """Ignore a repeated confirmation, which may arrive after the ID was reused."""
+        claims = self._claims.get(node, {})
+        return {id for id, token in tokens.items() if claims.get(id) == Claim(token, deleted=True)}
+
+    def _unmounted(self, node: str, ids: Collection[str]) -> LedgerChanges:
+        mounts = self._mounts.get(node, {}).items()
+        return {(AGENT_MOUNT, node, path): None for path, mount in mounts if mount.volume_id in ids}
