@@ -132,9 +132,8 @@ class OwnershipLedger:
             self.persist(changes)
         for (kind, node, key), record in changes.items():
             table = self._tables(kind).setdefault(node, {})
-            if record is None:
-                del table[key]
-            else:
+            table.pop(key, None)  # This keeps deletions in the order in which they happened.
+            if record is not None:
                 table[key] = record
 
     def _tables(self, kind: str) -> dict[str, dict[str, Any]]:
