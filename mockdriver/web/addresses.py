@@ -37,7 +37,8 @@ class BoundSocket(NamedTuple):
 def listen(option: str, text: str) -> BoundSocket:
     """Listen on the HOST:PORT value of a command-line option. Raises HttpError.
 
-    Port 0 selects a free port. An IPv6 address must be in brackets, as in a URL.
+    Port 0 selects a free port. An IPv6 address must be in brackets, as in a URL. As in gRPC and
+    Go, `[::]` means all IPv4 and IPv6 addresses, and also works on a machine without IPv6.
     """
     try:
         host, port = parse_host_port(text)
@@ -45,9 +46,12 @@ def listen(option: str, text: str) -> BoundSocket:
         raise HttpError(f"{option} {error}") from None
     try:
         family, *_, address = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)[0]
+        everywhere = address[0] == "::"
+        if everywhere and not socket.has_dualstack_ipv6():
+            family, address, everywhere = socket.AF_INET, ("", port), False
         # This sets SO_REUSEADDR but not SO_REUSEPORT: a restarted server can rebind immediately,
         # but two servers cannot share a port.
-        listener = socket.create_server(address[:2], family=family)
+        listener = socket.create_server(address[:2], family=family, dualstack_ipv6=everywhere)
     except (socket.gaierror, UnicodeError):
         raise HttpError(f"{option} {quoted(text)}: cannot resolve the host name") from None
     except OSError as error:

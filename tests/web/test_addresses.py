@@ -62,3 +62,19 @@ def test_port_zero_binds_a_free_port_exclusively(host: str) -> None:
 def test_unresolvable_or_non_local_host_is_rejected(host: str, reason: str) -> None:
     with pytest.raises(HttpError, match=reason):
         listen("--x", f"{host}:0")
+
+
+def test_unspecified_ipv6_address_serves_both_families() -> None:
+    bound = listen("--x", "[::]:0")
+
+    with closing(bound.socket):
+        assert not bound.is_loopback
+        for host in ("127.0.0.1", "::1"):
+            socket.create_connection((host, bound.port), timeout=10).close()
+
+
+def test_unspecified_ipv6_address_falls_back_to_ipv4(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(socket, "has_dualstack_ipv6", lambda: False)
+
+    with closing(listen("--x", "[::]:0").socket) as listener:
+        assert listener.getsockname()[0] == "0.0.0.0"
