@@ -28,6 +28,7 @@ from mockdriver.endpoint import (
     parse_endpoint,
 )
 from mockdriver.journal import Journal
+from mockdriver.runtime import Runtime, WallRuntime
 from mockdriver.server.listening import ListeningPlan
 from mockdriver.server.plugin_server import PluginServer
 from mockdriver.server.router import Router
@@ -47,6 +48,12 @@ SUPPORTED_VERSIONS = ("1.0.0",)
 
 MAX_ERROR_CHARACTERS = 1_000
 """The length at which a kubelet's error message is truncated in the log."""
+
+FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS = 2.0, 60.0
+"""The backoff between a failed registration and a new socket. It doubles with each failure."""
+
+ATTEMPT_SECONDS = 150.0
+"""How long a kubelet's own retry may take. Its NodeGetInfo call times out after two minutes."""
 
 _GRACE_SECONDS = 1.0
 """The shutdown grace period for registration calls, which never block."""
@@ -164,18 +171,57 @@ def _advertised_endpoint(path: Path, csi_socket: str | None, node_id: str, index
 # ---------------------------------------------------------------------------------------- serving
 
 
+class _RetryTimer:
+    """Decides when a failed registration needs a new socket.
+
+    A kubelet before 1.36 tries each socket only once. A later one retries, and is not
+    interrupted while it does.
+    """
+
+    def __init__(self, runtime: Runtime) -> None:
+        self._runtime = runtime
+        self._lock = runtime.lock()
+        self._backoff = FIRST_RETRY_SECONDS
+        self._due: float | None = None
+
+    def attempt_started(self) -> None:
+        with self._lock:
+            if self._due is not None:
+                self._due = self._runtime.now() + ATTEMPT_SECONDS
+
+    def attempt_ended(self, *, registered: bool) -> None:
+        with self._lock:
+            if registered:
+                self._due, self._backoff = None, FIRST_RETRY_SECONDS
+            else:
+                self._due = self._runtime.now() + self._backoff
+                self._backoff = min(self._backoff * 2, MAX_RETRY_SECONDS)
+
+    def is_due(self) -> bool:
+        with self._lock:
+            return self._due is not None and self._runtime.now() >= self._due
+
+    def cancel(self) -> None:
+        with self._lock:
+            self._due = None
+
+
 class RegistrationSocket:
     """Advertises one node to its kubelet.
 
     Losing this socket does not stop the server, because clients can still reach the CSI socket.
     """
 
-    def __init__(self, server: PluginServer, registration: Registration) -> None:
+    def __init__(
+        self, server: PluginServer, registration: Registration, clock: Runtime | None = None
+    ) -> None:
+        """Retries use real time by default, because a test can stop the simulation's clock."""
         self.path = registration.path
         self._registration = registration
         self._server = server
         self._router = Router(server.threads)
-        methods = _methods(registration, server.name, server.journal)
+        self._retry = _RetryTimer(clock or WallRuntime())
+        methods = _methods(registration, server.name, server.journal, self._retry)
         self._router.add(SERVICE.full_name, methods, server.threads.health)
         self._router.add_reflection()
         self._socket: SocketServer | None = None
@@ -188,6 +234,7 @@ class RegistrationSocket:
         The CSI socket must already be serving, because the kubelet may call it immediately.
         """
         _ensure_directory(self.path.parent)
+        self._retry.cancel()
         try:
             bind_as = hidden_name(self.path, self._generation)
             self._socket = SocketServer(self.path, self._router, bind_as)
@@ -202,11 +249,17 @@ class RegistrationSocket:
         )
 
     def maintain(self) -> None:
-        """Recreate the socket if it was removed or replaced. A repeated failure is logged once."""
+        """Recreate the socket if it was removed or replaced, or after a failed registration.
+
+        A repeated failure to create it is logged once.
+        """
         if self._socket is not None:
-            if self._socket.file.exists():
+            if not self._socket.file.exists():
+                _log.warning("registration socket %s was removed or replaced", self.path)
+            elif self._retry.is_due():
+                _log.info("recreating %s so that the kubelet retries the registration", self.path)
+            else:
                 return
-            _log.warning("registration socket %s was removed or replaced", self.path)
             self.close()
         try:
             self.open()
@@ -252,7 +305,7 @@ def _ensure_directory(directory: Path) -> None:
 
 
 def _methods(
-    registration: Registration, driver_name: str, journal: Journal
+    registration: Registration, driver_name: str, journal: Journal, retry: _RetryTimer
 ) -> dict[str, grpc.RpcMethodHandler[Any, Any]]:
     info = pluginregistration_pb2.PluginInfo(
         type=PLUGIN_TYPE,
@@ -261,7 +314,12 @@ def _methods(
         supported_versions=SUPPORTED_VERSIONS,
     )
 
+    def get_info(_: Message) -> Message:
+        retry.attempt_started()
+        return info
+
     def notify(status: pluginregistration_pb2.RegistrationStatus) -> Message:
+        retry.attempt_ended(registered=status.plugin_registered)
         if not status.plugin_registered:
             _log.warning(
                 "the kubelet at %s failed to register node %r: %s",
@@ -271,7 +329,7 @@ def _methods(
             )
         return pluginregistration_pb2.RegistrationStatusResponse()
 
-    methods = {"GetInfo": lambda _: info, "NotifyRegistrationStatus": notify}
+    methods = {"GetInfo": get_info, "NotifyRegistrationStatus": notify}
     return {
         name: grpc.unary_unary_rpc_method_handler(
             _with_journal(name, method, registration.node_id, journal)

@@ -48,6 +48,7 @@ class PluginServer:
     def begin_close(self, socket: GrpcServer, grace_seconds: float) -> None:
         """Remove a socket and reject new calls. Calls in flight get `grace_seconds` to finish."""
         socket.begin_stop(grace_seconds)
+        self._stopping = [other for other in self._stopping if not other.has_stopped()]
         self._stopping.append(socket)
 
     def stop(self, grace_seconds: float) -> None:
