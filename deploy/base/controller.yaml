@@ -44,15 +44,23 @@ spec:
         - name: pin-volume
           image: mockdriver:dev
           args: [pin-volume, --claim=mockdriver-state]
+          envFrom:
+            - configMapRef: {name: mockdriver-settings}
           env:
             - name: MOCKDRIVER_NODE
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - {name: MOCKDRIVER_STATE_FILE, value: /state/state.db}
+            - name: MOCKDRIVER_POD
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
           resources:
             requests: {cpu: 10m, memory: 32Mi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
+          terminationMessagePolicy: FallbackToLogsOnError
+          volumeMounts:
+            - {name: state, mountPath: /state, readOnly: true}
         # The kubelet does not apply fsGroup to hostPath volumes.
         - name: chown-state
           image: mockdriver:dev
@@ -62,7 +70,8 @@ spec:
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL], add: [CHOWN]}
+            # DAC_OVERRIDE is for private directories, such as lost+found on ext4.
+            capabilities: {drop: [ALL], add: [CHOWN, DAC_OVERRIDE]}
             runAsUser: 0
           volumeMounts:
             - {name: state, mountPath: /state}
@@ -77,7 +86,7 @@ spec:
             - --agents=[::]:9809
             - --agent-service-account=$(NAMESPACE)/mockdriver-node
             - --health=[::]:9807
-            - --metrics=0.0.0.0:9808
+            - --metrics=[::]:9808
             - --dashboard=127.0.0.1:8080
           envFrom:
             - configMapRef: {name: mockdriver-settings}

@@ -24,8 +24,8 @@ spec:
           image: mockdriver:dev
           args:
             - agent
-            - --endpoint=/var/lib/kubelet/plugins/$(MOCKDRIVER_DRIVER_NAME)/csi.sock
-            - --kubelet-registration-dir=/var/lib/kubelet/plugins_registry
+            - --endpoint=$(KUBELET_DIR)/plugins/$(MOCKDRIVER_DRIVER_NAME)/csi.sock
+            - --kubelet-registration-dir=$(KUBELET_DIR)/plugins_registry
             - --token-file=/credentials/token
             - --node-mounts=bind
             - --volumes-dir=/data/$(MOCKDRIVER_DRIVER_NAME)/volumes
@@ -36,6 +36,7 @@ spec:
             - {name: MOCKDRIVER_CONTROLLER, value: "mockdriver-controller:9809"}
             - name: MOCKDRIVER_NODE
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - {name: KUBELET_DIR, value: /var/lib/kubelet}
           ports:
             - {name: health, containerPort: 9807}
           startupProbe:

@@ -50,6 +50,10 @@ rules:
   - apiGroups: [snapshot.storage.k8s.io]
     resources: [volumesnapshotcontents]
     verbs: [get, list]
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    resourceNames: [mockdriver-state]
+    verbs: [list, create, update, patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -73,5 +77,23 @@ kind: RoleBinding
 metadata:
   name: mockdriver-capacity
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: mockdriver-capacity}
+subjects:
+  - {kind: ServiceAccount, name: mockdriver-controller, namespace: mockdriver}
+---
+# pin-volume deletes its own pod if the state is on another node.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: mockdriver-pin-volume
+rules:
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [delete]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: mockdriver-pin-volume
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: mockdriver-pin-volume}
 subjects:
   - {kind: ServiceAccount, name: mockdriver-controller, namespace: mockdriver}

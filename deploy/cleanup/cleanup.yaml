@@ -35,6 +35,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL], add: [DAC_OVERRIDE, FOWNER]}
             runAsUser: 0
+            seLinuxOptions: {type: spc_t}  # the kubelet does not relabel hostPath volumes
           volumeMounts:
             - {name: local, mountPath: /local}
             - {name: shared, mountPath: /shared}
@@ -53,3 +54,9 @@ spec:
           hostPath: {path: /var/lib/mockdriver, type: DirectoryOrCreate}
         - name: shared
           hostPath: {path: /var/lib/mockdriver-shared, type: DirectoryOrCreate}
+---
+# pin-volume records the nodes that have state here. Deleting this kustomization deletes the record.
+apiVersion: coordination.k8s.io/v1
+kind: Lease
+metadata:
+  name: mockdriver-state

@@ -4,3 +4,5 @@ kind: Kustomization
 namespace: mockdriver-cleanup
 resources:
   - cleanup.yaml
+transformers:
+  - lease-namespace.yaml
