@@ -1,4 +1,4 @@
-# Requires the snapshot and group snapshot CRDs and a snapshot-controller in the cluster.
+# Requires the snapshot CRDs and a snapshot-controller. The group snapshot CRDs are optional.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
