@@ -31,6 +31,10 @@ DEBIAN = "localhost/debian:e2e"
 DRIVER = "docker.io/library/mockdriver:dev"
 """The full name of `mockdriver:dev`, which the manifests use."""
 
+FIRST_RELEASE = "fbde1f3"
+FIRST_RELEASE_DRIVER = f"localhost/mockdriver:{FIRST_RELEASE}"
+"""The image that the upgrade test starts from. It is built only if git has that commit."""
+
 _AGNHOST = "localhost/agnhost:e2e"
 _BASH = "localhost/bash:e2e"
 _SUITE_SUBSTITUTES = {
@@ -94,12 +98,29 @@ def main(command_of: Callable[[str], list[str]] = lambda name: [str(BINARIES / n
             _BASH: _build(_BASH, IMAGES, _BASH_FILE),
             DRIVER: _build(DRIVER, ROOT, (ROOT / "Dockerfile").read_text(encoding="utf-8")),
         }
+        with tempfile.TemporaryDirectory() as release:
+            if extract_first_release(Path(release)):
+                # The image does not use this file, but a difference would repeat the pip layers.
+                shutil.copy(ROOT / "requirements/dev.lock", Path(release, "requirements"))
+                file = Path(release, "Dockerfile").read_text(encoding="utf-8")
+                built[FIRST_RELEASE_DRIVER] = _build(FIRST_RELEASE_DRIVER, Path(release), file)
         for program in programs():
             if program.name.startswith("csi-"):
                 image = f"registry.k8s.io/sig-storage/{program.name}:{program.version}"
                 built[image] = _build_sidecar(image, *command_of(program.name))
         _unpack(built, _suite_image_aliases())
         print(f"node_images: ready after {time.monotonic() - started:.0f} s", flush=True)
+
+
+def extract_first_release(directory: Path) -> bool:
+    """Write the files of FIRST_RELEASE to a directory. Return False without the git history."""
+    if shutil.which("git") is None:
+        return False
+    command = ["git", "archive", FIRST_RELEASE]
+    archive = subprocess.run(command, cwd=ROOT, capture_output=True, check=False)
+    if archive.returncode == 0:
+        subprocess.run(["tar", "--extract"], cwd=directory, input=archive.stdout, check=True)
+    return archive.returncode == 0
 
 
 def _bootstrap_debian(archive: Path) -> None:

@@ -15,7 +15,7 @@ from e2e.cluster.namespace import ENVIRONMENT_LABEL, Namespace
 from e2e.cluster.node import HollowNodes, Node, NodeKind
 from e2e.cluster.processes import Processes
 from e2e.cluster.programs import Programs
-from e2e.cluster.real_nodes import RealNodes
+from e2e.cluster.real_nodes import KUBELET_DIRECTORY, RealNodes
 from e2e.cluster.run_directory import RunDirectory
 from e2e.cluster.sidecars import Sidecar
 from e2e.cluster.users import NODE_INFO_SIDECAR
@@ -140,9 +140,11 @@ class DriverEnvironment:
         assert self._driver is None, "the driver has been started"
         return self._start({id: self.node_name(id) for id in instances}, self.real)
 
-    def start_standard_nodes(self, names: Sequence[str]) -> list[Node]:
+    def start_standard_nodes(
+        self, names: Sequence[str], kubelet_directory: str = KUBELET_DIRECTORY
+    ) -> list[Node]:
         """Start real nodes for an `Installation`. Their names are also their instance ids."""
-        self.real.standard_paths = True
+        self.real.kubelet_directory = kubelet_directory
         return self._start({name: name for name in names}, self.real)
 
     def node_name(self, instance: str) -> str:

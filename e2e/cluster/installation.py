@@ -9,9 +9,12 @@ import json
 import os
 import subprocess
 from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
 
 from e2e.cluster.cluster import Cluster
 from e2e.cluster.driver_environment import DriverEnvironment
+from e2e.cluster.node import Node
 from e2e.cluster.waiting import wait_until
 from e2e.objects.kinds import ENDPOINT_SLICE, POD, SERVICE, Json
 from tools.bootstrap import ROOT
@@ -46,16 +49,30 @@ class Installation:
         """A symlink to the CSI socket in the controller's pod; see `link_socket`."""
         self._cluster = cluster
         self._environment = environment
-        self._write_kustomization(components, scenario)
+        self._components, self._scenario = components, scenario
+        self.directory.mkdir()
+        self.customize()
         environment.real.serve_service(self.address, AGENT_PORT, self._endpoint)
 
     def apply(self, *, registered: bool = True) -> None:
         """Install the driver, and wait until it is Ready and `registered` on all nodes."""
         self.kubectl("apply", "--validate=strict", "-k", str(self.directory))
+        self.wait_until_ready(registered=registered)
+
+    def wait_until_ready(self, *, registered: bool = True) -> None:
         wait_until(self._is_ready, f"the pods in {self.namespace} are Ready", _START_SECONDS)
         self.link_socket()
         for node in self._environment.nodes if registered else ():
             node.wait_until_registered(self.driver_name)
+
+    def delete(self) -> None:
+        """Uninstall the driver, and wait until its objects are gone."""
+        self.kubectl("delete", "-k", str(self.directory))
+
+    def controller_node(self) -> Node:
+        (controller,) = self.pods(CONTROLLER)
+        name = controller["spec"]["nodeName"]
+        return next(node for node in self._environment.nodes if node.name == name)
 
     def kubectl(self, *arguments: str) -> str:
         """Run kubectl in the driver's namespace, and return its output."""
@@ -88,6 +105,8 @@ class Installation:
 
     def _is_ready(self) -> bool:
         pods = [*self.pods(CONTROLLER), *self.pods(AGENT)]
+        if any("deletionTimestamp" in pod["metadata"] for pod in pods):
+            return False
         conditions = [item for pod in pods for item in pod["status"].get("conditions", [])]
         ready = [item for item in conditions if (item["type"], item["status"]) == ("Ready", "True")]
         return len(ready) == 1 + len(self._environment.nodes)
@@ -100,11 +119,10 @@ class Installation:
                     return str(endpoint["addresses"][0])
         raise ConnectionRefusedError(f"the Service {CONTROLLER} has no endpoints")
 
-    def _write_kustomization(self, components: Sequence[str], scenario: str | None) -> None:
-        self.directory.mkdir()
-        deploy = os.path.relpath(
-            ROOT / "deploy", self.directory
-        )  # kustomize rejects absolute paths
+    def customize(self, checkout: Path = ROOT, **additions: list[Any]) -> None:
+        """Write the overlay for a checkout's manifests. `additions` extend its lists."""
+        components, scenario = self._components, self._scenario
+        deploy = os.path.relpath(checkout / "deploy", self.directory)  # it must be relative
         address = {"name": "MOCKDRIVER_CONTROLLER", "value": f"{self.address}:{AGENT_PORT}"}
         patches = [
             _patch(SERVICE.manifest(CONTROLLER, spec={"clusterIP": self.address})),
@@ -133,6 +151,8 @@ class Installation:
             kustomization["configMapGenerator"] = [
                 generator | {"behavior": "replace", "files": ["scenario.yaml"]}
             ]
+        for key, items in additions.items():
+            kustomization[key] = [*kustomization.get(key, ()), *items]
         (self.directory / "kustomization.yaml").write_text(json.dumps(kustomization, indent=1))
 
 

@@ -28,7 +28,7 @@ from e2e.objects.kinds import Json
 from tools.node_images import DEBIAN, UNPACKED
 
 _SUBNET_BITS = 24
-_KUBELET_DIRECTORY = "/var/lib/kubelet"
+KUBELET_DIRECTORY = "/var/lib/kubelet"
 
 _CONTAINERD = """\
 version = 2
@@ -73,8 +73,8 @@ class RealNodes:
         self._programs = programs
         self._addresses: dict[str, str] = {}
         self._processes = processes
-        self.standard_paths = False
-        """Whether kubelets use /var/lib/kubelet instead of a path that the host can see too."""
+        self.kubelet_directory: str | None = None
+        """The --root-dir of all kubelets. By default, each has a path that the host can see too."""
 
     @property
     def started(self) -> bool:
@@ -135,7 +135,7 @@ class RealNodes:
         for name in ("scratch", "networks"):
             (directory / name).mkdir(parents=True, exist_ok=True)
         bind_mounts = {
-            _KUBELET_DIRECTORY: node.directory,
+            self.kubelet_directory or KUBELET_DIRECTORY: node.directory,
             "/var/log": self._processes.logs / node.name,
             "/var/lib/mockdriver": self.data_directory(node),
             "/var/lib/mockdriver-shared": self._directory / "shared" / "data",
@@ -156,7 +156,7 @@ class RealNodes:
             "kubelet",
             f"--config={directory}/kubelet.json",
             f"--kubeconfig={kubeconfig}",
-            f"--root-dir={_KUBELET_DIRECTORY if self.standard_paths else node.directory}",
+            f"--root-dir={self.kubelet_directory or node.directory}",
             f"--hostname-override={node.name}",
             f"--node-ip={address}",
             f"--node-labels={node.initial_labels}",
@@ -169,7 +169,7 @@ class RealNodes:
             directories=[
                 str(path) for path in (self._run.path, *self._programs.directories, UNPACKED)
             ],
-            shared=[] if self.standard_paths else [str(self._kubelets)],
+            shared=[] if self.kubelet_directory else [str(self._kubelets)],
             bind_mounts={target: str(source) for target, source in bind_mounts.items()},
             address=f"{address}/{_SUBNET_BITS}",
             cgroup=cgroup,

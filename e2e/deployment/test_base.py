@@ -1,8 +1,7 @@
 """deploy/base on two real nodes. The tests share one installation."""
 
 import re
-import subprocess
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, suppress
 from http.client import HTTPConnection
 
 import grpc
@@ -11,48 +10,15 @@ import pytest
 from e2e.cluster.installation import AGENT, AGENT_PORT, CONTROLLER, DRIVER_NAME, Installation
 from e2e.cluster.snapshots import create_snapshot_crds
 from e2e.cluster.waiting import wait_until
+from e2e.deployment.port_forward import port_forward
+from e2e.deployment.workloads import Workloads
 from e2e.objects.kinds import CLAIM, POD, VOLUME
-from e2e.objects.pods import pod
-from e2e.objects.volumes import claim_of_class
 from mockdriver.agent.controller_client import ControllerClient
 from mockdriver.client import ControlClient
-from mockdriver.endpoint import TcpAddress
 from mockdriver.relay import relay_pb2
 from tools.bootstrap import ROOT
 
 CONTROL_PORT, DASHBOARD_PORT, METRICS_PORT = 9000, 8080, 9808
-
-
-class Workloads:
-    """Pods that each have a claim of the same name."""
-
-    def __init__(self, cluster, namespace):
-        self.cluster, self.namespace = cluster, namespace
-
-    def create(self, name, node, storage_class="mock", block=False):
-        claim = claim_of_class(name, storage_class)
-        manifest = pod(name, claims=[name], node_selector={"kubernetes.io/hostname": node.name})
-        if block:
-            claim["spec"]["volumeMode"] = "Block"
-            device = {"name": name, "devicePath": "/device"}
-            manifest["spec"]["containers"][0] |= {"volumeMounts": [], "volumeDevices": [device]}
-        if self.namespace.find(CLAIM, name) is None:
-            self.namespace.create(claim)
-        self.namespace.create(manifest)
-
-    def shell(self, name, script):
-        self.namespace.wait_until_ready(name)
-        return self.cluster.kubectl(
-            "exec", "-n", self.namespace.name, name, "--", "sh", "-ec", script
-        )
-
-    def assert_writable(self, name):
-        script = f"cd /volumes/{name}; echo line >>file; head -1 file"
-        assert self.shell(name, script) == "line\n"
-
-    def volume_id(self, name):
-        volume = self.namespace.get(CLAIM, name)["spec"]["volumeName"]
-        return self.namespace.get(VOLUME, volume)["spec"]["csi"]["volumeHandle"]
 
 
 @pytest.fixture(scope="module")
@@ -63,10 +29,8 @@ def base(cluster, environment):
 
 
 @pytest.fixture(scope="module")
-def controller_node(base, environment):
-    """The node that runs the controller."""
-    (controller,) = base.pods(CONTROLLER)
-    return next(node for node in environment.nodes if node.name == controller["spec"]["nodeName"])
+def controller_node(base):
+    return base.controller_node()
 
 
 @pytest.fixture(scope="module")
@@ -81,23 +45,6 @@ def workloads(cluster, environment, other_node):
     workloads.create("bystander", other_node)
     workloads.assert_writable("bystander")
     return workloads
-
-
-@contextmanager
-def port_forward(cluster, port):
-    command = cluster.kubectl_command(
-        "-n",
-        "mockdriver",
-        "port-forward",
-        "--address=127.0.0.1",
-        f"deployment/{CONTROLLER}",
-        f":{port}",
-    )
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
-        try:
-            yield TcpAddress("127.0.0.1", int(re.search(r":(\d+)", process.stdout.readline())[1]))
-        finally:
-            process.kill()
 
 
 @pytest.fixture

@@ -1,0 +1,119 @@
+"""One installation through an upgrade, a reinstall and the loss of its node, in that order."""
+
+import json
+
+import pytest
+
+from e2e.cluster.installation import AGENT, CONTROLLER, DRIVER_NAME, Installation
+from e2e.cluster.waiting import wait_until
+from e2e.deployment.workloads import Workloads
+from e2e.objects.kinds import CLAIM, NODE, POD
+from tools.node_images import FIRST_RELEASE, FIRST_RELEASE_DRIVER, extract_first_release
+
+MANUAL_AGENT_UPDATES = {
+    "target": {"kind": "DaemonSet"},
+    "patch": json.dumps(
+        [{"op": "replace", "path": "/spec/updateStrategy", "value": {"type": "OnDelete"}}]
+    ),
+}
+
+
+@pytest.fixture(scope="module")
+def installation(cluster, environment):
+    return Installation(cluster, environment)
+
+
+def images(installation, app):
+    return {pod["spec"]["containers"][0]["image"] for pod in installation.pods(app)}
+
+
+def test_upgrade_keeps_running_pods_and_their_data(cluster, environment, installation, tmp_path):
+    if not extract_first_release(tmp_path):
+        pytest.skip(f"the git history does not have the commit {FIRST_RELEASE}")
+    name, _, tag = FIRST_RELEASE_DRIVER.partition(":")
+    old_image = {"name": "mockdriver", "newName": name, "newTag": tag}
+    installation.customize(tmp_path, images=[old_image], patches=[MANUAL_AGENT_UPDATES])
+    installation.apply()
+    namespace, (first, second) = environment.namespace, environment.nodes
+    workloads = Workloads(cluster, namespace)
+    files = {name: f"/volumes/{name}/file" for name in ("running", "during")} | {"block": "/device"}
+
+    def write(name):
+        workloads.shell(name, f"printf %8s {name} >{files[name]}; sync {files[name]}")
+
+    def assert_data(*names):
+        for name in names:
+            assert workloads.shell(name, f"head -c8 {files[name]}").strip() == name
+
+    workloads.create("running", first)
+    workloads.create("block", second, block=True)
+    write("running")
+    write("block")
+
+    installation.customize(patches=[MANUAL_AGENT_UPDATES])
+    installation.apply()
+    installation.kubectl("rollout", "status", f"deployment/{CONTROLLER}", "--timeout=5m")
+    workloads.create("during", second)
+    write("during")
+    assert images(installation, CONTROLLER) == {"mockdriver:dev"}
+    assert images(installation, AGENT) == {FIRST_RELEASE_DRIVER}
+    assert_data(*files)
+
+    installation.kubectl("delete", "pods", f"--selector=app.kubernetes.io/name={AGENT}")
+    installation.wait_until_ready()
+    assert images(installation, AGENT) == {"mockdriver:dev"}
+    assert_data(*files)
+    assert namespace.get(POD, "running")["status"]["containerStatuses"][0]["restartCount"] == 0
+
+    # The new agents must unmount, mount again and finally delete what the old ones created.
+    cluster.kubectl("-n", namespace.name, "delete", "pods", "--all")
+    wait_until(lambda: not namespace.attachments(), "the volumes are detached")
+    for name in files:
+        workloads.create(name, first if name == "running" else second, block=name == "block")
+    assert_data(*files)
+    directories = [
+        environment.real.data_directory(node) / DRIVER_NAME / "volumes" / workloads.volume_id(name)
+        for node, name in ((first, "running"), (second, "block"), (second, "during"))
+    ]
+    assert all(directory.exists() for directory in directories)
+    for name in files:
+        namespace.delete(POD, name)
+        namespace.delete(CLAIM, name)
+    wait_until(lambda: not any(item.exists() for item in directories), "the space is reclaimed")
+
+
+def test_reinstall_on_another_node_returns_to_the_state(cluster, environment, installation):
+    installation.apply()
+    home = installation.controller_node()
+    assert installation.ctl("attach", home.name, "by-hand").returncode == 0
+    installation.delete()
+
+    # The taint makes the scheduler choose the wrong node first.
+    cluster.kubectl("taint", "node", home.name, "avoid:PreferNoSchedule")
+    installation.apply()
+
+    assert installation.controller_node() is home
+    assert "by-hand" in installation.ctl("volumes").stdout
+    events = installation.kubectl("get", "events", "--field-selector=reason=Scheduled")
+    assert events.count(f"assigned mockdriver/{CONTROLLER}") == 2
+
+
+def test_reinstall_without_the_node_says_how_to_start_afresh(cluster, environment, installation):
+    installation.apply()
+    home = installation.controller_node()
+    assert installation.ctl("attach", home.name, "lost").returncode == 0
+    installation.delete()
+    home.kill()
+    environment.nodes.remove(home)
+    cluster.api.delete(NODE, home.name)
+
+    installation.kubectl("apply", "-k", str(installation.directory))
+
+    selector = ("--field-selector=reason=StateNotFound", "-o=jsonpath={.items[*].message}")
+    message = wait_until(lambda: installation.kubectl("get", "events", *selector), "the Event")
+    assert f'the state file is on node "{home.name}", which no longer exists' in message
+    for command in message.split("`")[1:4:2]:
+        cluster.kubectl(*command.split()[1:])
+    installation.wait_until_ready()
+    volumes = installation.ctl("volumes")
+    assert (volumes.returncode, "lost" in volumes.stdout) == (0, False)

@@ -1,0 +1,42 @@
+"""Pods that use the installed driver."""
+
+from e2e.cluster.cluster import Cluster
+from e2e.cluster.namespace import Namespace
+from e2e.cluster.node import Node
+from e2e.objects.kinds import CLAIM, VOLUME
+from e2e.objects.pods import pod
+from e2e.objects.volumes import claim_of_class
+
+
+class Workloads:
+    """Pods that each have a claim of the same name."""
+
+    def __init__(self, cluster: Cluster, namespace: Namespace) -> None:
+        self.cluster, self.namespace = cluster, namespace
+
+    def create(
+        self, name: str, node: Node, storage_class: str = "mock", *, block: bool = False
+    ) -> None:
+        claim = claim_of_class(name, storage_class)
+        manifest = pod(name, claims=[name], node_selector={"kubernetes.io/hostname": node.name})
+        if block:
+            claim["spec"]["volumeMode"] = "Block"
+            device = {"name": name, "devicePath": "/device"}
+            manifest["spec"]["containers"][0] |= {"volumeMounts": [], "volumeDevices": [device]}
+        if self.namespace.find(CLAIM, name) is None:
+            self.namespace.create(claim)
+        self.namespace.create(manifest)
+
+    def shell(self, name: str, script: str) -> str:
+        self.namespace.wait_until_ready(name)
+        return self.cluster.kubectl(
+            "exec", "-n", self.namespace.name, name, "--", "sh", "-ec", script
+        )
+
+    def assert_writable(self, name: str) -> None:
+        script = f"cd /volumes/{name}; echo line >>file; head -1 file"
+        assert self.shell(name, script) == "line\n"
+
+    def volume_id(self, name: str) -> str:
+        volume = self.namespace.get(CLAIM, name)["spec"]["volumeName"]
+        return str(self.namespace.get(VOLUME, volume)["spec"]["csi"]["volumeHandle"])
