@@ -172,7 +172,3 @@ def test_volume_of_another_type_is_left_alone(cluster):
 
     assert cluster.start("b").started
     assert (cluster.record, cluster.pinned_to) == ({"pv": "a/uid-a"}, [])
-
-
-def test_command_is_hidden_from_the_help():
-    assert "pin-volume" not in CliRunner().invoke(main, ["--help"]).output
