@@ -7,10 +7,11 @@ import sys
 
 import click
 
-from mockdriver.scenario.shipped import shipped
+from mockdriver.scenario.document.source import read_text
+from mockdriver.scenario.shipped import names, shipped, shipped_file
 from mockdriver.story.load import load
 from mockdriver.story.schema import json_schema
-from mockdriver.validation.errors import ScenarioErrors, plural
+from mockdriver.validation.errors import ScenarioErrors, plural, unknown_name
 
 
 @click.command()
@@ -37,8 +38,21 @@ def check(files: tuple[str, ...]) -> None:
 
 
 @click.command()
-def scenarios() -> None:
-    """List the built-in scenarios."""
+@click.argument("name", required=False)
+def scenarios(name: str | None) -> None:
+    """List the built-in scenarios, or print one as a starting point.
+
+    Example: mockdriver scenarios resource-exhausted > my-scenario.yaml
+    """
+    if name is None:
+        _list_scenarios()
+    elif name in names():
+        click.echo(read_text(*shipped_file(name)), nl=False)
+    else:
+        raise click.UsageError(unknown_name("built-in scenario", name, names()))
+
+
+def _list_scenarios() -> None:
     descriptions = shipped()
     width = max(map(len, descriptions))
     for name, about in descriptions.items():

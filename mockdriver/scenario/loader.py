@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.matching import compile_fault
 from mockdriver.faults.node_references import node_references
 from mockdriver.message_text import quoted
-from mockdriver.scenario.build import build_from_model
+from mockdriver.scenario.build import NUMBER_PLACEHOLDER, build_from_model, resource_count
 from mockdriver.scenario.document.source import read_text
 from mockdriver.scenario.driver_model import name_warnings
 from mockdriver.scenario.joining import check_template
@@ -16,6 +16,9 @@ from mockdriver.scenario.model import LoadedScenario, ScenarioModel
 from mockdriver.scenario.report import Report
 from mockdriver.scenario.shipped import resolve
 from mockdriver.validation.errors import ScenarioErrors
+
+_LARGE_CLOUD = 2_000
+"""A cloud with more resources is slow to build, so other errors are reported without it."""
 
 
 def load(file_or_name: str) -> LoadedScenario:
@@ -38,22 +41,33 @@ def read_source(file_or_name: str) -> tuple[str, str]:
     return read_text(path, name), name
 
 
-def read_scenario(report: Report) -> LoadedScenario | None:
+def read_scenario(
+    report: Report, check_story: Callable[[], object] = lambda: None
+) -> LoadedScenario | None:
     """Validate the report's document. Add its errors and return None if it is invalid.
 
-    Cross-references are checked only once all keys and values are valid.
+    Cross-references are checked only once all keys and values are valid. `check_story` runs before
+    a large cloud is built. Raises ScenarioErrors if the file already has errors at that point.
     """
     model = report.validate(ScenarioModel, report.document.data, ())
     if model is None:
         return None
+    _check_faults(report, model.faults)
+    if resource_count(model.cloud) > _LARGE_CLOUD:
+        check_story()
+        if report.errors:
+            raise ScenarioErrors(report.errors)
     cloud = build_from_model(model.cloud, report)
     if cloud is not None and not report.errors and model.cloud.instance_template is not None:
         check_template(model.cloud.instance_template, cloud, report)
-    _check_faults(report, model.faults)
     if cloud is None or report.errors:
         return None
     report.nodes = dict.fromkeys(instance.id for instance in cloud.core.store.instances)
     name_warnings(report, model.driver, cloud)
+    for index, instance in enumerate(model.cloud.instances):
+        if instance.count is None and NUMBER_PLACEHOLDER in (instance.id or ""):
+            text = f"{NUMBER_PLACEHOLDER} is replaced only if the instance has a count"
+            report.warn(("cloud", "instances", index, "id"), text)
     return LoadedScenario(
         file=report.file,
         text=report.text,

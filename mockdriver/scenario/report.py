@@ -40,11 +40,11 @@ class Report:
         self.errors: list[Diagnostic] = []
         self.nodes: dict[str, None] = {}
         self.node_references: list[NodeReference] = []
-        self._warnings: list[Problem] = []
+        self._warnings: dict[tuple[Path, str], None] = {}
 
     def add(self, path: Path, text: str | UnknownName) -> None:
         """Add an error. Raises ScenarioErrors once there are MAX_ERRORS of them."""
-        self.errors.append(self._located(path, text))
+        self.errors.append(self.located(path, text))
         if len(self.errors) >= MAX_ERRORS:
             raise ScenarioErrors(self.errors)
 
@@ -69,12 +69,20 @@ class Report:
             return None
 
     def warn(self, path: Path, text: str) -> None:
-        self._warnings.append((path, text))
+        if len(self._warnings) < MAX_ERRORS:
+            self._warnings[path, text] = None
 
     def warnings(self) -> tuple[Diagnostic, ...]:
-        unknown = islice(unknown_nodes(self.node_references, self.nodes), MAX_ERRORS)
-        return tuple(self._located(*problem) for problem in chain(self._warnings, unknown))
+        references = dict.fromkeys(self.node_references)
+        unknown = islice(unknown_nodes(references, self.nodes), MAX_ERRORS)
+        pitfalls = {
+            format_path(path): Diagnostic(self.file, position, format_path(path), text)
+            for path, position, text in self.document.warnings
+        }
+        others = (self.located(*problem) for problem in chain(self._warnings, unknown))
+        # Misread YAML is the cause of any other warning about the same value.
+        return (*pitfalls.values(), *(item for item in others if item.path not in pitfalls))
 
-    def _located(self, path: Path, text: str | UnknownName) -> Diagnostic:
+    def located(self, path: Path, text: str | UnknownName) -> Diagnostic:
         written, position = self.document.locate(path)
         return Diagnostic(self.file, position, format_path(written), text)

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import mockdriver
 from mockdriver.scenario.document.reader import read_document
-from mockdriver.scenario.document.source import STDIN, read_text
+from mockdriver.scenario.document.source import STDIN, is_path, read_text
 from mockdriver.validation.errors import fatal_error, unknown_name
 
 DEFAULT = "kep-6011-example"
@@ -40,19 +41,14 @@ def shipped_file(name: str) -> tuple[str, str]:
 def resolve(file_or_name: str) -> tuple[str, str]:
     """Return the path for a command-line argument, and its name in messages.
 
-    The argument is a path if it exists or looks like one. Otherwise it must name a built-in
-    scenario, or this raises ScenarioErrors.
+    Raises ScenarioErrors if the argument is neither a path nor a built-in scenario.
     """
     if file_or_name == STDIN:
         return STDIN, "<stdin>"
-    try:
-        is_file = file_or_name != "" and Path(file_or_name).exists()
-    except (OSError, ValueError):  # too long, or with a NUL byte
-        is_file = False
-    if is_file or "/" in file_or_name or file_or_name.endswith((".yaml", ".yml", ".json")):
-        return file_or_name, file_or_name
     known = names()
-    if file_or_name in known:
+    if file_or_name in known and not is_path(file_or_name):
         return shipped_file(file_or_name)
+    if is_path(file_or_name) or os.path.exists(file_or_name):  # noqa: PTH110 - Path raises for long names
+        return file_or_name, file_or_name
     problem = unknown_name("built-in scenario", file_or_name, known)
     raise fatal_error(file_or_name, f"no such file; {problem}")

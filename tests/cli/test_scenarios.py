@@ -35,7 +35,7 @@ def test_check_validates_every_file_and_fails_if_any_is_invalid(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     (tmp_path / "right.yaml").write_text("{scenario: right, story: [{advance: 1s}]}\n")
-    (tmp_path / "odd.yaml").write_text("{scenario: odd, cloud: {zones: [a b]}}\n")
+    (tmp_path / "odd.yaml").write_text("{scenario: odd, cloud: {zones: ['a b']}}\n")
     (tmp_path / "wrong.yaml").write_text(INVALID)
 
     code, out, (warning, *errors) = run("check", "odd.yaml", "wrong.yaml", "right.yaml", "no")
@@ -72,3 +72,40 @@ def test_every_built_in_scenario_is_listed_with_a_description() -> None:
 
     assert [name for name, _ in lines] == sorted(path.stem for path in SCENARIOS.iterdir())
     assert all(len(about) > 20 for _, about in lines)
+
+
+def test_printed_built_in_scenario_is_valid(tmp_path: Path) -> None:
+    code, out, _ = run("scenarios", "three-zones")
+    (tmp_path / "mine.yaml").write_text("\n".join(out))
+
+    assert (code, run("check", str(tmp_path / "mine.yaml"))[0]) == (0, 0)
+    assert "scenario: three-zones" in out
+
+
+def test_printing_an_unknown_scenario_suggests_a_name() -> None:
+    code, _, err = run("scenarios", "tree-zones")
+
+    assert code == 2
+    assert err[-1].endswith('did you mean "three-zones"?')
+
+
+@pytest.mark.parametrize(
+    ("content", "file"),
+    [
+        (b"\x7fELF\x02\0\0\xff", "scenarios/csi-sanity.yaml"),
+        (b"\x7fELF\x02\0\0", "scenarios/csi-sanity.yaml"),
+        (b"#!/bin/sh\nexec scenario-runner\n", "scenarios/csi-sanity.yaml"),
+        (None, "scenarios/csi-sanity.yaml"),
+        (b"scenario: mine\n", "csi-sanity"),
+    ],
+)
+def test_only_a_scenario_file_hides_a_built_in_scenario(tmp_path, monkeypatch, content, file):
+    monkeypatch.chdir(tmp_path)
+    path = tmp_path / "csi-sanity"
+    if content is None:
+        path.mkdir()
+    else:
+        path.write_bytes(content)
+        path.chmod(0o755)
+
+    assert run("check", "csi-sanity")[1][0].startswith(f"{file}: ok")

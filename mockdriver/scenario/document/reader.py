@@ -12,15 +12,18 @@ from typing import Any, NamedTuple
 import yaml
 
 from mockdriver.message_text import quoted
-from mockdriver.scenario.document import syntax
+from mockdriver.scenario.document import pitfalls, syntax
 from mockdriver.scenario.document.limits import check_size, check_text
 from mockdriver.scenario.document.tags import NULLS, apply_tag
-from mockdriver.validation.errors import InvalidInput, Path, Position, fatal_error
+from mockdriver.validation.errors import MAX_ERRORS, InvalidInput, Path, Position, fatal_error
 from mockdriver.validation.keys import by_fold, fold
 from mockdriver.validation.scalars import JSON_LITERAL, Unquoted
 
 _PROSE = ["about"]
 """The path at which typographic characters are expected."""
+
+_BARE_PLACEHOLDERS = ({"n": None}, {"node": None})
+"""What YAML makes of an unquoted `{n}` or `{node}`."""
 
 
 class _Mapping(dict[str, Any]):
@@ -38,9 +41,10 @@ class _Sequence(list[Any]):
 
 
 class Document(NamedTuple):
-    """The data of a scenario file."""
+    """The data of a scenario file, and warnings about YAML that may be misread."""
 
     data: Any
+    warnings: tuple[tuple[Path, Position, str], ...] = ()
 
     def section(self, name: str) -> Any:
         """Return the value of a top-level key in any spelling, or None."""
@@ -77,7 +81,7 @@ def read_document(text: str, file: str) -> Document:
     reader = _Reader(text, file)
     try:
         check_text(text)
-        return Document(reader.read())
+        return Document(reader.read(), tuple(reader.warnings))
     except InvalidInput as error:
         raise fatal_error(file, str(error), reader.position, tuple(reader.path)) from None
 
@@ -97,6 +101,7 @@ class _Reader:
     def __init__(self, text: str, file: str) -> None:
         self.position: Position = (1, 1)
         self.path: list[str | int] = []
+        self.warnings: list[tuple[Path, Position, str]] = []
         self._events = syntax.parse(text, file)
         self._anchors: dict[str, _Anchor] = {}
         self._values = self._size = self._deepest = 0
@@ -120,14 +125,14 @@ class _Reader:
         self.position = event.start_mark.line + 1, event.start_mark.column + 1
         return event
 
-    def _node(self, event: Any) -> Any:
+    def _node(self, event: Any, *, is_key: bool = False) -> Any:
         if event.anchor is None:
-            return self._value(event)
+            return self._value(event, is_key=is_key)
         if isinstance(event, yaml.AliasEvent):
             return self._alias(event.anchor)
         values, size, deepest = self._values, self._size, self._deepest
         self._deepest = 0
-        value = self._value(event)
+        value = self._value(event, is_key=is_key)
         self._anchors[event.anchor] = _Anchor(
             value, self._values - values, self._size - size, self._deepest - len(self.path)
         )
@@ -142,18 +147,29 @@ class _Reader:
         self._count(anchor.values, anchor.size, anchor.height)
         return anchor.value
 
-    def _value(self, event: Any) -> Any:
+    def _value(self, event: Any, *, is_key: bool) -> Any:
         value: Any
         if isinstance(event, yaml.ScalarEvent):
             self._count(1, len(event.value))
             is_plain = event.implicit[0] and event.tag is None
             value = self._plain_scalar(event.value) if is_plain else event.value
+            if not is_key and (is_plain or (event.tag == "!" and not event.style)):
+                self._warn(pitfalls.scalar_warning(event, self.path))
         else:
             self._count(1, 0)
             start, is_mapping = self.position, isinstance(event, yaml.MappingStartEvent)
+            warnings = len(self.warnings)
             value = self._mapping() if is_mapping else self._sequence()
             self.position = start
+            if event.tag == "tag:yaml.org,2002:set":
+                del self.warnings[warnings:]  # the values of a set are always blank
+            elif value in _BARE_PLACEHOLDERS and pitfalls.is_id(self.path):
+                raise InvalidInput((), syntax.placeholder_error(f"{{{next(iter(value))}}}"))
         return value if event.tag is None else apply_tag(event.tag, value)
+
+    def _warn(self, text: str | None) -> None:
+        if text is not None and len(self.warnings) < MAX_ERRORS:
+            self.warnings.append((tuple(self.path), self.position, text))
 
     def _plain_scalar(self, text: str) -> str | None:
         if text in NULLS:
@@ -194,7 +210,8 @@ class _Reader:
     def _key(self, event: Any) -> str:
         if isinstance(event, yaml.MappingStartEvent) and event.flow_style:
             raise InvalidInput((), syntax.UNRENDERED_TEMPLATE)
-        key = None if isinstance(event, yaml.CollectionStartEvent) else self._node(event)
+        is_collection = isinstance(event, yaml.CollectionStartEvent)
+        key = None if is_collection else self._node(event, is_key=True)
         if key is None and isinstance(event, yaml.ScalarEvent):
             key = event.value  # `null` is an ordinary key
         if not isinstance(key, str):

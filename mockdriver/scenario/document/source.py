@@ -3,17 +3,45 @@
 from __future__ import annotations
 
 import codecs
+import os
+from pathlib import Path
 
 from mockdriver.scenario.document.limits import MAX_BYTES, check_size
-from mockdriver.validation.errors import InvalidInput, Position, fatal_error
+from mockdriver.validation.errors import InvalidInput, Position, ScenarioErrors, fatal_error
 
 STDIN = "-"
+SUFFIXES = (".yaml", ".yml", ".json")
 
 # UTF-32 comes first, because its little-endian mark starts with that of UTF-16.
 _BYTE_ORDER_MARKS = {
     "UTF-32": (codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE),
     "UTF-16": (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE),
 }
+
+
+def is_path(argument: str) -> bool:
+    """Return whether a command-line argument is a path, and not a built-in scenario's name.
+
+    A bare name is a path if that file exists, unless it is a directory or a program.
+    """
+    if argument == STDIN or "/" in argument or argument.endswith(SUFFIXES):
+        return True
+    path = Path(argument)
+    try:
+        return not _is_program(argument) if path.is_file() else path.exists() and not path.is_dir()
+    except (OSError, ValueError):  # too long, or with a NUL byte
+        return False
+
+
+def _is_program(path: str) -> bool:
+    try:
+        text = read_text(path, path)
+    except ScenarioErrors:
+        with Path(path).open("rb") as file:
+            return b"\0" in file.read(1024)
+    # Some filesystems mark every file as executable.
+    is_script = os.access(path, os.X_OK) and (text.startswith("#!") or "scenario" not in text)
+    return is_script or "\0" in text
 
 
 def read_text(path: str, name: str) -> str:

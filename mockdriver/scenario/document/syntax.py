@@ -30,6 +30,8 @@ _CAUSES = {
 }
 """Likely causes of a syntax error, by how a nearby line starts."""
 
+_PLACEHOLDER_VALUE = re.compile(r"[\w./-]{0,256}(?:\{(?:n|node)\}[\w./-]{0,256})+")
+
 _JSON_TOKEN = re.compile(r'"(?:[^"\\]++|\\.)*+"|[][{}\n]|[^][{},:\s]+')
 
 
@@ -52,6 +54,10 @@ def lookalike_problem(scalar: str) -> str | None:
     return None
 
 
+def placeholder_error(value: str) -> str:
+    return f"YAML reads the braces in {value} as a mapping; put the whole value in quotes"
+
+
 def _unicode_space_error(character: str) -> str:
     name = "non-breaking space" if character == "\u00a0" else unicodedata.name(character).lower()
     return f"found a {name} (U+{ord(character):04X}); use a regular space, or quote the value"
@@ -70,6 +76,11 @@ def _explain(error: Exception, text: str, file: str) -> ScenarioErrors:
             for start, cause in _CAUSES.items():
                 if line.lstrip(" ").startswith(start):
                     return fatal_error(file, cause, (number + 1, line.index(start) + 1))
+        line = lines[mark.line][: mark.column + 256] if mark.line < len(lines) else ""
+        for match in _PLACEHOLDER_VALUE.finditer(line, max(mark.column - 256, 0)):
+            if match.start() <= mark.column <= match.end():
+                position = (mark.line + 1, match.start() + 1)
+                return fatal_error(file, placeholder_error(match[0]), position)
         problem = f"invalid YAML: {printable(str(error.problem))}"
         if error.context and re.search("alias|block scalar", error.context):
             problem += '; quote values that start with "*" or ">"'

@@ -14,6 +14,7 @@ import yaml
 
 from mockdriver.message_text import printable
 from mockdriver.scenario.document.limits import check_size
+from mockdriver.scenario.document.pitfalls import is_misread
 from mockdriver.scenario.document.syntax import lookalike_problem
 
 _DUMPER = getattr(yaml, "CSafeDumper", yaml.SafeDumper)  # some platforms lack libyaml
@@ -39,9 +40,10 @@ def _stream(data: Mapping[str, Any]) -> Iterator[yaml.Event]:
     yield from (yaml.DocumentEndEvent(), yaml.StreamEndEvent())
 
 
-def _events(value: Any) -> Iterator[yaml.Event]:
+def _events(value: Any, *, in_list: bool = False) -> Iterator[yaml.Event]:
     if isinstance(value, str):
-        yield yaml.ScalarEvent(None, None, (not _needs_quotes(value), True), str(value))
+        is_plain = not (_needs_quotes(value) or is_misread(value, in_list=in_list))
+        yield yaml.ScalarEvent(None, None, (is_plain, True), str(value))
     elif isinstance(value, Mapping):
         one_line = not any(map(_has_mapping, value.values()))
         yield yaml.MappingStartEvent(None, None, True, flow_style=one_line)
@@ -52,7 +54,7 @@ def _events(value: Any) -> Iterator[yaml.Event]:
     elif isinstance(value, list | tuple):
         yield yaml.SequenceStartEvent(None, None, True)
         for item in value:
-            yield from _events(item)
+            yield from _events(item, in_list=True)
         yield yaml.SequenceEndEvent()
     else:
         yield yaml.ScalarEvent(None, None, (True, False), json.dumps(value))

@@ -1,0 +1,77 @@
+"""Finds valid YAML that probably does not mean what its author intended."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Any
+
+from mockdriver.message_text import quoted
+from mockdriver.scenario.document.tags import NULLS
+from mockdriver.validation.keys import by_fold, fold
+
+_ID_KEYS = by_fold(
+    (
+        *("id", "name", "type", "zone", "region", "default_zone", "default_disk_type"),
+        *("disk", "boot_disk", "volume", "volume_id", "snapshot_id", "instance", "node", "node_id"),
+        *("hold", "barrier", "fault", "note", "message", "as", "step"),
+    )
+)
+_ID_LISTS = by_fold(
+    ("attached", "published", "published_volumes", "network_interfaces", "zones", "replica_zones")
+)
+_USER_MAPS = by_fold(("tags", "parameters", "mutable_parameters", "topology", "volume_context"))
+
+_BOOLEANS = frozenset({"true", "false", "yes", "no", "on", "off"})
+_KEYWORDS = _BOOLEANS | {"none", "nil", "undefined"}
+_SEPARATOR = re.compile(r"[\s,;]")
+_VARIABLE = re.compile(r"\$\{\w+\}|\$\(\w+\)|^\$[A-Z_]+$")
+
+
+def scalar_warning(event: Any, path: Sequence[str | int]) -> str | None:
+    """Return a warning about the unquoted scalar at `path`, or None."""
+    text = event.value
+    if event.tag == "!":
+        return f'YAML ignores "!" before a space; to negate, write {quoted("!" + text)} in quotes'
+    if event.tag is not None or len(path) < 2:
+        return None
+    if not text:
+        return None if _is_verb(path) else "the value is blank; set one, or write null"
+    is_multiline = event.end_mark is not None and event.end_mark.line > event.start_mark.line
+    if is_multiline and path[-1] not in ("message", "name"):
+        return f"several lines are read as one value, {quoted(text)}; check the indentation"
+    return _id_warning(text, path)
+
+
+def _id_warning(text: str, path: Sequence[str | int]) -> str | None:
+    if text in NULLS:
+        return "null selects the default ID; quote it to use it" if path[-1] == "id" else None
+    if not is_misread(text, in_list=isinstance(path[-1], int)) or not is_id(path):
+        return None
+    if fold(str(path[-1])) == "bootdisk" and text.lower() in _BOOLEANS:
+        return None
+    return f"this is read as the single string {quoted(text)}; quote it if that is intended"
+
+
+def is_misread(text: str, *, in_list: bool) -> bool:
+    """Return whether an unquoted ID looks like a keyword, a variable or several list items."""
+    return bool(
+        text.lower() in _KEYWORDS
+        or ("$" in text and _VARIABLE.search(text))
+        or (in_list and _SEPARATOR.search(text))
+    )
+
+
+def is_id(path: Sequence[str | int]) -> bool:
+    """Return whether the value at `path` is a name or an ID."""
+    if len(path) < 2:
+        return False
+    parent, key = fold(str(path[-2])), path[-1]
+    if isinstance(key, int):
+        return parent in _ID_LISTS
+    return fold(key) in _ID_KEYS and parent not in _USER_MAPS
+
+
+def _is_verb(path: Sequence[str | int]) -> bool:
+    """Return whether the key is a step's verb, which needs no value, as in `- release:`."""
+    return len(path) == 3 and fold(str(path[0])) == "story" and path[2] not in ("expect", "name")
