@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextvars import ContextVar
 from functools import cache
+from itertools import islice
 from typing import Any, TypeVar, overload
 
 from pydantic import BaseModel, ConfigDict, TypeAdapter, ValidationError, model_validator
-from pydantic_core import ErrorDetails
+from pydantic_core import ErrorDetails, PydanticCustomError
 
 from mockdriver.validation.errors import (
+    MAX_ERRORS,
     InvalidInput,
     Problem,
     UnknownName,
@@ -20,6 +23,21 @@ from mockdriver.validation.errors import (
 from mockdriver.validation.keys import fold, respell
 
 _T = TypeVar("_T")
+
+_SKIPPED = "skipped"
+"""The error type of a mapping that was not validated because there are enough errors."""
+
+
+class _Progress:
+    """The state of one `validate` call. pydantic itself cannot limit the number of errors."""
+
+    def __init__(self) -> None:
+        self.errors = 0
+        self.lists: list[list[Any]] = []
+        """Copies of the input lists that pydantic is iterating over. Emptying them stops it."""
+
+
+_progress: ContextVar[_Progress] = ContextVar("progress")
 
 
 class Model(BaseModel):
@@ -43,20 +61,43 @@ class Model(BaseModel):
             for spelling in (field.alias or name, name)
         }
 
-    @model_validator(mode="before")
+    @model_validator(mode="wrap")
     @classmethod
-    def _normalize_keys(cls, data: Any) -> Any:
+    def _validate_within_limit(cls, data: Any, handler: Callable[[Any], Any]) -> Any:
+        """Validate a mapping, unless MAX_ERRORS errors have been found."""
+        progress = _progress.get(None) or _Progress()
+        errors, lists = progress.errors, len(progress.lists)
+        if errors >= MAX_ERRORS:
+            for items in progress.lists:
+                items.clear()
+            if data:  # an error in a default factory would replace all the others
+                raise PydanticCustomError(_SKIPPED, "validation stopped")
+        try:
+            return handler(cls._normalize_keys(data, progress))
+        except ValidationError as error:
+            progress.errors = max(progress.errors, errors + error.error_count())
+            raise
+        finally:
+            del progress.lists[lists:]
+
+    @classmethod
+    def _normalize_keys(cls, data: Any, progress: _Progress) -> Any:
         """Accept camelCase keys, skip `x-` keys, and let null select a field's default."""
         if not isinstance(data, dict):
             return data
         spellings, nullable = _key_table(cls)
-        result = {}
+        result: dict[str, Any] = {}
         for key, value in respell(data, spellings).items():
             if fold(key) not in spellings:
                 # pydantic's error has the rejected value but not the model's keys, so the
                 # value carries the suggestions.
                 known = tuple(dict.fromkeys(spellings.values()))
                 result[key] = UnknownName("unknown key", key, known)
+                if len(result) > len(known) + MAX_ERRORS:
+                    break
+            elif isinstance(value, list):
+                result[key] = list(value)
+                progress.lists.append(result[key])
             elif value is not None or key in nullable:
                 result[key] = value
         return result
@@ -78,12 +119,16 @@ def validate(type_: type[_T], value: object, *path: str | int) -> _T: ...
 def validate(type_: object, value: object, *path: str | int) -> Any: ...
 def validate(type_: Any, value: object, *path: str | int) -> Any:
     """Validate a value against a model or field type, raising InvalidInput below `path`."""
+    token = _progress.set(_Progress())
     try:
         return _adapter(type_).validate_python(value)
     except ValidationError as error:
-        details = error.errors(include_url=False)
-        first, *others = (problem for detail in details for problem in _problems(detail))
+        details = (item for item in error.errors(include_url=False) if item["type"] != _SKIPPED)
+        problems = (problem for detail in details for problem in _problems(detail))
+        first, *others = islice(problems, MAX_ERRORS)
         raise InvalidInput(*first, *others).inside(*path) from None
+    finally:
+        _progress.reset(token)
 
 
 @cache

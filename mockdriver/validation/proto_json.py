@@ -17,7 +17,13 @@ from pydantic import FiniteFloat
 
 from mockdriver.descriptors import is_map, is_repeated
 from mockdriver.message_text import printable
-from mockdriver.validation.errors import InvalidInput, Problem, raise_if_any, unknown_name_error
+from mockdriver.validation.errors import (
+    MAX_ERRORS,
+    InvalidInput,
+    Problem,
+    raise_if_any,
+    unknown_name_error,
+)
 from mockdriver.validation.field_types import Bytes, Int64, Integer, Seconds, UtcTime
 from mockdriver.validation.keys import by_fold, respell
 from mockdriver.validation.models import validate
@@ -108,12 +114,14 @@ def _enum_json(enum: Any, text: str) -> str | int:
 
 
 def _collect(conversions: Iterable[tuple[Any, Callable[[], Any]]]) -> dict[Any, Any]:
-    """Run a conversion for each key, and report all failures together."""
+    """Run a conversion for each key, and report up to MAX_ERRORS failures together."""
     results, problems = {}, list[Problem]()
     for key, convert in conversions:
         try:
             results[key] = convert()
         except InvalidInput as invalid:
             problems += invalid.inside(key).problems
+            if len(problems) >= MAX_ERRORS:
+                break
     raise_if_any(problems)
     return results
