@@ -2,34 +2,45 @@
 
 from __future__ import annotations
 
-import json
+import logging
+import os
 import signal
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
+from pathlib import Path
 from types import FrameType
+from typing import BinaryIO
 
 import click
 
+from mockdriver import junit
 from mockdriver.cli.shutdown import STOP_SIGNALS, exit_immediately
 from mockdriver.client import ControlError
+from mockdriver.control import name_warnings
 from mockdriver.message_text import printable
-from mockdriver.play import StepResult
+from mockdriver.play import StepResult, records
 from mockdriver.play import play as play_story
-from mockdriver.play.outcome import describe_expectation
+from mockdriver.play.records import FileResult
 from mockdriver.play.targets import RemoteTarget
+from mockdriver.runtime import WallRuntime
+from mockdriver.scenario import shipped
+from mockdriver.scenario.document.source import STDIN, SUFFIXES
 from mockdriver.story.load import PlayableScenario, load
-from mockdriver.validation.errors import ScenarioErrors, plural
+from mockdriver.validation.errors import ScenarioErrors, fatal_error, plural
+
+_EXIT_CODES = {"mismatch": 1, "invalid": 2, "error": 3}
+_NO_STORY = "the scenario has no story"
 
 
 @click.command()
-@click.argument("files", nargs=-1, required=True, metavar="FILE|NAME...")
+@click.argument("files", nargs=-1, required=True, metavar="FILE|DIRECTORY|NAME...")
 @click.option(
     "--output",
     type=click.Choice(["text", "json"]),
     default="text",
     envvar="MOCKDRIVER_OUTPUT",
-    help="Output format. json prints one object per step.",
+    help="Output format. json prints one object per step, and per file that cannot be played.",
 )
 @click.option(
     "--endpoint",
@@ -43,60 +54,173 @@ from mockdriver.validation.errors import ScenarioErrors, plural
     envvar="MOCKDRIVER_KEEP_STATE",
     help="With --endpoint, keep the server's state instead of loading the scenario.",
 )
-def play(files: tuple[str, ...], output: str, endpoint: str | None, keep_state: bool) -> None:
+@click.option(
+    "--junit",
+    "junit_file",
+    type=click.Path(dir_okay=False, path_type=Path),
+    metavar="FILE",
+    help="Also write a JUnit XML report, with a test suite per file and a test case per step.",
+)
+@click.option(
+    "--strict",
+    is_flag=True,
+    envvar="MOCKDRIVER_STRICT",
+    help="Fail on warnings, and on files without a story.",
+)
+def play(
+    files: tuple[str, ...],
+    output: str,
+    endpoint: str | None,
+    junit_file: Path | None,
+    *,
+    keep_state: bool,
+    strict: bool,
+) -> None:
     """Run the stories in scenario files.
 
-    Each argument is a file, a built-in scenario, or - for standard input. Prints one line per step.
-    Exits with 0 if all steps pass, 1 if a step fails, 2 if a file is invalid, and 3 if the server
-    is unreachable.
+    Each argument is a file, a built-in scenario, - for standard input, or a directory, which is
+    searched recursively for .yaml, .yml and .json files. Prints one line per step. Exits with 0 if
+    all steps pass, 1 if a step fails, 2 if a file is invalid, and 3 if the server is unreachable.
+    Valid files are played even if others are invalid.
     """
     if keep_state and endpoint is None:
         raise click.UsageError("--keep-state requires --endpoint")
-    scenarios = _load_all(files)
-    passed = failed = 0
-    with _exit_on_signal():
-        for loaded in scenarios:
-            for warning in loaded.warnings:
-                click.echo(f"warning: {warning}", err=True)
-            if not loaded.story:
-                click.echo(f"{loaded.file}: the scenario has no story", err=True)
-            for result in _play_scenario(loaded, endpoint, keep_state=keep_state):
-                passed, failed = passed + result.passed, failed + (not result.passed)
-                click.echo(_json_line(result) if output == "json" else _text_line(result))
-    if output == "text":
-        click.echo(f"{plural(passed, 'step')} passed, {failed} failed")
-    sys.exit(1 if failed else 0)
+    # A private server would log the warnings that the steps already report.
+    logging.getLogger(name_warnings.__name__).addHandler(logging.NullHandler())
+    report = _Report(output, strict=strict)
+    with _open_report(junit_file) as junit_output:
+        scenarios = list(_load_all(files, report))
+        with _exit_on_signal():
+            for loaded in scenarios:
+                _play_scenario(loaded, endpoint, report, keep_state=keep_state, strict=strict)
+        if junit_output is not None:
+            junit_output.write(junit.to_xml(report.suites))
+    report.summarize()
+    sys.exit(report.exit_code)
 
 
-def _load_all(names: Iterable[str]) -> list[PlayableScenario]:
-    scenarios, errors = [], []
-    for name in names:
-        try:
-            scenarios.append(load(name))
-        except ScenarioErrors as error:
-            errors.append(str(error))
-    if errors:
-        click.echo("\n".join(errors), err=True)
-        sys.exit(click.UsageError.exit_code)
-    return scenarios
+class _Report:
+    """Prints results as they arrive, and collects them for the summary and the JUnit report."""
+
+    def __init__(self, output: str, *, strict: bool) -> None:
+        self.suites: dict[str, list[junit.Case]] = {}
+        self.exit_code = 0
+        self._is_json = output == "json"
+        self._strict = strict
+        self._passed = self._failed = self._unplayed_files = 0
+
+    def add(self, result: StepResult | FileResult, seconds: float = 0.0) -> None:
+        cases = self.suites.setdefault(result.file, [])
+        cases.append(records.junit_case(result, len(cases) + 1, seconds))
+        if result.warnings:
+            click.echo(records.warning_lines(result.warnings), err=True)
+        if isinstance(result, FileResult):
+            self._unplayed_files += 1
+            self.exit_code = max(self.exit_code, _EXIT_CODES[result.verdict])
+            prefix = "Error: " if result.verdict == "error" else ""
+            click.echo(prefix + "\n".join(result.problems), err=True)
+        else:
+            self._passed += result.passed
+            self._failed += not result.passed
+            self.exit_code = max(self.exit_code, int(not result.passed))
+        if self._is_json:
+            click.echo(records.json_line(result))
+        elif isinstance(result, StepResult):
+            click.echo(records.text_line(result))
+
+    def add_missing_story(self, loaded: PlayableScenario) -> None:
+        problem = f"{loaded.file}: {_NO_STORY}"
+        if self._strict:
+            self.add(FileResult(loaded.file, "mismatch", (problem,), loaded.warnings))
+            return
+        warnings = records.warning_lines(loaded.warnings)
+        click.echo(f"{warnings}\n{problem}".lstrip(), err=True)
+        case = junit.Case("story", "skipped", _NO_STORY, warnings)
+        self.suites.setdefault(loaded.file, []).append(case)
+
+    def summarize(self) -> None:
+        if self._is_json or (self.exit_code > 1 and not self._passed + self._failed):
+            return
+        unplayed = self._unplayed_files
+        files = f", {plural(unplayed, 'file')} could not be played" if unplayed else ""
+        click.echo(f"{plural(self._passed, 'step')} passed, {self._failed} failed{files}")
+
+
+@contextmanager
+def _open_report(path: Path | None) -> Iterator[BinaryIO | None]:
+    """Open the JUnit file first, so that an interrupted run leaves no earlier report behind."""
+    if path is None:
+        yield None
+        return
+    if path.suffix in SUFFIXES:  # as in `--junit *.yaml`, which would overwrite a scenario
+        problem = f"{printable(str(path))} looks like a scenario; expected a name such as junit.xml"
+        raise click.BadParameter(problem, param_hint="--junit")
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        file = path.open("wb")
+    except OSError as error:
+        problem = f"cannot write {printable(str(path))}: {error.strerror}"
+        raise click.BadParameter(problem, param_hint="--junit") from None
+    with file:
+        yield file
+
+
+def _load_all(arguments: Iterable[str], report: _Report) -> Iterator[PlayableScenario]:
+    """Yield the valid scenarios, and report the invalid ones."""
+    for argument in arguments:
+        names = _files_in(argument)
+        if not names:
+            problem = "the directory has no .yaml, .yml or .json file"
+            report.add(_invalid(fatal_error(argument, problem)))
+        for name in names:
+            try:
+                yield load(name)
+            except ScenarioErrors as errors:
+                report.add(_invalid(errors))
+
+
+def _files_in(argument: str) -> list[str]:
+    """Return a directory's scenario files in order, except hidden ones, or else the argument."""
+    if argument == STDIN or not os.path.isdir(argument):  # noqa: PTH112 - Path raises for long names
+        return [argument]
+    files: list[str] = []
+    # An unreadable directory is listed like a file, so that loading it reports the error.
+    tree = os.walk(argument, onerror=lambda error: files.append(error.filename))
+    for parent, directories, names in tree:
+        directories[:] = [name for name in directories if not name.startswith(".")]
+        visible = (name for name in names if not name.startswith("."))
+        files += [str(Path(parent, name)) for name in visible if name.endswith(SUFFIXES)]
+    return sorted(files) or ([argument] if argument in shipped.names() else [])
+
+
+def _invalid(errors: ScenarioErrors) -> FileResult:
+    first = errors.errors[0]
+    problems = tuple(str(errors).split("\n"))
+    return FileResult(first.file, "invalid", problems, line=first.position[0])
 
 
 def _play_scenario(
-    loaded: PlayableScenario, endpoint: str | None, *, keep_state: bool
-) -> Iterator[StepResult]:
+    loaded: PlayableScenario,
+    endpoint: str | None,
+    report: _Report,
+    *,
+    keep_state: bool,
+    strict: bool,
+) -> None:
+    if not loaded.story:
+        report.add_missing_story(loaded)
     try:
         target = None
         if endpoint is not None:
             target = RemoteTarget(endpoint, loaded, keep_state=keep_state)
-        yield from play_story(loaded, target)
+        clock = WallRuntime()
+        started = clock.now()
+        for result in play_story(loaded, target, strict=strict):
+            report.add(result, clock.now() - started)
+            started = clock.now()
     except ControlError as error:
-        raise _Unreachable(printable(f"{loaded.file}: {error.message}")) from None
-
-
-class _Unreachable(click.ClickException):
-    """The server is unreachable or rejected the scenario."""
-
-    exit_code = 3
+        problem = printable(f"{loaded.file}: {error.message}")
+        report.add(FileResult(loaded.file, "error", (problem,)))
 
 
 @contextmanager
@@ -116,45 +240,3 @@ def _exit_on_signal() -> Iterator[None]:
     finally:
         for number, handler in previous.items():
             signal.signal(number, handler)
-
-
-def _text_line(result: StepResult) -> str:
-    expected = describe_expectation(result.step.expect)
-    arguments = (
-        f"{key}={value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)}"
-        for key, value in result.step.raw_arguments.items()
-    )
-    parts = [
-        "ok  " if result.passed else "FAIL",
-        " ".join([result.step.verb, *arguments]),
-        f"-> {result.outcome.summary(result.step.expect.data())}",
-    ]
-    if expected:
-        parts.append(f"(expected {expected})")
-    if not result.passed:
-        parts.append(f"MISMATCH: {'; '.join(result.mismatches)}")
-    parts.append(f"{result.file}:{result.step.line}")
-    return printable("  ".join(parts))
-
-
-def _json_line(result: StepResult) -> str:
-    outcome = result.outcome
-    return json.dumps(
-        {
-            "file": result.file,
-            "line": result.step.line,
-            "step": result.step.verb,
-            "arguments": result.step.raw_arguments,
-            "answer": {
-                "codes": dict(outcome.codes),
-                "fields": dict(outcome.fields),
-                "messages": list(outcome.messages),
-                "error": outcome.error,
-                "cloud_calls": {api: n for api, n in result.cloud_calls.items() if n},
-            },
-            "expected": result.step.expect.data(),
-            "verdict": "ok" if result.passed else "mismatch",
-            "mismatches": list(result.mismatches),
-        },
-        ensure_ascii=False,
-    )

@@ -13,6 +13,7 @@ from mockdriver.co.calling import CallResult, Stub
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.co.registration import Lookup
 from mockdriver.play.outcome import Outcome
+from mockdriver.play.references import GROUP, SNAPSHOT, VOLUME
 from mockdriver.play.session import StorySession
 from mockdriver.story.model import (
     CallRpc,
@@ -28,6 +29,13 @@ from mockdriver.validation.proto_json import fill
 _GIB = 1024**3
 _Mode = csi_pb2.VolumeCapability.AccessMode.Mode
 _Reason = csi_pb2.ControllerUnpublishVolumeRequest.Reason
+
+_CREATED = {
+    "CreateVolume": (VOLUME, "volume"),
+    "CreateSnapshot": (SNAPSHOT, "snapshot"),
+    "CreateVolumeGroupSnapshot": (GROUP, "group_snapshot"),
+}
+"""The kind of resource that an RPC creates, and the response field that holds it."""
 
 
 def register(session: StorySession, step: NodeStep) -> Outcome:
@@ -62,11 +70,12 @@ def create_volume(session: StorySession, step: CreateVolume) -> Outcome:
     if required_bytes is not None or step.limit_bytes is not None:
         request.capacity_range.required_bytes = required_bytes or 0
         request.capacity_range.limit_bytes = step.limit_bytes or 0
+    session.names.on_request(VOLUME, name)
     result = session.call(session.controller.controller.CreateVolume, request)
     if not result.ok:
         return _outcome([result])
     volume = result.response.volume
-    session.volume_ids[name] = volume.volume_id
+    session.names.record(VOLUME, name, volume.volume_id)
     fields: dict[str, Any] = {
         "volume_id": volume.volume_id,
         "capacity_bytes": volume.capacity_bytes,
@@ -77,7 +86,7 @@ def create_volume(session: StorySession, step: CreateVolume) -> Outcome:
 
 
 def delete_volume(session: StorySession, step: DeleteVolume) -> Outcome:
-    request = csi_pb2.DeleteVolumeRequest(volume_id=session.volume_id(step.volume))
+    request = csi_pb2.DeleteVolumeRequest(volume_id=step.volume)
     return _outcome([session.call(session.controller.controller.DeleteVolume, request)])
 
 
@@ -89,7 +98,7 @@ def publish(session: StorySession, step: Publish) -> Callable[[], Outcome]:
     """
     volume_ids, create_errors = [], []
     if step.volume is not None:
-        volume_ids.append(session.volume_id(step.volume))
+        volume_ids.append(step.volume)
     topology = None if step.count is None else _topology_of_node(session, step.node)
     for _ in range(step.count or 0):
         request = _create_request(session.next_volume_name(), topology, step)
@@ -135,7 +144,7 @@ def unpublish(session: StorySession, step: Unpublish) -> Outcome:
         reason = "NODE_CLEANUP_SUCCEEDED" if node_id else "UNKNOWN"
     reason_number = _Reason.Value(reason) if isinstance(reason, str) else _Reason.ValueType(reason)
     if step.volume is not None:
-        volume_ids = [session.volume_id(step.volume)]
+        volume_ids = [step.volume]
     else:
         volume_ids = session.records.on_node(node_id)[: step.count]
         if len(volume_ids) != step.count:
@@ -163,21 +172,15 @@ def call(session: StorySession, step: CallRpc) -> Outcome:
     """Call any RPC. If it creates a resource, later steps can refer to that by its CSI name."""
     client: CsiClient = session.controller if step.node is None else session.node(step.node)
     request: Any = getattr(csi_pb2, f"{step.rpc}Request")()
-    fill(request, _resolve_names(session, step.request))
+    fill(request, step.request)
+    kind, field = _CREATED.get(step.rpc, ("", ""))
+    if kind:
+        session.names.on_request(kind, request.name)
     result = session.call(client.rpc(step.service, step.rpc), request)
-    if result.ok and "name" in request.DESCRIPTOR.fields_by_name:
-        [(field, resource), *_] = result.response.ListFields()
-        session.volume_ids[request.name] = str(getattr(resource, f"{field.name}_id"))
+    if kind and result.ok:
+        resource = getattr(result.response, field)
+        session.names.record(kind, request.name, getattr(resource, f"{field}_id"))
     return _outcome([result])
-
-
-def _resolve_names(session: StorySession, value: Any, key: str = "") -> Any:
-    """Return a copy of the request data with CSI names replaced by IDs in all ID fields."""
-    if isinstance(value, dict):
-        return {name: _resolve_names(session, item, name) for name, item in value.items()}
-    if isinstance(value, list):
-        return [_resolve_names(session, item, key) for item in value]
-    return session.volume_id(value) if key.endswith(("_id", "_ids")) else value
 
 
 def _call_each(
@@ -252,4 +255,5 @@ def _outcome(
         fields=fields or {},
         messages=tuple(dict.fromkeys((*messages, *create_errors))),
         create_errors=create_errors,
+        warnings=() if results else ("the step makes no call",),
     )

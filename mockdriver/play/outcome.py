@@ -7,7 +7,7 @@ from collections.abc import Collection, Container, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from mockdriver.story.model import Expect
+from mockdriver.story.model import Comparison, Expect
 from mockdriver.validation.errors import plural
 
 _SHOWN_ITEMS = 3
@@ -37,6 +37,12 @@ class Outcome:
     """The reason why the step could not run."""
     note: str | None = None
     """The status of a background step, which has no result yet."""
+    counted: str = "matching call"
+    """What the `count` field counts."""
+    incomplete: str = ""
+    """The reason why the `count` field may be too low."""
+    warnings: tuple[str, ...] = ()
+    """Reasons to doubt that the step did what its author intended."""
 
     def summary(self, expected_fields: Container[str]) -> str:
         """Return a one-line summary. It omits verbose fields that are not in `expected_fields`."""
@@ -75,20 +81,35 @@ def mismatches(expect: Expect, outcome: Outcome, cloud_calls: Mapping[str, int])
     if outcome.error != expect.error and not checked_by_code:
         error, expected_error = outcome.error or "none", expect.error or "none"
         problems.append(f"the cloud error is {error}, expected {expected_error}{details}")
-    if outcome.create_errors and not expects_codes:
+    # Zero counts of errors hold trivially if there was no call to return them.
+    is_vacuous = not codes and "OK" not in expect.codes
+    if outcome.create_errors and (not expects_codes or is_vacuous):
         reasons = "; ".join(dict.fromkeys(outcome.create_errors))
         problems.append(
             f"{plural(len(outcome.create_errors), 'volume')} could not be created: {reasons}"
         )
+    elif expects_codes and is_vacuous and not problems:
+        problems.append("the step made no call, so there are no codes to check")
     for name in _compared_fields(expect):
         problems += _field_mismatches(name, getattr(expect, name), outcome)
-    if expect.count is not None and not expect.count.holds(outcome.fields["count"]):
-        matching = plural(outcome.fields["count"], "matching call")
-        problems.append(f"found {matching}, expected {expect.count}{details}")
+    if expect.count is not None:
+        problems += _count_mismatches(expect.count, outcome, details)
     for api, comparison in expect.cloud_calls.items():
         if not comparison.holds(cloud_calls[api]):
             problems.append(f"{plural(cloud_calls[api], 'call')} to {api}, expected {comparison}")
     return problems
+
+
+def _count_mismatches(expected: Comparison, outcome: Outcome, details: str) -> list[str]:
+    if "count" not in outcome.fields:
+        return [f"the step has no count, expected {expected}"]
+    count = outcome.fields["count"]
+    problem = f"found {plural(count, outcome.counted)}, expected {expected}"
+    if not expected.holds(count):
+        return [problem + details + (f" ({outcome.incomplete})" if outcome.incomplete else "")]
+    if outcome.incomplete and not expected.sign.startswith(">"):
+        return [f"{problem}, but the count may be incomplete ({outcome.incomplete})"]
+    return []
 
 
 def describe_expectation(expect: Expect) -> str:

@@ -3,58 +3,99 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Mapping
-from copy import deepcopy
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
+from typing import Any
 
 from mockdriver.client import ControlError
 from mockdriver.cloud.errors import CloudError
-from mockdriver.play import co_verbs
+from mockdriver.message_text import nearest
+from mockdriver.play import co_verbs, control_verbs
 from mockdriver.play.outcome import Outcome, mismatches
+from mockdriver.play.references import Reference, replace_in_data
 from mockdriver.play.session import StorySession
 from mockdriver.play.targets import MissingEndpoint, PrivateTarget, StoryTarget
 from mockdriver.story.load import PlayableScenario
-from mockdriver.story.model import Step
-from mockdriver.story.shorthands import count_of
-from mockdriver.validation.errors import plural
+from mockdriver.story.model import Expect, Step
+from mockdriver.validation.errors import Diagnostic, format_path
 
 _CLOUD_ERRORS = frozenset(kind.__name__ for kind in CloudError.__subclasses__())
 
-_CLOUD_REPLACING_VERBS = ("load_scenario", "reset", "restore_snapshot")
-"""The verbs that replace the whole cloud."""
+_STEP_PATH = re.compile(r"story\[([0-9]+)\]", re.IGNORECASE)
+_UNKNOWN_NAME = re.compile(r'unknown [a-z ]+ "(?:[^"\\]|\\.)*"')
 
 
 @dataclass(frozen=True)
 class StepResult:
-    """The result of one story step. The step passed if it has no `mismatches`."""
+    """The result of one story step. The step passed if it has no `mismatches`.
+
+    The first step also carries the `warnings` about the rest of the file, and the last step those
+    about faults that never fired.
+    """
 
     file: str
     step: Step
     outcome: Outcome
     cloud_calls: Mapping[str, int]
     mismatches: tuple[str, ...]
+    warnings: tuple[Diagnostic, ...] = ()
 
     @property
     def passed(self) -> bool:
         return not self.mismatches
 
 
-def play(loaded: PlayableScenario, target: StoryTarget | None = None) -> Iterator[StepResult]:
+def play(
+    loaded: PlayableScenario, target: StoryTarget | None = None, *, strict: bool = False
+) -> Iterator[StepResult]:
     """Play a scenario's story and yield the result of each step.
 
     The default target is a private in-process server. The story continues after a failed step,
-    because later steps may explain the failure. Raises ControlError if the target is unreachable or
-    cannot load the scenario.
+    because later steps may explain the failure. With `strict`, each warning is also a mismatch.
+    Raises ControlError if the target is unreachable or cannot load the scenario.
     """
-    with StorySession(target or PrivateTarget(loaded)) as session:
-        for step in loaded.story:
-            outcome, cloud_calls = _play_step(session, step)
-            problems = mismatches(step.expect, outcome, cloud_calls)
-            yield StepResult(loaded.file, step, outcome, cloud_calls, tuple(problems))
+    file_warnings = _by_step(loaded.warnings)
+    reported = {_subject(warning) for warning in loaded.warnings}
+    with StorySession(target or PrivateTarget(loaded), loaded.file) as session:
+        session.faults.watch_scenario(loaded)
+        for index, step in enumerate(loaded.story):
+            outcome, cloud_calls, problems = _play_step(session, step)
+            found = {_subject(item): item for item in _diagnostics(session, step, outcome)}
+            warnings = file_warnings.get(index, [])
+            warnings += [item for subject, item in found.items() if subject not in reported]
+            if index == len(loaded.story) - 1:
+                warnings += session.faults.never_fired()
+            if strict:
+                problems += [f"warning: {warning}" for warning in warnings]
+            yield StepResult(
+                loaded.file, step, outcome, cloud_calls, tuple(problems), tuple(warnings)
+            )
 
 
-def _play_step(session: StorySession, step: Step) -> tuple[Outcome, Mapping[str, int]]:
+def _by_step(warnings: Iterable[Diagnostic]) -> dict[int, list[Diagnostic]]:
+    by_step: dict[int, list[Diagnostic]] = {}
+    for warning in warnings:
+        match = _STEP_PATH.match(warning.path)
+        by_step.setdefault(int(match[1]) if match else 0, []).append(warning)
+    return by_step
+
+
+def _diagnostics(session: StorySession, step: Step, outcome: Outcome) -> list[Diagnostic]:
+    return [session.diagnostic(step, text) for text in outcome.warnings]
+
+
+def _subject(warning: Diagnostic) -> str:
+    """Return what a warning is about. The reader and the server may both notice an unknown name."""
+    match = _UNKNOWN_NAME.search(str(warning.text))
+    return match[0] if match else str(warning)
+
+
+def _play_step(session: StorySession, step: Step) -> tuple[Outcome, Mapping[str, int], list[str]]:
+    """Return a step's outcome, its cloud API calls and its mismatches."""
+    # An expected name means the volume that had it before the step, if there was one.
+    expect = _with_ids(session, step.expect)
+    warnings = _unknown_names(session, step)
     run = _prepare(session, step)
     before, resets = session.cloud_calls(), session.cloud_resets
     outcome = run()
@@ -62,7 +103,46 @@ def _play_step(session: StorySession, step: Step) -> tuple[Outcome, Mapping[str,
     after = session.cloud_calls()
     # Replacing the cloud resets its call counters to zero.
     baseline = before if session.cloud_resets == resets else dict.fromkeys(after, 0)
-    return outcome, {api: after[api] - baseline[api] for api in after}
+    cloud_calls = {api: after[api] - baseline[api] for api in after}
+    session.faults.update()
+    if step.name:
+        session.mark(step.name)
+    if not outcome.codes.keys() - {"OK"}:  # an error shows the unknown name by itself
+        outcome = replace(outcome, warnings=(*warnings, *outcome.warnings))
+    return outcome, cloud_calls, mismatches(_with_ids(session, expect), outcome, cloud_calls)
+
+
+def _with_ids(session: StorySession, model: Any) -> Any:
+    """Return a step's arguments or expectation with IDs in place of names."""
+    return model.model_copy(update=replace_in_data(_id_fields(model), session.names.resolve))
+
+
+def _id_fields(model: Any) -> dict[str, Any]:
+    keys = (
+        ("volume_id", "published_volumes") if isinstance(model, Expect) else ("volume", "request")
+    )
+    return {key: value for key in keys if (value := getattr(model, key, None))}
+
+
+def _unknown_names(session: StorySession, step: Step) -> list[str]:
+    """Return warnings about a CO step's names, because deleting an unknown volume returns OK.
+
+    A step that states its expected code may use an unknown ID on purpose, so it gets a warning only
+    if the value resembles one of the story's names.
+    """
+    warnings = []
+    is_explicit = bool(step.expect.code or step.expect.codes)
+
+    def check(reference: Reference) -> str:
+        problem = session.names.problem(reference)
+        known = session.names.known(reference.kind) if problem else ()
+        if problem and (not is_explicit or nearest(reference.value, known)):
+            warnings.append(f"{format_path(reference.path)}: {problem}")
+        return reference.value
+
+    if not step.background_name:
+        replace_in_data(_id_fields(step.arguments), check)
+    return warnings
 
 
 def _prepare(session: StorySession, step: Step) -> Callable[[], Outcome]:
@@ -70,14 +150,15 @@ def _prepare(session: StorySession, step: Step) -> Callable[[], Outcome]:
     if step.verb == "collect":
         return lambda: session.collect(step.background_name)
     if step.arguments is None:
-        return lambda: _catch_errors(lambda: _run_control_step(session, step))
+        return lambda: _catch_errors(lambda: control_verbs.run(session, step))
+    arguments = _with_ids(session, step.arguments)
     if step.verb == "publish":
         try:
-            run = co_verbs.publish(session, step.arguments)
+            run = co_verbs.publish(session, arguments)
         except MissingEndpoint as error:
             return partial(Outcome, problem=str(error))
     else:
-        run = partial(getattr(co_verbs, step.verb), session, step.arguments)
+        run = partial(getattr(co_verbs, step.verb), session, arguments)
     if not step.background_name:
         return lambda: _catch_errors(run)
 
@@ -101,71 +182,3 @@ def _catch_errors(run: Callable[[], Outcome]) -> Outcome:
         if error.error not in _CLOUD_ERRORS:
             return Outcome(problem=message)
         return Outcome(error=error.error, cloud_code=error.code.name, messages=(message,))
-
-
-# -------------------------------------------------------------------------------- control API verbs
-
-
-def _run_control_step(session: StorySession, step: Step) -> Outcome:
-    if step.verb in ("attach", "detach"):
-        return _attach_or_detach(session, step)
-    outcome = Outcome(cloud_code="OK")
-    for verb, request in step.requests:
-        response = session.control(verb, request)
-        if verb in _CLOUD_REPLACING_VERBS and "cloud" in (
-            getattr(request, "parts", None) or ["cloud"]
-        ):
-            session.on_cloud_replaced()
-        elif verb == "add_instance":
-            for volume_id in request.published:
-                session.records.remember(request.id, volume_id, published=True)
-        elif verb in ("expect_calls", "verify_rules") and response.problem:
-            return Outcome(problem=response.problem)
-        elif verb == "list_calls":
-            notes = dict.fromkeys(note for call in response.calls for note in call.notes)
-            outcome = replace(outcome, fields={"count": response.total}, messages=tuple(notes))
-    return outcome
-
-
-def _attach_or_detach(session: StorySession, step: Step) -> Outcome:
-    """Attach or detach one named disk, or `count` disks, out of band."""
-    [(verb, message)] = step.requests
-    request = deepcopy(message)
-    count = count_of(step.raw_arguments)
-    find = _new_disk_ids if verb == "attach" else _out_of_band_disks
-    disks = [request.disk] if count is None else find(session, request.instance, count)
-    if count is not None and len(disks) < count:
-        return Outcome(
-            problem=f"cannot detach {plural(count, 'disk')}: {request.instance} has "
-            f"{len(disks)} attached out of band"
-        )
-    should_wait = request.wait
-    # A transition that needs a release or a read would block the step forever.
-    request.wait = should_wait and not re.search(
-        "held|read", getattr(session.control("get_transitions"), verb)
-    )
-    for disk in disks:
-        request.disk = disk
-        response = session.control(verb, request)
-        attachment = response if verb == "attach" else response.attachment
-        if should_wait and attachment.waits_for:
-            condition = "it is released" if attachment.waits_for == "held" else "it is read"
-            return Outcome(
-                problem=f"disk {disk} stays {attachment.state} until {condition}, which cannot "
-                "happen while this step waits; set wait: false"
-            )
-    return Outcome(cloud_code="OK")
-
-
-def _new_disk_ids(session: StorySession, instance: str, count: int) -> list[str]:
-    prefix = f"{instance}-attached-"
-    pattern = prefix.replace("*", "?")
-    taken = {disk.id for disk in session.disks(f"{pattern}*")}
-    names = (f"{prefix}{number}" for number in range(1, count + len(taken) + 1))
-    return [name for name in names if name not in taken][:count]
-
-
-def _out_of_band_disks(session: StorySession, instance: str, count: int) -> list[str]:
-    """Return the disks that the CO did not publish, oldest first."""
-    attachments = session.control("get_instance", id=instance).attachments
-    return [item.disk for item in attachments if item.out_of_band and not item.boot][:count]

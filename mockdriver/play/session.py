@@ -3,18 +3,23 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, Self
 
 import grpc
 
-from mockdriver.client import ControlError
 from mockdriver.cloud import CallContext
 from mockdriver.co.calling import DEADLINE_SECONDS, CallResult, Stub, failed
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.co.volume_records import VolumeRecords
+from mockdriver.message_text import quoted
+from mockdriver.play.faults import StoryFaults
+from mockdriver.play.names import Names
 from mockdriver.play.outcome import Outcome
+from mockdriver.play.references import VOLUME
 from mockdriver.play.targets import MAX_CONCURRENT_CALLS, StoryTarget
+from mockdriver.story.model import Step
+from mockdriver.validation.errors import Diagnostic
 
 _DEADLINE_EXCEEDED = "DEADLINE_EXCEEDED"
 _STORY_VOLUME = re.compile(r"story-volume-([0-9]{1,9})")
@@ -28,14 +33,18 @@ class StorySession:
     clock. Each background step runs on a separate thread and also counts as active work.
     """
 
-    def __init__(self, target: StoryTarget) -> None:
+    def __init__(self, target: StoryTarget, file: str = "scenario") -> None:
+        self._file = file
         self.target = target
         self.runtime = target.runtime
         self.control = target.control
         self.records = VolumeRecords()
-        self.volume_ids: dict[str, str] = {}
-        """The cloud IDs of the story's volumes and snapshots, by CSI name."""
+        self.names = Names(self.control)
+        self.faults = StoryFaults(self.control, self.names)
         self.cloud_resets = 0
+        self._marks: dict[str, int] = {}
+        """The sequence number of the newest call at the end of each named step."""
+        self._cleared_through = 0
         self._last_volume_number = 0
         self._clients: dict[str | None, CsiClient] = {}
         self._background_steps: dict[str, _BackgroundStep] = {}
@@ -75,14 +84,31 @@ class StorySession:
         self._last_volume_number += 1
         return f"story-volume-{self._last_volume_number}"
 
-    def volume_id(self, name: str) -> str:
-        """Resolve a CSI name to a volume ID. The ID of an existing disk takes precedence."""
-        if name in self.volume_ids:
-            try:
-                self.control("get_disk", id=name)
-            except ControlError:
-                return self.volume_ids[name]
-        return name
+    def diagnostic(self, step: Step, text: str) -> Diagnostic:
+        return Diagnostic(self._file, (step.line, step.column), step.path, text)
+
+    # ---------------------------------------------------------------------------------- named steps
+
+    def mark(self, name: str) -> None:
+        self._marks[name] = self._last_sequence()
+
+    def sequence_after(self, name: str) -> int:
+        return self._marks[name]
+
+    def on_journal_cleared(self) -> None:
+        self._cleared_through = self._last_sequence()
+
+    def missing_evidence(self, name: str) -> str:
+        """Explain why the calls since a named step are unknown, or return an empty string.
+
+        The server cannot tell for a step before the first call, because `after: 0` means no limit.
+        """
+        if self._marks[name] < self._cleared_through:
+            return f"the calls after step {quoted(name)} are unknown: the journal was cleared"
+        return ""
+
+    def _last_sequence(self) -> int:
+        return int(self.control("count_calls").last_sequence)
 
     # ------------------------------------------------------------------------------------ CSI calls
 
@@ -154,7 +180,7 @@ class StorySession:
 
     def on_cloud_replaced(self) -> None:
         """Discard the names and records of the previous cloud, and load those of the new one."""
-        self.volume_ids.clear()
+        self.names.on_cloud_replaced()
         self.cloud_resets += 1
         self._load_records()
 
@@ -167,16 +193,9 @@ class StorySession:
         if self.target.is_fresh:
             return
         # Continue the numbering of earlier stories. A reused name would return an existing volume.
-        values = (value for disk in self.disks() for value in disk.tags.values())
+        values = (value for disk in self.names.resources(VOLUME) for value in disk.tags.values())
         numbers = [int(match[1]) for value in values if (match := _STORY_VOLUME.fullmatch(value))]
         self._last_volume_number = max([self._last_volume_number, *numbers])
-
-    def disks(self, pattern: str = "") -> Iterator[Any]:
-        page = self.control("list_disks", id=pattern)
-        yield from page.disks
-        while page.next_page_token:
-            page = self.control("list_disks", id=pattern, page_token=page.next_page_token)
-            yield from page.disks
 
 
 class _Batch:

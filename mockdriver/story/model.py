@@ -304,7 +304,8 @@ class Expect(Model):
     max_volumes_per_node: Int64 | None = None
     """The limit that the driver reports."""
     published_volumes: CountOrList[str] | None = None
-    """The reported volume IDs in any order, or their count. Alias: `published_volume_ids`."""
+    """The reported volume IDs or names in any order, or their count. Alias:
+    `published_volume_ids`."""
     effective_limit: Int64 | None = None
     """The limit that the CO computes. `null` asserts that there is no limit."""
     node_id: str | None = None
@@ -312,13 +313,13 @@ class Expect(Model):
     accessible_topology: dict[str, str] | None = None
     """All segments of the reported topology."""
     volume_id: str | None = None
-    """The ID of the created volume."""
+    """The ID of the created volume, or its name."""
     capacity_bytes: Bytes | None = None
     """The size of the created volume."""
     publish_context: dict[str, str] | None = None
     """The complete `publish_context` of the step's only call."""
     count: ComparisonRule | None = None
-    """The number of matching calls, or a comparison such as `<= 5`."""
+    """The number of matching calls or mounts, or a comparison such as `<= 5`."""
     cloud_calls: CloudCalls = Field(default_factory=dict)
     """The number of calls to each cloud API during the step, or a comparison."""
 
@@ -352,8 +353,8 @@ class Step:
     """A validated story step and its position in the file.
 
     `raw_arguments` holds the arguments as written. A CO step has a model in `arguments`; any
-    other step
-    has control API `requests`. `background_name` links a background step to its `collect` step.
+    other step has control API `requests`. `background_name` links a background step to its
+    `collect` step. `after` is the `name` of the earlier step at which an assertion starts.
     """
 
     verb: str
@@ -364,3 +365,6 @@ class Step:
     arguments: Any = None
     requests: tuple[Request, ...] = ()
     background_name: str = ""
+    name: str = ""
+    after: str = ""
+    path: str = "story"

@@ -7,7 +7,8 @@ unknown IDs to test NOT_FOUND, and so may any step that expects an error.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from typing import Any
+from dataclasses import replace
+from typing import Any, NamedTuple
 
 from mockdriver.cloud.store import Store
 from mockdriver.control.fault_message import fault_to_message
@@ -19,17 +20,32 @@ from mockdriver.faults.node_references import node_references
 from mockdriver.journal.filters import CallFilter
 from mockdriver.message_text import quoted
 from mockdriver.scenario.report import Report
-from mockdriver.story.control_verbs import CONTROL_VERBS, Request, named_arguments, requests_of
+from mockdriver.story.control_verbs import (
+    CONTROL_VERBS,
+    Request,
+    arguments_of,
+    named_arguments,
+    requests_of,
+)
 from mockdriver.story.model import CO_VERBS, Collect, Expect, Step, StoryFault
-from mockdriver.validation.errors import InvalidInput, Path, not_allowed, unknown_name_error
+from mockdriver.story.shorthands import MULTIPLIERS, with_small_counts
+from mockdriver.story.weak_steps import weak_points
+from mockdriver.validation.errors import (
+    InvalidInput,
+    Path,
+    format_path,
+    not_allowed,
+    unknown_name_error,
+)
+from mockdriver.validation.field_types import Id
 from mockdriver.validation.keys import by_fold, respell
 from mockdriver.validation.models import validate
-from mockdriver.validation.scalars import as_json
+from mockdriver.validation.scalars import as_json, as_text
 
 VERBS = (*CO_VERBS, *CONTROL_VERBS)
 FAULT_VERBS = ("add_fault", "create_fault", "hold")
 
-_STEP_KEYS = by_fold((*VERBS, "expect"))
+_STEP_KEYS = by_fold((*VERBS, "name", "expect"))
 
 _CALL = ("cloud_calls", "code")
 _NODE = ("max_volumes_per_node", "accessible_topology", "effective_limit", "node_id")
@@ -44,6 +60,7 @@ _RESULTS: Mapping[str, Collection[str]] = {
     "call": _CALL,
     "wait_for_calls": (),
     "calls": ("count",),
+    **dict.fromkeys(("list_calls", "count_calls", "list_mounts"), (*_CALL, "error", "count")),
 }
 """The `expect` keys that each verb supports."""
 _DEFAULT_RESULTS = (*_CALL, "error")
@@ -56,6 +73,22 @@ _CREATES = {
 """Verbs that create a resource, with the resource's kind and the argument that names it."""
 
 
+class _Parsed(NamedTuple):
+    """The validated arguments of a step, which do not depend on its place in the story."""
+
+    raw_arguments: Any
+    arguments: Any = None
+    requests: tuple[Request, ...] = ()
+
+
+def with_all_requests(step: Step) -> Step:
+    """Expand the counts in a step, which is worthwhile only once the whole file is valid."""
+    if step.verb not in MULTIPLIERS:
+        return step
+    arguments = {key: as_text(value) for key, value in step.raw_arguments.items()}
+    return replace(step, requests=requests_of(step.verb, arguments))
+
+
 class StoryReader:
     """Reads steps in order, tracking which resources and background steps exist."""
 
@@ -63,6 +96,9 @@ class StoryReader:
         """Start from the scenario's cloud, or from None if the scenario has errors."""
         self._report = report
         self._background: dict[str, tuple[str, Path]] = {}
+        self._step_names: dict[str, None] = {}
+        self._parsed: dict[tuple[str, int], tuple[object, _Parsed]] = {}
+        """Valid arguments by verb and identity, so that an alias is validated only once."""
         self._names: dict[str, dict[str, None]] = {}  # a kind that is absent is not checked
         if store is not None:
             self._names["instance"] = report.nodes
@@ -71,6 +107,7 @@ class StoryReader:
                 self._names["zone"] = dict.fromkeys(zone.name for zone in store.zones)
 
     def steps(self) -> tuple[Step, ...]:
+        """Return the steps, whose counts `with_all_requests` still has to expand."""
         steps, story = [], self._report.document.section("story")
         with self._report.catching(("story",)):
             for index, data in enumerate(validate(list[Any] | None, story) or ()):
@@ -81,28 +118,73 @@ class StoryReader:
         return tuple(steps)
 
     def _step(self, step_path: Path, data: Any) -> Step:
-        verb, raw_arguments, expected = _split(data)
+        verb, written, expected, name = _split(data)
         path, expect_path = (*step_path, verb), (*step_path, "expect")
         expect = self._report.validate(Expect, expected, expect_path) or Expect()
-        arguments, requests = None, tuple[Request, ...]()
+        parsed, after, errors = _Parsed({}), "", len(self._report.errors)
         with self._report.catching(path):
-            if verb in CO_VERBS:
-                arguments = validate(CO_VERBS[verb], raw_arguments)
-                self._check_names(verb, vars(arguments), path, expect)
-            elif verb in FAULT_VERBS and not (
-                isinstance(raw_arguments, dict) and "fault" in raw_arguments
-            ):
-                requests = (self._fault(verb, raw_arguments, path),)
+            if verb in CO_VERBS or _is_inline_fault(verb, written):
+                parsed = self._parse(verb, written, written, path)
+                if parsed.arguments is not None:
+                    self._check_names(verb, vars(parsed.arguments), path, expect)
             else:
-                raw_arguments = named_arguments(verb, raw_arguments)
-                self._check_names(verb, raw_arguments, path, expect)
-                requests = requests_of(verb, raw_arguments)
-        if requests:
-            self._check_selectors(requests[0].message, path)
-        name, result_verb = self._track_background(verb, arguments, path)
+                arguments = named_arguments(verb, written)
+                self._check_names(verb, arguments, path, expect)
+                after = self._starting_step(verb, arguments, path)
+                parsed = self._parse(verb, written, arguments, path, is_named_start=bool(after))
+        if parsed.requests:
+            self._note_nodes(parsed.requests[0].message, path)
+        background, result_verb = self._track_background(verb, parsed.arguments, path)
         self._check_expect(result_verb, expect, expect_path)
+        if name:
+            self._step_names[name] = None
         _, (line, column) = self._report.document.locate(step_path)
-        return Step(verb, as_json(raw_arguments), expect, line, column, arguments, requests, name)
+        step = Step(
+            *(verb, parsed.raw_arguments, expect, line, column, parsed.arguments, parsed.requests),
+            background_name=background,
+            name=name,
+            after=after,
+            path=format_path(path),
+        )
+        if len(self._report.errors) == errors:
+            for subpath, text in weak_points(step, written, expected):
+                self._report.warn((*step_path, *subpath), text)
+        return step
+
+    def _parse(
+        self, verb: str, written: Any, arguments: Any, path: Path, *, is_named_start: bool = False
+    ) -> _Parsed:
+        """Validate a step's arguments. Raises InvalidInput."""
+        if cached := self._parsed.get((verb, id(written))):
+            return cached[1]
+        errors = len(self._report.errors)
+        if verb in CO_VERBS:
+            parsed = _Parsed(as_json(arguments), validate(CO_VERBS[verb], arguments))
+        elif _is_inline_fault(verb, written):
+            parsed = _Parsed(as_json(arguments), requests=(self._fault(verb, arguments, path),))
+        else:
+            # The player supplies the sequence number of a named step.
+            sample = with_small_counts(verb, arguments) | ({"after": 0} if is_named_start else {})
+            parsed = _Parsed(as_json(arguments), requests=requests_of(verb, sample))
+        for subpath, selector in selectors(parsed.requests[0].message) if parsed.requests else ():
+            if subpath != ("fault",):
+                with self._report.catching((*path, *subpath)):
+                    CallFilter(**to_dict(selector))
+        if len(self._report.errors) == errors:
+            self._parsed[verb, id(written)] = written, parsed  # keeps the identity unique
+        return parsed
+
+    def _starting_step(self, verb: str, arguments: Mapping[str, Any], path: Path) -> str:
+        """Return the name of the step that `after` refers to, or "" for a sequence number."""
+        after = arguments.get("after")
+        if not isinstance(after, str) or "after" not in arguments_of(verb):
+            return ""
+        if after not in self._step_names:
+            if not after.strip() or after[0] in "+-0123456789":
+                return ""
+            problem = unknown_name_error("earlier step", after, self._step_names)
+            self._report.add((*path, "after"), problem)
+        return str(after)
 
     def _fault(self, verb: str, raw_arguments: Any, path: Path) -> Request:
         fault = validate(StoryFault, raw_arguments)
@@ -112,13 +194,9 @@ class StoryReader:
         message = CreateFaultRequest(fault=fault_to_message(fault), before=fault.before or "")
         return Request("create_fault", message)
 
-    def _check_selectors(self, request: Any, path: Path) -> None:
-        for subpath, selector in selectors(request):
-            if "instance" in self._names:
-                self._report.node_references += node_references(selector, *path, *subpath)
-            if subpath != ("fault",):
-                with self._report.catching((*path, *subpath)):
-                    CallFilter(**to_dict(selector))
+    def _note_nodes(self, request: Any, path: Path) -> None:
+        for subpath, selector in selectors(request) if "instance" in self._names else ():
+            self._report.node_references += node_references(selector, *path, *subpath)
 
     def _check_names(
         self, verb: str, raw_arguments: Mapping[str, Any], path: Path, expect: Expect
@@ -129,6 +207,12 @@ class StoryReader:
         elif verb in _CREATES:
             kind, key = _CREATES[verb]
             self._names.get(kind, {})[str(raw_arguments.get(key))] = None
+        # Unpublishing from an unknown node returns OK, so a typo would go unnoticed.
+        if verb == "unpublish" and "instance" in self._names and raw_arguments["node"]:
+            node = raw_arguments["node"]
+            is_explicit = expect.code or expect.codes
+            if not is_explicit and node not in self._names["instance"]:
+                self._report.node_references.append(((*path, "node"), node))
         for key, kind in _references(verb, raw_arguments, expect).items():
             name, known = raw_arguments.get(key), self._names.get(kind)
             if isinstance(name, str) and known is not None and name not in known:
@@ -170,19 +254,24 @@ class StoryReader:
                 self._report.add((*path, key), f"{verb} has no such result{hint}")
 
 
-def _split(step: object) -> tuple[str, Any, Any]:
-    """Return a step's verb, arguments and expectation. Raises InvalidInput."""
+def _is_inline_fault(verb: str, arguments: object) -> bool:
+    return verb in FAULT_VERBS and not (isinstance(arguments, dict) and "fault" in arguments)
+
+
+def _split(step: object) -> tuple[str, Any, Any, str]:
+    """Return a step's verb, arguments, expectation and name. Raises InvalidInput."""
     if not isinstance(step, dict):
         raise InvalidInput((), not_allowed(step, "a mapping with a verb"))
     verbs = respell(step, _STEP_KEYS)
     expect = verbs.pop("expect", None)
+    name = validate(Id | None, verbs.pop("name"), "name") if "name" in verbs else None
     for key in verbs:
         if key not in VERBS:
             raise InvalidInput((key,), unknown_name_error("verb", key, _STEP_KEYS.values()))
     if len(verbs) != 1:
         raise InvalidInput((), f"a step needs exactly one verb; found {', '.join(verbs) or 'none'}")
     [(verb, arguments)] = verbs.items()
-    return verb, {} if arguments is None else arguments, expect
+    return verb, {} if arguments is None else arguments, expect, name or ""
 
 
 def _references(verb: str, arguments: Mapping[str, Any], expect: Expect) -> dict[str, str]:

@@ -30,6 +30,11 @@ _TYPES = {
     FieldDescriptor.CPPTYPE_DOUBLE: "number",
 }
 
+_STEP_NAME = {
+    "type": "string",
+    "description": "A name for the step in reports, and for the `after` argument of later steps.",
+}
+
 
 def json_schema() -> dict[str, Any]:
     """Return the schema. It covers keys and types, but not cross-references."""
@@ -50,7 +55,7 @@ def _step() -> dict[str, Any]:
         verbs[verb] = _reference(StoryFault) if verb in FAULT_VERBS else _request(verb)
     return {
         "type": "object",
-        "properties": {**verbs, "expect": _reference(Expect)},
+        "properties": {**verbs, "name": _STEP_NAME, "expect": _reference(Expect)},
         "additionalProperties": False,
         "oneOf": [{"required": [verb]} for verb in VERBS],
     }
@@ -84,6 +89,8 @@ def _request(verb: str) -> dict[str, Any]:
 
 
 def _field(field: FieldDescriptor) -> dict[str, Any]:
+    if field.name == "after":
+        return {"type": ["integer", "string"]}
     if is_repeated(field) or field.message_type is not None or is_size(field):
         return {}
     return {"type": _TYPES[field.cpp_type]} if field.cpp_type in _TYPES else {}

@@ -21,6 +21,13 @@ EXTRA_ARGUMENTS: Mapping[str, tuple[str, ...]] = {
     "restart_driver": ("state",),
 }
 
+MULTIPLIERS: Mapping[str, tuple[str, ...]] = {
+    "add_instance": ("attached", "published"),
+    "add_network_interface": ("count",),
+    "remove_network_interface": ("count",),
+}
+"""The counts that a step expands into that many IDs, or into several requests."""
+
 _Count = Annotated[int, Integer(0, MAX_COUNT)]
 _Arguments = dict[str, Any]
 _Calls = Iterator[tuple[str, _Arguments]]
@@ -32,6 +39,18 @@ def expand(verb: str, arguments: _Arguments) -> _Calls:
         yield from _EXPANSIONS[verb](verb, dict(arguments))
     else:
         yield verb, arguments
+
+
+def with_small_counts(verb: str, arguments: _Arguments) -> _Arguments:
+    """Return the arguments with each count that multiplies the work reduced to at most 1.
+
+    They are valid if the original ones are. Raises InvalidInput for an invalid count.
+    """
+    return arguments | {
+        key: str(min(validate(_Count, arguments[key], key), 1))
+        for key in MULTIPLIERS.get(verb, ())
+        if key in arguments and (key == "count" or isinstance(arguments[key], str))
+    }
 
 
 def count_of(arguments: Mapping[str, Any], key: str = "count") -> int | None:

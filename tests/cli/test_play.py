@@ -10,6 +10,7 @@ import subprocess
 import sys
 from pathlib import Path
 from typing import Any
+from xml.etree import ElementTree
 
 import pytest
 from click.testing import CliRunner
@@ -108,6 +109,7 @@ def test_json_output_has_one_object_per_step(directory: Path) -> None:
         "file": "wrong.yaml",
         "line": 6,
         "step": "register",
+        "name": None,
         "arguments": {"node": "i-1"},
         "answer": {
             "codes": {"OK": 1},
@@ -132,6 +134,7 @@ def test_json_output_has_one_object_per_step(directory: Path) -> None:
         },
         "verdict": "mismatch",
         "mismatches": ["effective_limit is 3, expected 7"],
+        "warnings": [],
     }
     assert steps[1]["arguments"] == {"by": "1m30s"}
     assert steps[2]["answer"]["codes"] == {"OK": 3, "RESOURCE_EXHAUSTED": 1}
@@ -184,10 +187,10 @@ def test_closed_stdout_causes_no_traceback(directory: Path) -> None:
     assert (result.returncode, result.stderr) == (1, b"")
 
 
-def test_all_invalid_files_are_reported_before_any_story_runs(directory: Path) -> None:
+def test_invalid_files_are_reported_and_valid_ones_are_played(directory: Path) -> None:
     code, out, err = play("nope.yaml", "right.yaml", "broken.yaml")
 
-    assert (code, out) == (2, [])
+    assert (code, out[-1]) == (2, "4 steps passed, 0 failed, 2 files could not be played")
     assert [line.split(":")[0] for line in err] == ["nope.yaml", "broken.yaml"]
 
 
@@ -240,3 +243,84 @@ def test_invalid_endpoint_options_are_usage_errors(directory: Path, arguments: l
 
     assert code == 2
     assert any("endpoint" in line for line in err)
+
+
+WARNED = """\
+scenario: warned
+cloud: {instances: [{id: worker-1}]}
+faults: [{name: flaky, rpc: DeleteVolume, code: INTERNAL}]
+story:
+  - name: no lookups
+    calls: {node_id: wroker-1, never: true}
+  - refresh: {node: worker-1}
+"""
+WARNINGS = [
+    ('warned.yaml:6:13: story[0].calls.node_id: unknown node "wroker-1", did you mean "worker-1"?'),
+    'warned.yaml:3:10: faults[0]: fault "flaky" never fired',
+]
+
+
+def test_warnings_are_printed_once_and_fail_only_in_strict_mode(directory: Path) -> None:
+    (directory / "warned.yaml").write_text(WARNED)
+    command = [sys.executable, "-m", "mockdriver", "play", "warned.yaml"]
+
+    result = subprocess.run(command, capture_output=True, text=True, env=environment(), check=True)
+    code, out, _ = play("--strict", "--output", "json", "warned.yaml")
+
+    assert result.stderr.splitlines() == [f"warning: {text}" for text in WARNINGS]
+    assert result.stdout.startswith("ok    [no lookups] calls ")
+    assert code == 1
+    assert [(item["name"], item["verdict"], item["warnings"]) for item in map(json.loads, out)] == [
+        ("no lookups", "mismatch", WARNINGS[:1]),
+        (None, "mismatch", WARNINGS[1:]),
+    ]
+
+
+def test_file_without_a_story_fails_in_strict_mode(directory: Path) -> None:
+    (directory / "empty.yaml").write_text("scenario: empty")
+
+    code, [record], _ = play("--strict", "--output", "json", "empty.yaml")
+
+    assert code == 1
+    assert json.loads(record)["mismatches"] == ["empty.yaml: the scenario has no story"]
+
+
+def test_directory_is_searched_recursively_in_order(directory: Path) -> None:
+    for name in ("sub/more.yml", ".hidden/skipped.yaml", "sub/notes.txt"):
+        (directory / name).parent.mkdir(exist_ok=True)
+        (directory / name).write_text(STORY)
+
+    code, out, _ = play("--output", "json", ".")
+
+    invalid, *steps = map(json.loads, out)
+    assert code == 2
+    assert (invalid["file"], invalid["line"], invalid["verdict"]) == ("broken.yaml", 2, "invalid")
+    assert invalid.keys() == steps[0].keys()
+    assert [step["file"] for step in steps[::4]] == ["right.yaml", "sub/more.yml", "wrong.yaml"]
+
+
+def test_directory_without_scenarios_is_invalid(directory: Path) -> None:
+    (directory / "none").mkdir()
+
+    code, _, [error] = play("none")
+
+    assert code == 2
+    assert error.endswith("the directory has no .yaml, .yml or .json file")
+
+
+def test_junit_report_has_every_kind_of_result(directory: Path) -> None:
+    (directory / "warned.yaml").write_text(WARNED)
+    (directory / "empty.yaml").write_text("scenario: empty")
+
+    play("--junit", "out/junit.xml", ".")
+
+    root = ElementTree.parse("out/junit.xml").getroot()
+    assert root.attrib == {"tests": "12", "failures": "1", "errors": "1", "skipped": "1"}
+    assert root.findtext("*[@name='broken.yaml']/*/error").startswith("broken.yaml:2:")
+    assert root.findtext("*/*[@name='1. no lookups']/system-out") == f"warning: {WARNINGS[0]}"
+    assert root.find("*/*/failure").get("message") == "effective_limit is 3, expected 7"
+
+
+def test_junit_report_never_overwrites_a_scenario(directory: Path) -> None:
+    assert play("--junit", "right.yaml", "wrong.yaml")[0] == 2
+    assert (directory / "right.yaml").read_text() == STORY

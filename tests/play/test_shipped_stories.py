@@ -1,4 +1,4 @@
-"""The stories of all built-in scenarios pass."""
+"""The stories of all built-in scenarios pass in strict mode."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ NAMES = [file.stem for file in FILES]
 
 @pytest.mark.parametrize("file", FILES, ids=NAMES)
 def test_built_in_story_passes(file: Path) -> None:
-    results = list(play(load(str(file))))
+    results = list(play(load(str(file)), strict=True))
     failures = [result for result in results if not result.passed]
 
     assert results

@@ -58,7 +58,7 @@ def test_references_match_definitions() -> None:
 def test_every_verb_is_an_alternative_of_a_step() -> None:
     step = SCHEMA["$defs"]["Step"]
     assert [part["required"] for part in step["oneOf"]] == [[verb] for verb in VERBS]
-    assert set(step["properties"]) == {*VERBS, "expect"}
+    assert set(step["properties"]) == {*VERBS, "name", "expect"}
 
 
 @pytest.mark.parametrize("text", [WORKED_EXAMPLE, EVERY_VERB], ids=["worked example", "every verb"])

@@ -120,7 +120,7 @@ def test_a_fault_with_probability_zero_never_triggers():
         "faults: [{rpc: '*', node_id: NODE, delay: 1s}]",
         "faults: [{cloud_api: attach, request: {instance: NODE}, delay: 1s}]",
         "story: [hold: {rpc: NodeGetInfo, nodeId: NODE*}]",
-        "story: [calls: {request: {node_id: NODE}}]",
+        "story: [calls: {request: {node_id: NODE}, never: true}]",
         "story: [calls: {in_this_order: [node_id: NODE]}]",
         "story: [{register: {node: i-1}, expect: {node_id: NODE}}]",
     ],

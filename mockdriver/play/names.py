@@ -1,0 +1,117 @@
+"""The CSI names of a story's volumes and snapshots, which steps can use in place of IDs."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from itertools import chain, islice
+from typing import Any
+
+from mockdriver.client import ControlError
+from mockdriver.faults.pattern import Pattern
+from mockdriver.message_text import COMPARED_NAMES
+from mockdriver.play.references import GROUP, SNAPSHOT, VOLUME, Reference
+from mockdriver.validation.errors import UnknownName, unknown_name_error
+
+_NAME_TAGS = {
+    VOLUME: "csi-volume-name",
+    SNAPSHOT: "csi-snapshot-name",
+    GROUP: "csi-group-snapshot-name",
+}
+_GROUP_ID_TAG = "csi-group-snapshot"
+"""The tags in which the driver stores CSI names, and the group of a snapshot."""
+
+
+class Names:
+    """Maps each name to the ID of the newest resource that the story created under it."""
+
+    def __init__(self, control: Callable[..., Any]) -> None:
+        self._control = control
+        self._ids: dict[tuple[str, str], str] = {}
+        self._requested: dict[tuple[str, str], bool] = {}
+        """The names that the story has tried to create, and whether their ID is confirmed."""
+        self._reused: set[tuple[str, str]] = set()
+        self._seen: set[tuple[str, str]] = set()
+        """IDs that exist or existed."""
+
+    def on_request(self, kind: str, name: str) -> None:
+        """Note a create call. It may take effect even if its response is lost."""
+        self._requested[kind, name] = False
+
+    def record(self, kind: str, name: str, id: str) -> None:
+        if id:
+            if self._ids.get((kind, name), id) != id:
+                self._reused.add((kind, name))
+            self._ids[kind, name] = id
+            self._requested[kind, name] = True
+            self._seen.add((kind, id))
+
+    def on_cloud_replaced(self) -> None:
+        """Forget all IDs. A restored state snapshot may still have some of the resources."""
+        self._ids.clear()
+        self._reused.clear()
+        self._requested = dict.fromkeys(list(self._requested), False)
+
+    def resolve(self, reference: Reference) -> str:
+        """Return the ID for a name, and any other value unchanged. An existing ID beats a name."""
+        _, kind, name = reference
+        if self._requested.get((kind, name)) is False:
+            self._look_up(kind, name)
+        if (kind, name) in self._ids and not self._exists(kind, name):
+            return self._ids[kind, name]
+        return name
+
+    def is_reused(self, reference: Reference) -> bool:
+        """Return whether the name has belonged to several resources."""
+        return (reference.kind, reference.value) in self._reused
+
+    def known(self, kind: str) -> list[str]:
+        return [name for other, name in list(self._requested) if other == kind]
+
+    def problem(self, reference: Reference) -> UnknownName | None:
+        """Return a warning if a value matches neither a name nor a resource, past or present."""
+        _, kind, value = reference
+        key = (kind, value)
+        if key in self._requested or key in self._seen or not value.strip("*"):
+            return None
+        if Pattern(value).is_exact and kind != GROUP:
+            exists = self._exists(kind, value)
+        else:
+            exists = any(map(Pattern(value).matches, self._existing_ids(kind)))
+        if exists:
+            self._seen.add(key)
+            return None
+        known = chain(self.known(kind), self._existing_ids(kind))
+        return unknown_name_error(kind, value, islice(known, COMPARED_NAMES))
+
+    def resources(self, kind: str, pattern: str = "") -> Iterator[Any]:
+        """Yield the cloud's disks, or its snapshots for the other kinds."""
+        verb, token = "list_disks" if kind == VOLUME else "list_disk_snapshots", ""
+        while True:
+            page = self._control(verb, id=pattern, page_token=token)
+            yield from page.disks if kind == VOLUME else page.snapshots
+            if not (token := page.next_page_token):
+                return
+
+    def _existing_ids(self, kind: str) -> Iterator[str]:
+        return filter(None, (_id_of(kind, item) for item in self.resources(kind)))
+
+    def _look_up(self, kind: str, name: str) -> None:
+        for item in self.resources(kind):
+            if item.tags.get(_NAME_TAGS[kind]) == name:
+                self.record(kind, name, _id_of(kind, item))
+                return
+
+    def _exists(self, kind: str, id: str) -> bool:
+        if kind == GROUP:
+            return id in self._existing_ids(kind)
+        try:
+            self._control("get_disk" if kind == VOLUME else "get_disk_snapshot", id=id)
+        except ControlError as error:
+            if not error.error:
+                raise
+            return False
+        return True
+
+
+def _id_of(kind: str, resource: Any) -> str:
+    return str(resource.tags.get(_GROUP_ID_TAG, "") if kind == GROUP else resource.id)

@@ -1,0 +1,198 @@
+"""No assertion passes silently without evidence, on a private or a remote server."""
+
+from __future__ import annotations
+
+from functools import partial
+
+import pytest
+
+from mockdriver.play import play, targets
+from mockdriver.story.control_verbs import RPCS
+from mockdriver.story.model import Expect
+from mockdriver.validation.errors import ScenarioErrors
+from tests.play.stories import load_story
+from tests.serving import serving
+
+JOURNAL_SIZE = 8
+
+
+@pytest.fixture(scope="module")
+def endpoint():
+    with serving("--journal-size", str(JOURNAL_SIZE)) as server:
+        yield f"unix://{server.path}"
+
+
+@pytest.fixture(params=["private", "remote"])
+def verdicts(request, monkeypatch):
+    """Return a function that plays setup steps and assertions, and classifies each assertion."""
+    monkeypatch.setattr(
+        targets, "make_server", partial(targets.make_server, journal_size=JOURNAL_SIZE)
+    )
+
+    def run(setup, assertions):
+        try:
+            story = load_story("\n".join(f"- {step}" for step in (*setup, *assertions)))
+        except ScenarioErrors as errors:
+            return [("invalid", str(errors))]
+        target = None
+        if request.param == "remote":
+            endpoint = request.getfixturevalue("endpoint")
+            target = targets.RemoteTarget(endpoint, story, keep_state=False)
+        results = list(play(story, target))
+        assert [item.mismatches for item in results[: len(setup)] if not item.passed] == []
+        return [classify(item) for item in results[len(setup) :]]
+
+    return run
+
+
+def classify(result):
+    if not result.passed:
+        return "fails", "; ".join(result.mismatches)
+    return "warns" if result.warnings else "passes", "\n".join(map(str, result.warnings))
+
+
+START = "{name: start, advance: 1ms}"
+CREATE = "create_volume: {name: data}"
+OVERFLOW = f"publish: {{node: i-2, count: {JOURNAL_SIZE // 2}}}"
+EVENTS = {
+    "overflow": OVERFLOW,
+    "clear": "clear_calls:",
+    "reset": "reset:",
+    "load": "load_scenario: {yaml: 'scenario: other'}",
+    "restart losing state": "restart_driver: {state: lose}",
+    "restart": "restart_driver:",
+}
+MATCH = "request: {name: data}"
+UPPER_BOUNDS = [
+    "{calls: {%s}, expect: {count: 0}}",
+    "{calls: {%s}, expect: {count: '< 1'}}",
+    "{list_calls: {%s}, expect: {count: '<= 0'}}",
+    "{count_calls: {%s}, expect: {count: 0}}",
+    "calls: {%s, never: true}",
+    "calls: {%s, at_most: 0}",
+    "expect_calls: {%s, exactly: 0}",
+]
+LOWER_BOUNDS = [
+    "{calls: {%s}, expect: {count: '>= 1'}}",
+    "calls: {%s, at_least: 1}",
+    "calls: {in_this_order: [{%s}]}",
+    "wait_for_calls: {%s, timeout: 10ms}",
+]
+
+
+@pytest.mark.parametrize("event", EVENTS)
+def test_assertions_about_a_call_before_an_event(verdicts, event):
+    starts_window = event not in ("overflow", "restart")
+    expected = {
+        **{item % f"{MATCH}, after: start": "fails" for item in UPPER_BOUNDS},
+        **{item % MATCH: "passes" if starts_window else "fails" for item in UPPER_BOUNDS},
+        **{item % MATCH: "passes" if event == "restart" else "fails" for item in LOWER_BOUNDS},
+        "expect_no_leaks: {after: start}": "fails",
+        "expect_no_leaks:": "warns" if starts_window else "fails",
+        "verify_rules:": "warns" if starts_window else "fails",
+    }
+    violation = "{call: {rpc: DeleteVolume}, expect: {code: INVALID_ARGUMENT}}"
+
+    results = verdicts([START, CREATE, violation, EVENTS[event]], expected)
+
+    assert {step: item for step, (item, _) in zip(expected, results, strict=True)} == expected
+
+
+@pytest.mark.parametrize(
+    ("condition", "expected"),
+    [
+        ("node_id: i-11", 'did you mean "i-1"?'),
+        ("request: {volume_id: dtaa}", 'did you mean "data"?'),
+        ("fault: flakey", 'unknown fault "flakey"'),
+        ("note: unchanged_retry", 'did you mean "unchanged-retry"?'),
+    ],
+)
+def test_misspelled_name_in_a_filter(verdicts, condition, expected):
+    results = verdicts([CREATE], [item % condition for item in UPPER_BOUNDS + LOWER_BOUNDS])
+
+    upper, lower = results[: len(UPPER_BOUNDS)], results[len(UPPER_BOUNDS) :]
+    assert {(result, text.count(expected)) for result, text in upper} == {("warns", 1)}
+    assert {result for result, _ in lower} == {"fails"}
+
+
+def test_blank_value_in_a_filter(verdicts):
+    assertions = [item % f"rpc: {blank} " for item in LOWER_BOUNDS for blank in ("", "null", '""')]
+
+    assert {result for result, _ in verdicts([CREATE], assertions)} == {"warns"}
+
+
+@pytest.mark.parametrize("key", [*Expect.model_fields, "OK"])
+def test_blank_expectation(verdicts, key):
+    [(result, _)] = verdicts([], [f"{{register: {{node: i-1}}, expect: {{{key}: }}}}"])
+
+    assert result == ("fails" if key == "effective_limit" else "warns")
+
+
+NO_DISKS = "add_fault: {rpc: CreateVolume, code: INTERNAL}"
+
+
+@pytest.mark.parametrize(
+    ("steps", "expected", "text"),
+    [
+        (["calls: {rpc: CreateVolume}"], "warns", "no expectation"),
+        (["count_calls:"], "warns", "no expectation"),
+        (["list_mounts:"], "warns", "no expectation"),
+        (["{calls: , expect: {count: '>= 0'}}"], "warns", "always true"),
+        (["calls: {at_least: 0}"], "warns", "always true"),
+        (["calls: {never: false}"], "fails", "exactly one of"),
+        (["calls: {in_this_order: []}"], "fails", "exactly one of"),
+        (["{calls: {never: true}, expect: {count: 1}}"], "fails", "found 0"),
+        (["{advance: 1ms, expect: }"], "warns", "blank"),
+        (["{advance: 1ms, expect: {cloud_calls: {attach: null}}}"], "warns", "checks nothing"),
+        (["{advance: 1ms, expect: {cloud_calls: {atach: 0}}}"], "invalid", '"attach"'),
+        (["verify_rules:"], "warns", "no calls"),
+        (["verify_rules: {ignore: [unchanged]}"], "fails", "unchanged-retry"),
+        (["expect_no_leaks:"], "warns", "no calls"),
+        (["expect_no_leaks: {ignore: [volumes]}"], "fails", 'did you mean "volume"'),
+        ([START, "expect_no_leaks: {after: strat}"], "invalid", 'did you mean "start"'),
+        ([CREATE, START, "expect_no_leaks: {after: start}"], "passes", ""),
+        ([CREATE, "expect_no_leaks:"], "fails", "CreateVolume"),
+        (["wait_for_held: {barrier: b, timeout: 10ms}"], "fails", "barrier"),
+        (["attach: {instance: i-1, count: 0}"], "warns", "makes no call"),
+        (["set_quota:"], "warns", "makes no call"),
+        (["{detach: {instance: i-1, count: 0}, expect: {code: OK}}"], "fails", "codes are none"),
+        (
+            ["{add_network_interface: {instance: i-1, count: 0}, expect: {INTERNAL: 0}}"],
+            "fails",
+            "made no call",
+        ),
+        (["publish: {node: i-1, count: 0}"], "invalid", "at least 1"),
+        (
+            [NO_DISKS, "{publish: {node: i-1, count: 2}, expect: {RESOURCE_EXHAUSTED: 0}}"],
+            "fails",
+            "could not be created",
+        ),
+        ([CREATE, "delete_volume: {volume: dtaa}"], "warns", 'did you mean "data"?'),
+        ([CREATE, "unpublish: {volume: data, node: i-11}"], "warns", 'did you mean "i-1"?'),
+        ([CREATE, "attach: {instance: i-1, disk: dtaa}"], "warns", 'did you mean "data"?'),
+        ([CREATE, "{list_mounts: {volume_id: dtaa}, expect: {count: 0}}"], "warns", '"data"?'),
+        (["{delete_volume: {volume: gone}, expect: {code: OK}}"], "passes", ""),
+        ([NO_DISKS], "warns", 'fault "fault-1" never fired'),
+        ([NO_DISKS, "clear_faults:"], "warns", "never fired"),
+        ([NO_DISKS, "reset:"], "warns", "never fired"),
+        ([NO_DISKS, EVENTS["load"]], "warns", "never fired"),
+        ([NO_DISKS, "{create_volume: , expect: {INTERNAL: 1}}", "reset:"], "passes", ""),
+        (["add_fault: {rpc: Probe, code: INTERNAL, enabled: false}"], "passes", ""),
+        (
+            ["add_fault: {rpc: DeleteVolume, request: {volume_id: dtaa}, code: INTERNAL}", CREATE],
+            "warns",
+            'never fired; request.volume_id: unknown volume "dtaa", did you mean "data"?',
+        ),
+    ],
+)
+def test_step_with_little_or_no_evidence(verdicts, steps, expected, text):
+    [(result, message)] = verdicts(steps[:-1], steps[-1:])
+
+    assert result == expected, message
+    assert text in message
+
+
+def test_matrix_covers_every_rpc_that_returns_a_verdict():
+    verbs = {verb for verb, rpc in RPCS.items() if "met" in rpc.output_type.fields_by_name}
+
+    assert verbs == {"expect_calls", "verify_rules", "expect_no_leaks"}

@@ -1,0 +1,96 @@
+"""The names of a story's volumes and snapshots work wherever an ID does."""
+
+from __future__ import annotations
+
+import pytest
+
+from mockdriver.play import play
+from mockdriver.story.load import loads
+
+CREATE = "- create_volume: {name: data}\n"
+SNAPSHOT = "- call: {rpc: CreateSnapshot, request: {name: data, source_volume_id: data}}\n"
+FAULT = "{rpc: ControllerPublishVolume, request: {volume_id: data}, code: INTERNAL, times: 1}"
+PUBLISH = "- publish: {node: i-1, volume: data}\n"
+FAILS = PUBLISH + "  expect: {code: INTERNAL}\n"
+DELETE = "- delete_volume: {volume: data}\n"
+
+STORIES = {
+    "control verbs": f"""{CREATE}
+- attach: {{instance: i-1, disk: data}}
+- {{refresh: {{node: i-1}}, expect: {{published_volumes: [data]}}}}
+- get_attachment: {{instance: i-1, disk: data}}
+- detach: {{instance: i-1, disk: data}}
+- change_disk: {{id: data, size_gib: 20}}
+- add_disk_snapshot: {{id: s, disk: data}}
+- add_instance: {{id: i-3, published: [data]}}
+- unpublish: {{node: i-3, count: 1}}
+- remove_disk: {{id: data}}
+{PUBLISH}  expect: {{code: NOT_FOUND}}
+""",
+    "snapshot with the name of a volume": f"""{CREATE}{SNAPSHOT}{PUBLISH}
+- get_disk_snapshot: {{id: data}}
+- add_fault: {{cloud_api: delete_snapshot, request: {{snapshot: data}}, code: INTERNAL, times: 1}}
+- {{call: {{rpc: DeleteSnapshot, request: {{snapshotId: data}}}}, expect: {{code: INTERNAL}}}}
+- remove_disk_snapshot: {{id: data}}
+- calls: {{rpc: CreateSnapshot, response: {{snapshot.snapshot_id: data}}, exactly: 1}}
+""",
+    "group snapshot": f"""{CREATE}
+- call: {{rpc: CreateVolumeGroupSnapshot, request: {{name: g, source_volume_ids: [data]}}}}
+- calls: {{request: {{"source_volume_ids[0]": data}}, exactly: 1}}
+- calls: {{response: {{group_snapshot.group_snapshot_id: g}}, exactly: 1}}
+""",
+    "filters after deletion": f"""{CREATE}{DELETE}
+- calls: {{request: {{volume_id: data}}, exactly: 1}}
+- calls:
+    in_this_order: [{{response: {{volume.volume_id: data}}}}, {{request: {{volume_id: data}}}}]
+- wait_for_calls: {{request: {{volume_id: data}}}}
+""",
+    "expected ID": f"{CREATE}  expect: {{volume_id: data}}\n" * 2,
+    "fault after the volume": f"{CREATE}- add_fault: {FAULT}\n{FAILS}{PUBLISH}",
+    "fault before the volume": f"- add_fault: {FAULT}\n{CREATE}{FAILS}{PUBLISH}",
+    "scenario fault": f"""{CREATE}{FAILS}- reset:
+- create_volume:
+{CREATE}{FAILS}faults: [{FAULT}]""",
+    "fault follows a new volume": f"{CREATE}- add_fault: {FAULT}\n{DELETE}{CREATE}{FAILS}",
+    "exhausted fault stays so": f"{CREATE}- add_fault: {FAULT}\n{FAILS}{DELETE}{CREATE}{PUBLISH}",
+    "fault keeps its lifetime": f"""
+- add_fault: {FAULT.replace("times: 1", "lifetime: 10s")}
+- advance: 8s
+{CREATE}{FAILS}- advance: 3s
+{PUBLISH}""",
+    "reply of a fault": f"""
+- add_fault: {{rpc: ControllerGetNodeInfo, reply: {{published_volume_ids: [data]}}}}
+{CREATE}- {{refresh: {{node: i-1}}, expect: {{published_volumes: [vol-00000001]}}}}
+""",
+    "lost response": f"""
+- add_fault: {{rpc: CreateVolume, when: after, code: UNAVAILABLE}}
+{CREATE}  expect: {{code: UNAVAILABLE}}
+{SNAPSHOT}{DELETE}- expect_no_leaks: {{ignore: [snapshot]}}
+""",
+    "restored state": f"{CREATE}- save_snapshot: s\n{DELETE}- restore_snapshot: s\n{PUBLISH}",
+    "volume named like a node": """
+- create_volume: {name: i-1}
+- publish: {node: i-1, volume: i-1}
+- call: {rpc: ControllerGetNodeInfo, request: {node_id: i-1}}
+""",
+}
+
+
+def results(story, *, strict):
+    header = "scenario: names\ncloud: {instances: [{id: i-1}]}\nstory:\n"
+    return list(play(loads(header + story), strict=strict))
+
+
+@pytest.mark.parametrize("name", STORIES)
+def test_story_passes_in_strict_mode(name):
+    steps = results(STORIES[name], strict=True)
+
+    assert {item.step.line: item.mismatches for item in steps if not item.passed} == {}
+
+
+def test_filter_warns_about_a_name_that_two_volumes_had():
+    never = "- calls: {rpc: DeleteVolume, request: {volume_id: data}, never: true}"
+
+    [warning] = results(CREATE + DELETE + CREATE + never, strict=False)[-1].warnings
+
+    assert 'only the newest volume named "data" matches' in str(warning)

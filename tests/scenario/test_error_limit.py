@@ -1,0 +1,56 @@
+"""Validation stops at the error limit, and neither aliases nor counts multiply its work."""
+
+from __future__ import annotations
+
+import pytest
+
+from mockdriver.scenario import loader
+from mockdriver.story import reader
+from mockdriver.story.load import loads
+from mockdriver.validation import models
+from mockdriver.validation.errors import MAX_ERRORS, ScenarioErrors
+
+KEYS = ", ".join(f"size_gi{n}: 1" for n in range(30))
+
+
+def calls_while_refusing(text, monkeypatch, module, function):
+    """Return the arguments of each call to a function, and the file's errors."""
+    calls, original = [], getattr(module, function)
+    monkeypatch.setattr(module, function, lambda *args: calls.append(args) or original(*args))
+    with pytest.raises(ScenarioErrors) as raised:
+        loads(f"scenario: s\n{text}")
+    return calls, raised.value.errors
+
+
+@pytest.mark.parametrize(
+    "cloud",
+    [
+        f"disks: [&a {{{KEYS}}}{', *a' * 1000}]",
+        f"disks: [&a {{{KEYS}}}{', {<<: *a}' * 1000}]",
+        f"disk_types: {{a: &a {{{KEYS}}}{''.join(f', t{n}: *a' for n in range(1000))}}}",
+    ],
+    ids=["aliases", "merges", "mapping"],
+)
+def test_validation_stops_at_the_limit(cloud, monkeypatch):
+    calls, errors = calls_while_refusing(f"cloud: {{{cloud}}}", monkeypatch, models, "respell")
+
+    assert len(errors) == MAX_ERRORS
+    assert len(calls) < 10
+
+
+def test_aliased_step_is_validated_once_and_not_expanded(monkeypatch):
+    story = f"story: [&a {{add_instance: {{id: i, attached: 100000}}}}{', *a' * 50}, {{fly: }}]"
+
+    calls, errors = calls_while_refusing(story, monkeypatch, reader, "requests_of")
+
+    assert len(errors) == 1
+    assert calls == [("add_instance", {"id": "i", "attached": "1"})]
+
+
+@pytest.mark.parametrize("error", ["story: [{fly: }]", "faults: [{rpc: Fly, code: INTERNAL}]"])
+def test_large_cloud_is_not_built_for_an_invalid_file(error, monkeypatch):
+    text = f"cloud: {{instances: {{count: 50000}}}}\n{error}"
+
+    calls, errors = calls_while_refusing(text, monkeypatch, loader, "build_from_model")
+
+    assert (calls, len(errors)) == ([], 1)
