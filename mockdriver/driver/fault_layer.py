@@ -49,6 +49,11 @@ def _error(acting: FaultState, reply: Any, caller: RpcContext) -> Any:
     )
 
 
+def is_injected(error: Exception) -> bool:
+    """Return whether a fault made this error, as opposed to only delaying the call."""
+    return isinstance(error, InjectedFailure) or (isinstance(error, CloudError) and not vars(error))
+
+
 RESPONSE_ACTIONS: dict[str, Callable[[FaultState, Any, RpcContext], Any]] = {
     "code": _code,
     "reply": _reply,

@@ -40,6 +40,9 @@ _ID_SUFFIXES = ("volume_id", "volume_ids", "snapshot_id", "snapshot_ids")
 _FIELD_WITH_TOTAL_LIMIT = "mount_flags"
 """The only repeated string field whose total size is limited, like that of a map."""
 
+_FIELD_WITH_OPTIONAL_MODE = "csi.v1.GetCapacityRequest.volume_capabilities"
+"""external-provisioner 2.0 to 4.0 sends the access mode UNKNOWN. It is served, and reported."""
+
 _SECRET_KEY = re.compile(r"[A-Za-z0-9._-]+")
 """CSI spec, "Secrets Requirements"."""
 
@@ -95,6 +98,8 @@ def _check_for(field: FieldDescriptor, id_bytes: int) -> _Check | None:
         if is_map(field):
             return _check_secrets if is_secret(field) else _check_map
         check = partial(_check_message, _checks(field.message_type, id_bytes))
+        if field.full_name == _FIELD_WITH_OPTIONAL_MODE:
+            check = partial(check, needs_mode=False)
     elif field.type != FieldDescriptor.TYPE_STRING:
         return None
     elif field.name == "name":
@@ -115,12 +120,14 @@ def _check_items(check: _Check, items: Sequence[Any], path: str) -> None:
         check(item, f"{path}[{index}]")
 
 
-def _check_message(checks: dict[str, _Check | None], message: Any, path: str) -> None:
+def _check_message(
+    checks: dict[str, _Check | None], message: Any, path: str, *, needs_mode: bool = True
+) -> None:
     for field, value in message.ListFields():
         if check := checks[field.name]:
             check(value, f"{path}.{field.name}")
     if isinstance(message, csi_pb2.VolumeCapability):
-        _check_volume_capability(message, path)
+        _check_volume_capability(message, path, needs_mode=needs_mode)
     elif isinstance(message, csi_pb2.VolumeContentSource):
         if not (message.snapshot.snapshot_id or message.volume.volume_id):
             raise InvalidField(path, "must name a snapshot or a volume", Rule.REQUIRED_FIELD)
@@ -128,12 +135,14 @@ def _check_message(checks: dict[str, _Check | None], message: Any, path: str) ->
         raise InvalidField(path, "must set required_bytes or limit_bytes", Rule.REQUIRED_FIELD)
 
 
-def _check_volume_capability(message: csi_pb2.VolumeCapability, path: str) -> None:
+def _check_volume_capability(
+    message: csi_pb2.VolumeCapability, path: str, *, needs_mode: bool
+) -> None:
     if message.WhichOneof("access_type") is None:
         problem = "is required; set either mount or block"
         raise InvalidField(f"{path}.access_type", problem, Rule.REQUIRED_FIELD)
     mode = message.access_mode.mode
-    if not mode:
+    if needs_mode and not mode:
         raise InvalidField(f"{path}.access_mode.mode", "is required", Rule.REQUIRED_FIELD)
     if mode not in _MODES:
         problem = f"is {mode}, which CSI does not define"

@@ -22,9 +22,10 @@ from csi_spec import csi_pb2
 from mockdriver.cloud import CallContext
 from mockdriver.cloud.call_context import Peer
 from mockdriver.driver import fault_layer
+from mockdriver.driver.co_rules.call import Call
 from mockdriver.driver.co_rules.checker import RuleChecker
 from mockdriver.driver.context import DriverConfig
-from mockdriver.driver.errors import DriverStopped, NotImplementedRpc
+from mockdriver.driver.errors import DriverError, DriverStopped, NotImplementedRpc
 from mockdriver.driver.field_checks import RequestParser
 from mockdriver.driver.in_flight import InFlight, RpcContext, WaitingCalls
 from mockdriver.driver.origins import Origins
@@ -117,7 +118,7 @@ class RpcPipeline:
             entry = journal.begin(rpc.service, rpc.name, request_type, response_type, body, node_id)
             caller = relayed or RpcContext(runtime, context)
             caller.bind(entry, waiting)
-            callers[caller] = None
+            callers[caller] = call = None
             try:
                 self._admit(disabled_reason, node_id)
                 request = parser.parse(body)
@@ -128,15 +129,14 @@ class RpcPipeline:
                     response = operation(request, caller)
                 if caller.abandoned:  # The journal must not show an OK that nobody received.
                     caller.raise_if_canceled()
-                if not isinstance(response, bytes):
-                    response = response.SerializeToString()
+                data = response if isinstance(response, bytes) else response.SerializeToString()
                 self._rules.succeeded(entry, call, response)
                 self._origins.acknowledge(origin)
             except Exception as error:
-                self._abort(caller, context, error)
+                self._abort(caller, context, call, error)
             else:
-                journal.end(entry, response)
-                return response
+                journal.end(entry, data)
+                return data
             finally:
                 del callers[caller]
                 if caller in waiting.callers:
@@ -148,23 +148,30 @@ class RpcPipeline:
             acting = faults.choose(rpc_call(rpc.name, request, node_id))
             if acting is not None:
                 starts_stream = acting.fault.acts_after and not acting.fault.reply
-                operation = partial(run_for_message, request, caller, starts_stream=starts_stream)
+                operation = partial(self._run, method, request, caller, starts_stream=starts_stream)
                 return fault_layer.act(acting, operation, response_type(), caller)
             response: Message | bytes = method(request, caller)
             return response
-
-        def run_for_message(request: Any, caller: RpcContext, *, starts_stream: bool) -> Message:
-            response = method(request, caller)
-            if isinstance(response, bytes):
-                response = response_type.FromString(response)
-            if starts_stream and isinstance(caller.peer, Stream):
-                caller.peer.begin(response)
-            return response  # type: ignore[no-any-return]
 
         descriptor = csi_pb2.DESCRIPTOR.services_by_name[rpc.service].methods_by_name[rpc.name]
         if descriptor.server_streaming:
             return streaming(handle, request_type, response_type)
         return handle
+
+    def _run(
+        self, method: Method, request: Any, caller: RpcContext, *, starts_stream: bool
+    ) -> Message:
+        """Run a service method under a fault, which needs the response as a message."""
+        try:
+            response = method(request, caller)
+        except DriverError as error:
+            self._rules.rejected(caller.entry, error)
+            raise
+        if isinstance(response, bytes):
+            response = caller.entry.response_type.FromString(response)
+        if starts_stream and isinstance(caller.peer, Stream):
+            caller.peer.begin(response)
+        return response
 
     def _admit(self, disabled_reason: str | None, node_id: str | None) -> None:
         """Raise if the driver or the node is down, or if the RPC is disabled."""
@@ -197,10 +204,12 @@ class RpcPipeline:
                 return f"{rpc.name} needs the capability {required}, which is off"
         return None
 
-    def _abort(self, caller: RpcContext, context: PeerContext, error: Exception) -> NoReturn:
+    def _abort(
+        self, caller: RpcContext, context: PeerContext, call: Call | None, error: Exception
+    ) -> NoReturn:
         entry, end_process = caller.entry, caller.end_process or self._end_process
         code, message = status_of(error, entry.rpc, self._codes)
-        self._rules.failed(entry, error, code.name)
+        self._rules.failed(entry, call, error, code.name)
         self._journal.end(entry, code=code.name, code_number=code.value[0], message=message)
         if isinstance(error, ProcessEnds) and end_process is not None:
             end_process(error.fault, error.exit_code)

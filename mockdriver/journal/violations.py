@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from enum import StrEnum
+from enum import StrEnum, auto
 from typing import NamedTuple
 
 
@@ -37,16 +37,35 @@ class Hazard(StrEnum):
     """Dangerous behavior that breaks no MUST. It is reported as a warning."""
 
     SECOND_NODE = "second-node"
+    SECOND_TARGET = "second-target"
+    DELETE_IN_USE = "delete-in-use"
+    FORCED_DETACH = "forced-detach"
+    UNKNOWN_OUTCOME = "unknown-outcome"
 
 
 class Deviation(StrEnum):
     """Circumstances in which an orchestrator is known to break a rule or cause a warning."""
 
-    FORCED_DETACH = "forced detach"
+    HARMLESS_ASSUMPTION = auto()
+    """The CO assumed a state that no response confirmed, and was right.
+
+    Kubernetes detaches from a stopped node without a reason, takes a final error as proof that an
+    earlier attempt failed too, and attaches elsewhere while a detach is unconfirmed.
+    """
+    LEGACY_ACCESS_MODE = auto()
+    """Pods on one node share a SINGLE_NODE_WRITER volume, for lack of SINGLE_NODE_MULTI_WRITER."""
+    DECLARED_SIZE = auto()
+    """The kubelet expands a volume to the size that a PersistentVolume claims to have."""
+    UNKNOWN_CAPACITY_MODE = auto()
+    """external-provisioner 2.0 to 4.0 calls GetCapacity with the access mode UNKNOWN."""
 
 
 PRESETS: Mapping[str, frozenset[Rule | Hazard | Deviation]] = {
-    "kubernetes": frozenset({Rule.UNCHANGED_RETRY, Rule.EXHAUSTED_RETRY, *Deviation}),
+    # The sidecars retry every error, and external-resizer learns from an error that a volume
+    # cannot be expanded while it is in use.
+    "kubernetes": frozenset(
+        {Rule.UNCHANGED_RETRY, Rule.EXHAUSTED_RETRY, Rule.OFFLINE_EXPANSION, *Deviation}
+    ),
 }
 """What each preset tolerates: a rule or a warning as a whole, or only in some circumstances."""
 

@@ -7,7 +7,7 @@ import pytest
 from mockdriver.cloud import Disk
 from mockdriver.driver import capabilities as can
 from mockdriver.faults.fault_model import FaultModel
-from mockdriver.journal.violations import Rule
+from mockdriver.journal.violations import Rule, merge
 from tests.driver.small_driver import GIB, assert_ok, capability
 from tests.driver.small_node import SmallNode
 
@@ -22,7 +22,7 @@ def node(tmp_path):
 
 
 def violation_counts(node):
-    return {item.rule.value: item.times for item in node.driver.journal.violations()[0]}
+    return {item.rule.value: item.times for item in merge(node.driver.journal.violations()[0])}
 
 
 def inject(node, rpc, **fault):
@@ -141,7 +141,11 @@ VIOLATIONS = [
         lambda n: n.driver.create("v", accessibility_requirements=UNKNOWN_KEY),
     ),
     ("accessibility", PRECONDITION, publish_in_another_zone),
-    ("node-id", "NOT_FOUND", lambda n: n.driver.node_info() and n.driver.publish("vol-1", "host")),
+    (
+        "node-id",
+        "NOT_FOUND",
+        lambda n: n.driver.node_info() and n.driver.publish(n.driver.new_volume(), "host"),
+    ),
     ("volume-context", "OK", drop_volume_context),
     ("publish-context", "OK", drop_publish_context),
     ("publish-context", "OK", lambda n: n.stage(publish_context={"made": "up"})),
@@ -158,6 +162,7 @@ VIOLATIONS = [
         "OK",
         lambda n: detach(n.stage_and_publish(), reason="NODE_CLEANUP_SUCCEEDED"),
     ),
+    ("teardown-order", "OK", lambda n: detach(n.stage_and_publish(), reason="NODE_OUT_OF_SERVICE")),
     ("teardown-order", "OK", ignore_failed_unpublish),
     ("unique-path", "OK", lambda n: n.stage() and n.stage("vol-2")),
     ("unique-path", "OK", lambda n: n.stage() and n.stage(path=n.pods)),
@@ -217,11 +222,12 @@ def test_correct_lifecycle_with_retries_has_no_violations(node):
     assert list(node.driver.driver.rules._history.volumes) == ["vol-2"]
 
 
-@pytest.mark.parametrize("reason", ["NODE_CLEANUP_TIMEOUT", "NODE_OUT_OF_SERVICE", 77])
-def test_forced_detach_with_a_reason_is_allowed(node, reason):
+@pytest.mark.parametrize("reason", ["NODE_CLEANUP_TIMEOUT", 77])
+def test_forced_detach_with_a_reason_is_only_a_warning(node, reason):
     assert_ok(detach(node.stage_and_publish(), reason=reason))
     assert_ok(node.driver.delete("vol-1"))
-    assert violation_counts(node) == {}
+    assert violation_counts(node) == {"forced-detach": 1}
+    assert not any(entry.notes for entry in node.driver.journal.entries())
 
 
 def test_co_is_not_blamed_for_the_cloud_or_for_faults(node):

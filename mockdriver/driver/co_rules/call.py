@@ -5,10 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from mockdriver.journal.violations import Rule
+from mockdriver.journal.violations import Finding
 
-Findings = Iterator[tuple[Rule, str]]
-"""Broken rules, each with a description of the violation."""
+Findings = Iterator[Finding]
 
 
 class Call(NamedTuple):
@@ -17,3 +16,4 @@ class Call(NamedTuple):
     rpc: str
     request: Any
     node_id: str
+    sequence: int

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from csi_spec import csi_pb2
-from mockdriver.cloud.errors import DiskSizeNotAllowed, DiskSnapshotElsewhere, ZoneMismatch
-from mockdriver.driver.co_rules import fields, lifecycle
+from collections.abc import Callable, Mapping
+
+from google.protobuf.message import Message
+
+from mockdriver.driver.co_rules import fields, ordering, references
 from mockdriver.driver.co_rules.call import Call, Findings
-from mockdriver.driver.co_rules.history import RECORDED_RPCS, History
+from mockdriver.driver.co_rules.history import History
 from mockdriver.driver.co_rules.retries import Retries
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.errors import DriverError, PathInTheWay
@@ -16,19 +18,58 @@ from mockdriver.journal.entry import parse_message
 from mockdriver.journal.violations import Finding, Rule
 from mockdriver.runtime import Runtime
 
+_NODE_SETUP = (
+    ordering.setup_order,
+    ordering.unique_path,
+    references.volume_context,
+    references.publish_context,
+)
+_CHECKS: Mapping[str, tuple[Callable[[Call, History, DriverContext], Findings], ...]] = {
+    "CreateVolume": (
+        references.topology_requirement,
+        references.restore,
+        references.foreign_volume,
+    ),
+    "DeleteVolume": (ordering.delete_order, references.foreign_volume),
+    "ControllerGetNodeInfo": (references.node_id,),
+    "ControllerPublishVolume": (
+        references.node_id,
+        references.volume_context,
+        references.accessibility,
+        ordering.second_node,
+    ),
+    "ControllerUnpublishVolume": (ordering.detach_order, references.foreign_volume),
+    "ControllerExpandVolume": (references.foreign_volume, ordering.offline_expansion),
+    "ControllerModifyVolume": (references.foreign_volume,),
+    "ValidateVolumeCapabilities": (references.volume_context,),
+    "CreateSnapshot": (references.topology_requirement, references.foreign_volume),
+    "DeleteSnapshot": (references.group_snapshot,),
+    "CreateVolumeGroupSnapshot": (references.foreign_volume,),
+    "NodeStageVolume": _NODE_SETUP,
+    "NodePublishVolume": (*_NODE_SETUP, ordering.second_target),
+    "NodeUnpublishVolume": (ordering.node_expansion,),
+    "NodeUnstageVolume": (ordering.unstage_order,),
+    "NodeExpandVolume": (ordering.expand_order, ordering.staging_path),
+    "NodeGetVolumeStats": (ordering.staging_path,),
+}
+"""The checks that run before each RPC, so that no fault can hide a violation."""
+
+_JUDGED_BY_HISTORY = {Rule.OFFLINE_EXPANSION, Rule.TOPOLOGY_REQUIREMENT, Rule.GROUP_SNAPSHOT}
+"""A service rejects these by the actual state, which the CO may not know."""
+
 
 class RuleChecker:
     def __init__(self, driver: DriverContext, runtime: Runtime, journal: Journal) -> None:
         self._driver = driver
-        self._runtime = runtime
         self._journal = journal
         self._lock = runtime.lock()
-        self._history, self._retries = History(driver), Retries()
+        self._history, self._retries = History(driver), Retries(driver.cloud, journal)
 
     def reset(self) -> None:
         """Forget earlier calls, because the cloud that they referred to was replaced."""
         with self._lock:
-            self._history, self._retries = History(self._driver), Retries()
+            self._history = History(self._driver)
+            self._retries = Retries(self._driver.cloud, self._journal)
 
     def continue_from(self, stopped: RuleChecker) -> None:
         """Take over the history of a stopped driver."""
@@ -38,51 +79,52 @@ class RuleChecker:
         """Check a request that has passed field validation."""
         call = _call(entry, request)
         self._record(entry, fields.check(call, self._driver.config.capabilities))
-        if checks := lifecycle.CHECKS.get(call.rpc):
+        if checks := _CHECKS.get(call.rpc):
             with self._lock:
                 for check in checks:
                     self._record(entry, check(call, self._history, self._driver))
                 self._history.begin(call)
         return call
 
-    def succeeded(self, entry: Entry, call: Call, response: bytes) -> None:
+    def succeeded(self, entry: Entry, call: Call, response: Message | bytes) -> None:
+        if isinstance(response, bytes) and call.rpc != "ListVolumes":  # No check reads a page.
+            response = entry.response_type.FromString(response)
         with self._lock:
-            self._record(entry, self._retries.check(call, entry, "OK", self._runtime.now()))
-            if call.rpc in RECORDED_RPCS:
-                self._history.succeed(call, entry.response_type.FromString(response))
-                self._history.end(call)
+            self._record(entry, self._retries.succeed(call, response))
+            self._history.succeed(call, response)
 
-    def failed(self, entry: Entry, error: Exception, code: str) -> None:
-        request = parse_message(entry.request_type, entry.request_bytes)
-        if rule := _violated_rule(error, request, injected=bool(entry.faults)):
+    def rejected(self, entry: Entry, error: Exception) -> None:
+        """Record the violation that caused an error, even if a fault replaces the error."""
+        rule = _violated_rule(error)
+        if rule is not None and not any(note.startswith(f"{rule}:") for note in entry.notes):
             self._journal.note(entry, Finding(rule, truncate(str(error))))
-        if request is not None and not entry.omitted_bytes:
+
+    def failed(self, entry: Entry, call: Call | None, error: Exception, code: str) -> None:
+        """Record an error. `call` is None if the request was rejected before it was checked."""
+        self.rejected(entry, error)
+        if call is None:
+            request = parse_message(entry.request_type, entry.request_bytes)
+            if request is None or entry.omitted_bytes:
+                return
             call = _call(entry, request)
-            with self._lock:
-                self._record(entry, self._retries.check(call, entry, code, self._runtime.now()))
-                self._history.end(call)
+        with self._lock:
+            self._record(entry, self._retries.fail(call, error, code))
+            self._history.fail(call, code)
 
     def _record(self, entry: Entry, findings: Findings) -> None:
-        for rule, detail in findings:
-            self._journal.note(entry, Finding(rule, detail))
+        for finding in findings:
+            self._journal.note(entry, finding)
 
 
 def _call(entry: Entry, request: object) -> Call:
-    return Call(entry.rpc, request, getattr(request, "node_id", entry.node_id or ""))
+    node_id = getattr(request, "node_id", entry.node_id or "")
+    return Call(entry.rpc, request, node_id, entry.sequence)
 
 
-def _violated_rule(error: Exception, request: object, *, injected: bool) -> Rule | None:
+def _violated_rule(error: Exception) -> Rule | None:
     """Return the rule whose violation caused an error. Most errors are not the CO's fault."""
-    if isinstance(error, ZoneMismatch | DiskSnapshotElsewhere) and not injected:
-        return Rule.ACCESSIBILITY
-    if (
-        isinstance(error, DiskSizeNotAllowed)
-        and not injected
-        and error.size_gib < error.min_gib
-        and isinstance(request, csi_pb2.CreateVolumeRequest)
-        and request.volume_content_source.HasField("snapshot")
-    ):
-        return Rule.FIELD_VALUE
     if isinstance(error, PathInTheWay) and error.missing:
         return Rule.DIRECTORY_EXISTS
-    return error.rule if isinstance(error, DriverError) else None
+    if isinstance(error, DriverError) and error.rule not in _JUDGED_BY_HISTORY:
+        return error.rule
+    return None

@@ -5,7 +5,7 @@ from __future__ import annotations
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver import capabilities as can
 from mockdriver.driver.co_rules.call import Call, Findings
-from mockdriver.journal.violations import Rule
+from mockdriver.journal.violations import Deviation, Finding, Rule
 
 _GATED_FIELDS = {
     ("CreateVolume", "accessibility_requirements"): can.VOLUME_ACCESSIBILITY_CONSTRAINTS,
@@ -30,15 +30,27 @@ _REQUIRED_BUT_TOLERATED = {
 def check(call: Call, capabilities: can.Capabilities) -> Findings:
     required = _REQUIRED_BUT_TOLERATED.get(call.rpc)
     if required is not None and not getattr(call.request, required):
-        yield Rule.REQUIRED_FIELD, f"{required} is required but empty"
+        yield Finding(Rule.REQUIRED_FIELD, f"{required} is required but empty")
     for field, value in call.request.ListFields():
         name = field.name
         capability = _GATED_FIELDS.get((call.rpc, name))
         if capability is not None and capability not in capabilities:
-            yield Rule.CAPABILITY, f"{name} is set, but the capability {capability} is off"
+            detail = f"{name} is set, but the capability {capability} is off"
+            yield Finding(Rule.CAPABILITY, detail)
         elif name.endswith("_path") and not value.startswith("/"):
-            yield Rule.ABSOLUTE_PATH, f"{name} {quoted(value)} is not absolute"
+            yield Finding(Rule.ABSOLUTE_PATH, f"{name} {quoted(value)} is not absolute")
         elif name == "accessibility_requirements" and not (value.requisite or value.preferred):
-            yield Rule.EMPTY_TOPOLOGY, f"{name} has neither requisite nor preferred topologies"
+            detail = f"{name} has neither requisite nor preferred topologies"
+            yield Finding(Rule.EMPTY_TOPOLOGY, detail)
         elif name == "reason" and not call.node_id:
-            yield Rule.FIELD_VALUE, "reason must not be set without node_id"
+            yield Finding(Rule.FIELD_VALUE, "reason must not be set without node_id")
+        elif name == "max_entries" and value < 0:
+            yield Finding(Rule.FIELD_VALUE, f"{name} must not be negative, got {value}")
+        elif name == "capacity_range" and min(value.required_bytes, value.limit_bytes) < 0:
+            yield Finding(Rule.FIELD_VALUE, f"{name} must not have a negative bound")
+    if call.rpc == "GetCapacity":
+        for index, item in enumerate(call.request.volume_capabilities):
+            if not item.access_mode.mode:
+                detail = f"volume_capabilities[{index}].access_mode.mode is required but UNKNOWN"
+                yield Finding(Rule.REQUIRED_FIELD, detail, Deviation.UNKNOWN_CAPACITY_MODE)
+                break

@@ -1,194 +1,207 @@
-"""Tracks the state of each volume as the CO knows it from responses.
-
-That can differ from the actual state: a fault can replace a response, and an administrator can
-detach a disk. Rules are checked against the responses that the CO received. If there were none, as
-for volumes that a scenario starts with, the actual state is used.
-"""
+"""Remembers what responses have told the CO about volumes, snapshots and nodes."""
 
 from __future__ import annotations
 
-from collections import OrderedDict
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from mockdriver.cloud import AttachmentState
-from mockdriver.driver.access import is_out_of_band
+from csi_spec import csi_pb2
+from mockdriver.driver.co_rules.bounded import BoundedDict
 from mockdriver.driver.co_rules.call import Call
+from mockdriver.driver.co_rules.steps import MAX_RECORDS, SETUP, STEP_RPCS, Step, Steps, step_of
 from mockdriver.driver.context import DriverContext
-from mockdriver.driver.mounts import safe_path
 
-MAX_VOLUMES = 200_000
-"""Beyond this, the oldest volume's history is dropped."""
+MAX_NODE_TOPOLOGIES = 8
+MAX_TOPOLOGY_KEYS = 1_000
 
-ATTACHED, STAGED, PUBLISHED = "attached", "staged", "published"
+Segments = Mapping[str, str]
 
-_SETUP = {
-    "ControllerPublishVolume": ATTACHED,
-    "NodeStageVolume": STAGED,
-    "NodePublishVolume": PUBLISHED,
-}
-_TEARDOWN = {
-    "ControllerUnpublishVolume": ATTACHED,
-    "NodeUnstageVolume": STAGED,
-    "NodeUnpublishVolume": PUBLISHED,
-}
-_PATH_FIELDS = {STAGED: "staging_target_path", PUBLISHED: "target_path"}
-
-RECORDED_RPCS = frozenset(
-    {*_SETUP, *_TEARDOWN}
-    | {"CreateVolume", "DeleteVolume", "ControllerExpandVolume", "NodeExpandVolume", "NodeGetInfo"}
-)
+_LISTINGS = frozenset({"ListVolumes", "ControllerGetVolume", "ControllerGetNodeInfo"})
 
 
-class Step(NamedTuple):
-    """One step of a volume's lifecycle on a node. An attachment has no path."""
-
-    state: str
-    node_id: str
-    path: str = ""
-
-
-def step_of(call: Call) -> Step:
-    """Return the step that a lifecycle RPC sets up or tears down."""
-    state = _SETUP.get(call.rpc) or _TEARDOWN[call.rpc]
-    if state == ATTACHED:
-        return Step(state, call.node_id)
-    return Step(
-        state, call.node_id, safe_path.normalize(getattr(call.request, _PATH_FIELDS[state]))
-    )
+def segments_of(topologies: Iterable[csi_pb2.Topology]) -> list[Segments]:
+    """Copy topologies into a comparable form. CSI's topology keys are case-insensitive."""
+    maps = [topology.segments for topology in topologies]
+    return [{key.lower(): segments[key] for key in segments} for segments in maps]
 
 
 @dataclass(slots=True)
 class VolumeHistory:
     volume_context: Mapping[str, str] | None = None
+    """None unless the CO has created the volume and not deleted it."""
+    topologies: list[Segments] | None = None
     publish_contexts: dict[str, Mapping[str, str]] = field(default_factory=dict)
-    steps: dict[Step, bool] = field(default_factory=dict)
-    """Whether the CO may consider a step done. This overrides the actual state."""
     capacity_bytes: int = 0
+    size_before_expansion: int = 0
+    """Set from the start of a ControllerExpandVolume call until one succeeds."""
     unexpanded: set[Step] | None = None
     """While NodeExpandVolume is outstanding, the targets that were published without it."""
 
 
+class SnapshotHistory(NamedTuple):
+    size_bytes: int
+    topologies: list[Segments]
+    group_id: str
+
+    @classmethod
+    def of(cls, snapshot: csi_pb2.Snapshot) -> SnapshotHistory:
+        topologies = segments_of(snapshot.accessible_topology)
+        return cls(snapshot.size_bytes, topologies, snapshot.group_snapshot_id)
+
+
 class History:
-    """The lifecycle history of all volumes. Not thread-safe."""
+    """Everything that the rules know about earlier calls. Not thread-safe."""
 
     def __init__(self, context: DriverContext) -> None:
         self._cloud = context.cloud
-        self._mounts = context.mounts
-        self.volumes: OrderedDict[str, VolumeHistory] = OrderedDict()
-        self.node_ids: set[str] = set()
+        self.steps = Steps(context)
+        self.volumes = BoundedDict[str, VolumeHistory](MAX_RECORDS)
+        self.snapshots = BoundedDict[str, SnapshotHistory](MAX_RECORDS)
+        self.node_ids = BoundedDict[str, None](MAX_RECORDS)
         """The node IDs that the CO can know from NodeGetInfo. Empty until the first response."""
+        self.node_topologies = BoundedDict[str, list[Segments]](MAX_RECORDS)
+        """The topologies reported for each node. A CO may keep the one that it registered."""
+        self.topology_keys = BoundedDict[str, None](MAX_TOPOLOGY_KEYS)
 
-    def is_done(self, volume_id: str, step: Step) -> bool:
-        volume = self.volumes.get(volume_id)
-        if volume is not None and step in volume.steps:
-            return volume.steps[step]
-        return self._exists(volume_id, step)
-
-    def mounts(self, volume_id: str, node_id: str = "") -> list[Step]:
-        """Return where a volume is published, then where it is staged, on one node or on all."""
-        steps = dict.fromkeys(self._actual_mounts(volume_id, node_id), True)
-        if volume := self.volumes.get(volume_id):
-            steps |= volume.steps
-        return sorted(
-            step
-            for step, done in steps.items()
-            if done and step.path and node_id in ("", step.node_id)
-        )
+    def size_of(self, volume_id: str) -> int:
+        """Return the largest size that the CO can assume a volume to have, or 0 if unknown."""
+        volume = self.volumes.get(volume_id) or VolumeHistory()
+        return max(volume.capacity_bytes, self._actual_size(volume_id))
 
     def begin(self, call: Call) -> None:
-        """Pin the state of a call's step, so that only a successful response changes it."""
-        if call.node_id and (call.rpc in _SETUP or call.rpc in _TEARDOWN):
-            volume_id, step = call.request.volume_id, step_of(call)
-            done = self.is_done(volume_id, step)
-            if done or call.rpc in _SETUP:
-                self._volume(volume_id).steps[step] = done
+        if call.rpc in STEP_RPCS:
+            self.steps.begin(call)
+            if call.rpc in SETUP:
+                self._volume(call.request.volume_id)  # From now on, the volume is not foreign.
+        elif call.rpc == "ControllerExpandVolume" and (
+            size := self.size_of(call.request.volume_id)
+        ):
+            volume = self._volume(call.request.volume_id)
+            volume.size_before_expansion = volume.size_before_expansion or size
 
     def succeed(self, call: Call, response: Any) -> None:
-        """Record the successful response to one of RECORDED_RPCS."""
-        if call.rpc == "NodeGetInfo":
-            if not self.node_ids:  # Other nodes may have registered with an earlier process.
-                self.node_ids = self._cloud.inspect(lambda store: {i.id for i in store.instances})
-            self.node_ids.add(response.node_id)
-        elif call.rpc == "CreateVolume":
-            volume = self._volume(response.volume.volume_id)
-            volume.volume_context = dict(response.volume.volume_context)
-            volume.capacity_bytes = response.volume.capacity_bytes
-        elif call.rpc == "DeleteVolume":
-            self.volumes.pop(call.request.volume_id, None)
-        elif call.rpc == "ControllerExpandVolume":
-            volume = self._volume(call.request.volume_id)
-            if response.node_expansion_required and response.capacity_bytes > volume.capacity_bytes:
-                volume.unexpanded = volume.unexpanded or set()
-            volume.capacity_bytes = response.capacity_bytes
-        elif call.rpc in _SETUP:
-            self._set_up(call, response)
-        elif call.rpc in _TEARDOWN:
-            self._tear_down(call)
+        if call.rpc in _LISTINGS:
+            self.steps.last_listing = max(self.steps.last_listing, call.sequence)
+        if record := _RECORDERS.get(call.rpc):
+            record(self, call, response)
+        if call.rpc in STEP_RPCS:
+            self.steps.succeed(call)
+        self._end(call)
 
-    def end(self, call: Call) -> None:
-        """Drop the records that are redundant with the actual state."""
-        volume_id = getattr(call.request, "volume_id", "")
-        volume = self.volumes.get(volume_id)
-        if volume is None:
-            return
+    def fail(self, call: Call, code: str) -> None:
+        if call.rpc in STEP_RPCS:
+            self.steps.fail(call, code)
+        self._end(call)
+
+    def _end(self, call: Call) -> None:
         if call.rpc == "NodeExpandVolume":
-            volume.unexpanded = None
-        elif call.rpc in _SETUP or call.rpc in _TEARDOWN:
-            step = step_of(call)
-            if volume.steps.get(step) is False and not self._exists(
-                volume_id, step, include_attaching=True
+            if volume := self.volumes.get(call.request.volume_id):
+                volume.unexpanded = None
+        elif call.rpc in STEP_RPCS or call.rpc == "DeleteVolume":
+            volume_id = call.request.volume_id
+            volume = self.volumes.get(volume_id)
+            if (
+                volume is not None
+                and volume.volume_context is None
+                and volume_id not in self.steps
+                and not self._actual_size(volume_id)
             ):
-                del volume.steps[step]
-            if not volume.steps and self._cloud.inspect(lambda store: volume_id not in store.disks):
                 del self.volumes[volume_id]
 
-    def _set_up(self, call: Call, response: Any) -> None:
-        volume, step = self._volume(call.request.volume_id), step_of(call)
-        if step.state == ATTACHED:
-            volume.publish_contexts[step.node_id] = dict(response.publish_context)
-        elif (
-            step.state == PUBLISHED
-            and volume.unexpanded is not None
-            and not (volume.steps.get(step) or call.request.readonly)
-        ):
-            volume.unexpanded.add(step)
-        volume.steps[step] = True
+    def _node_info(self, call: Call, response: Any) -> None:
+        if not self.node_ids:  # Other nodes may have registered with an earlier process.
+            ids = self._cloud.inspect(lambda store: [item.id for item in store.instances])
+            self.node_ids.update(dict.fromkeys(ids))
+        self.node_ids[response.node_id] = None
+        # With the flag, the CO must ignore this response's topology.
+        if not call.request.controller_get_node_info:
+            self._add_node_topology(response.node_id, response)
 
-    def _tear_down(self, call: Call) -> None:
-        volume, step = self.volumes.get(call.request.volume_id), step_of(call)
-        if volume is None:
-            return
-        if step.state == ATTACHED:
-            for other in [other for other in volume.steps if step.node_id in ("", other.node_id)]:
-                del volume.steps[other]
-                volume.publish_contexts.pop(other.node_id, None)
-        elif volume.unexpanded:
-            volume.unexpanded.discard(step)
-        volume.steps[step] = False
+    def _controller_node_info(self, call: Call, response: Any) -> None:
+        self._add_node_topology(call.node_id, response)
+
+    def _add_node_topology(self, node_id: str, response: Any) -> None:
+        [segments] = segments_of([response.accessible_topology])
+        known = self.node_topologies.get(node_id, [])
+        if segments not in known:
+            # Keep the first one, with which the node registered.
+            recent = known[1:][2 - MAX_NODE_TOPOLOGIES :]
+            self.node_topologies[node_id] = [*known[:1], *recent, segments]
+            self.topology_keys.update(dict.fromkeys(segments))
+
+    def _created(self, call: Call, response: Any) -> None:
+        volume = self._volume(response.volume.volume_id)
+        volume.volume_context = dict(response.volume.volume_context)
+        volume.capacity_bytes = response.volume.capacity_bytes
+        volume.topologies = segments_of(response.volume.accessible_topology)
+
+    def _deleted(self, call: Call, response: Any) -> None:
+        if volume := self.volumes.get(call.request.volume_id):
+            volume.volume_context = None
+        self.steps.forget_undone(call.request.volume_id)
+
+    def _expanded(self, call: Call, response: Any) -> None:
+        volume = self._volume(call.request.volume_id)
+        if response.node_expansion_required and response.capacity_bytes > volume.capacity_bytes:
+            volume.unexpanded = volume.unexpanded or set()
+        volume.capacity_bytes, volume.size_before_expansion = response.capacity_bytes, 0
+
+    def _attached(self, call: Call, response: Any) -> None:
+        contexts = self._volume(call.request.volume_id).publish_contexts
+        contexts[call.node_id] = dict(response.publish_context)
+
+    def _detached(self, call: Call, response: Any) -> None:
+        if volume := self.volumes.get(call.request.volume_id):
+            for node_id in [call.node_id] if call.node_id else list(volume.publish_contexts):
+                volume.publish_contexts.pop(node_id, None)
+
+    def _published(self, call: Call, response: Any) -> None:
+        volume_id = call.request.volume_id
+        unexpanded = self._volume(volume_id).unexpanded
+        if unexpanded is not None and not call.request.readonly:
+            step = step_of(call)
+            if not self.steps.belief(volume_id, step).done:
+                unexpanded.add(step)
+
+    def _unpublished(self, call: Call, response: Any) -> None:
+        volume = self.volumes.get(call.request.volume_id)
+        if volume is not None and volume.unexpanded:
+            volume.unexpanded.discard(step_of(call))
+
+    def _snapshot_taken(self, call: Call, response: Any) -> None:
+        is_group = call.rpc == "CreateVolumeGroupSnapshot"
+        for item in response.group_snapshot.snapshots if is_group else [response.snapshot]:
+            self.snapshots[item.snapshot_id] = SnapshotHistory.of(item)
+
+    def _snapshot_deleted(self, call: Call, response: Any) -> None:
+        request = call.request
+        for id in [request.snapshot_id] if call.rpc == "DeleteSnapshot" else request.snapshot_ids:
+            self.snapshots.pop(id, None)
 
     def _volume(self, volume_id: str) -> VolumeHistory:
-        if volume_id not in self.volumes:
-            self.volumes[volume_id] = VolumeHistory()
-            if len(self.volumes) > MAX_VOLUMES:
-                self.volumes.popitem(last=False)
-        return self.volumes[volume_id]
+        volume = self.volumes.get(volume_id)
+        if volume is None:
+            volume = self.volumes[volume_id] = VolumeHistory()
+        return volume
 
-    def _exists(self, volume_id: str, step: Step, *, include_attaching: bool = False) -> bool:
-        if step.state != ATTACHED:
-            return step in self._actual_mounts(volume_id, step.node_id)
-        attachment = self._cloud.inspect(
-            lambda store: store.attachments.get((volume_id, step.node_id))
-        )
-        if attachment is None or is_out_of_band(attachment.tags):
-            return False
-        return include_attaching or attachment.state is not AttachmentState.ATTACHING
+    def _actual_size(self, volume_id: str) -> int:
+        disk = self._cloud.inspect(lambda store: store.disks.get(volume_id))
+        return 0 if disk is None else disk.size_bytes
 
-    def _actual_mounts(self, volume_id: str, node_id: str) -> list[Step]:
-        steps: list[Step] = []
-        for node in [node_id] if node_id else self._mounts.nodes_using(volume_id):
-            published, staged = self._mounts.paths_of(volume_id, node)
-            steps += [Step(PUBLISHED, node, path) for path in published]
-            steps += [Step(STAGED, node, path) for path in staged]
-        return steps
+
+_RECORDERS = {
+    "NodeGetInfo": History._node_info,
+    "ControllerGetNodeInfo": History._controller_node_info,
+    "CreateVolume": History._created,
+    "DeleteVolume": History._deleted,
+    "ControllerExpandVolume": History._expanded,
+    "ControllerPublishVolume": History._attached,
+    "ControllerUnpublishVolume": History._detached,
+    "NodePublishVolume": History._published,
+    "NodeUnpublishVolume": History._unpublished,
+    "CreateSnapshot": History._snapshot_taken,
+    "CreateVolumeGroupSnapshot": History._snapshot_taken,
+    "DeleteSnapshot": History._snapshot_deleted,
+    "DeleteVolumeGroupSnapshot": History._snapshot_deleted,
+}

@@ -2,70 +2,132 @@
 
 from __future__ import annotations
 
-from collections import OrderedDict
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
+from mockdriver.cloud import Cloud
+from mockdriver.cloud.errors import DiskTypeLimitExceeded
+from mockdriver.driver.access import is_out_of_band
+from mockdriver.driver.co_rules.bounded import BoundedDict
 from mockdriver.driver.co_rules.call import Call, Findings
-from mockdriver.journal import Entry
-from mockdriver.journal.violations import Rule
+from mockdriver.driver.co_rules.steps import UNKNOWN_OUTCOME
+from mockdriver.driver.fault_layer import is_injected
+from mockdriver.journal import Journal
+from mockdriver.journal.violations import Finding, Rule
 
 MAX_FAILURES = 1_000
 """How many failed requests are remembered for each RPC."""
 
+MAX_REMEDIES = 10_000
+
 _FINAL_CODES = frozenset({"INVALID_ARGUMENT", "UNIMPLEMENTED"})
-_FINAL_CODES_BY_RPC = {
-    "CreateVolume": {"ALREADY_EXISTS", "OUT_OF_RANGE"},
-    "ControllerPublishVolume": {"ALREADY_EXISTS"},
-    "CreateSnapshot": {"ALREADY_EXISTS"},
-    "ControllerExpandVolume": {"OUT_OF_RANGE"},
-    "NodeStageVolume": {"ALREADY_EXISTS"},
-    "NodePublishVolume": {"ALREADY_EXISTS"},
-    "NodeExpandVolume": {"FAILED_PRECONDITION", "OUT_OF_RANGE"},
-    "CreateVolumeGroupSnapshot": {"ALREADY_EXISTS"},
+_EXHAUSTED = "RESOURCE_EXHAUSTED"
+_REMEDIES = {
+    ("CreateVolume", "ALREADY_EXISTS"): ("DeleteVolume",),
+    ("CreateVolume", "OUT_OF_RANGE"): (),
+    ("CreateVolume", _EXHAUSTED): ("DeleteVolume", "GetCapacity"),
+    ("ControllerPublishVolume", "ALREADY_EXISTS"): ("ControllerUnpublishVolume",),
+    ("ControllerPublishVolume", _EXHAUSTED): ("free slot",),
+    ("CreateSnapshot", "ALREADY_EXISTS"): ("DeleteSnapshot",),
+    ("ControllerExpandVolume", "OUT_OF_RANGE"): (),
+    ("NodeStageVolume", "ALREADY_EXISTS"): ("NodeUnstageVolume",),
+    ("NodePublishVolume", "ALREADY_EXISTS"): ("NodeUnpublishVolume",),
+    ("NodeExpandVolume", "FAILED_PRECONDITION"): ("NodeUnpublishVolume", "NodeUnstageVolume"),
+    ("NodeExpandVolume", "OUT_OF_RANGE"): ("ControllerExpandVolume",),
+    ("CreateVolumeGroupSnapshot", "ALREADY_EXISTS"): ("DeleteVolumeGroupSnapshot",),
 }
-_NEED_CAPACITY = frozenset({"CreateVolume", "ControllerPublishVolume"})
+"""The other errors that forbid a blind retry, and the successful calls that justify a retry."""
+
+_REMEDY_RPCS = frozenset(rpc for rpcs in _REMEDIES.values() for rpc in rpcs) - {"GetCapacity"}
 
 
 class _Failure(NamedTuple):
-    rule: Rule
     code: str
     sequence: int
     injected: bool
-    ended_seconds: float
+    newest_call: int
+    """The newest call when this one ended. A call up to that number is not a retry."""
 
 
 class Retries:
     """Remembers failed requests that must not be retried unchanged. Not thread-safe."""
 
-    def __init__(self) -> None:
-        self._failures: dict[str, OrderedDict[int, _Failure]] = {}
+    def __init__(self, cloud: Cloud, journal: Journal) -> None:
+        self._cloud = cloud
+        self._journal = journal
+        self._failures: dict[str, BoundedDict[int, _Failure]] = {}
+        self._remedies = BoundedDict[tuple[str, str], int](MAX_REMEDIES)
+        """For each remedy and its node or volume, the newest call at the time that it succeeded."""
+        self._reported_capacity = 0
 
-    def check(self, call: Call, entry: Entry, code: str, now_seconds: float) -> Findings:
-        """Compare a finished call with earlier failures, and remember it if it failed."""
-        if code == "OK" and not self._failures.get(call.rpc):
+    def succeed(self, call: Call, response: Any) -> Findings:
+        if self._failures.get(call.rpc):
+            yield from self._check(call, _key(call), "OK")
+        if call.rpc in _REMEDY_RPCS:
+            self._remedies[call.rpc, _subject(call.rpc, call)] = self._journal.sequence
+        if call.rpc == "GetCapacity":
+            self._remedies[call.rpc, ""] = self._journal.sequence
+            self._reported_capacity = response.available_capacity
+        elif self._shows_free_slot(call, response):
+            self._remedies["free slot", call.node_id] = self._journal.sequence
+
+    def fail(self, call: Call, error: Exception, code: str) -> Findings:
+        key, injected = _key(call), is_injected(error)
+        yield from self._check(call, key, code, inconclusive=injected or code in UNKNOWN_OUTCOME)
+        # An injected shortage leaves nothing to free, and CSI knows no limit for a disk type.
+        if code == _EXHAUSTED and (injected or isinstance(error, DiskTypeLimitExceeded)):
             return
-        failures = self._failures.setdefault(call.rpc, OrderedDict())
-        key = hash((call.node_id, call.request.SerializeToString(deterministic=True)))
-        earlier = failures.pop(key, None)
+        if code in _FINAL_CODES or (call.rpc, code) in _REMEDIES:
+            failures = self._failures.setdefault(call.rpc, BoundedDict(MAX_FAILURES))
+            failures[key] = _Failure(code, call.sequence, injected, self._journal.sequence)
+
+    def _check(self, call: Call, key: int, code: str, *, inconclusive: bool = False) -> Findings:
+        """Compare a finished call with the earlier failure of the same request."""
+        earlier = self._failures[call.rpc].get(key) if call.rpc in self._failures else None
+        if earlier is None or call.sequence <= earlier.newest_call:
+            return
         # Unless the error was injected, a different result means that its cause was fixed.
-        if (
-            earlier is not None
-            and earlier.ended_seconds <= entry.started_seconds
-            and (earlier.code == code or earlier.injected)
-        ):
+        is_blind = earlier.code == code or earlier.injected
+        if is_blind and not self._was_remedied(call, earlier):
+            rule = Rule.EXHAUSTED_RETRY if earlier.code == _EXHAUSTED else Rule.UNCHANGED_RETRY
             detail = f"the request repeats call {earlier.sequence}, which returned {earlier.code}"
-            yield earlier.rule, detail
-        injected = bool(entry.faults)
-        if rule := _rule_for(call.rpc, code, injected=injected):
-            failures[key] = _Failure(rule, code, entry.sequence, injected, now_seconds)
-            if len(failures) > MAX_FAILURES:
-                failures.popitem(last=False)
+            yield Finding(rule, detail)
+        if is_blind or not inconclusive:
+            del self._failures[call.rpc][key]
+
+    def _was_remedied(self, call: Call, earlier: _Failure) -> bool:
+        for remedy in _REMEDIES.get((call.rpc, earlier.code), ()):
+            if remedy == "GetCapacity" and self._reported_capacity < max(
+                1, call.request.capacity_range.required_bytes
+            ):
+                continue
+            for subject in _subject(remedy, call), "":  # An empty node ID means all nodes.
+                if self._remedies.get((remedy, subject), 0) >= earlier.sequence:
+                    return True
+        return False
+
+    def _shows_free_slot(self, call: Call, response: Any) -> bool:
+        if call.rpc == "ControllerUnpublishVolume":
+            return True
+        if not self._failures.get("ControllerPublishVolume"):
+            return False
+        if call.rpc == "ControllerGetNodeInfo":
+            used = len(response.published_volumes)
+        elif call.rpc == "NodeGetInfo" and not call.request.controller_get_node_info:
+            attachments = self._cloud.inspect(lambda store: store.attachments_on(call.node_id))
+            used = sum(not is_out_of_band(item.tags) for item in attachments)
+        else:
+            return False
+        return not 0 < response.max_volumes_per_node <= used
 
 
-def _rule_for(rpc: str, code: str, *, injected: bool) -> Rule | None:
-    if code in _FINAL_CODES or code in _FINAL_CODES_BY_RPC.get(rpc, ()):
-        return Rule.UNCHANGED_RETRY
-    # An injected shortage leaves nothing for the CO to free.
-    if code == "RESOURCE_EXHAUSTED" and rpc in _NEED_CAPACITY and not injected:
-        return Rule.EXHAUSTED_RETRY
-    return None
+def _key(call: Call) -> int:
+    return hash((call.node_id, call.request.SerializeToString(deterministic=True)))
+
+
+def _subject(remedy: str, call: Call) -> str:
+    """Return what a remedy must apply to. A create request has no ID, so any deletion counts."""
+    if remedy.startswith(("Delete", "Get")):
+        return ""
+    if remedy.startswith("Controller"):
+        return str(call.request.volume_id)
+    return call.node_id  # Another volume on the node may be what is in the way.
