@@ -14,7 +14,7 @@ from mockdriver.cloud.store import Store
 from mockdriver.control.selectors import selectors
 from mockdriver.faults.pattern import Pattern
 from mockdriver.journal import Entry
-from mockdriver.journal.violations import Rule
+from mockdriver.journal.violations import Hazard, Rule
 from mockdriver.message_text import quoted
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import Path, format_path, unknown_name_error
@@ -132,6 +132,8 @@ def _note_problem(note: str, state: ServerState) -> str:
     rules, pattern = [rule.value for rule in Rule], Pattern(f"*{note}*")
     if not note or note.partition(":")[0] in rules or any(map(pattern.matches, rules)):
         return ""
+    if note.partition(":")[0] in list(Hazard):
+        return f"{quoted(note)} is a warning, and warnings are not notes; check it with verify"
     if any(pattern.matches(text) for entry in state.journal.entries() for text in entry.notes):
         return ""
     return f"no note contains {quoted(note)}: {unknown_name_error('rule', note, rules)}"

@@ -51,33 +51,51 @@ class VerdictRpcs(JournalService):
                 raise InvalidInput(("ignore", index), unknown_name_error("kind", kind, KINDS))
         after = validate(Count, request.after, "after") or self._journal.window_start
         timeout_seconds = validate(Seconds, request.timeout or "0s", "timeout")
-        leaks = self._wait_for_cleanup(after, {*request.ignore}, timeout_seconds, caller)
+        also = frozenset() if request.after else self._journal.carried_over
+        leaks, running = self._wait_for_cleanup(
+            after, also, {*request.ignore}, timeout_seconds, caller
+        )
 
         lines = [str(leak) for leak in leaks[:MAX_DESCRIBED_LEAKS]]
         if len(leaks) > len(lines):
             lines.append(f"and {plural(len(leaks) - len(lines), 'more leak')}")
         if reason := self._missing_evidence(after):
             lines.append(f"leaks cannot be ruled out: {reason}")
-        no_calls = self._journal.sequence == self._journal.window_start
+        warnings = [] if self._journal.violations()[1] else ["no calls were checked for leaks"]
+        if running:
+            warnings.append(f"call {min(running)} is still in flight and may create a resource")
         return pb.ExpectNoLeaksResponse(
             met=not lines,
             count=len(leaks),
             problem="\n".join(lines),
-            leaks=[pb.Leak(**leak._asdict()) for leak in leaks[:MAX_LISTED_LEAKS]],
-            warnings=["no calls were checked for leaks"] if no_calls else [],
+            leaks=[
+                pb.Leak(**leak._asdict(), description=str(leak))
+                for leak in leaks[:MAX_LISTED_LEAKS]
+            ],
+            warnings=warnings,
         )
 
     def _wait_for_cleanup(
-        self, after: int, ignore: set[str], timeout_seconds: float, caller: CallContext
-    ) -> list[Leak]:
-        """Poll until no leak remains or the timeout expires, and return the last result."""
+        self,
+        after: int,
+        also: frozenset[int],
+        ignore: set[str],
+        timeout_seconds: float,
+        caller: CallContext,
+    ) -> tuple[list[Leak], list[int]]:
+        """Poll until nothing remains or the timeout expires.
+
+        Returns the leaks, and the calls in flight that may still create one.
+        """
         started = self._runtime.now()
         while True:
-            found = self._state.driver.origins.leaks(after)
-            leaks = [leak for leak in found if leak.kind not in ignore]
+            origins = self._state.driver.origins
+            # In this order, a call that ends between the two lookups is in at least one result.
+            running = [call for kind, call in origins.in_flight(after, also) if kind not in ignore]
+            leaks = [leak for leak in origins.leaks(after, also) if leak.kind not in ignore]
             waited = self._runtime.now() - started
-            if not leaks or self._runtime.now() >= started + timeout_seconds:
-                return leaks
+            if not (leaks or running) or self._runtime.now() >= started + timeout_seconds:
+                return leaks, running
             # The interval grows, so that a long timeout on a virtual clock needs few checks.
             next_check = self._runtime.now() + max(POLL_SECONDS, waited / 10)
             caller.sleep_until(min(next_check, started + timeout_seconds))

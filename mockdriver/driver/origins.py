@@ -8,7 +8,7 @@ size limit.
 from __future__ import annotations
 
 import weakref
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, NamedTuple
@@ -125,10 +125,14 @@ class Origins:
         if origin is not None:
             origin.acknowledged = True
 
-    def leaks(self, after: int) -> list[Leak]:
-        """Return the existing resources that calls after this sequence number created."""
-        with self._lock:
-            records = [item for item in self._records.items() if item[1].sequence > after]
+    def in_flight(self, after: int, also: Container[int] = ()) -> list[tuple[str, int]]:
+        """Return the kind and the sequence number of each selected call that has not ended."""
+        records = self._select(after, also)
+        return [(item.kind, origin.sequence) for item, origin in records if origin.is_running()]
+
+    def leaks(self, after: int, also: Container[int] = ()) -> list[Leak]:
+        """Return the existing resources that the calls after `after`, or in `also`, created."""
+        records = self._select(after, also)
         return sorted(
             Leak(
                 origin.sequence,
@@ -152,6 +156,14 @@ class Origins:
         with self._lock:
             self._records = {}
             self.newest_discarded = leaks[-1].sequence if leaks else self.newest_discarded
+
+    def _select(self, after: int, also: Container[int]) -> list[tuple[_Resource, Origin]]:
+        with self._lock:
+            return [
+                (resource, origin)
+                for resource, origin in self._records.items()
+                if origin.sequence > after or origin.sequence in also
+            ]
 
     def _prune(self) -> None:
         """Drop the records of resources that no longer exist, in amortized constant time."""

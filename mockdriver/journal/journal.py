@@ -57,6 +57,8 @@ class Journal:
         """The sequence number of the newest call."""
         self.window_start = 0
         """Calls up to this sequence number were cleared, or went to an earlier process."""
+        self.carried_over: frozenset[int] = frozenset()
+        """The calls that were in flight at the last `clear`, and so belong to the new window."""
         self._in_flight = 0
         self._dropped = 0
         self._newest_dropped = 0
@@ -192,6 +194,7 @@ class Journal:
             cleared = (entry.sequence for entry in reversed(self._ring) if entry.ended)
             self.window_start = max(self.window_start, self._newest_dropped, next(cleared, 0))
             self._ring = deque(entry for entry in self._ring if not entry.ended)
+            self.carried_over = frozenset(entry.sequence for entry in self._ring)
             self._bytes = sum(len(entry.request_bytes) for entry in self._ring)
             self._dropped = self._newest_dropped = 0
             self._violations.clear()
