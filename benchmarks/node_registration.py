@@ -1,6 +1,6 @@
 """Compare both registration flows on real Kubernetes, and register 1,000 nodes with the sidecar.
 
-Run `make kubernetes` first. docs/performance.md describes the method.
+Run `make kubernetes` first. docs/limits.md describes the method.
 """
 
 from __future__ import annotations

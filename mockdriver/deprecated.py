@@ -1,7 +1,7 @@
 """Forwards the import paths and names of earlier releases, with a DeprecationWarning.
 
 The tables for client methods, `ctl` commands and flags are in the `deprecated` modules of those
-packages. docs/upgrading.md describes all of them.
+packages. CHANGELOG.md describes all of them.
 """
 
 from __future__ import annotations

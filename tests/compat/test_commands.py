@@ -25,7 +25,7 @@ def new_driver():
 
 
 def test_recorded_session_gives_the_same_results(new_driver):
-    """The recording omits times, prose and the differences that docs/upgrading.md lists."""
+    """The recording omits times, prose and the differences that CHANGELOG.md lists."""
     new_driver.csi.identity.Probe()
     new_driver.csi.controller.ControllerGetNodeInfo(node_id="i-worker-2")
     changed = []

@@ -50,7 +50,7 @@ def test_removed_name_fails_with_its_replacement(old, replacement):
 
     with pytest.raises(ImportError, match=re.escape(f"was removed; use {replacement}")):
         exec(f"from mockdriver.{module} import {name}")
-    assert f"`mockdriver.{old}`" in (HERE.parents[1] / "docs" / "upgrading.md").read_text()
+    assert f"`mockdriver.{old}`" in (HERE.parents[1] / "CHANGELOG.md").read_text()
 
 
 def test_method_warning_points_at_the_caller(mockdriver):

@@ -1,4 +1,4 @@
-"""Regenerates the screenshot in docs/dashboard.md: `python -m tests.dashboard.screenshot`."""
+"""Regenerates the screenshot in the README: `python -m tests.dashboard.screenshot`."""
 
 from __future__ import annotations
 

@@ -1,11 +1,11 @@
-"""`python -m tests.docs.rewrite docs/ctl.md` updates the command output shown on a page."""
+"""`python -m tests.docs.rewrite docs/control.md` updates the command output shown on a page."""
 
 from __future__ import annotations
 
 import sys
 
 from tests.docs.blocks import ROOT
-from tests.docs.transcripts import run, session_of
+from tests.docs.transcripts import matches, run, session_of
 
 
 def main(document: str) -> None:
@@ -13,7 +13,7 @@ def main(document: str) -> None:
     lines = (ROOT / document).read_text(encoding="utf-8").split("\n")
     commands = session_of(document)
     for command, (output, _) in reversed([*zip(commands, run(commands), strict=True)]):
-        if output != command.output:
+        if not matches(command.output, output):
             start = command.line + command.text.count("\n")
             shown = len(command.output.splitlines())
             lines[start : start + shown] = output.splitlines()

@@ -24,6 +24,7 @@ from tests.docs.blocks import (
 from tests.docs.transcripts import (
     Command,
     commands_of,
+    matches,
     mismatches,
     programs_needed,
     session_of,
@@ -34,7 +35,7 @@ ATTRIBUTES = {
     "console": {"server", "cluster"},
     "sh": {"tested-by", "untested"},
     "python": {"file"},
-    "go": {"same"},
+    "go": {"from"},
     "mermaid": set(),
     "text": set(),
 }
@@ -111,11 +112,11 @@ def test_python_example_is_run_by_a_command_on_its_page(block: Block) -> None:
 @pytest.mark.parametrize(
     "block", [block for block in all_blocks() if block.language == "go"], ids=str
 )
-def test_go_example_matches_the_tested_file(block: Block) -> None:
-    path = block.attributes["same"]
+def test_go_example_is_part_of_the_tested_file(block: Block) -> None:
+    path = block.attributes["from"]
 
     assert path.startswith("docs/fixtures/go/")
-    assert block.text == (ROOT / path).read_text(encoding="utf-8")
+    assert block.text in (ROOT / path).read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize("document", SESSIONS)
@@ -188,6 +189,25 @@ def test_commands_share_variables_files_and_the_exit_status() -> None:
     ]
 
     assert mismatches(commands) == []
+
+
+@pytest.mark.parametrize(
+    ("documented", "expected"),
+    [
+        ("a 1\nb 2\nc 3", True),
+        ("...\nc 3", True),
+        ("a ...\n...\nb 2\n...", True),
+        ("a ...\nc 3", False),
+        ("...\nb 2", False),
+        ("a .\n...", False),
+    ],
+)
+def test_ellipsis_matches_whole_lines_or_part_of_one(documented, expected):
+    assert matches(documented, "a 1\nb 2\nc 3") is expected
+
+
+def test_ellipsis_does_not_hide_a_failure():
+    assert mismatches([Command("CHANGELOG.md", 1, "echo broken; false", "...")])
 
 
 def test_output_mismatch_is_reported_with_its_line() -> None:

@@ -14,7 +14,6 @@ import pytest
 from mockdriver.cli import main
 from mockdriver.cli.ctl import ctl, requests
 from mockdriver.cli.ctl.session import ENDPOINT_VARIABLES, Session
-from mockdriver.control import errors as control_errors
 from mockdriver.control import status as control_status
 from mockdriver.control.services import DESCRIPTORS
 from mockdriver.driver.capabilities import ALL
@@ -31,18 +30,13 @@ from mockdriver.story.model import CO_VERBS
 from mockdriver.story.schema import json_schema
 from mockdriver.story.shorthands import EXTRA_ARGUMENTS
 from mockdriver.testing import ServeOptions, start
-from mockdriver.validation.errors import InvalidInput
 from mockdriver.validation.status_codes import STATUS_CODES
 from tests.docs.blocks import ROOT, all_blocks, documents, prose_of, text_of
 from tools.document_tables import with_updated_tables
 
-ARCHITECTURE, SCENARIOS, SERVE = "docs/architecture.md", "docs/scenarios.md", "docs/serve.md"
-CONTROL_API, CTL, FAULTS = "docs/control-api.md", "docs/ctl.md", "docs/faults.md"
-FIXTURES, METRICS_PAGE = "docs/fixtures.md", "docs/metrics.md"
-SERVICES, CONTROLLER, NODE, GROUP_CONTROLLER, SNAPSHOT_METADATA = (
-    f"docs/services/{name}.md"
-    for name in ("README", "controller", "node", "group-controller", "snapshot-metadata")
-)
+ARCHITECTURE, SERVE = "docs/architecture.md", "docs/serve.md"
+CONTROL, CSI, FAULTS = "docs/control.md", "docs/csi.md", "docs/faults.md"
+FIXTURES, JOURNAL, STORIES = "docs/fixtures.md", "docs/journal.md", "docs/stories.md"
 
 Row = list[str]
 
@@ -94,26 +88,26 @@ LISTS: dict[str, tuple[Iterable[str], Iterable[str]]] = {
         [name for cells in rows(SERVE, "Capabilities") for name in codes_in(cells[1])],
         [capability.name for capability in ALL],
     ),
-    "services of the control API": (names_under(CONTROL_API, "Control API"), DESCRIPTORS),
-    "CO rules": (names_under("docs/co-rules.md", "Rules"), [rule.value for rule in Rule]),
-    "parts of a reset": (names_under(CONTROL_API, "Reset and snapshots"), PARTS),
+    "services of the control API": (names_under(CONTROL, "Control API"), DESCRIPTORS),
+    "CO rules": (names_under(JOURNAL, "Rules"), [rule.value for rule in Rule]),
+    "parts of a reset": (names_under(CONTROL, "Reset and snapshots"), PARTS),
     "options of the fixtures": (
         names_under(FIXTURES, "Options"),
         ["scenario", *ServeOptions.__annotations__],
     ),
     "metrics": (
-        names_under(METRICS_PAGE, "Available metrics"),
+        names_under(CONTROL, "Metrics"),
         [metric.name for metric in METRICS],
     ),
     "commands of ctl": (
-        [cells[0].strip("`") for cells in rows(CTL, "Commands")[1:]],
+        [cells[0].strip("`") for cells in rows(CONTROL, "Commands")[1:]],
         [
             " ".join([name, *command.collect_usage_pieces(click.Context(command))[1:]])
             for name, command in ctl.commands.items()
         ],
     ),
     "variables of ctl's endpoint": (
-        codes_in(rows(CTL, "Options")[1][1]),
+        codes_in(rows(CONTROL, "Options")[1][1]),
         ENDPOINT_VARIABLES,
     ),
 }
@@ -130,23 +124,21 @@ def test_fault_keys_and_story_verbs_are_documented() -> None:
     prose = "\n".join(line for _, line in prose_of(FAULTS))
     keys = list(FaultModel.model_json_schema()["properties"])
     assert {*keys, *(kind.rpartition(".")[2] for kind in detail_types())} <= {*codes_in(prose)}
-    verbs = names_under(SCENARIOS, "CO verbs", "Control API verbs")
+    verbs = names_under(STORIES, "CO verbs", "Control API verbs")
     assert {*CO_VERBS, *FORMS, *EXTRA_ARGUMENTS} <= {*verbs}
 
 
 def test_errors_are_documented_with_their_status_codes() -> None:
     documented = {
         error: cells[1]
-        for document, heading in ((SCENARIOS, "expect"), (CONTROL_API, "Errors"))
+        for document, heading in ((STORIES, "expect"), (CONTROL, "Errors"))
         for cells in rows(document, heading)
         for error in codes_in(cells[0])
     }
     cloud_errors = json_schema()["$defs"]["Expect"]["properties"]["error"]["anyOf"][0]["enum"]
     codes = {kind.__name__: code.name for kind, code in CODES.items()}
     control = {
-        kind.__name__: code.name
-        for kind, code in control_status.CODES.items()
-        if kind in (InvalidInput, *vars(control_errors).values())
+        kind.__name__: code.name for kind, code in control_status.CODES.items() if kind not in CODES
     }
 
     actual = {error: codes[error] for error in cloud_errors} | control
@@ -161,7 +153,7 @@ def test_documented_cloud_api_fields_and_errors_match_the_code(api: str) -> None
     assert codes_in(cells[2]) == list(CLOUD_ERRORS[api])
 
 
-@pytest.mark.parametrize("line", re.findall(r"`call ([A-Z][^`]*)`", text_of(CTL)))
+@pytest.mark.parametrize("line", re.findall(r"`call ([A-Z][^`]*)`", text_of(CONTROL)))
 def test_documented_ctl_call_is_a_valid_request(line: str) -> None:
     name, *words = shlex.split(line)
 
@@ -192,21 +184,13 @@ def test_documented_driver_attributes_exist() -> None:
         assert named <= {*dir(driver)}
 
 
-@pytest.mark.parametrize(("service", "rpc"), BY_NAME)
-def test_every_rpc_is_documented(service: str, rpc: str) -> None:
-    pages = {
-        "Controller": CONTROLLER,
-        "GroupController": GROUP_CONTROLLER,
-        "SnapshotMetadata": SNAPSHOT_METADATA,
-        "Node": NODE,
-    }
-
-    assert rpc in text_of(pages.get(service, SERVICES))
+@pytest.mark.parametrize("rpc", [rpc for _, rpc in BY_NAME])
+def test_every_rpc_is_documented(rpc: str) -> None:
+    assert rpc in text_of(CSI)
 
 
-@pytest.mark.parametrize("page", [SERVICES, CONTROLLER, GROUP_CONTROLLER, SNAPSHOT_METADATA, NODE])
-def test_documented_status_codes_are_ones_the_driver_returns(page: str) -> None:
-    named = {*codes_in(text_of(page))} & {*STATUS_CODES}
+def test_documented_status_codes_are_ones_the_driver_returns() -> None:
+    named = {*codes_in(text_of(CSI))} & {*STATUS_CODES}
 
     assert named <= {code.name for code in CODES.values()}
 

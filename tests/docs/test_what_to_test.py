@@ -1,4 +1,4 @@
-"""Each command in docs/what-to-test.md has the effect that its row describes."""
+"""Each command in the checklist of docs/concepts.md has the effect that its row describes."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ VOLUME = f"{NODE}-published-1"
 
 COMMANDS = {
     code
-    for _, cells in tables("docs/what-to-test.md")
+    for heading, cells in tables("docs/concepts.md")
     for code in codes_in(cells[-1])
-    if cells[-1] != "command"
+    if heading != "The volume limit"
 }
 
 REQUESTS = {

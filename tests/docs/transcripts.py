@@ -4,11 +4,15 @@ All console blocks of a page run in one shell, so variables, functions and files
 `server=SCENARIO`, the commands find a server at the default socket. That server really listens in a
 temporary directory, to avoid a conflict with a running `make serve`. The socket path is substituted
 in the commands, and substituted back in their output.
+
+Pages show only what a person would type. The shell functions in `background.sh` do the rest: they
+wait for a server that a command starts with `&`, and keep background output out of the transcript.
 """
 
 from __future__ import annotations
 
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -26,7 +30,9 @@ from tools.go_programs import BINARIES, names, program
 DEFAULT_SOCKET = DEFAULT_ENDPOINT.removeprefix("unix://")
 PROMPT, CONTINUATION = "$ ", "> "
 SESSION_TIMEOUT_SECONDS = 300  # only stops a command that hangs
+ELLIPSIS = "..."
 _END_OF_COMMAND = "--- end of command, status"
+_BACKGROUND = Path(__file__).with_name("background.sh")
 
 
 @dataclass(frozen=True)
@@ -68,6 +74,17 @@ def programs_needed(commands: Sequence[Command]) -> list[str]:
     return [name for name in names() if any(name in command.text for command in commands)]
 
 
+def matches(documented: str, output: str) -> bool:
+    """Compare output with a page. A line of `...` matches any lines, and `...` any part of one."""
+    pattern = "".join(
+        r"(?:.*\n)*?"
+        if line.strip() == ELLIPSIS
+        else ".*".join(map(re.escape, line.split(ELLIPSIS))) + r"\n"
+        for line in documented.split("\n")
+    )
+    return re.fullmatch(pattern, f"{output}\n") is not None
+
+
 def mismatches(commands: Sequence[Command], *, before: str = "") -> list[str]:
     """Run the commands, and describe each one whose output differs from the page.
 
@@ -76,10 +93,10 @@ def mismatches(commands: Sequence[Command], *, before: str = "") -> list[str]:
     found = []
     for command, (output, status) in zip(commands, run(commands, before=before), strict=True):
         where = f"{command.document}:{command.line}: $ {command.text}"
-        if output != command.output:
+        if not matches(command.output, output):
             found.append(f"{where}\nthe document shows:\n{command.output}\nit prints:\n{output}")
-        elif status != 0 and not output:
-            found.append(f"{where}\nfailed without output, with status {status}")
+        elif status != 0 and command.output in ("", ELLIPSIS):
+            found.append(f"{where}\nfailed with status {status}, but shows no error:\n{output}")
     return found
 
 
@@ -115,14 +132,27 @@ def run(commands: Sequence[Command], *, before: str = "") -> list[tuple[str, int
         for block in blocks:
             if "file" in block.attributes:
                 (directory / block.attributes["file"]).write_text(block.text, encoding="utf-8")
-        return _run(commands, directory, str(server.path) if server else DEFAULT_SOCKET, before)
+        socket = str(server.path) if server else DEFAULT_SOCKET
+        if any(command.text.startswith("mockdriver serve") for command in commands):
+            assert not server, "a page that starts its own servers cannot also use server="
+            socket = str(directory / "default.sock")
+        return _run(commands, directory, socket, before)
+
+
+def _shell_text(command: Command, socket: str) -> str:
+    """Return the shell code for a command. Background commands go through `background.sh`."""
+    text = command.text.replace(DEFAULT_SOCKET, socket)
+    if not text.endswith(" &"):
+        return text
+    is_server = text.startswith(("mockdriver serve", "mockdriver agent"))
+    return f"{'start_server' if is_server else 'start_job'} {text.removesuffix(' &')}"
 
 
 def _run(
     commands: Sequence[Command], directory: Path, socket: str, before: str
 ) -> list[tuple[str, int]]:
-    script = f"{before}\n" + "".join(
-        f"{{\n{command.text.replace(DEFAULT_SOCKET, socket)}\n}} 2>&1\n"
+    script = f"{_BACKGROUND.read_text()}\n{before}\n" + "".join(
+        f"{{\n{_shell_text(command, socket)}\n}} 2>&1\n"
         # Restore $? for the next command.
         f"__status=$?; printf '\\n%s %s\\n' '{_END_OF_COMMAND}' $__status; (exit $__status)\n"
         for command in commands

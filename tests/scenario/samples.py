@@ -41,7 +41,7 @@ story:
   - refresh: {node: i-worker-1}
     expect: {effective_limit: 22, published_volumes: 22}
 """
-"""The worked example from docs/scenarios.md."""
+"""The worked example of KEP-6011."""
 
 EVERY_VERB = """\
 scenario: every verb
