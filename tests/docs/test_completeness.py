@@ -102,7 +102,7 @@ LISTS: dict[str, tuple[Iterable[str], Iterable[str]]] = {
     "commands of ctl": (
         [cells[0].strip("`") for cells in rows(CONTROL, "Commands")[1:]],
         [
-            " ".join([name, *command.collect_usage_pieces(click.Context(command))[1:]])
+            " ".join([name, *command.collect_usage_pieces(click.Context(command))[1:]]).strip()
             for name, command in ctl.commands.items()
         ],
     ),
