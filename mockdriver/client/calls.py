@@ -131,8 +131,8 @@ class Calls:
     def list(self, limit: int = 0) -> _Calls:
         """Return the newest `limit` calls, or all calls if `limit` is 0, oldest first.
 
-        If the journal has lost calls, this warns, and `==` and `not` raise EvidenceMissing where
-        they would be true.
+        If the journal has lost calls, this warns, and EvidenceMissing is raised by a true `==`
+        and by `len` or `bool` of an empty result.
         """
         calls, reason = self._fetch(limit)
         problem = "" if 0 < limit == len(calls) else self._warn_if_incomplete(reason)

@@ -63,5 +63,7 @@ class PartialList(list[_Item]):  # noqa: PLW1641 - lists are not hashable
     def __eq__(self, other: object) -> bool:
         return _unproven(list(self) == other, self._problem)
 
-    def __bool__(self) -> bool:
-        return not _unproven(len(self) == 0, self._problem)
+    def __len__(self) -> int:
+        """Return the length, which also decides the truth value."""
+        _unproven(super().__len__() == 0, self._problem)
+        return super().__len__()

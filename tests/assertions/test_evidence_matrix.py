@@ -98,6 +98,7 @@ ABSENT = {
     "count <=": lambda c, f: c.calls(RPC, **f).count <= 0,
     "not count": lambda c, f: not c.calls(RPC, **f).count,
     "list ==": lambda c, f: c.calls(RPC, **f).list() == [],
+    "len of list": lambda c, f: len(c.calls(RPC, **f).list()) == 0,
     "not list": lambda c, f: not c.calls(RPC, **f).list(),
     "never": lambda c, f: c.calls(RPC, **f).expect(never=True) is None,
     "at_most": lambda c, f: c.calls(RPC, **f).expect(at_most=0) is None,
@@ -188,6 +189,12 @@ def test_verdicts(driver, situation, rules, leaks):
 )
 def test_invalid_verdict_option_is_rejected(driver, command):
     assert ctl(*command.split(), "--endpoint", driver.endpoint).exit_code == 2
+
+
+def test_preset_reaches_the_server(driver):
+    driver.verify_rules(preset="kubernetes")
+    with pytest.raises(ControlError, match='did you mean "kubernetes"'):
+        driver.verify_rules(preset="kubernets")
 
 
 @pytest.mark.parametrize("discard", ["reset", "restart"])

@@ -269,10 +269,10 @@ def test_call_formats_as_one_line(changes: dict[str, Any], suffix: str) -> None:
     changed.CopyFrom(CALL)
     changed.ClearField("response")
     changed.response.update({"ratio": 0.5})
-    ParseDict({**changes, "notes": ["odd"]}, changed)
+    ParseDict({**changes, "notes": ["odd"], "warnings": ["risky"]}, changed)
 
     line = f"#7 ControllerGetNodeInfo{suffix}  [faults: slow]  [spec violation: odd]"
-    assert str(Call(changed)) == line
+    assert str(Call(changed)) == f"{line}  [warning: risky]"
 
 
 def test_unmet_expectation_shows_the_problem_and_nearest_calls(
