@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterable
-from os.path import isfile
 
 import click
 
@@ -21,7 +20,7 @@ from mockdriver.cli.ctl.framework import (
 from mockdriver.cli.ctl.session import (
     Session,
 )
-from mockdriver.scenario.document.source import read_text
+from mockdriver.scenario.document.source import is_path, read_text
 
 
 def _is_one_id(args: Args) -> bool:
@@ -298,13 +297,14 @@ def load(session: Session, args: Args) -> None:
     """Load a scenario, replacing all state.
 
     FILE is a path, `-` for standard input, or the name of a built-in scenario. It is treated as a
-    path if that file exists, or if it contains a slash or ends in .yaml, .yml or .json.
+    path if it contains a slash, ends in .yaml, .yml or .json, or names a file that is not a
+    program.
     """
     if len(args) != 1:
         raise click.UsageError("expected one argument: a file or the name of a built-in scenario")
     [name] = args
     data = {"name": name}
-    if name == "-" or "/" in name or name.endswith((".yaml", ".yml", ".json")) or isfile(name):  # noqa: PTH113 - Path raises for long names
+    if is_path(name):
         data = {"yaml": read_text(name, name)}
     call_and_print(session, "LoadScenario", [json.dumps(data)])
 

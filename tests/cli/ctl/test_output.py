@@ -232,6 +232,15 @@ def test_export_prints_yaml_verbatim_and_load_prints_warnings(fake: FakeControl)
     assert (loaded.stdout, loaded.stderr) == ("loaded scenario x\n", "warning: odd\n")
 
 
+def test_instance_warnings_go_to_stderr(fake):
+    fake.responses["AddInstance"] = cloud_pb2.Instance(id="i-1", warnings=["guessed"])
+
+    result = ctl("--strict", "call", "AddInstance", "i-1", at=fake)
+
+    assert (result.exit_code, "guessed" in result.stdout) == (1, False)
+    assert "warning: guessed" in result.stderr
+
+
 def test_last_column_is_truncated_to_terminal_width(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

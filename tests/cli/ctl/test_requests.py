@@ -152,6 +152,15 @@ def test_invalid_arguments_are_usage_errors_and_send_no_request(
     assert problem in result.stderr
 
 
+def test_program_does_not_hide_a_built_in_scenario(fake, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "csi-sanity").write_bytes(b"\x7fELF\x02\x01\x01\0")
+    (tmp_path / "csi-sanity").chmod(0o755)
+
+    assert ctl("load", "csi-sanity", at=fake).exit_code == 0
+    assert fake.requests[0][1].name == "csi-sanity"
+
+
 @pytest.mark.parametrize("name", ctl_command.commands)
 def test_help_examples_cause_no_usage_error(fake: FakeControl, name: str) -> None:
     for example in re.findall(r"^  ctl (.*)$", ctl(name, "--help").stdout, re.MULTILINE):
