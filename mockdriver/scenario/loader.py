@@ -15,7 +15,7 @@ from mockdriver.scenario.joining import check_template
 from mockdriver.scenario.model import LoadedScenario, ScenarioModel
 from mockdriver.scenario.report import Report
 from mockdriver.scenario.shipped import resolve
-from mockdriver.validation.errors import ScenarioErrors
+from mockdriver.validation.errors import Problem, ScenarioErrors
 
 _LARGE_CLOUD = 2_000
 """A cloud with more resources is slow to build, so other errors are reported without it."""
@@ -84,8 +84,11 @@ def read_scenario(
 
 def _check_faults(report: Report, faults: Sequence[FaultModel]) -> None:
     names = set[str]()
+    problems: dict[str, list[Problem]] = {}  # an alias is compiled only once
     for index, fault in enumerate(faults):
-        report.add_all(("faults", index), compile_fault(fault)[1])
+        if (key := repr(fault)) not in problems:
+            problems[key] = compile_fault(fault)[1]
+        report.add_all(("faults", index), problems[key])
         report.node_references += node_references(fault, "faults", index)
         if fault.name is not None and fault.name in names:
             text = f"another fault is already named {quoted(fault.name)}"

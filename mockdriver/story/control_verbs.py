@@ -104,7 +104,7 @@ def named_arguments(verb: str, arguments: object) -> dict[str, Any]:
         arguments = {names[0]: arguments}
     return {
         name: value
-        for name, value in respell(validate(dict[str, Any], arguments), by_fold(names)).items()
+        for name, value in respell(validate(dict[str, Any], arguments), _spellings(verb)).items()
         if value is not None or f"no_{name}" in fields or name not in names
     }
 
@@ -114,6 +114,12 @@ def requests_of(verb: str, arguments: dict[str, Any]) -> tuple[Request, ...]:
     return tuple(_request(*call) for call in expand(verb, arguments))
 
 
+@cache
+def _spellings(verb: str) -> Mapping[str, str]:
+    return by_fold(_argument_names(verb))
+
+
+@cache
 def _argument_names(verb: str) -> tuple[str, ...]:
     return (*arguments_of(verb), *EXTRA_ARGUMENTS.get(verb, ()))
 

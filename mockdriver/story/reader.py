@@ -19,6 +19,7 @@ from mockdriver.faults.matching import compile_fault
 from mockdriver.faults.node_references import node_references
 from mockdriver.journal.filters import CallFilter
 from mockdriver.message_text import quoted
+from mockdriver.scenario import instance_types
 from mockdriver.scenario.report import Report
 from mockdriver.story.control_verbs import (
     CONTROL_VERBS,
@@ -46,6 +47,9 @@ VERBS = (*CO_VERBS, *CONTROL_VERBS)
 FAULT_VERBS = ("add_fault", "create_fault", "hold")
 
 _STEP_KEYS = by_fold((*VERBS, "name", "expect"))
+
+_MANY_ALIASES = 1_000
+"""A story with more repeated steps is first checked without them, to report errors quickly."""
 
 _CALL = ("cloud_calls", "code")
 _NODE = ("max_volumes_per_node", "accessible_topology", "effective_limit", "node_id")
@@ -95,10 +99,13 @@ class StoryReader:
     def __init__(self, report: Report, store: Store | None) -> None:
         """Start from the scenario's cloud, or from None if the scenario has errors."""
         self._report = report
+        self._store = store
         self._background: dict[str, tuple[str, Path]] = {}
         self._step_names: dict[str, None] = {}
-        self._parsed: dict[tuple[str, int], tuple[object, _Parsed]] = {}
-        """Valid arguments by verb and identity, so that an alias is validated only once."""
+        # Aliases and merge keys can repeat a step cheaply, so each is validated only once.
+        self._parsed: dict[tuple[str, str], _Parsed] = {}
+        self._expectations: dict[str, Expect] = {}
+        self._filters: set[bytes] = set()
         self._names: dict[str, dict[str, None]] = {}  # a kind that is absent is not checked
         if store is not None:
             self._names["instance"] = report.nodes
@@ -108,11 +115,24 @@ class StoryReader:
 
     def steps(self) -> tuple[Step, ...]:
         """Return the steps, whose counts `with_all_requests` still has to expand."""
-        steps, story = [], self._report.document.section("story")
+        story: list[Any] = []
         with self._report.catching(("story",)):
-            for index, data in enumerate(validate(list[Any] | None, story) or ()):
+            story = validate(list[Any] | None, self._report.document.section("story")) or []
+        if len(story) - len(set(map(id, story))) > _MANY_ALIASES:
+            StoryReader(self._report, self._store).read(story, skip_aliases=True)
+            if self._report.errors:
+                return ()
+        return self.read(story)
+
+    def read(self, story: list[Any], *, skip_aliases: bool = False) -> tuple[Step, ...]:
+        """Validate steps. Repeating a step adds no error, unless it is a background step."""
+        steps, skipped = [], set[int]()
+        for index, data in enumerate(story):
+            if id(data) not in skipped:
                 with self._report.catching(("story", index)):
                     steps.append(self._step(("story", index), data))
+                    if skip_aliases and not steps[-1].background_name:
+                        skipped.add(id(data))
         for _, path in self._background.values():
             self._report.add((*path, "wait"), "no later step collects this background step")
         return tuple(steps)
@@ -120,7 +140,7 @@ class StoryReader:
     def _step(self, step_path: Path, data: Any) -> Step:
         verb, written, expected, name = _split(data)
         path, expect_path = (*step_path, verb), (*step_path, "expect")
-        expect = self._report.validate(Expect, expected, expect_path) or Expect()
+        expect = self._expectation(expected, expect_path)
         parsed, after, errors = _Parsed({}), "", len(self._report.errors)
         with self._report.catching(path):
             if verb in CO_VERBS or _is_inline_fault(verb, written):
@@ -151,12 +171,21 @@ class StoryReader:
                 self._report.warn((*step_path, *subpath), text)
         return step
 
+    def _expectation(self, expected: object, path: Path) -> Expect:
+        key = repr(expected)
+        if key not in self._expectations:
+            if (expect := self._report.validate(Expect, expected, path)) is None:
+                return Expect()
+            self._expectations[key] = expect
+        return self._expectations[key]
+
     def _parse(
         self, verb: str, written: Any, arguments: Any, path: Path, *, is_named_start: bool = False
     ) -> _Parsed:
         """Validate a step's arguments. Raises InvalidInput."""
-        if cached := self._parsed.get((verb, id(written))):
-            return cached[1]
+        key = verb, repr(as_json(written))
+        if key in self._parsed:
+            return self._parsed[key]
         errors = len(self._report.errors)
         if verb in CO_VERBS:
             parsed = _Parsed(as_json(arguments), validate(CO_VERBS[verb], arguments))
@@ -167,11 +196,12 @@ class StoryReader:
             sample = with_small_counts(verb, arguments) | ({"after": 0} if is_named_start else {})
             parsed = _Parsed(as_json(arguments), requests=requests_of(verb, sample))
         for subpath, selector in selectors(parsed.requests[0].message) if parsed.requests else ():
-            if subpath != ("fault",):
+            if subpath != ("fault",) and selector.SerializeToString() not in self._filters:
                 with self._report.catching((*path, *subpath)):
                     CallFilter(**to_dict(selector))
+                    self._filters.add(selector.SerializeToString())
         if len(self._report.errors) == errors:
-            self._parsed[verb, id(written)] = written, parsed  # keeps the identity unique
+            self._parsed[key] = parsed
         return parsed
 
     def _starting_step(self, verb: str, arguments: Mapping[str, Any], path: Path) -> str:
@@ -216,7 +246,25 @@ class StoryReader:
         for key, kind in _references(verb, raw_arguments, expect).items():
             name, known = raw_arguments.get(key), self._names.get(kind)
             if isinstance(name, str) and known is not None and name not in known:
-                self._report.add((*path, key), unknown_name_error(kind, name, known))
+                if kind == "instance type":
+                    self._resolve_type(name, (*path, key))
+                else:
+                    self._report.add((*path, key), unknown_name_error(kind, name, known))
+
+    def _resolve_type(self, name: str, path: Path) -> None:
+        """Accept a real instance type that the provider adds on first use, or report an error."""
+        assert self._store is not None
+        known = self._names["instance type"]
+        new_type, warning = instance_types.resolve(self._store, name)
+        if new_type is None:
+            problem = instance_types.unknown_type_error(self._store, name)
+            if not isinstance(problem, str):  # suggest the story's own types too
+                problem = unknown_name_error("instance type", name, known)
+            self._report.add(path, problem)
+            return
+        known[name] = None
+        if warning:
+            self._report.warn(path, warning)
 
     def _track_background(self, verb: str, arguments: Any, path: Path) -> tuple[str, str | None]:
         """Return the background step's name, if any, and the verb whose result this step has."""

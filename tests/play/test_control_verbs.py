@@ -347,3 +347,13 @@ def test_step_summary_shows_the_call_count() -> None:
     (result,) = play_steps("- {calls: {rpc: DeleteVolume}, expect: {count: '<= 2'}}")
     assert result.outcome.summary(()) == "count: 0"
     assert json.dumps(result.outcome.fields) == '{"count": 0}'
+
+
+def test_story_can_use_a_real_instance_type_that_the_provider_resolves() -> None:
+    assert_passes(
+        """
+        - add_instance: {id: i-1, type: m5.xlarge}
+        - register: {node: i-1}
+        """,
+        "provider: aws",
+    )

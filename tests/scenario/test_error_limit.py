@@ -54,3 +54,17 @@ def test_large_cloud_is_not_built_for_an_invalid_file(error, monkeypatch):
     calls, errors = calls_while_refusing(text, monkeypatch, loader, "build_from_model")
 
     assert (calls, len(errors)) == ([], 1)
+
+
+def test_error_after_many_aliased_steps_is_found_without_reading_them(monkeypatch):
+    story = f"story: [&a {{advance: 1s}}{', *a' * 2000}, {{fly: }}]"
+
+    calls, errors = calls_while_refusing(story, monkeypatch, reader, "weak_points")
+
+    assert (len(calls), [error.path for error in errors]) == (1, ["story[2001].fly"])
+
+
+def test_valid_story_keeps_all_its_aliased_steps():
+    pair = "&a {refresh: {node: i, wait: false}}, &b {collect: }, &c {advance: 1s}"
+
+    assert len(loads(f"scenario: s\nstory: [{pair}{', *a, *b, *c' * 400}]").story) == 1203
