@@ -1,8 +1,7 @@
 """Regenerate the tables in docs/ that are derived from the code.
 
 `python -m tools.document_tables` rewrites the table below each `<!-- keys of MODEL -->` marker,
-where MODEL is a scenario model, and each `<!-- RPCs of SERVICE -->` marker. It changes nothing
-else.
+where MODEL is a scenario model. It changes nothing else.
 """
 
 from __future__ import annotations
@@ -13,9 +12,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-from csi_spec import csi_pb2
 from mockdriver import durations
-from mockdriver.driver.rpcs import BY_NAME
 from mockdriver.story.schema import json_schema
 from mockdriver.validation.quantities import QUANTITY_PATTERN
 from mockdriver.validation.status_codes import STATUS_CODES
@@ -23,7 +20,7 @@ from mockdriver.validation.status_codes import STATUS_CODES
 DOCS = Path(__file__).resolve().parent.parent / "docs"
 SCHEMA = json_schema()
 
-_TABLE = re.compile(r"<!-- (keys|RPCs) of (\w+) -->\n\n(?:\|.*\n)*\n*")
+_TABLE = re.compile(r"<!-- keys of (\w+) -->\n\n(?:\|.*\n)*\n*")
 _UNBOUNDED = 2**40
 _PATTERNS = {durations.PATTERN: "duration", QUANTITY_PATTERN: "quantity"}
 _TYPE_NAMES = {
@@ -39,21 +36,13 @@ def with_updated_tables(text: str) -> str:
     """Return a document with its generated tables updated."""
 
     def render_table(match: re.Match[str]) -> str:
-        rows = (_keys if match[1] == "keys" else _rpcs)(match[2])
+        rows = _keys(match[1])
         lines = "".join(f"| {' | '.join(cells)} |\n" for cells in rows)
         head, rest = lines.split("\n", 1)
         rule = "|" + "---|" * (head.count(" | ") + 1)
-        return f"<!-- {match[1]} of {match[2]} -->\n\n{head}\n{rule}\n{rest}\n"
+        return f"<!-- keys of {match[1]} -->\n\n{head}\n{rule}\n{rest}\n"
 
     return _TABLE.sub(render_table, text)
-
-
-def _rpcs(service: str) -> Iterable[tuple[str, ...]]:
-    yield "RPC", "Required capability", "Required fields"
-    for method in csi_pb2.DESCRIPTOR.services_by_name[service].methods:
-        if rpc := BY_NAME.get((service, method.name)):
-            required = ", ".join(f"`{name}`" for name in rpc.required)
-            yield f"`{rpc.name}`", f"`{rpc.needs}`" if rpc.needs else "-", required or "-"
 
 
 def _keys(model: str) -> Iterable[tuple[str, ...]]:
