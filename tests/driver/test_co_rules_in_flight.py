@@ -1,0 +1,57 @@
+"""The rules and the leak check while a call is held."""
+
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+
+import pytest
+
+from mockdriver.runtime import WallRuntime
+from tests.control.small_server import SmallServer
+from tests.driver.model_orchestrator import Client
+
+
+@pytest.fixture
+def co(tmp_path):
+    client = Client(tmp_path)
+    client.control_server = SmallServer(
+        "{scenario: s, cloud: {instances: [{id: n1, zone: a}]}}", WallRuntime()
+    )
+    client.state = client.control_server.server.state
+    client.driver = client.state.driver
+    return client
+
+
+@contextmanager
+def holding(co, rpc, call, *arguments):
+    co.inject(rpc, hold="gate")
+    with ThreadPoolExecutor() as pool:
+        held = pool.submit(call, *arguments)
+        try:
+            co.control("Faults.WaitForHeld", barrier="gate", timeout="1m")
+            yield
+        finally:
+            co.state.faults.release()
+        held.result()
+
+
+def test_detach_while_the_volume_is_being_staged_is_a_violation(co):
+    volume = co.volume_of(co.provision())
+    co.step("ControllerPublishVolume", volume)
+
+    with holding(co, "NodeStageVolume", co.step, "NodeStageVolume", volume):
+        co.step("ControllerUnpublishVolume", volume)
+
+    assert co.verdict().problem.endswith("call 3, NodeStageVolume, is still in flight")
+
+
+def test_call_that_is_held_across_a_clear_can_leak(co):
+    with holding(co, "CreateVolume", co.provision):
+        co.send("Probe")
+        co.control("Journal.ClearCalls")
+        assert co.control("Journal.ExpectNoLeaks").warnings == [
+            "call 1 is still in flight and may create a resource"
+        ]
+
+    verdict = co.control("Journal.ExpectNoLeaks")
+    assert [leak.description for leak in verdict.leaks] == [verdict.problem]
+    assert verdict.problem.endswith("created by call 1, CreateVolume")
