@@ -40,7 +40,9 @@ COMMANDS = {
     "play": _Entry("play", "Run the stories in scenario files."),
     "ctl": _Entry("ctl", "Inspect and control a running server."),
     "check": _Entry("scenarios", "Validate scenario files."),
-    "scenarios": _Entry("scenarios", "List the built-in scenarios."),
+    "scenarios": _Entry(
+        "scenarios", "List the built-in scenarios, or print one as a starting point."
+    ),
     "schema": _Entry("scenarios", "Print the JSON Schema of scenario files, for editors."),
     "pin-volume": _Entry("pin_volume", None),
 }
