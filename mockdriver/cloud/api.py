@@ -20,6 +20,7 @@ from mockdriver.cloud.core import CloudCore
 from mockdriver.cloud.descriptions import DiskDescription, InstanceDescription, Page
 from mockdriver.cloud.errors import (
     AlreadyAttached,
+    CloneElsewhere,
     DiskInUse,
     DiskNotFound,
     DiskSizeNotAllowed,
@@ -33,6 +34,7 @@ from mockdriver.cloud.quotas import UNLIMITED, Meter, Quota
 from mockdriver.cloud.resources import (
     NO_TAGS,
     Attachment,
+    AttachmentState,
     Disk,
     DiskSnapshot,
     Gib,
@@ -143,7 +145,7 @@ class CloudApi:
         unchanged instance is cached, so the same object is returned.
         """
         with self._begin_call("describe_instances", caller, len(ids)) as store:
-            unknown = [id for id in ids if id not in store.instances]
+            unknown = [id for id in ids if not store.is_visible(id)]
             if unknown:
                 raise InstanceNotFound(unknown)
             # A call counts as one read of an instance, even if it repeats the id.
@@ -216,9 +218,13 @@ class CloudApi:
 
         An existing attachment with none of the keys of `tags` belongs to another actor. The caller
         adopts it by adding the tags, unless the precondition raises. `attaching.attach` lists the
-        other errors.
+        other errors, except InstanceBusy.
         """
         with self._begin_call("attach", caller, instance=instance) as store:
+            if disk in store.disks and (disk, instance) not in store.attachments:
+                if not store.is_visible(instance):
+                    raise InstanceNotFound([instance])
+                attaching.check_idle(store, instance)
             transition = store.region.transitions.attach
             try:
                 attachment = attaching.attach(
@@ -240,7 +246,10 @@ class CloudApi:
 
     def detach(self, disk: str, instance: str, caller: CallContext) -> Attachment | None:
         """Start detaching a disk. Returns the attachment, or None if the detach has finished."""
-        with self._begin_call("detach", caller, instance=instance):
+        with self._begin_call("detach", caller, instance=instance) as store:
+            existing = store.attachments.get((disk, instance))
+            if existing and existing.state is not AttachmentState.DETACHING and not existing.boot:
+                attaching.check_idle(store, instance)
             detaching = self._core.detach(disk, instance)
             if detaching is not None:
                 caller.reserve()  # If this raises, the detach is rolled back.
@@ -263,21 +272,21 @@ class CloudApi:
         """Create a disk, either empty or as a copy of `source`. `id` defaults to a new id.
 
         Raises ZoneNotFound, ZoneFull, DiskSizeNotAllowed; for a source also DiskNotFound,
-        DiskSnapshotNotFound, DiskSnapshotNotReady and, unless `any_zone`, DiskSnapshotElsewhere.
+        DiskSnapshotNotFound, DiskSnapshotNotReady and, unless `any_zone`, DiskSnapshotElsewhere
+        and CloneElsewhere.
         """
         with self._begin_call("create_disk", caller) as store:
-            smallest_gib = to_gib(1)
+            zones, smallest_gib = (zone, *replica_zones), to_gib(1)
             if source is not None:
                 smallest_gib = _require_usable_source(
-                    store, source, None if any_zone else zone
+                    store, source, () if any_zone else zones
                 ).size_gib
             if not smallest_gib <= size_gib <= MAX_DISK_GIB:
                 raise DiskSizeNotAllowed(size_gib, smallest_gib, MAX_DISK_GIB)
-            zones = (zone, *replica_zones)
             for name in zones:
-                self._core.check_capacity(store.zones[name].name, size_gib)
+                store.zones[name]
             disk = Disk(
-                id or self._core.fresh_id("vol", zones),
+                id or "",
                 zone,
                 size_gib,
                 max_attachments=max_attachments,
@@ -285,6 +294,8 @@ class CloudApi:
                 type=type and store.disk_types[type].name,
                 replica_zones=tuple(replica_zones),
             )
+            self._core.check_capacity(disk)  # A rejected disk must not use up an id.
+            disk = replace(disk, id=id or self._core.fresh_id("vol", zones))
             store.disks.add(disk)
             return disk
 
@@ -298,20 +309,35 @@ class CloudApi:
             store.disks.remove(disk.id)
 
     def modify_disk(
-        self, id: str, caller: CallContext, *, size_gib: Gib = 0, tags: Mapping[str, str] = NO_TAGS
+        self,
+        id: str,
+        caller: CallContext,
+        *,
+        size_gib: Gib = 0,
+        tags: Mapping[str, str] = NO_TAGS,
+        type: str | None = None,
+        replica_zones: Sequence[str] = (),
     ) -> Disk:
-        """Grow a disk to at least `size_gib` and add tags. The disk may be attached.
+        """Grow a disk to at least `size_gib`, add tags and replicas, and set its type, atomically.
 
-        Raises DiskNotFound, DiskSizeNotAllowed, ZoneFull.
+        The disk may be attached. Raises DiskNotFound, DiskSizeNotAllowed, ZoneFull; for a new type
+        also DiskTypeNotFound, DiskTypeNotSupported and DiskTypeLimitExceeded.
         """
         with self._begin_call("modify_disk", caller) as store:
-            disk = store.disks[id]
-            size_gib = max(size_gib, disk.size_gib)
-            if size_gib > max(disk.size_gib, MAX_DISK_GIB):
-                raise DiskSizeNotAllowed(size_gib, disk.size_gib, MAX_DISK_GIB)
-            for zone in disk.zones:
-                self._core.check_capacity(zone, size_gib - disk.size_gib)
-            disk = replace(disk, size_gib=size_gib, tags={**disk.tags, **tags})
+            previous = store.disks[id]
+            size_gib = max(size_gib, previous.size_gib)
+            if size_gib > max(previous.size_gib, MAX_DISK_GIB):
+                raise DiskSizeNotAllowed(size_gib, previous.size_gib, MAX_DISK_GIB)
+            disk = replace(
+                previous,
+                size_gib=size_gib,
+                tags={**previous.tags, **tags},
+                type=store.disk_types[type].name if type else previous.type,
+                replica_zones=(*previous.replica_zones, *replica_zones),
+            )
+            for attachment in store.attachments_of(id) if disk.type != previous.type else ():
+                attaching.check_disk_type(store, store.instances[attachment.instance], disk)
+            self._core.check_capacity(disk, previous)
             store.disks.put(disk)
             return disk
 
@@ -412,14 +438,18 @@ def _count_reads(store: Store, snapshots: list[DiskSnapshot]) -> list[DiskSnapsh
 
 
 def _require_usable_source(
-    store: Store, source: Disk | DiskSnapshot, zone: str | None
+    store: Store, source: Disk | DiskSnapshot, zones: Sequence[str]
 ) -> Disk | DiskSnapshot:
-    """Return the current state of `source`, or raise if a disk in `zone` cannot use it."""
+    """Return the current state of `source`, or raise if a disk in `zones` cannot use it."""
     if isinstance(source, Disk):
-        return store.disks[source.id]
+        disk = store.disks[source.id]
+        is_bound = store.region.clones_stay_in_zone and len(disk.zones) == 1
+        if is_bound and zones and disk.zone not in zones:
+            raise CloneElsewhere(disk.id, disk.zone, zones[0])
+        return disk
     snapshot = store.snapshots[source.id]
     if snapshot.pending is not None:
         raise DiskSnapshotNotReady(snapshot.id)
-    if zone is not None and snapshot.zones and zone not in snapshot.zones:
-        raise DiskSnapshotElsewhere(snapshot.id, snapshot.zones, zone)
+    if zones and snapshot.zones and zones[0] not in snapshot.zones:
+        raise DiskSnapshotElsewhere(snapshot.id, snapshot.zones, zones[0])
     return snapshot

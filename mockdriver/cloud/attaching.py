@@ -13,6 +13,7 @@ from mockdriver.cloud.errors import (
     BootDiskInUse,
     DiskTypeLimitExceeded,
     DiskTypeNotSupported,
+    InstanceBusy,
     SlotsExhausted,
     TooManyAttachments,
     TransitionUnderWay,
@@ -65,7 +66,7 @@ def attach(
         _check_other_attachments(store, disk, instance, precondition)
         if not any_zone:
             check_zone(disk, instance)
-        _check_disk_type(store, instance, disk)
+        check_disk_type(store, instance, disk)
         _check_slots(store, instance, disk)
     return store.add_attachment(disk, instance_id, tags, transition.begin(store.now_seconds))
 
@@ -164,12 +165,20 @@ def _check_other_attachments(
         raise TooManyAttachments(disk.id, allowed, [other.instance for other in others])
 
 
+def check_idle(store: Store, instance_id: str) -> None:
+    """Raise InstanceBusy if the cloud allows one operation per instance and one is in progress."""
+    if store.region.one_operation_per_instance:
+        for item in store.in_transition(instance_id):
+            if item.state in (AttachmentState.ATTACHING, AttachmentState.DETACHING):
+                raise InstanceBusy(instance_id, item.disk)
+
+
 def check_zone(disk: Disk, instance: Instance) -> None:
     if instance.zone not in disk.zones:
         raise ZoneMismatch(disk.id, ", ".join(disk.zones), instance.id, instance.zone)
 
 
-def _check_disk_type(store: Store, instance: Instance, disk: Disk) -> None:
+def check_disk_type(store: Store, instance: Instance, disk: Disk) -> None:
     type_ = store.type_of(instance)
     if disk.type is None or not type_.disk_types:
         return

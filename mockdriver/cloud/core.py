@@ -9,7 +9,7 @@ from typing import Any
 from mockdriver.cloud import attaching
 from mockdriver.cloud.call_context import CallContext
 from mockdriver.cloud.errors import ZoneFull
-from mockdriver.cloud.resources import Attachment, DiskSnapshot, Gib, Region
+from mockdriver.cloud.resources import Attachment, Disk, DiskSnapshot, Region, to_gib
 from mockdriver.cloud.store import Store
 from mockdriver.runtime import Runtime
 from mockdriver.runtime.utc import timestamp
@@ -68,11 +68,17 @@ class CloudCore:
         if self.store.region.zones_are_fixed:
             self.store.zones[zone]
 
-    def check_capacity(self, zone: str, size_gib: Gib) -> None:
-        """Raise ZoneFull if the zone has less than `size_gib` free."""
-        available_gib = self.store.available_gib(zone)
-        if size_gib > available_gib:
-            raise ZoneFull(zone, size_gib, available_gib)
+    def check_capacity(self, disk: Disk, previous: Disk | None = None) -> None:
+        """Raise ZoneFull if a new or changed disk exceeds the capacity of a zone or of its type."""
+        for zone in disk.zones:
+            used_gib = previous.size_gib if previous and zone in previous.zones else 0
+            type_used_gib = used_gib if previous and previous.type == disk.type else 0
+            for free_bytes, needed_gib in (
+                (self.store.available_bytes(zone), disk.size_gib - used_gib),
+                (self.store.type_available_bytes(zone, disk.type), disk.size_gib - type_used_gib),
+            ):
+                if free_bytes is not None and needed_gib > to_gib(free_bytes):
+                    raise ZoneFull(zone, needed_gib, to_gib(free_bytes))
 
     @contextmanager
     def watching(self, attachment: Attachment, caller: CallContext) -> Iterator[None]:

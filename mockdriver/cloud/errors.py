@@ -126,6 +126,14 @@ class TransitionUnderWay(CloudError):
     text = "disk {attachment.disk} is {attachment.state} on instance {attachment.instance}"
 
 
+class InstanceBusy(CloudError):
+    """The instance allows one attach or detach at a time, and `disk` has one in progress."""
+
+    instance: str
+    disk: str
+    text = "instance {instance} is busy with an attach or detach of disk {disk}"
+
+
 class AttachedElsewhere(CloudError):
     """The request needs exclusive access, but the disk is attached to another instance."""
 
@@ -232,6 +240,15 @@ class DiskSnapshotElsewhere(CloudError):
     zones: Sequence[str]
     zone: str
     text = "snapshot {id} cannot be restored in zone {zone}, only in {zones}"
+
+
+class CloneElsewhere(CloudError):
+    """A clone of a zonal disk must be in the zone of its source."""
+
+    source: str
+    source_zone: str
+    zone: str
+    text = "disk {source} in zone {source_zone} cannot be cloned to zone {zone}"
 
 
 class Throttled(CloudError):

@@ -64,6 +64,8 @@ class Operator:
             store.region = region
             if region.read_lag_seconds != previous.read_lag_seconds:
                 store.catch_up()
+            if region.new_instance_lag_seconds != previous.new_instance_lag_seconds:
+                store.new_instances.clear()
             return region
 
     def add_zone(self, zone: str) -> Zone:
@@ -170,6 +172,9 @@ class Operator:
             for id in network_interfaces:
                 store.network_interfaces.add(NetworkInterface(id, instance.id))
             store.catch_up(instance.id)
+            if lag := store.region.new_instance_lag_seconds:
+                now = store.now_seconds
+                store.new_instances.add(instance.id, None, now, now + lag)
             return instance
 
     def change_instance(
@@ -248,8 +253,8 @@ class Operator:
         """Add a disk. With `check_room`, raises ZoneFull if a zone lacks the capacity for it."""
         with self._core as store:
             self._register(store, disk)
-            for zone in disk.zones if check_room else ():
-                self._core.check_capacity(zone, disk.size_gib)
+            if check_room:
+                self._core.check_capacity(disk)
             store.disks.add(disk)
             return disk
 
@@ -280,9 +285,7 @@ class Operator:
         instances = [item.instance for item in store.attachments_of(disk.id)]
         if instances and (disk.zones, disk.type) != (previous.zones, previous.type):
             raise DiskInUse(disk.id, instances)
-        for zone in disk.zones:
-            used_gib = previous.size_gib if zone in previous.zones else 0
-            self._core.check_capacity(zone, disk.size_gib - used_gib)
+        self._core.check_capacity(disk, previous)
         if disk.max_attachments < previous.max_attachments and disk.max_attachments < len(
             instances
         ):

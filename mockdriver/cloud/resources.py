@@ -44,7 +44,8 @@ class Region:
     is the disk capacity of each zone. An API with no entry in `quotas` has no rate limit.
 
     The request parameter `disk_type_parameter` selects a disk type, and `regional_parameters` make
-    a disk of any type regional. Descriptions of instances lag by `read_lag_seconds`.
+    a disk of any type regional. Descriptions of instances lag by `read_lag_seconds`, and the
+    API does not find a new instance for `new_instance_lag_seconds`.
     """
 
     region: str = DEFAULT_REGION
@@ -59,6 +60,9 @@ class Region:
     default_disk_type: str | None = None
     regional_parameters: Mapping[str, str] = field(default_factory=dict)
     read_lag_seconds: float = 0.0
+    new_instance_lag_seconds: float = 0.0
+    one_operation_per_instance: bool = False
+    clones_stay_in_zone: bool = False
 
     def default_boot_disk(self, instance: Instance) -> str | None:
         """Return the id of the boot disk that the provider gives a new instance, if any."""
@@ -92,11 +96,15 @@ class InstanceType:
 
 @dataclass(frozen=True, slots=True)
 class DiskType:
-    """A kind of disk. New disks span `replicas` zones and report the extra `topology` segments."""
+    """A kind of disk. New disks span `replicas` zones and report the extra `topology` segments.
+
+    `capacity_gib` limits the disks of this type in each zone, within the zone's own capacity.
+    """
 
     name: str
     replicas: int = 1
     topology: Mapping[str, str] = field(default_factory=lambda: NO_TAGS)
+    capacity_gib: int | None = None
 
 
 class InstanceState(StrEnum):

@@ -88,6 +88,8 @@ class Store:
 
         self._past_interfaces = History[NetworkInterface](self._now_and_lag_seconds)
         self._past_attachments = History[Attachment](self._now_and_lag_seconds)
+        self.new_instances = ExpiringLog[None]()
+        """Has an entry for each instance that the API cannot find yet."""
         self.recent_writes = ExpiringLog[tuple[str, Attachment | None]]()
         """Storage for the driver's record of its own writes. The cloud never reads it."""
 
@@ -237,6 +239,13 @@ class Store:
         """Return a zone's free capacity, or 0 if a scenario has overcommitted it."""
         return max(0, self.region.capacity_gib * GIB - self._disk_totals["bytes", zone])
 
+    def type_available_bytes(self, zone: str, name: str | None) -> int | None:
+        """Return what a disk type's own capacity has free in a zone, or None if it has no limit."""
+        type_ = self.disk_types.get(name or "")
+        if type_ is None or type_.capacity_gib is None:
+            return None
+        return max(0, type_.capacity_gib * GIB - self._disk_totals["bytes", zone, name])
+
     def type_users(self, name: str) -> int:
         return self._instance_totals["type", name]
 
@@ -262,6 +271,12 @@ class Store:
         for interface in self.interfaces_on(id):
             self.network_interfaces.remove(interface.id)
         self.instances.remove(id)
+
+    def is_visible(self, id: str) -> bool:
+        """Return whether an instance exists and is old enough for the API to find it."""
+        if self.region.new_instance_lag_seconds and self.new_instances.get(self.now_seconds, id):
+            return False
+        return id in self.instances
 
     def slot_users(self, instance: Instance) -> int:
         return slots.slot_users(
@@ -443,6 +458,8 @@ def _disk_sums(disk: Disk) -> Iterator[tuple[Hashable, int]]:
     for zone in disk.zones:
         yield ("zone", zone), 1
         yield ("bytes", zone), disk.size_bytes
+        if disk.type is not None:
+            yield ("bytes", zone, disk.type), disk.size_bytes
 
 
 def _instance_of(record: Any) -> object:

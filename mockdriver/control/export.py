@@ -18,6 +18,7 @@ from mockdriver.scenario.document.writer import format_yaml
 from mockdriver.scenario.driver_model import DriverModel, TopologyKeysModel
 from mockdriver.scenario.loader import loads
 from mockdriver.scenario.model import LoadedScenario
+from mockdriver.scenario.provider_model import provider
 from mockdriver.state.server_state import StateSnapshot
 from mockdriver.validation.errors import InvalidInput, ScenarioErrors
 
@@ -43,7 +44,7 @@ def _file(name: str, snapshot: StateSnapshot, loaded: LoadedScenario, config: Dr
     data = {
         "scenario": name,
         "about": loaded.about,
-        "driver": _driver(config),
+        "driver": _driver(config, snapshot.cloud.store.region.provider),
         "cloud": cloud,
         "faults": _faults(snapshot.faults, omissions),
     }
@@ -61,8 +62,11 @@ def _file(name: str, snapshot: StateSnapshot, loaded: LoadedScenario, config: Dr
     )
 
 
-def _driver(config: DriverConfig) -> dict[str, Any]:
+def _driver(config: DriverConfig, provider_name: str) -> dict[str, Any]:
     data = data_without_defaults(config, DriverModel, exclude={"capabilities", "topology_keys"})
+    data["max_volume_id_bytes"] = config.max_volume_id_bytes
+    if config.max_volume_id_bytes == provider(provider_name).max_volume_id_bytes:
+        del data["max_volume_id_bytes"]
     if "node_info_reply" in data:
         data["node_info_reply"] = str(config.node_info_reply)
     if config.topology_keys is not None:

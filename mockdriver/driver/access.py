@@ -64,6 +64,20 @@ def check_modes_supported(
             )
 
 
+def check_single_node_file_systems(
+    field: str, volume_capabilities: Iterable[csi_pb2.VolumeCapability], *, allow_read_only: bool
+) -> None:
+    """Raise InvalidField for a file system volume with a multi-node access mode."""
+    rejected = MULTI_NODE - {_Mode.MULTI_NODE_READER_ONLY} if allow_read_only else MULTI_NODE
+    for capability in volume_capabilities:
+        mode = capability.access_mode.mode
+        if mode in rejected and capability.HasField("mount"):
+            raise InvalidField(
+                f"{field}.access_mode.mode",
+                f"{name_of(mode)} requires a block volume (driver.reject_multi_node_file_systems)",
+            )
+
+
 def without_unknown_fields(
     volume_capability: csi_pb2.VolumeCapability, capabilities: Capabilities
 ) -> csi_pb2.VolumeCapability:

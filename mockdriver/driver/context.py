@@ -22,7 +22,7 @@ from mockdriver.driver.region_info import RegionInfo
 from mockdriver.driver.topology import TopologyBuilder, TopologyKeys
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.runtime import Runtime
-from mockdriver.scenario.driver_model import DEFAULT_MUTABLE_PARAMETERS, DEFAULT_NAME
+from mockdriver.scenario.driver_model import DEFAULT_NAME
 from mockdriver.validation.field_types import MAX_CSI_BYTES
 
 
@@ -38,8 +38,8 @@ class NodeInfoReply(StrEnum):
 class DriverConfig:
     """The driver's settings. `name` is the CSI plugin name.
 
-    `topology_keys` overrides the provider's keys. `mutable_parameters` lists the keys that
-    ControllerModifyVolume accepts. `targets` and `contents` survive a driver restart.
+    `topology_keys` and `mutable_parameters` override the provider's keys. `targets` and `contents`
+    survive a driver restart.
     """
 
     name: str = DEFAULT_NAME
@@ -48,7 +48,9 @@ class DriverConfig:
     node_info_reply: NodeInfoReply = NodeInfoReply.OMIT
     targets: Targets = field(default_factory=DirectoryTargets)
     contents: Contents = field(default_factory=Contents)
-    mutable_parameters: tuple[str, ...] = DEFAULT_MUTABLE_PARAMETERS
+    mutable_parameters: tuple[str, ...] | None = None
+    reject_unknown_parameters: bool = False
+    reject_multi_node_file_systems: bool = False
     topology_keys: TopologyKeys | None = None
     size_unit_bytes: int = GIB
     error_mapping: str = "spec"

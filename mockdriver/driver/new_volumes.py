@@ -14,6 +14,7 @@ from mockdriver.cloud.errors import quoted
 from mockdriver.cloud.resources import GIB, Gib, format_size, to_gib
 from mockdriver.driver.errors import CapacityOutOfRange, InvalidField
 from mockdriver.journal.violations import Rule
+from mockdriver.scenario.parameter_rules import ParameterRules
 
 DEFAULT_SIZE_GIB = 10
 
@@ -24,6 +25,7 @@ MANY_ATTACHMENTS = 16
 """The default `max_attachments` of a multi-node volume. It is the limit of EBS Multi-Attach."""
 
 _ATTACHMENTS_UPPER_BOUND = 1_000_000
+_ENABLED = ("true", "enabled")
 
 KUBERNETES_PREFIX = "csi.storage.k8s.io/"
 """Keys with this prefix are metadata that the kubelet and the sidecars add to requests."""
@@ -50,6 +52,10 @@ def tags_of(request: csi_pb2.CreateVolumeRequest) -> dict[str, str]:
         **({SOURCE_SNAPSHOT_TAG: id} if (id := source.snapshot.snapshot_id) else {}),
         **({SOURCE_VOLUME_TAG: id} if (id := source.volume.volume_id) else {}),
     }
+
+
+def lowercase_keys(parameters: Mapping[str, str]) -> dict[str, str]:
+    return {key.lower(): value for key, value in parameters.items()}
 
 
 def parameters_json(parameters: Mapping[str, str]) -> str:
@@ -155,12 +161,18 @@ def check_range(capacity_range: csi_pb2.CapacityRange) -> None:
         )
 
 
-def read_max_attachments(parameters: Mapping[str, str], many_nodes: bool) -> int:
+def read_max_attachments(
+    parameters: Mapping[str, str], many_nodes: bool, rules: ParameterRules
+) -> int:
     """Return how many nodes a new volume can be attached to. Raises InvalidField."""
-    max_attachments = MANY_ATTACHMENTS if many_nodes else 1
-    value = parameters.get(MAX_ATTACHMENTS)
+    values = lowercase_keys(parameters)
+    is_shared = rules.multi_attach and values.get(rules.multi_attach, "").lower() in _ENABLED
+    max_attachments = MANY_ATTACHMENTS if many_nodes or is_shared else 1
+    key, value = MAX_ATTACHMENTS, parameters.get(MAX_ATTACHMENTS)
+    if value is None and rules.max_attachments is not None:
+        key, value = rules.max_attachments, values.get(rules.max_attachments)
     if value is not None:
-        field = f"parameters[{MAX_ATTACHMENTS}]"
+        field = f"parameters[{key}]"
         minimum = 2 if many_nodes else 1
         if not (value.isascii() and value.isdecimal() and len(value) <= 7):
             raise InvalidField(field, f"must be an integer, got {quoted(value)}")

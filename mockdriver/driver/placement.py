@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from csi_spec import csi_pb2
+from mockdriver.cloud import Instance, InstanceType
 from mockdriver.driver.context import DriverContext
-from mockdriver.driver.disk_types import MIN_REGIONAL_ZONES
+from mockdriver.driver.disk_types import MIN_REGIONAL_ZONES, Choices
 from mockdriver.driver.errors import NoAccessibleZone
 
 
@@ -47,6 +48,28 @@ def with_replicas(
     return list(dict.fromkeys([*requested, *zones]))[: max(count, len(requested))], count
 
 
+def attachable_first(context: DriverContext, types: Choices, topology: csi_pb2.Topology) -> Choices:
+    """Move the disk types that no node in a topology accepts to the end."""
+    zones = accessible(context, context.region.zones(), [topology])
+    driver_keys = {key.lower() for key in context.topology.keys.names}
+    segments = ((key.lower(), value) for key, value in topology.segments.items())
+    extra = {(key, value) for key, value in segments if key not in driver_keys}
+    limits = [
+        type_.disk_types
+        for instance, type_ in context.region.nodes()
+        if instance.zone in zones and extra <= _extra_segments(context, instance, type_)
+    ]
+    accepted = [name for name in types if any(not item or item.get(name or "") for item in limits)]
+    return {name: types[name] for name in (*accepted, *types)}
+
+
+def _extra_segments(
+    context: DriverContext, instance: Instance, type_: InstanceType
+) -> frozenset[tuple[str, str]]:
+    segments = context.topology.keys.extra_segments(instance, type_)
+    return frozenset((key.lower(), value) for key, value in segments.items())
+
+
 def _without_extra_keys(
     context: DriverContext, topologies: Iterable[csi_pb2.Topology]
 ) -> list[csi_pb2.Topology]:
@@ -57,6 +80,7 @@ def _without_extra_keys(
     keys, result = context.topology.keys, []
     zone_keys = {key.lower() for key in (keys.zone, *keys.zone_aliases)}
     driver_keys = {key.lower() for key in keys.names}
+    node_keys = {key.lower() for key in keys.node_keys}
     nodes = None
     for topology in topologies:
         segments = {key.lower(): value for key, value in topology.segments.items()}
@@ -64,10 +88,13 @@ def _without_extra_keys(
         if not extra:
             result.append(topology)
         elif zone_keys & segments.keys():
-            if context.region.has_topology_keys(key for key, _ in extra):
+            if context.region.has_topology_keys(key for key, _ in extra if key not in node_keys):
                 result.append(csi_pb2.Topology(segments=segments))
         else:
-            nodes = nodes or context.region.node_segments()
+            nodes = nodes or dict.fromkeys(
+                (instance.zone, _extra_segments(context, instance, type_))
+                for instance, type_ in context.region.nodes()
+            )
             zones = dict.fromkeys(zone for zone, reported in nodes if extra <= reported)
             result += [csi_pb2.Topology(segments={**segments, keys.zone: zone}) for zone in zones]
     return result

@@ -9,8 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from mockdriver.cloud import Cloud, DiskType
+from mockdriver.cloud import Cloud, DiskType, Instance, InstanceType, Region
 from mockdriver.driver import disk_types
+from mockdriver.driver.disk_types import Choices
+from mockdriver.scenario.provider_model import Provider, provider
 
 
 class RegionInfo:
@@ -20,6 +22,14 @@ class RegionInfo:
     @property
     def name(self) -> str:
         return self._cloud.region
+
+    @property
+    def settings(self) -> Region:
+        return self._cloud.settings
+
+    @property
+    def provider(self) -> Provider:
+        return provider(self.settings.provider)
 
     def zones(self) -> list[str]:
         return self._cloud.zones()
@@ -34,33 +44,41 @@ class RegionInfo:
         with self._cloud.core as store:
             return next((instance.zone for _, instance in store.instances.after(0)), None)
 
-    def available_bytes(self, zones: Iterable[str]) -> list[int]:
-        """Return the free capacity of each zone."""
+    def available_bytes(self, zones: Iterable[str], types: Choices) -> list[tuple[int, int]]:
+        """Return each zone's free capacity for all of these types, and for the freest one."""
+        result = []
         with self._cloud.core as store:
-            return [store.available_bytes(zone) for zone in zones]
+            for zone in zones:
+                total = store.available_bytes(zone)
+                limits = (store.type_available_bytes(zone, name) for name in types)
+                free = [total if limit is None else limit for limit in limits]
+                result.append((min(total, sum(free)), min(total, max(free))))
+        return result
 
     def has_topology_keys(self, keys: Iterable[str]) -> bool:
         """Return whether each lowercase key is an extra topology key of an instance or a type."""
         with self._cloud.core as store:
             return all(store.has_topology_key(key) for key in keys)
 
-    def node_segments(self) -> list[tuple[str, frozenset[tuple[str, str]]]]:
-        """Return each distinct pair of a zone and the extra segments of a node in it."""
-        pairs = []
+    def nodes(self) -> list[tuple[Instance, InstanceType]]:
         with self._cloud.core as store:
-            for instance in store.instances:
-                extra = {**store.type_of(instance).topology, **instance.topology}
-                pairs.append((instance.zone, frozenset((k.lower(), v) for k, v in extra.items())))
-        return list(dict.fromkeys(pairs))
+            return [(instance, store.type_of(instance)) for instance in store.instances]
 
     def disk_type(self, name: str) -> DiskType | None:
         with self._cloud.core as store:
             return store.disk_types.get(name)
 
-    def choose_disk_type(self, parameters: Mapping[str, str]) -> tuple[str | None, int]:
-        """Return a new disk's type and its number of replicas. Raises InvalidField."""
+    def choose_disk_types(
+        self, parameters: Mapping[str, str], mutable_parameters: Mapping[str, str]
+    ) -> Choices:
+        """Return the types that a new disk may have. Raises InvalidField."""
         with self._cloud.core as store:
-            return disk_types.choose(store, parameters)
+            return disk_types.choose(store, parameters, mutable_parameters)
+
+    def mutable_disk_type(self, mutable_parameters: Mapping[str, str]) -> DiskType | None:
+        """Return the type that mutable parameters select, if any. Raises InvalidField."""
+        with self._cloud.core as store:
+            return store.disk_types.get(disk_types.mutable_type(store, mutable_parameters) or "")
 
     def has_disk(self, id: str) -> bool:
         with self._cloud.core as store:

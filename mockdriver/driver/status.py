@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Mapping
+from typing import Any
 
 import grpc
 
@@ -17,7 +18,8 @@ from mockdriver.scenario.provider_model import provider
 
 Code = grpc.StatusCode
 
-Codes = Mapping[type[Exception], grpc.StatusCode]
+Codes = Mapping[Any, grpc.StatusCode]
+"""Status codes by error class, or by (RPC name, error class) where one RPC differs."""
 
 CODES: dict[type[Exception], grpc.StatusCode] = {
     driver.InvalidField: Code.INVALID_ARGUMENT,
@@ -48,6 +50,7 @@ CODES: dict[type[Exception], grpc.StatusCode] = {
     cloud.AlreadyExists: Code.ALREADY_EXISTS,
     cloud.AlreadyAttached: Code.ALREADY_EXISTS,
     cloud.TransitionUnderWay: Code.ABORTED,
+    cloud.InstanceBusy: Code.ABORTED,
     cloud.DiskSnapshotNotReady: Code.ABORTED,
     cloud.AttachedElsewhere: Code.FAILED_PRECONDITION,
     cloud.TooManyAttachments: Code.FAILED_PRECONDITION,
@@ -64,6 +67,7 @@ CODES: dict[type[Exception], grpc.StatusCode] = {
     cloud.SlotsExhausted: Code.RESOURCE_EXHAUSTED,
     cloud.ZoneFull: Code.RESOURCE_EXHAUSTED,
     cloud.DiskSnapshotElsewhere: Code.RESOURCE_EXHAUSTED,
+    cloud.CloneElsewhere: Code.RESOURCE_EXHAUSTED,
     cloud.DiskSizeNotAllowed: Code.OUT_OF_RANGE,
     # Never RESOURCE_EXHAUSTED, which a CO would interpret as a full node.
     cloud.Throttled: Code.UNAVAILABLE,
@@ -84,11 +88,16 @@ _log = logging.getLogger("mockdriver.driver")
 
 def codes_of(error_mapping: str) -> Codes:
     """Return the table with the deviations of a provider's real driver, if any."""
-    deviations = provider(error_mapping).error_codes
-    codes = CODES | {
-        getattr(cloud, name): grpc.StatusCode[code] for name, code in deviations.items()
-    }
-    if "Throttled" in deviations:
+    profile = provider(error_mapping)
+    codes: dict[Any, grpc.StatusCode] = {**CODES, **_by_class(profile.error_codes)}
+    for rpc, deviations in profile.rpc_error_codes.items():
+        codes |= {(rpc, error): code for error, code in _by_class(deviations).items()}
+    return codes
+
+
+def _by_class(deviations: Mapping[str, str]) -> Codes:
+    codes = {getattr(cloud, name): grpc.StatusCode[code] for name, code in deviations.items()}
+    if cloud.Throttled in codes:
         codes[driver.PatienceExhausted] = codes[cloud.Throttled]
     return codes
 
@@ -101,7 +110,7 @@ def status_of(error: Exception, rpc: str, codes: Codes = CODES) -> tuple[grpc.St
     """
     if isinstance(error, InjectedFailure):
         return grpc.StatusCode[error.code], str(error)
-    code = codes.get(type(error))
+    code = codes.get((rpc, type(error))) or codes.get(type(error))
     if code is not None:
         return code, truncate(str(error))
     _log.error("%s failed with an unexpected error", rpc, exc_info=error)

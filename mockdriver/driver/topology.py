@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 from functools import cache, lru_cache
 
 from csi_spec import csi_pb2
@@ -13,6 +13,7 @@ from mockdriver.cloud.resources import NO_TAGS
 from mockdriver.driver.errors import InvalidField, NoAccessibleZone
 from mockdriver.journal.violations import Rule
 from mockdriver.scenario.codec import record
+from mockdriver.scenario.driver_model import is_topology_value
 from mockdriver.scenario.provider_model import provider
 
 _MAX_PREFIX_LENGTH = 63
@@ -30,10 +31,28 @@ class TopologyKeys:
     zone: str
     region: str | None = None
     zone_aliases: tuple[str, ...] = ()
+    instance: str | None = None
+    node_segments: Mapping[str, str] = field(default_factory=dict, hash=False)
+    volume_keys: tuple[str, ...] = ()
+    regional_volume_keys: tuple[str, ...] = ()
 
     @property
     def names(self) -> list[str]:
+        """The zone and region keys."""
         return [key for key in (self.zone, *self.zone_aliases, self.region) if key]
+
+    @property
+    def node_keys(self) -> list[str]:
+        """The keys that only nodes report."""
+        return [key for key in (*self.node_segments, self.instance) if key]
+
+    def extra_segments(self, instance: Instance, type_: InstanceType) -> dict[str, str]:
+        """Return what a node reports besides its zone and region."""
+        segments = dict(self.node_segments)
+        # A kubelet turns segments into labels, so an invalid value would fail its registration.
+        if self.instance and is_topology_value(instance.id):
+            segments[self.instance] = instance.id
+        return {**segments, **type_.topology, **instance.topology}
 
     @classmethod
     def generic(cls, driver_name: str) -> TopologyKeys:
@@ -62,7 +81,7 @@ class TopologyKeys:
         """Raise InvalidField for a requirement that breaks a rule of CSI, or has unknown keys."""
         field = "accessibility_requirements"
         requisite, preferred = _distinct(requirement.requisite), _distinct(requirement.preferred)
-        known = self.names
+        known = [*self.names, *self.node_keys]
         for key in dict.fromkeys(key for item in (*requisite, *preferred) for key, _ in item):
             if key not in map(str.lower, known) and not is_extra(key):
                 raise InvalidField(
@@ -136,11 +155,24 @@ class TopologyBuilder:
         topology = _zone_topology(self.keys, zone, self._cloud.region)
         return csi_pb2.Topology(segments={**extra, **topology.segments}) if extra else topology
 
+    def of_volume(self, zones: Sequence[str], extra: Mapping[str, str]) -> list[csi_pb2.Topology]:
+        """Return the distinct topologies of a disk's zones, with the keys that volumes report."""
+        keys = self.keys
+        reported = keys.volume_keys
+        if keys.regional_volume_keys and len(zones) > 1 and set(zones) >= set(self._cloud.zones()):
+            reported = keys.regional_volume_keys
+        if not reported:
+            return [self.of_zone(zone, extra) for zone in zones]
+        distinct = dict.fromkeys(
+            tuple([(key, self.of_zone(zone).segments[key]) for key in reported]) for zone in zones
+        )
+        return [csi_pb2.Topology(segments={**extra, **dict(pairs)}) for pairs in distinct]
+
     def of_node(self, instance: Instance, type_: InstanceType) -> csi_pb2.Topology | None:
         """Return a node's topology. CSI forbids reporting one without the topology capability."""
         if not self._enabled:
             return None
-        return self.of_zone(instance.zone, {**type_.topology, **instance.topology})
+        return self.of_zone(instance.zone, self.keys.extra_segments(instance, type_))
 
 
 @cache

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Self
 
-from pydantic import Field
+from pydantic import Field, model_validator
 
 from mockdriver.cloud import CloudSnapshot
 from mockdriver.faults.fault_model import MAX_FAULTS, FaultModel
 from mockdriver.scenario.cloud_model import CloudModel, InstanceTemplate
 from mockdriver.scenario.driver_model import DriverModel
+from mockdriver.scenario.provider_model import provider
 from mockdriver.validation.errors import Diagnostic
 from mockdriver.validation.models import Model
 
@@ -32,6 +34,15 @@ class ScenarioModel(Model):
     """The steps that `mockdriver play` runs, with their expected results."""
     schema_url: str = Field(default="", alias="$schema")
     """The location of the JSON Schema, for editors. mockdriver ignores it."""
+
+    @model_validator(mode="wrap")
+    @classmethod
+    def _inherit_id_limit(cls, data: Any, handler: Callable[[Any], Self]) -> Self:
+        model = handler(data)
+        if "max_volume_id_bytes" in model.driver.model_fields_set:
+            return model
+        limit = {"max_volume_id_bytes": provider(model.cloud.provider).max_volume_id_bytes}
+        return model.model_copy(update={"driver": model.driver.model_copy(update=limit)})
 
 
 @dataclass(frozen=True)

@@ -9,7 +9,7 @@ from typing import Annotated, TypeVar
 from pydantic import Field
 
 from mockdriver.cloud.ids import GENERIC_IDS, IdFormats
-from mockdriver.faults.targets import ERROR_NAMES
+from mockdriver.faults.targets import ERROR_NAMES, rpcs
 from mockdriver.scenario.cloud_model import (
     ApiName,
     CloudModel,
@@ -20,12 +20,14 @@ from mockdriver.scenario.cloud_model import (
 from mockdriver.scenario.document.reader import read_document
 from mockdriver.scenario.driver_model import TopologyKeysModel
 from mockdriver.scenario.instance_rules import InstanceRule
+from mockdriver.scenario.parameter_rules import ParameterRules
 from mockdriver.scenario.providers import FILES
-from mockdriver.validation.field_types import OneOf, StatusCode
+from mockdriver.validation.field_types import MAX_CSI_BYTES, OneOf, StatusCode
 from mockdriver.validation.models import Model, validate
 
 _Model = TypeVar("_Model", bound=Model)
 _ErrorName = Annotated[str, OneOf("cloud error", ERROR_NAMES)]
+_RpcName = Annotated[str, OneOf("RPC", rpcs())]
 
 
 class Provider(Model):
@@ -40,6 +42,11 @@ class Provider(Model):
     zones: tuple[str, ...] = ()
     """The default zones. `{region}` expands to the region's name."""
     id_formats: IdFormats = GENERIC_IDS
+    max_volume_id_bytes: int = MAX_CSI_BYTES
+    """The default of `driver.max_volume_id_bytes`."""
+    parameters: ParameterRules = Field(default_factory=ParameterRules.model_construct)
+    read_only_many_file_systems: bool = False
+    """Whether `driver.reject_multi_node_file_systems` still allows MULTI_NODE_READER_ONLY."""
     slot_rules: InstanceTypeModel = Field(default_factory=InstanceTypeModel.model_construct)
     """Defaults for every instance type, including those that a scenario adds."""
     instance_names: str | None = None
@@ -55,6 +62,8 @@ class Provider(Model):
     """The defaults of `cloud.api` if `cloud.provider_rate_limits` is set."""
     error_codes: dict[_ErrorName, StatusCode] = Field(default_factory=dict)
     """Where the real driver deviates from the CSI spec; used by `driver.error_mapping`."""
+    rpc_error_codes: dict[_RpcName, dict[_ErrorName, StatusCode]] = Field(default_factory=dict)
+    """Deviations in single RPCs, which take precedence over `error_codes`."""
 
     def name_parts(self, name: str) -> dict[str, str] | None:
         """Split the name of an instance type, or return None if it is not well formed."""

@@ -60,7 +60,7 @@ def test_each_injected_cloud_error_maps_to_its_status_code(api: str, error: str)
     code = call(driver, api)
     expected = CODES[getattr(errors, error)].name
     # Unpublish and delete are idempotent, so they succeed if there is nothing to undo.
-    if api == "detach" and error not in ("TransitionUnderWay", "Throttled"):
+    if api == "detach" and error not in ("TransitionUnderWay", "InstanceBusy", "Throttled"):
         expected = "OK"
     if api.startswith("delete_") and error.endswith("NotFound"):
         expected = "OK"

@@ -6,6 +6,7 @@ import pytest
 
 from mockdriver.driver.errors import InvalidField
 from mockdriver.driver.new_volumes import MANY_ATTACHMENTS, read_max_attachments
+from mockdriver.scenario.parameter_rules import ParameterRules
 from tests.driver.small_driver import Mode, SmallDriver, assert_ok, capability
 
 MULTI_WRITER = [capability(Mode.MULTI_NODE_MULTI_WRITER)]
@@ -37,7 +38,7 @@ def test_max_attachments_comes_from_the_parameter_or_the_access_modes(
     value: str | None, many_nodes: bool, expected: int
 ) -> None:
     parameters = {} if value is None else {"max_attachments": value}
-    assert read_max_attachments(parameters, many_nodes) == expected
+    assert read_max_attachments(parameters, many_nodes, ParameterRules()) == expected
 
 
 @pytest.mark.parametrize(
@@ -46,7 +47,7 @@ def test_max_attachments_comes_from_the_parameter_or_the_access_modes(
 )
 def test_max_attachments_must_be_an_integer(value: str) -> None:
     with pytest.raises(InvalidField) as error:
-        read_max_attachments({"max_attachments": value}, False)
+        read_max_attachments({"max_attachments": value}, False, ParameterRules())
     assert str(error.value) == (f"parameters[max_attachments]: must be an integer, got {value!r}")
 
 

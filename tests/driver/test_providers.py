@@ -71,8 +71,13 @@ def test_every_provider_supports_a_volume_and_snapshot_lifecycle(name):
 @pytest.mark.parametrize(
     ("name", "pattern", "key", "zone"),
     [
-        ("aws", "vol-[0-9a-f]{17}", "topology.ebs.csi.aws.com/zone", "us-east-1a"),
-        ("alibaba", "d-[0-9a-z]{20}", "topology.kubernetes.io/zone", "cn-hangzhou-h"),
+        ("aws", "vol-[0-9a-f]{17}", "topology.kubernetes.io/zone", "us-east-1a"),
+        (
+            "alibaba",
+            "d-[0-9a-z]{20}",
+            "topology.diskplugin.csi.alibabacloud.com/zone",
+            "cn-hangzhou-h",
+        ),
         (
             "gcp",
             "projects/.+/zones/us-central1-a/disks/.+",
@@ -157,3 +162,49 @@ def test_azure_rate_limit_is_opt_in_and_per_instance(enabled):
 def test_unknown_name_errors_identify_the_scenario_key(cloud, message):
     with pytest.raises(ScenarioErrors, match=message):
         ScenarioDriver(provider="aws", **cloud)
+
+
+@pytest.mark.parametrize(
+    ("name", "segment"),
+    [
+        ("aws", {"kubernetes.io/os": "linux"}),
+        ("azure", {"topology.kubernetes.io/zone": "b"}),
+        ("alibaba", {"alibabacloud.com/ecs-instance-id": "i-1"}),
+    ],
+)
+def test_nodes_report_the_real_keys_and_requirements_may_use_them(name, segment):
+    driver = ScenarioDriver(provider=name, zones=["a", "b"], instances={"id": "i-1", "zone": "b"})
+    topology = driver.node_info().accessible_topology
+    assert topology == driver.controller_info().accessible_topology
+    assert segment.items() <= dict(topology.segments).items()
+    requirement = {"requisite": [{"segments": segment}]}
+    volume = assert_ok(driver.create("v", accessibility_requirements=requirement)).volume
+    assert [list(item.segments.values()) for item in volume.accessible_topology] == [["b"]]
+
+
+def test_an_alibaba_regional_volume_reports_only_its_region():
+    parameters = {"type": "cloud_regional_disk_auto"}
+    volume = assert_ok(ScenarioDriver(provider="alibaba").create("v", parameters=parameters)).volume
+    (topology,) = volume.accessible_topology
+    assert topology.segments == {"topology.kubernetes.io/region": "cn-hangzhou"}
+
+
+@pytest.mark.parametrize(
+    ("mapping", "create", "delete", "attached_elsewhere"),
+    [
+        ("spec", "UNAVAILABLE", "UNAVAILABLE", "FAILED_PRECONDITION"),
+        ("aws", "ABORTED", "INTERNAL", "INTERNAL"),
+        ("azure", "ABORTED", "UNKNOWN", "FAILED_PRECONDITION"),
+        ("gcp", "RESOURCE_EXHAUSTED", "RESOURCE_EXHAUSTED", "INVALID_ARGUMENT"),
+        ("alibaba", "INTERNAL", "INTERNAL", "ABORTED"),
+    ],
+)
+def test_error_codes_can_differ_by_rpc(mapping, create, delete, attached_elsewhere):
+    driver = ScenarioDriver(
+        {"error_mapping": mapping},
+        instances=[{"id": "i-1"}, {"id": "i-2", "published": ["d"]}],
+        api={api: {"burst": 0, "per_second": 0} for api in ("create_disk", "delete_disk")},
+    )
+    assert driver.create("v").code == create
+    assert driver.call_with_fields("DeleteVolume", volume_id="d").code == delete
+    assert driver.publish("d").code == attached_elsewhere

@@ -79,10 +79,6 @@ def test_get_capacity_reports_minimum_and_maximum_volume_size() -> None:
             "volume_capabilities.access_mode.mode",
             {"volume_capabilities": [capability(Mode.SINGLE_NODE_MULTI_WRITER)]},
         ),
-        (
-            "volume_capabilities[0].access_mode.mode",
-            {"volume_capabilities": [capability(Mode.UNKNOWN)]},
-        ),
     ],
 )
 def test_get_capacity_rejects_the_same_requests_as_create_volume(
@@ -115,3 +111,8 @@ def test_create_volume_falls_back_when_the_preferred_zone_is_full() -> None:
     first = assert_ok(driver.create("pvc-1", accessibility_requirements=requirement)).volume
     assert list(first.accessible_topology) == [topology(OTHER_ZONE)]
     assert assert_ok(driver.create("pvc-1", accessibility_requirements=requirement)).volume == first
+
+
+def test_get_capacity_treats_the_access_mode_unknown_as_no_constraint() -> None:
+    unknown = [capability(Mode.UNKNOWN)]
+    assert available_gib(two_zones(), volume_capabilities=unknown) == 2 * CAPACITY_GIB

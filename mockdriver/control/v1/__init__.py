@@ -12,6 +12,7 @@ _REQUEST_ONLY = frozenset(
         "Disk.no_replica_zones",
         "Disk.remove_tags",
         "Disk.set_tags",
+        "DiskType.no_capacity_gib",
         "DiskType.no_topology",
         "Instance.attached",
         "Instance.force",

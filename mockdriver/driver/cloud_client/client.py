@@ -157,9 +157,24 @@ class CloudClient:
         return self._mutate("create_disk", {"zone": zones[0]}, attempt, caller, token)
 
     def modify_disk(
-        self, id: str, caller: RpcContext, *, size_gib: Gib = 0, tags: Mapping[str, str] = NO_TAGS
+        self,
+        id: str,
+        caller: RpcContext,
+        *,
+        size_gib: Gib = 0,
+        tags: Mapping[str, str] = NO_TAGS,
+        type: str | None = None,
+        replica_zones: Sequence[str] = (),
     ) -> Disk:
-        attempt = partial(self._api.modify_disk, id, caller, size_gib=size_gib, tags=tags)
+        attempt = partial(
+            self._api.modify_disk,
+            id,
+            caller,
+            size_gib=size_gib,
+            tags=tags,
+            type=type,
+            replica_zones=replica_zones,
+        )
         return self._mutate("modify_disk", {"disk": id}, attempt, caller)
 
     def delete_disk(self, id: str, caller: RpcContext, *, token: ClientToken) -> None:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import (
     Disk,
 )
-from mockdriver.driver import access, new_volumes
+from mockdriver.driver import access, new_volumes, parameters
 from mockdriver.driver.capabilities import (
     SINGLE_NODE_MULTI_WRITER,
 )
@@ -30,10 +30,9 @@ class ControllerBase:
             volume.content_source.CopyFrom(source)
         if self._context.has_topology:
             type_ = self._region.disk_type(disk.type) if disk.type else None
-            for zone in disk.zones:
-                volume.accessible_topology.append(
-                    self._context.topology.of_zone(zone, type_.topology if type_ else {})
-                )
+            volume.accessible_topology.extend(
+                self._context.topology.of_volume(disk.zones, type_.topology if type_ else {})
+            )
         return volume
 
     def _check_modes_supported(
@@ -43,4 +42,21 @@ class ControllerBase:
     ) -> None:
         access.check_modes_supported(
             field, volume_capabilities, self._capabilities, SINGLE_NODE_MULTI_WRITER
+        )
+        if self._context.config.reject_multi_node_file_systems:
+            allow_read_only = self._region.provider.read_only_many_file_systems
+            access.check_single_node_file_systems(
+                field, volume_capabilities, allow_read_only=allow_read_only
+            )
+
+    def _check_parameters(self, values: Mapping[str, str]) -> None:
+        config = self._context.config
+        if config.reject_unknown_parameters:
+            parameters.check_known(self._region.settings, values, config.mutable_parameters)
+
+    def _max_attachments(
+        self, values: Mapping[str, str], volume_capabilities: Sequence[csi_pb2.VolumeCapability]
+    ) -> int:
+        return new_volumes.read_max_attachments(
+            values, access.wants_many_nodes(volume_capabilities), self._region.provider.parameters
         )

@@ -9,6 +9,7 @@ from csi_spec import csi_pb2
 from mockdriver.cloud import (
     Disk,
     DiskSnapshot,
+    DiskType,
 )
 from mockdriver.cloud.api import ClientToken
 from mockdriver.cloud.errors import (
@@ -18,7 +19,7 @@ from mockdriver.cloud.errors import (
     quoted,
 )
 from mockdriver.cloud.resources import format_size
-from mockdriver.driver import access, new_volumes, placement, topology
+from mockdriver.driver import access, new_volumes, parameters, placement, topology
 from mockdriver.driver.capabilities import (
     CLONE_VOLUME,
     CREATE_DELETE_SNAPSHOT,
@@ -28,10 +29,10 @@ from mockdriver.driver.capabilities import (
     PUBLISH_UNPUBLISH_VOLUME,
 )
 from mockdriver.driver.controller.base import ControllerBase
+from mockdriver.driver.disk_attempts import DiskAttempts
 from mockdriver.driver.errors import (
     IncompatibleRepeat,
     InvalidField,
-    NoAccessibleZone,
     NotUsable,
 )
 from mockdriver.driver.in_flight import RpcContext
@@ -50,8 +51,8 @@ class ProvisioningRpcs(ControllerBase):
         """
         self._check_create_request(request)
         new_volumes.check_range(request.capacity_range)
-        max_attachments = new_volumes.read_max_attachments(
-            request.parameters, access.wants_many_nodes(request.volume_capabilities)
+        max_attachments = self._max_attachments(
+            {**request.parameters, **request.mutable_parameters}, request.volume_capabilities
         )
         existing = self._cloud.find_disks(new_volumes.NAME_TAG, request.name, caller)
         if existing:
@@ -98,6 +99,7 @@ class ProvisioningRpcs(ControllerBase):
                     "mutable_parameters", f"need the capability {MODIFY_VOLUME}, which is off"
                 )
             self._check_mutable(request.mutable_parameters)
+        self._check_parameters(request.parameters)
         self._check_modes_supported(request.volume_capabilities)
         self._context.contents.check(request.volume_capabilities)
         if self._has_requirements(request):
@@ -108,16 +110,15 @@ class ProvisioningRpcs(ControllerBase):
     ) -> Disk:
         """Create the disk in the first zone that accepts it, or raise the last zone's error.
 
-        Zones are tried in order of preference (CSI spec, TopologyRequirement).
+        Zones and disk types are tried in order of preference (CSI spec, TopologyRequirement).
         """
         source = self._source(request, caller)
         if source is not None:
             self._context.contents.check(request.volume_capabilities, source.id)
         context = self._context
-        type_, count = self._region.choose_disk_type(request.parameters)
-        candidates = list(self._zones_for(request, source))
-        if count > 1:
-            candidates, count = placement.with_replicas(context, candidates, count)
+        types = self._region.choose_disk_types(request.parameters, request.mutable_parameters)
+        attempts = DiskAttempts(context, request, source, types)
+        self._check_applies(request.mutable_parameters, attempts.best()[0])
         default_gib = DEFAULT_SIZE_GIB if source is None else source.size_gib
         size_gib = choose_size_gib(
             request.capacity_range, default_gib, context.config.size_unit_bytes
@@ -125,7 +126,7 @@ class ProvisioningRpcs(ControllerBase):
         # All zones share one token, because a call that reports an error may have created the disk.
         token = ClientToken()
         while True:
-            zones = candidates[:count]
+            type_, zones = attempts.best()
             to_copy = [] if source is None or token.committed else [source.id]
             try:
                 with context.copies("vol", to_copy, token, zones) as ids:
@@ -143,8 +144,7 @@ class ProvisioningRpcs(ControllerBase):
                     )
             except (ZoneFull, DiskSnapshotElsewhere) as error:
                 # An injected error has no `zone`.
-                candidates.remove(getattr(error, "zone", zones[0]))
-                if len(candidates) < count:
+                if not attempts.rule_out(type_, getattr(error, "zone", zones[0])):
                     raise
 
     def _source(
@@ -163,21 +163,6 @@ class ProvisioningRpcs(ControllerBase):
         return (
             not topology.is_empty(request.accessibility_requirements) and self._context.has_topology
         )
-
-    def _zones_for(
-        self, request: csi_pb2.CreateVolumeRequest, source: Disk | DiskSnapshot | None
-    ) -> Sequence[str]:
-        """Return the zones that a new volume may be in, best first."""
-        if self._has_requirements(request):
-            return placement.zones_to_try(self._context, request.accessibility_requirements)
-        if isinstance(source, DiskSnapshot) and source.zones and self._context.has_topology:
-            return source.zones
-        zones = self._region.zones()
-        if (first := self._region.zone_of_first_instance()) is not None:
-            zones = list(dict.fromkeys([first, *zones]))
-        if not zones:
-            raise NoAccessibleZone("the cloud has no zone to create a volume in")
-        return zones[:1] if self._context.has_topology else zones
 
     def _require_compatible(self, disk: Disk, request: csi_pb2.CreateVolumeRequest) -> None:
         exists = f"volume {quoted(request.name)} exists"
@@ -203,6 +188,9 @@ class ProvisioningRpcs(ControllerBase):
 
     def _satisfies(self, disk: Disk, request: csi_pb2.CreateVolumeRequest) -> bool:
         requirement = request.accessibility_requirements
+        is_clone = request.volume_content_source.HasField("volume")
+        if is_clone and not requirement.requisite and self._region.settings.clones_stay_in_zone:
+            return True  # The source's zone overrode the preference.
         # If there are requisite topologies, any of them is acceptable, preferred or not.
         allowed = requirement.requisite or requirement.preferred
         return bool(placement.accessible(self._context, disk.zones, allowed))
@@ -237,18 +225,45 @@ class ProvisioningRpcs(ControllerBase):
     def ControllerModifyVolume(
         self, request: csi_pb2.ControllerModifyVolumeRequest, caller: RpcContext
     ) -> csi_pb2.ControllerModifyVolumeResponse:
-        """Update the mutable parameters in the request, and leave the others unchanged."""
+        """Update the mutable parameters in the request, and leave the others unchanged.
+
+        A new disk type changes the disk. If any value is rejected, none is applied.
+        """
         self._check_mutable(request.mutable_parameters)
-        self._context.describe_volume(request.volume_id, caller)
-        tags = new_volumes.mutable_tags(request.mutable_parameters)
-        self._cloud.modify_disk(request.volume_id, caller, tags=tags)
+        type_ = self._region.mutable_disk_type(request.mutable_parameters)
+        disk = self._context.describe_volume(request.volume_id, caller).disk
+        self._check_applies(request.mutable_parameters, type_.name if type_ else disk.type)
+        self._cloud.modify_disk(
+            disk.id,
+            caller,
+            tags=new_volumes.mutable_tags(request.mutable_parameters),
+            type=type_.name if type_ else None,
+            replica_zones=self._added_replicas(disk, type_) if type_ else (),
+        )
         return csi_pb2.ControllerModifyVolumeResponse()
 
-    def _check_mutable(self, mutable_parameters: Mapping[str, str]) -> None:
-        supported = self._context.config.mutable_parameters
-        for key in mutable_parameters:
-            if key not in supported and not key.startswith(new_volumes.KUBERNETES_PREFIX):
-                raise InvalidField(
-                    "mutable_parameters",
-                    f"unknown key {quoted(key)}; supported keys: {', '.join(supported) or 'none'}",
-                )
+    def _added_replicas(self, disk: Disk, type_: DiskType) -> Sequence[str]:
+        """Return the zones that a disk gains with a new type. Its topology cannot shrink."""
+        previous = self._region.disk_type(disk.type or "")
+        if type_.replicas == 1 and previous is not None and previous.replicas > 1:
+            raise InvalidField(
+                "mutable_parameters",
+                f"regional volume {quoted(disk.id)} cannot get the zonal type {quoted(type_.name)}",
+            )
+        if type_ == previous or type_.replicas <= len(disk.zones):
+            return ()
+        zones, count = placement.with_replicas(self._context, disk.zones, type_.replicas)
+        return zones[len(disk.zones) : count]
+
+    def _check_mutable(self, values: Mapping[str, str]) -> None:
+        config = self._context.config
+        parameters.check_mutable(
+            self._region.settings,
+            values,
+            config.mutable_parameters,
+            strict=config.reject_unknown_parameters,
+        )
+
+    def _check_applies(self, mutable_parameters: Mapping[str, str], disk_type: str | None) -> None:
+        if self._context.config.reject_unknown_parameters:
+            parameters.check_applies(self._region.settings, mutable_parameters, disk_type)

@@ -144,23 +144,22 @@ class QueryRpcs(ControllerBase):
     ) -> csi_pb2.GetCapacityResponse:
         """Return the free capacity of the matching zones, and the allowed range of volume sizes.
 
-        Capacity does not depend on volume capabilities or parameters, but values that CreateVolume
-        rejects are rejected here too.
+        Capacity depends only on the disk type, but parameters and capabilities that CreateVolume
+        rejects are rejected here too. The access mode UNKNOWN is no constraint.
         """
         self._check_modes_supported(request.volume_capabilities)
-        new_volumes.read_max_attachments(
-            request.parameters, access.wants_many_nodes(request.volume_capabilities)
-        )
-        self._region.choose_disk_type(request.parameters)
+        self._check_parameters(request.parameters)
+        self._max_attachments(request.parameters, request.volume_capabilities)
+        types = self._region.choose_disk_types(request.parameters, {})
         zones = self._region.zones()
         if request.HasField("accessible_topology") and self._context.has_topology:
             zones = placement.accessible(self._context, zones, [request.accessible_topology])
-        free = self._region.available_bytes(zones)
+        free = self._region.available_bytes(zones, types)
         response = csi_pb2.GetCapacityResponse(
-            available_capacity=min(sum(free), _INT64_MAX // GIB * GIB)
+            available_capacity=min(sum(total for total, _ in free), _INT64_MAX // GIB * GIB)
         )
         # The scheduler prefers this field to available_capacity, and a volume must fit in one zone.
-        largest = min(MAX_DISK_GIB * GIB, max(free, default=0))
+        largest = min(MAX_DISK_GIB * GIB, max((of_one_type for _, of_one_type in free), default=0))
         unit = self._context.config.size_unit_bytes
         response.maximum_volume_size.value = largest - largest % unit
         response.minimum_volume_size.value = unit

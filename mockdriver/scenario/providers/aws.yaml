@@ -1,12 +1,36 @@
+# A comment gives the source of each figure. Paths are relative to the repository in `source`.
 source: kubernetes-sigs/aws-ebs-csi-driver at 429e202e, and its issues 2064 and 2105
-date: "2026-11-29"
-topology_keys: {zone: topology.ebs.csi.aws.com/zone, zone_aliases: [topology.kubernetes.io/zone]}
+date: "2026-12-25"
+# NodeGetInfo in pkg/driver/node.go, and newCreateVolumeResponse in pkg/driver/controller.go.
+topology_keys:
+  zone: topology.ebs.csi.aws.com/zone
+  zone_aliases: [topology.kubernetes.io/zone]
+  node_segments: {kubernetes.io/os: linux}
+  volume_keys: [topology.kubernetes.io/zone]
+# The region and its zone names are examples in the provider's format.
 zones: ["{region}a", "{region}b", "{region}c"]
+# The ID lengths are from memory.
 id_formats:
   instance: "i-{serial:0>17}"
   boot_disk: "vol-{hex:.17}"
   disk: "vol-{hex:.17}"
   snapshot: "snap-{hex:.17}"
+# pkg/driver/constants.go, and parseModifyVolumeParameters in controller_modify_volume.go.
+parameters:
+  known: [allowautoiopsincreaseonmodify, allowautoiopspergbincrease, blockattachuntilinitialized,
+    blockexpress, blocksize, bytesperinode, encrypted, ext4bigalloc, ext4clustersize,
+    ext4encryptionsupport, fstype, inodesize, iops, iopspergb, kmskeyid, numberofinodes,
+    tagspecification*, throughput, volumeinitializationrate]
+  mutable:
+    type: disk_type
+    volumeType: disk_type
+    iops: integer
+    iopspergb: integer
+    throughput: integer
+    allowautoiopsincreaseonmodify: string
+    tagSpecification*: tag
+    tagDeletion*: string
+# getVolumesLimit in pkg/driver/node.go.
 slot_rules: {network_interfaces_share_slots: true, boot_disk_uses_slot: true}
 # The size is the number before "xlarge" or "xl", or 1 without one.
 instance_names: '(?P<family>[a-z][a-z0-9-]*)\.(?P<variant>nano|micro|small|medium|large|(metal-)?(?P<size>\d{1,4})?xl(arge)?|metal)'
@@ -64,9 +88,13 @@ instance_rules:
   - {family: 'a1|t3a?|t4g|[cmr]5(a|b|n|zn)?|[cmr]6(a|gn?|in?)|[cmr]7gn?|x2iezn|hpc6a|hpc7g', slots: 28}
 cloud:
   region: us-east-1
+  # checkSourceTopology in pkg/driver/controller.go.
+  clones_stay_in_zone: true
+  # pkg/cloud/cloud.go.
   default_disk_type: gp3
   disk_types: {gp3: {}, gp2: {}, io1: {}, io2: {}, sc1: {}, st1: {}, standard: {}}
   instance_types:
+    # Listed from the start, from pkg/cloud/limits. The split into GPUs and disks is from memory.
     # Shared limits. The EBS driver's table has already subtracted the primary network interface,
     # GPUs and local disks, so its 27 for m5.large is 28 slots here.
     t3.medium: {slots: 28}
@@ -91,6 +119,8 @@ cloud:
     m7i.48xlarge: {slots: 128, network_interfaces_share_slots: false}
     p4d.24xlarge: {slots: 28, network_interfaces_share_slots: false}
     p5.48xlarge: {slots: 64, network_interfaces_share_slots: false}
+# Reads: "Request throttling for the Amazon EC2 API" in the EC2 Developer Guide.
+# The write limits and max_ids are from memory.
 rate_limits:
   describe_instances: &describe {burst: 100, per_second: 20, max_ids: 1000}
   describe_types: *describe
@@ -103,4 +133,14 @@ rate_limits:
   modify_disk: *mutate
   create_snapshot: *mutate
   delete_snapshot: *mutate
-error_codes: {Throttled: INTERNAL, ZoneMismatch: INTERNAL}
+# pkg/driver/controller.go returns INTERNAL for errors that it does not recognize, and ABORTED in
+# CreateVolume.
+error_codes:
+  Throttled: INTERNAL
+  ZoneMismatch: INTERNAL
+  AttachedElsewhere: INTERNAL
+  TooManyAttachments: INTERNAL
+  DiskInUse: INTERNAL
+rpc_error_codes:
+  CreateVolume: {Throttled: ABORTED, ZoneFull: ABORTED}
+  ControllerExpandVolume: {DiskNotFound: INTERNAL, ZoneFull: INTERNAL}

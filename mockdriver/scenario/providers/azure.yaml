@@ -1,13 +1,63 @@
+# A comment gives the source of each figure. Paths are relative to the repository in `source`.
 source: kubernetes-sigs/azuredisk-csi-driver at d983d613
-date: "2026-11-29"
-topology_keys: {zone: topology.disk.csi.azure.com/zone}
+date: "2026-12-25"
+# NodeGetInfo in pkg/azuredisk/nodeserver.go, and CreateVolume in controllerserver.go.
+topology_keys:
+  zone: topology.disk.csi.azure.com/zone
+  zone_aliases: [topology.kubernetes.io/zone]
+  volume_keys: [topology.disk.csi.azure.com/zone]
+# The region and its zone names are examples in the provider's format.
 zones: ["{region}-1", "{region}-2", "{region}-3"]
+# ManagedDiskPath in pkg/azureconstants, with a resource group of up to 90 characters and a disk
+# name of up to 80 (both from memory), is at most 272 bytes.
+max_volume_id_bytes: 512
 id_formats:
   instance: "aks-nodepool1-vmss{serial:0>6}"
   boot_disk: "/subscriptions/00000000-0000-0000-0000-000000000000/resourceGroups/mock/providers/Microsoft.Compute/disks/os-{hex:.16}"
   disk: "/subscriptions/00000000-0000-0000-0000-000000000000/resourceGroups/mock/providers/Microsoft.Compute/disks/disk-{serial}"
   snapshot: "/subscriptions/00000000-0000-0000-0000-000000000000/resourceGroups/mock/providers/Microsoft.Compute/snapshots/s-{serial}"
-# Azure counts data disks only.
+# ParseDiskParameters in pkg/azureutils/azure_disk_utils.go, which also reads mutable parameters.
+parameters:
+  known: [attachdiskinitialdelay, cachingmode, device-setting/*, diskaccessid, diskencryptionsetid,
+    diskencryptiontype, diskiopsreadwrite, diskmbpsreadwrite, diskname, enableasyncattach,
+    enablebursting, enableperformanceplus, fstype, kind, location, logicalsectorsize, maxshares,
+    networkaccesspolicy, perfprofile, publicnetworkaccess, resourcegroup, storageaccounttype,
+    subscriptionid, tags, tagvaluedelimiter, useragent, writeacceleratorenabled, zoned]
+  type_aliases: [storageaccounttype]
+  max_attachments: maxshares
+  mutable_ignores_case: true
+  mutable:
+    skuName: disk_type
+    storageAccountType: disk_type
+    DiskIOPSReadWrite: integer
+    DiskMBpsReadWrite: integer
+    # The real driver also accepts the other keys here, but they affect only a new volume.
+    attachDiskInitialDelay: integer
+    logicalSectorSize: integer
+    maxShares: integer
+    enablePerformancePlus: boolean
+    cachingMode: string
+    device-setting/*: string
+    diskAccessID: string
+    diskEncryptionSetID: string
+    diskEncryptionType: string
+    diskName: string
+    enableAsyncAttach: string
+    enableBursting: string
+    fsType: string
+    kind: string
+    location: string
+    networkAccessPolicy: string
+    perfProfile: string
+    publicNetworkAccess: string
+    resourceGroup: string
+    subscriptionID: string
+    tags: string
+    tagValueDelimiter: string
+    userAgent: string
+    writeAcceleratorEnabled: string
+    zoned: string
+# Azure counts data disks only (NodeGetInfo).
 slot_rules: {network_interfaces_share_slots: false, boot_disk_uses_slot: false}
 # The size is the number of vCPUs before any constraint: 8 in Standard_E8-4s_v5. The driver also
 # lists sizes of other tiers, such as Basic_A1 and SQLG7.
@@ -47,6 +97,9 @@ instance_rules:
   - {family: NC, variant: 'ads_A100_v4', slots: {24: 8, 48: 16, 96: 32}}
 cloud:
   region: eastus
+  # CreateVolume in pkg/azuredisk/controllerserver.go, which also gives ZRS disks three zones.
+  clones_stay_in_zone: true
+  # pkg/azureutils/azure_disk_utils.go and docs/driver-parameters.md.
   disk_type_parameter: skuName
   default_disk_type: StandardSSD_LRS
   disk_types:
@@ -57,6 +110,7 @@ cloud:
     UltraSSD_LRS: {}
     StandardSSD_ZRS: {replicas: 3}
     Premium_ZRS: {replicas: 3}
+  # Listed from the start, from azure_dd_max_disk_count.go.
   instance_types:
     Standard_B1s: {slots: 2}
     Standard_D2s_v3: {slots: 4}
@@ -64,7 +118,22 @@ cloud:
     Standard_D4s_v6: {slots: 12}
     Standard_L8s_v3: {slots: 16}
     Standard_M128s: {slots: 64}
+# "Compute throttling limits" on Microsoft Learn: 12 updates per VM, refilled at 4 per minute.
 rate_limits:
-  attach: &update {burst: 12, per_second: 0.2, per_instance: true}
+  attach: &update {burst: 12, per_second: 0.0666666667, per_instance: true}
   detach: *update
-error_codes: {SlotsExhausted: INTERNAL, DiskTypeLimitExceeded: INTERNAL}
+# pkg/azuredisk/controllerserver.go. DeleteVolume returns the cloud's error without a code.
+error_codes:
+  SlotsExhausted: INTERNAL
+  DiskTypeLimitExceeded: INTERNAL
+  DiskTypeNotSupported: INTERNAL
+  ZoneMismatch: INTERNAL
+  ZoneFull: INTERNAL
+rpc_error_codes:
+  CreateVolume: {Throttled: ABORTED}
+  DeleteVolume: {Throttled: UNKNOWN, DiskInUse: UNKNOWN}
+  ControllerPublishVolume: &internal {Throttled: INTERNAL}
+  ControllerUnpublishVolume: *internal
+  ControllerModifyVolume: *internal
+  ControllerExpandVolume: {Throttled: INTERNAL, DiskNotFound: INTERNAL}
+  CreateSnapshot: *internal

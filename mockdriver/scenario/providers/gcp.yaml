@@ -1,13 +1,38 @@
+# A comment gives the source of each figure. Paths are relative to the repository in `source`.
 source: kubernetes-sigs/gcp-compute-persistent-disk-csi-driver at b560165c, and its issue 1819
-date: "2026-11-29"
+date: "2026-12-25"
+# NodeGetInfo in pkg/gce-pd-csi-driver/node.go.
 topology_keys: {zone: topology.gke.io/zone}
+# The region and its zone names are examples in the provider's format.
 zones: ["{region}-a", "{region}-b", "{region}-c"]
+# The ID formats are in pkg/common/utils.go. A project of 30 characters and a disk name of 63 (the
+# limits are from memory) exceed 128 bytes.
+max_volume_id_bytes: 256
 id_formats:
   instance: "projects/mock/zones/{zone}/instances/node-{serial}"
   boot_disk: "projects/mock/zones/{zone}/disks/boot-{hex:.16}"
   disk: "projects/mock/zones/{zone}/disks/disk-{serial}"
   regional_disk: "projects/mock/regions/{region}/disks/disk-{serial}"
   snapshot: "projects/mock/global/snapshots/snapshot-{serial}"
+# validateVolumeCapability in pkg/gce-pd-csi-driver/utils.go.
+read_only_many_file_systems: true
+# pkg/parameters. The disk types of mutable keys are flags in deploy/kubernetes/base/controller.
+parameters:
+  known: [access-mode, availability-class, csiprovisionersecretname, csiprovisionersecretnamespace,
+    data-cache-mode, data-cache-size, disk-encryption-kms-key, disk-type-preference,
+    enable-confidential-storage, enable-multi-zone-provisioning, hyperdisk-type, labels, pd-type,
+    provisioned-iops-on-create, provisioned-throughput-on-create, resource-tags, storage-pools,
+    use-allowed-disk-topology]
+  lowercase_values: true
+  type_choices:
+    dynamic:
+      defaults: {hyperdisk-type: hyperdisk-balanced, pd-type: pd-balanced}
+      preference: disk-type-preference
+  mutable_ignores_case: true
+  mutable: {iops: quantity, throughput: quantity}
+  mutable_disk_types:
+    iops: [hyperdisk-balanced, hyperdisk-extreme]
+    throughput: [hyperdisk-balanced, hyperdisk-throughput, hyperdisk-ml]
 # The driver's figures have already subtracted the boot disk.
 slot_rules: {network_interfaces_share_slots: false, boot_disk_uses_slot: false}
 # The size is the number of vCPUs, or of GPUs in a name such as a4x-highgpu-4g.
@@ -58,6 +83,9 @@ instance_rules:
   - {family: 'ct[345](l|p|lp)?', slots: 127}
 cloud:
   region: us-central1
+  # cloningLocationRequirements in pkg/gce-pd-csi-driver/controller.go.
+  clones_stay_in_zone: true
+  # pkg/parameters/parameters.go.
   default_disk_type: pd-standard
   regional_parameters: {replication-type: regional-pd}
   # The node labeler's ConfigMap, and IsRegional in pkg/parameters/types.go.
@@ -82,6 +110,7 @@ cloud:
     c4-standard-2: {}
     c4a-standard-8: {}
     c4d-standard-2: {}
+# From memory: 1,500 requests per minute. The real quotas depend on the project and the method.
 rate_limits:
   describe_instances: &per_minute {burst: 1500, per_second: 25}
   describe_types: *per_minute
@@ -94,7 +123,15 @@ rate_limits:
   modify_disk: *per_minute
   create_snapshot: *per_minute
   delete_snapshot: *per_minute
+# CodeForError in pkg/common/utils.go, and codeForGCEOpError in
+# pkg/gce-cloud-provider/compute/gce-compute.go. That a zone mismatch is HTTP 400 is from memory.
 error_codes:
+  AttachedElsewhere: INVALID_ARGUMENT
+  TooManyAttachments: INVALID_ARGUMENT
+  DiskInUse: INVALID_ARGUMENT
+  ZoneMismatch: INVALID_ARGUMENT
+  CloneElsewhere: INVALID_ARGUMENT
+  ZoneFull: UNAVAILABLE
   SlotsExhausted: INVALID_ARGUMENT
   DiskTypeLimitExceeded: INVALID_ARGUMENT
   Throttled: RESOURCE_EXHAUSTED

@@ -1,0 +1,92 @@
+"""Checks the keys and values of volume parameters against a provider's rules."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from fnmatch import fnmatchcase
+
+from mockdriver.cloud import Region
+from mockdriver.cloud.errors import quoted
+from mockdriver.cloud.resources import GENERIC_PROVIDER
+from mockdriver.driver.errors import InvalidField
+from mockdriver.driver.new_volumes import KUBERNETES_PREFIX, MAX_ATTACHMENTS
+from mockdriver.scenario.driver_model import DEFAULT_MUTABLE_PARAMETERS
+from mockdriver.scenario.parameter_rules import ValueRule
+from mockdriver.scenario.provider_model import provider
+
+_VALUE_FORMATS = {
+    "integer": (r"\+?[0-9]{1,9}", "an integer from 0 to 999999999"),
+    "quantity": (
+        r"\+?([0-9]+\.?[0-9]*|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?",
+        "a quantity such as 3000 or 150Mi",
+    ),
+    "boolean": ("[01tTfF]|[tT]rue|TRUE|[fF]alse|FALSE", "true or false"),
+    "tag": ("(?s)[^=]+=.*", "a tag in the form key=value"),
+}
+"""A pattern and a description for each kind of value that has a syntax."""
+
+
+def check_known(region: Region, parameters: Iterable[str], mutable: Sequence[str] | None) -> None:
+    """Raise InvalidField for a key that neither the real driver nor the scenario defines."""
+    known = provider(region.provider).parameters.known
+    own = [region.disk_type_parameter, *region.regional_parameters, MAX_ATTACHMENTS]
+    if mutable is None and region.provider == GENERIC_PROVIDER:
+        mutable = DEFAULT_MUTABLE_PARAMETERS
+    supported = list(dict.fromkeys(key.lower() for key in (*own, *known, *(mutable or ()))))
+    for key in sorted(parameters):
+        if not key.startswith(KUBERNETES_PREFIX) and not _find(key, supported, ignore_case=True):
+            raise _unknown_key("parameters", key, supported)
+
+
+def check_mutable(
+    region: Region, values: Mapping[str, str], listed: Sequence[str] | None, *, strict: bool
+) -> None:
+    """Raise InvalidField for an unsupported key, or for a value that the real driver rejects.
+
+    `listed` replaces the default keys. With `strict`, a provider accepts only its own keys.
+    """
+    rules = provider(region.provider).parameters
+    mutable = dict(rules.mutable)
+    if not (strict and mutable):
+        rule: ValueRule = "quantity" if mutable else "string"
+        mutable |= {key: rule for key in DEFAULT_MUTABLE_PARAMETERS if key not in mutable}
+    for key, value in sorted(values.items()):
+        if key.startswith(KUBERNETES_PREFIX):
+            continue
+        match = _find(key, mutable, ignore_case=rules.mutable_ignores_case)
+        if (match is None) if listed is None else (key not in listed):
+            raise _unknown_key("mutable_parameters", key, mutable if listed is None else listed)
+        if match is not None:
+            _check_value(f"mutable_parameters[{key}]", value, mutable[match])
+
+
+def check_applies(region: Region, mutable_keys: Iterable[str], disk_type: str | None) -> None:
+    """Raise InvalidField for a mutable key that the real driver rejects for a disk type."""
+    by_key = provider(region.provider).parameters.mutable_disk_types
+    for key in sorted(mutable_keys):
+        types = by_key.get(key.lower())
+        if types and disk_type is not None and disk_type not in types:
+            problem = f"applies only to {', '.join(types)}, but the type is {quoted(disk_type)}"
+            raise InvalidField(f"mutable_parameters[{key}]", problem)
+
+
+def _find(key: str, patterns: Iterable[str], *, ignore_case: bool) -> str | None:
+    fold = str.lower if ignore_case else str
+    return next((item for item in patterns if fnmatchcase(fold(key), fold(item))), None)
+
+
+def _check_value(field: str, value: str, rule: ValueRule) -> None:
+    if isinstance(rule, tuple):
+        if value not in rule:
+            raise InvalidField(field, f"must be one of {', '.join(rule)}, got {quoted(value)}")
+    elif rule in _VALUE_FORMATS:
+        pattern, expected = _VALUE_FORMATS[rule]
+        if not re.fullmatch(pattern, value):
+            raise InvalidField(field, f"must be {expected}, got {quoted(value)}")
+
+
+def _unknown_key(field: str, key: str, supported: Iterable[str]) -> InvalidField:
+    return InvalidField(
+        field, f"unknown key {quoted(key)}; supported keys: {', '.join(supported) or 'none'}"
+    )

@@ -1,0 +1,147 @@
+"""Parameters of real StorageClasses and VolumeAttributesClasses, and their effect on the disk."""
+
+import pytest
+
+from tests.driver.scenario_driver import ScenarioDriver
+from tests.driver.small_driver import Mode, assert_ok, capability
+
+ALIBABA_ZONE = "topology.diskplugin.csi.alibabacloud.com/zone"
+
+
+def create(driver, name="v", **fields):
+    volume = assert_ok(driver.create(name, **fields)).volume
+    return driver.control("GetDisk", id=volume.volume_id)
+
+
+def modify(driver, id="d", **values):
+    return driver.call_with_fields(
+        "ControllerModifyVolume", volume_id=id, mutable_parameters=values
+    )
+
+
+@pytest.mark.parametrize(
+    ("provider", "parameters", "mutable", "expected"),
+    [
+        ("aws", {"type": "gp3"}, {"type": "io2", "tagSpecification_1": "a="}, ("io2", 1, 1)),
+        ("aws", {"Type": "gp2"}, {"volumeType": "io1"}, ("io1", 1, 1)),
+        ("gcp", {"type": "PD-SSD", "replication-type": "Regional-PD"}, {}, ("pd-ssd", 2, 1)),
+        ("gcp", {"type": "hyperdisk-ml"}, {"Throughput": "150Mi"}, ("hyperdisk-ml", 1, 1)),
+        ("gcp", {"type": "dynamic", "disk-type-preference": "pd-type"}, {}, ("pd-balanced", 1, 1)),
+        (
+            "azure",
+            {"storageAccountType": "Premium_ZRS", "maxShares": "2"},
+            {},
+            ("Premium_ZRS", 3, 2),
+        ),
+        ("azure", {"skuName": "Premium_ZRS"}, {"skuname": "Premium_LRS"}, ("Premium_LRS", 1, 1)),
+        ("alibaba", {}, {}, ("cloud_ssd", 1, 1)),
+        ("alibaba", {"type": "available", "multiAttach": "true"}, {}, ("cloud_ssd", 1, 16)),
+        ("alibaba", {"type": "cloud_auto,cloud"}, {"diskTags/a": "b"}, ("cloud_auto", 1, 1)),
+    ],
+)
+def test_parameters_select_the_type_zones_and_shares(provider, parameters, mutable, expected):
+    driver = ScenarioDriver({"reject_unknown_parameters": True}, provider=provider)
+    disk = create(driver, parameters=parameters, mutable_parameters=mutable)
+    assert (disk.type, 1 + len(disk.replica_zones), disk.max_attachments) == expected
+
+
+def test_a_fallback_type_is_tried_before_another_zone():
+    driver = ScenarioDriver(provider="alibaba", disk_types={"cloud_essd": {"capacity_gib": 10}})
+    zones = [{"segments": {ALIBABA_ZONE: f"cn-hangzhou-{letter}"}} for letter in "ih"]
+    fields = {
+        "parameters": {"type": "cloud_essd,cloud_ssd"},
+        "accessibility_requirements": {"requisite": zones, "preferred": zones},
+    }
+    disks = [create(driver, name, **fields) for name in "ab"]
+    assert [disk.type for disk in disks] == ["cloud_essd", "cloud_ssd"]
+    assert {disk.zone for disk in disks} == {"cn-hangzhou-i"}
+
+
+def test_a_fallback_list_skips_types_that_the_preferred_node_refuses():
+    driver = ScenarioDriver(
+        provider="alibaba",
+        instance_types={"old": {"disk_types": {"cloud_ssd": 8}}},
+        instances=[{"id": "i-1"}, {"id": "i-2", "type": "old"}],
+    )
+    for node, expected in (("i-1", "cloud_essd"), ("i-2", "cloud_ssd")):
+        requirement = {"preferred": [driver.controller_info(node).accessible_topology]}
+        parameters = {"type": "cloud_essd,cloud_ssd"}
+        disk = create(driver, node, parameters=parameters, accessibility_requirements=requirement)
+        assert disk.type == expected
+
+
+def test_the_zone_parameter_selects_a_zone():
+    parameters = {"zoneId": "cn-beijing-a,cn-hangzhou-j"}
+    assert create(ScenarioDriver(provider="alibaba"), parameters=parameters).zone == "cn-hangzhou-j"
+
+
+@pytest.mark.parametrize(
+    ("provider", "values"),
+    [
+        ("aws", {"type": "io3", "iops": "9000"}),
+        ("aws", {"type": "io2", "iops": "banana"}),
+        ("aws", {"tagSpecification_1": "no value"}),
+        ("aws", {"IOPS": "3000"}),
+        ("gcp", {"throughput": "150MB"}),
+        ("azure", {"skuName": "premium_lrs"}),
+        ("azure", {"DiskIOPSReadWrite": "1k"}),
+        ("azure", {"iops": "banana"}),
+        ("alibaba", {"performanceLevel": "PL9"}),
+        ("alibaba", {"type": "cloud_essd,cloud_ssd"}),
+    ],
+)
+def test_an_infeasible_value_is_rejected_and_nothing_is_applied(provider, values):
+    driver = ScenarioDriver(provider=provider, disks=[{"id": "d"}])
+    before = driver.control("GetDisk", id="d")
+    assert modify(driver, **values).code == "INVALID_ARGUMENT"
+    assert driver.create("v", mutable_parameters=values).code == "INVALID_ARGUMENT"
+    assert list(driver.control("ListDisks").disks) == [before]
+
+
+def test_modifying_the_type_changes_the_disk():
+    driver = ScenarioDriver(provider="azure", disks=[{"id": "d", "type": "Standard_LRS"}])
+    assert_ok(modify(driver, skuName="Premium_ZRS"))
+    disk = driver.control("GetDisk", id="d")
+    assert (disk.type, disk.replica_zones) == ("Premium_ZRS", ["eastus-2", "eastus-3"])
+    assert modify(driver, skuName="Premium_LRS").code == "INVALID_ARGUMENT"
+
+
+def test_a_new_type_must_suit_the_instance_and_have_capacity():
+    driver = ScenarioDriver(
+        provider="aws",
+        disk_types={"io1": {"capacity_gib": 9}},
+        instance_types={"t": {"disk_types": {"gp3": 1, "io1": 1, "gp2": 1}}},
+        instances={"type": "t", "published": ["d"]},
+        disks=[{"id": "d", "type": "gp3"}],
+    )
+    codes = [modify(driver, type=name).code for name in ("io2", "io1", "gp2", "gp2")]
+    assert codes == ["INVALID_ARGUMENT", "RESOURCE_EXHAUSTED", "OK", "OK"]
+
+
+def test_listed_mutable_keys_replace_those_of_the_provider():
+    settings = {"mutable_parameters": ["iops", "throughput"]}
+    driver = ScenarioDriver(settings, provider="aws", disks=[{"id": "d"}])
+    driver = ScenarioDriver(text=driver.control("State.ExportScenario").yaml)
+    assert modify(driver, type="io2").code == "INVALID_ARGUMENT"
+
+
+@pytest.mark.parametrize(("enabled", "code"), [(False, "OK"), (True, "INVALID_ARGUMENT")])
+def test_stricter_checks_are_opt_in(enabled, code):
+    settings = {"reject_unknown_parameters": enabled, "reject_multi_node_file_systems": enabled}
+    driver = ScenarioDriver(settings, provider="gcp")
+    driver = ScenarioDriver(text=driver.control("State.ExportScenario").yaml)
+    assert driver.create("a", parameters={"typo": "x"}).code == code
+    assert driver.create("b", mutable_parameters={"iops": "3000"}).code == code
+    many_writers = [capability(Mode.MULTI_NODE_MULTI_WRITER)]
+    assert driver.create("c", volume_capabilities=many_writers).code == code
+    assert_ok(driver.create("d", volume_capabilities=[capability(Mode.MULTI_NODE_READER_ONLY)]))
+    assert_ok(driver.create("e", parameters={"csi.storage.k8s.io/pv/name": "e", "Labels": "a=b"}))
+
+
+@pytest.mark.parametrize(
+    ("settings", "code"), [({}, "OK"), ({"max_volume_id_bytes": 128}, "INVALID_ARGUMENT")]
+)
+def test_azure_accepts_ids_of_the_real_length(settings, code):
+    driver = ScenarioDriver(settings, provider="azure")
+    driver = ScenarioDriver(text=driver.control("State.ExportScenario").yaml)
+    assert driver.call_with_fields("DeleteVolume", volume_id="x" * 272).code == code
