@@ -58,7 +58,7 @@ def test_disk_round_trips_through_message_and_model() -> None:
 
 
 def test_none_leaves_a_message_field_unset() -> None:
-    converted = message(cloud_pb2.InstanceType, InstanceType("t"))
+    converted = message(cloud_pb2.InstanceType, InstanceType("t"), warnings=None)
     assert not converted.HasField("slots")
     assert converted.HasField("boot_disk_uses_slot")
 
