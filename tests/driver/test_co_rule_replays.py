@@ -328,7 +328,7 @@ def test_history_is_empty_after_a_lifecycle_with_errors(co):
     co.step(ATTACH, replace(volume, id="unknown"))
 
     history = co.driver.rules._history
-    assert not (history.volumes or history.steps._volumes or history.steps._volume_by_path)
+    assert (history.volumes, history.steps._volumes, history.steps._volume_by_path) == ({}, {}, {})
 
 
 def test_abandoned_steps_are_bounded(co, monkeypatch):
