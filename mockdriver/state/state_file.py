@@ -8,8 +8,10 @@ Writes are not fsynced: the file survives a killed process, but not a power fail
 from __future__ import annotations
 
 import json
+import logging
 import os
 import sqlite3
+import stat
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager, suppress
 from hashlib import blake2b
@@ -36,6 +38,8 @@ _IN_USE = "is in use by another process"
 
 Key = tuple[str, int | str]
 """The kind of a record and its key within that kind."""
+
+_log = logging.getLogger("mockdriver")
 
 
 class StateFileError(ValueError):
@@ -68,6 +72,7 @@ class StateFile:
             if self._start_over and self._exists():
                 for suffix in ("", "-wal", "-shm", "-journal"):
                     self._path_with_suffix(suffix).unlink(missing_ok=True)
+            self._create_private_or_warn()
             self._database = on_error.enter_context(closing(self._connect("rwc")))
             run = self._database.execute
             run("pragma locking_mode = exclusive")
@@ -118,6 +123,20 @@ class StateFile:
     def close(self) -> None:
         with self._lock:
             self._database.close()
+
+    def _create_private_or_warn(self) -> None:
+        """Create the file with mode 0600, which SQLite copies to the side files."""
+        path = self._path_with_suffix("")
+        try:
+            path.touch(0o600, exist_ok=False)
+        except FileExistsError:
+            if (mode := stat.S_IMODE(path.stat().st_mode)) & 0o077:
+                _log.warning(
+                    "the state file %s has mode %04o, but it holds mount flags, which can contain "
+                    "secrets; restrict it with chmod 600",
+                    self.path,
+                    mode,
+                )
 
     def _error(self, problem: str) -> StateFileError:
         return StateFileError(f"{self.path} {problem}")
