@@ -15,6 +15,7 @@ from pathlib import Path
 
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.errors import InvalidField, PathInTheWay
+from mockdriver.driver.mounts.kubelet_directory import explaining_invisible
 from mockdriver.driver.mounts.removal import remove_directory
 from mockdriver.driver.mounts.safe_path import (
     PathEntry,
@@ -46,7 +47,10 @@ class DirectoryTargets(Targets):
 
     def stage(self, target: Target) -> None:
         field, create = "staging_target_path", target.create_missing_directories
-        with opened(field, real_path(target), create_parents=create) as entry:
+        with (
+            explaining_invisible(field, Path(target.path)),
+            opened(field, real_path(target), create_parents=create) as entry,
+        ):
             if create:
                 create_directory(entry.name, entry.parent_fd)
             status = _lstat_rejecting_symlink(field, entry)
@@ -63,7 +67,10 @@ class DirectoryTargets(Targets):
                 "the kubelet requires a real block device; use --node-mounts bind",
             )
         field = "target_path"
-        with opened(field, path, create_parents=target.create_missing_directories) as entry:
+        with (
+            explaining_invisible(field, Path(path).parent),
+            opened(field, path, create_parents=target.create_missing_directories) as entry,
+        ):
             status = _lstat_rejecting_symlink(field, entry)
             if status is not None:
                 if _has_expected_type(status, access.block) and _mark_of(entry) == volume_id:

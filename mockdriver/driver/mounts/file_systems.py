@@ -22,6 +22,14 @@ KINDS = {
 }
 """The supported file system types, each with its mkfs options."""
 
+_NEW_XFS_FEATURES = (
+    ("-i", "nrext64=0"),
+    ("-i", "exchange=0"),
+    ("-n", "parent=0"),
+    ("-m", "metadir=0"),
+)
+"""Turns off the features that Linux 5.15 cannot mount, which a newer mkfs may enable by default."""
+
 MIN_BYTES = {"ext4": 256 * 1024, "xfs": 300 * 1024**2}
 """Images of smaller volumes get this size, so that mkfs accepts them."""
 
@@ -51,8 +59,16 @@ def detect(image: Path) -> str | None:
 
 def make(kind: str, image: Path) -> None:
     """Format an image. Raises OSError."""
+    options = [*KINDS[kind], *(_portable_xfs_options() if kind == "xfs" else ())]
     with closing(os.open(image, os.O_RDWR)) as file:
-        _run(f"mkfs.{kind}", "-q", *KINDS[kind], f"/proc/self/fd/{file}", target=file)
+        _run(f"mkfs.{kind}", "-q", *options, f"/proc/self/fd/{file}", target=file)
+
+
+def _portable_xfs_options() -> Iterator[str]:
+    """Yield the options for those new features that the installed mkfs.xfs knows."""
+    for option in _NEW_XFS_FEATURES:
+        if "unknown option" not in _execute("mkfs.xfs", "-N", *option).stderr:
+            yield from option
 
 
 @contextmanager
@@ -142,14 +158,24 @@ def _run(program: str, *arguments: str, target: int) -> None:
     The program inherits the descriptor because it can outlive a killed driver. A path or loop
     device number alone could refer to other data by the time the program opens it.
     """
-    path = shutil.which(program, path=_SEARCH_PATH)
-    if path is None:
-        raise OSError(errno.ENOENT, f"{program} is not installed")
-    command = [path, *arguments]  # No argument comes from a request.
-    result = subprocess.run(  # noqa: S603
-        command, pass_fds=[target], capture_output=True, text=True, check=False
-    )
+    result = _execute(program, *arguments, inherited=[target])
     if result.returncode:
         lines = result.stderr.strip().splitlines() or [f"exit code {result.returncode}"]
         code = errno.ENOSPC if os.strerror(errno.ENOSPC) in result.stderr else errno.EIO
         raise OSError(code, f"{program} failed: {lines[-1]}")
+
+
+def _execute(
+    program: str, *arguments: str, inherited: Sequence[int] = ()
+) -> subprocess.CompletedProcess[str]:
+    path = shutil.which(program, path=_SEARCH_PATH)
+    if path is None:
+        raise OSError(errno.ENOENT, f"{program} is not installed")
+    return subprocess.run(  # noqa: S603 - no argument comes from a request
+        [path, *arguments],
+        pass_fds=inherited,
+        env=os.environ | {"LC_ALL": "C"},  # Callers read the messages.
+        capture_output=True,
+        text=True,
+        check=False,
+    )

@@ -8,6 +8,7 @@ killed process never leaves a partly configured mount.
 from __future__ import annotations
 
 import ctypes
+import errno
 import os
 import re
 import struct
@@ -29,7 +30,9 @@ _MOVE_FROM_AND_TO_DESCRIPTORS = 0x4 | 0x40
 _SET_FLAG, _SET_STRING, _CREATE = 0, 1, 6
 _UMOUNT_DETACH, _UMOUNT_NOFOLLOW = 2, 8
 
-_ALL_ATTRIBUTES = 0x2000FF
+_BASIC_ATTRIBUTES = 0xFF
+NOSYMFOLLOW = 0x200000
+"""The only attribute that requires Linux 5.14."""
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -96,8 +99,19 @@ def mounted(kind: str, device: str, options: Iterable[str]) -> Iterator[int]:
 
 
 def set_attributes(mount: int, attributes: int) -> None:
-    """Set exactly these attributes on a mount, clearing all others."""
-    mount_attr = struct.pack("QQQQ", attributes, _ALL_ATTRIBUTES, 0, 0)
+    """Set exactly these attributes on a mount, clearing all others. Raises UnknownOption."""
+    try:
+        _change_attributes(mount, attributes, _BASIC_ATTRIBUTES | NOSYMFOLLOW)
+    except OSError as error:
+        if error.errno != errno.EINVAL:
+            raise
+        _change_attributes(mount, attributes & ~NOSYMFOLLOW, _BASIC_ATTRIBUTES)
+        if attributes & NOSYMFOLLOW:
+            raise UnknownOption("the option 'nosymfollow' requires Linux 5.14 or newer") from None
+
+
+def _change_attributes(mount: int, added: int, cleared: int) -> None:
+    mount_attr = struct.pack("QQQQ", added, cleared, 0, 0)
     call(_MOUNT_SETATTR, mount, b"", _AT_EMPTY_PATH, mount_attr, len(mount_attr))
 
 

@@ -7,11 +7,12 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from mockdriver.driver.errors import InvalidField
+from mockdriver.driver.mounts.mount_api import NOSYMFOLLOW
 
 FIELD = "volume_capability.mount.mount_flags"
 
 READ_ONLY, _NOSUID, _NODEV, _NOEXEC = 1, 2, 4, 8
-_NOATIME, _STRICTATIME, _ATIME, _NODIRATIME, _NOSYMFOLLOW = 0x10, 0x20, 0x70, 0x80, 0x200000
+_NOATIME, _STRICTATIME, _ATIME, _NODIRATIME = 0x10, 0x20, 0x70, 0x80
 _ATTRIBUTES = {
     "ro": (0, READ_ONLY),
     "rw": (READ_ONLY, 0),
@@ -28,8 +29,8 @@ _ATTRIBUTES = {
     "nostrictatime": (_STRICTATIME, 0),
     "nodiratime": (0, _NODIRATIME),
     "diratime": (_NODIRATIME, 0),
-    "nosymfollow": (0, _NOSYMFOLLOW),
-    "symfollow": (_NOSYMFOLLOW, 0),
+    "nosymfollow": (0, NOSYMFOLLOW),
+    "symfollow": (NOSYMFOLLOW, 0),
     "user": (0, _NOSUID | _NODEV | _NOEXEC),
     "users": (0, _NOSUID | _NODEV | _NOEXEC),
     "owner": (0, _NOSUID | _NODEV),
