@@ -278,7 +278,8 @@ class ServerState:
             in_use, deleted = self._agent_mounts()
         if records := sorted(in_use + deleted):
             named = [
-                f"{quoted(record.volume_id)} is {record.state} on node {quoted(record.node_id)}"
+                f"{quoted(record.volume_id)} is {record.state} on node {quoted(record.node_id)} "
+                f"at {quoted(record.path)}"
                 for record in records[:_MAX_NAMED_RECORDS]
             ]
             if len(records) > len(named):
@@ -286,8 +287,7 @@ class ServerState:
             raise VolumesMounted(
                 "the cloud cannot be replaced while volumes are mounted; delete the pods first, "
                 "reset only faults and journal, or clear leftover records with "
-                "`mockdriver ctl call ClearMounts` (ListMounts shows their paths): "
-                + ", ".join(named)
+                "`mockdriver ctl call ClearMounts`: " + ", ".join(named)
             )
 
     def _agent_mounts(self) -> tuple[list[MountRecord], list[MountRecord]]:

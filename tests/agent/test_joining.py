@@ -10,8 +10,9 @@ from mockdriver.scenario.build import build
 from mockdriver.scenario.joining import CannotJoin, ensure_instance
 from mockdriver.scenario.loader import loads
 from mockdriver.validation.errors import ScenarioErrors
-from tests.agent.cluster import SCENARIO, rpc_error
+from tests.agent.cluster import SCENARIO, kill, rpc_error
 from tests.requests import call_ok, publish, published_ids
+from tests.waiting import wait_until
 
 NO_TEMPLATE = "{scenario: fixed, cloud: {instances: [{id: known}]}}"
 
@@ -110,3 +111,22 @@ def test_serve_accepts_any_node_and_the_flags_of_csi_manifests(serve, verbosity)
         info = call_ok(csi.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest())
         assert (info.node_id, info.max_volumes_per_node) == ("kind-worker", 23)
         assert control.state.GetServer().driver_name == "other.example.com"
+
+
+def test_removed_node_does_not_displace_a_live_one_after_a_reset(cluster):
+    cluster.start(scenario="{scenario: s, cloud: {instance_template: {max_instances: 1}}}")
+    kill(cluster.agent("gone").server)
+    cluster.control.cloud.RemoveInstance(id="gone")
+    cluster.agent("live")
+
+    cluster.control.state.Reset()
+
+    assert cluster.instances() == ["live"]
+
+
+def test_two_agents_with_one_name_cause_a_warning(cluster):
+    cluster.start()
+    agents = [cluster.agent("a").server, cluster.agent("a").server]
+
+    for process in (cluster.server, *agents):
+        wait_until(lambda p=process: "two agents use the node name 'a'" in p.log(), "it warns")

@@ -49,6 +49,35 @@ def test_missing_or_wrong_token_is_rejected(cluster, token, tmp_path):
     assert cluster.instances() == []
 
 
+def test_rotated_token_replaces_the_old_one_without_a_restart(cluster, token, tmp_path):
+    cluster.start("--agent-token-file", token)
+    (tmp_path / "old").write_text(token.read_text())
+
+    with connect(cluster, token) as client, connect(cluster, tmp_path / "old") as stale:
+        assert stale.join(pb.JoinRequest()).driver_name
+        token.write_text("rotated")
+        assert relay(client, "NodeGetInfo")[0].response
+        assert rpc_error(relay, stale, "NodeGetInfo").code() is Code.UNAUTHENTICATED
+        token.unlink()
+        assert relay(client, "NodeGetInfo")[0].response
+
+
+def test_agent_that_starts_first_still_logs_a_tls_error(cluster, tmp_path):
+    certificate, key = self_signed(tmp_path / "server")
+    other, _ = self_signed(tmp_path / "other")
+    agent = cluster.agent("a", "--tls-ca", other, ready=False).server
+    wait_until(lambda: "retrying" in agent.log(), "the connection is refused")
+
+    cluster.start("--agent-tls-cert", certificate, "--agent-tls-key", key)
+
+    wait_until(
+        lambda: any(
+            "retrying" in line and "handshake" in line.lower() for line in agent.log().splitlines()
+        ),
+        "it logs the cause",
+    )
+
+
 def test_token_authorizes_only_identity_and_node_rpcs(cluster, token):
     cluster.start("--agent-token-file", token)
     with connect(cluster, token) as client:
