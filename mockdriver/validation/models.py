@@ -24,6 +24,8 @@ from mockdriver.validation.keys import fold, respell
 
 _T = TypeVar("_T")
 
+_LONG_LIST = 10_000
+
 _SKIPPED = "skipped"
 """The error type of a mapping that was not validated because there are enough errors."""
 
@@ -73,7 +75,11 @@ class Model(BaseModel):
             if data:  # an error in a default factory would replace all the others
                 raise PydanticCustomError(_SKIPPED, "validation stopped")
         try:
-            return handler(cls._normalize_keys(data, progress))
+            data = cls._normalize_keys(data, progress)
+            if any(len(items) > _LONG_LIST for items in progress.lists[lists:]):
+                _validate_sample(data, handler)
+                progress.errors = errors
+            return handler(data)
         except ValidationError as error:
             progress.errors = max(progress.errors, errors + error.error_count())
             raise
@@ -101,6 +107,22 @@ class Model(BaseModel):
             elif value is not None or key in nullable:
                 result[key] = value
         return result
+
+
+def _validate_sample(data: dict[str, Any], handler: Callable[[Any], Any]) -> None:
+    """Raise ValidationError if the first items of the lists in `data` have MAX_ERRORS errors.
+
+    This covers lists of scalars, which pydantic validates to the end without returning to Python.
+    """
+    sample = {
+        key: value[: 2 * MAX_ERRORS] if isinstance(value, list) else value
+        for key, value in data.items()
+    }
+    try:
+        handler(sample)
+    except ValidationError as error:
+        if _progress.get(_Progress()).errors >= MAX_ERRORS or error.error_count() >= MAX_ERRORS:
+            raise
 
 
 @cache

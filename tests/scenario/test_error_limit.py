@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import pytest
+from pydantic import ValidationError
 
 from mockdriver.scenario import loader
+from mockdriver.scenario.cloud_model import CloudModel
 from mockdriver.story import reader
 from mockdriver.story.load import loads
 from mockdriver.validation import models
-from mockdriver.validation.errors import MAX_ERRORS, ScenarioErrors
+from mockdriver.validation.errors import MAX_ERRORS, InvalidInput, ScenarioErrors
 
 KEYS = ", ".join(f"size_gi{n}: 1" for n in range(30))
 
@@ -68,3 +70,18 @@ def test_valid_story_keeps_all_its_aliased_steps():
     pair = "&a {refresh: {node: i, wait: false}}, &b {collect: }, &c {advance: 1s}"
 
     assert len(loads(f"scenario: s\nstory: [{pair}{', *a, *b, *c' * 400}]").story) == 1203
+
+
+def test_long_list_of_invalid_scalars_is_not_validated_to_its_end():
+    with pytest.raises(ValidationError) as raised:
+        CloudModel.model_validate({"zones": [""] * 20_000})
+
+    assert MAX_ERRORS <= raised.value.error_count() <= 2 * MAX_ERRORS
+
+
+def test_long_list_keeps_its_items_and_its_late_errors():
+    zones = [f"zone-{n}" for n in range(20_000)]
+
+    assert models.validate(CloudModel, {"zones": zones}).zones == tuple(zones)
+    with pytest.raises(InvalidInput, match=r"zones\[0\].*zones\[20001\]"):
+        models.validate(CloudModel, {"zones": ["", *zones, ""]})
