@@ -104,6 +104,8 @@ class FaultModel(Model):
     """The exit code with which the driver process terminates."""
     lifetime_seconds: Seconds | None = Field(default=None, alias="lifetime")
     """The duration after which the fault is removed."""
+    optional: bool = False
+    """Whether it is normal for the fault never to fire, so that there is no warning."""
     enabled: bool = True
     """Whether the fault is active. A disabled fault stays listed but matches no calls."""
 

@@ -53,7 +53,7 @@ class UsageTracker:
         ]
 
     def _is_unfired(self, usage: Usage) -> bool:
-        return usage.was_enabled and usage.fired_in != self.period
+        return usage.was_enabled and not usage.fault.optional and usage.fired_in != self.period
 
     def _describe(self, usage: Usage) -> str:
         fault = usage.fault

@@ -71,7 +71,8 @@ class StoryFaults:
             self._resolve(fault.name, reference)
             if reference.path[0] == "request" and self._names.problem(reference):
                 watched.unknown.append(reference)
-        self._all.append(watched)
+        if not fault.optional:
+            self._all.append(watched)
         self._by_name[fault.name] = self._installed[fault.name] = watched
 
     def on_faults_restored(self) -> None:

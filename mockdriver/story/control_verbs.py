@@ -73,7 +73,7 @@ FORMS: Mapping[str, tuple[Form, ...]] = {
 CONTROL_VERBS = tuple(dict.fromkeys((*FORMS, *RPCS)))
 
 _Duration = Annotated[Seconds, AfterValidator(format_duration)]
-_DURATION_FIELDS = ("by", "timeout", "delay")
+_DURATION_FIELDS = ("by", "timeout", "delay", "max_delay")
 """String fields that are validated before the story starts. The server validates the others."""
 
 
