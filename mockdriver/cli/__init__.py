@@ -38,6 +38,7 @@ COMMANDS = {
     ),
     "conformance": _Entry("conformance", "Check any CSI driver against KEP-6011."),
     "play": _Entry("play", "Run the stories in scenario files."),
+    "explore": _Entry("explore", "Rerun a test with each kind of fault at each CSI call."),
     "ctl": _Entry("ctl", "Inspect and control a running server."),
     "check": _Entry("scenarios", "Validate scenario files."),
     "scenarios": _Entry(

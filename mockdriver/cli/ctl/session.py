@@ -42,7 +42,7 @@ class Session:
     """The control API and CSI RPCs of one server."""
 
     def __init__(self, endpoint: str | None, deadline_seconds: float = DEADLINE_SECONDS) -> None:
-        self._endpoint = endpoint or DEFAULT_ENDPOINT
+        self.endpoint = endpoint or DEFAULT_ENDPOINT
         self._deadline_seconds = deadline_seconds
         self._connections: list[Connection] = []
         self.warnings: list[str] = []
@@ -61,7 +61,7 @@ class Session:
 
         rpcs = {}
         for module, error in ((control_rpcs, ControlError), (csi_rpcs, CsiError)):
-            connection = Connection(self._endpoint, self._deadline_seconds, error)
+            connection = Connection(self.endpoint, self._deadline_seconds, error)
             self._connections.append(connection)
             for service in module.SERVICES:
                 for name, rpc in vars(service(connection)).items():

@@ -1,0 +1,231 @@
+"""``mockdriver explore``."""
+
+from __future__ import annotations
+
+import json
+import shlex
+import signal
+import sys
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import click
+
+from mockdriver import junit, testing
+from mockdriver.cli.explore_options import duration, pattern
+from mockdriver.client import ControlClient, ControlError
+from mockdriver.explore import output
+from mockdriver.explore.explorer import Explorer, Plan, Report
+from mockdriver.explore.kinds import DEFAULT_KINDS, KINDS, Injection
+from mockdriver.explore.rpcs import RPCS
+from mockdriver.explore.runner import ExploreError, Runner, Settings
+from mockdriver.message_text import quoted
+
+FOUND, CANNOT_EXPLORE, INTERRUPTED = 1, 2, 130
+
+_REPEATED_OPTIONS = (
+    "scenario",
+    "serve_option",
+    "endpoint",
+    "preset",
+    "ignore",
+    "timeout",
+    "settle",
+)
+"""The options that the command line for reproducing a finding repeats, besides --strict."""
+
+
+def _parse_injections(ctx: click.Context, _: click.Parameter, texts: Sequence[str]) -> Any:
+    injections = []
+    for text in texts:
+        match text.split(":"):
+            case [rpc, position, kind] if (
+                rpc in RPCS and position.isdecimal() and 0 < int(position) < 2**31 and kind in KINDS
+            ):
+                injections.append(Injection(rpc, int(position), kind))
+            case _:
+                raise click.BadParameter(
+                    f"{quoted(text)} is not allowed; expected RPC:POSITION:KIND as the report "
+                    "prints it, such as CreateVolume:1:timeout"
+                )
+    return injections
+
+
+@click.command(context_settings={"allow_interspersed_args": False})
+@click.option(
+    "--scenario",
+    metavar="NAME|FILE",
+    help="The scenario of the private driver.  [default: kep-6011-example]",
+)
+@click.option(
+    "--serve-option",
+    multiple=True,
+    metavar="OPTION",
+    help="Pass an option to the private driver, such as --node-mounts=none. Repeatable.",
+)
+@click.option(
+    "--endpoint",
+    help="Use this running driver. It is never reset, so the command must use fresh names.",
+)
+@click.option(
+    "--rpc",
+    type=pattern,
+    multiple=True,
+    help="Inject faults only into these RPCs. Repeatable.  [default: all that change state, and "
+    "the node lookups]",
+)
+@click.option(
+    "--kind",
+    type=click.Choice(list(KINDS)),
+    multiple=True,
+    help="Inject only these kinds of fault. Repeatable.  [default: all except hang]",
+)
+@click.option(
+    "--only",
+    multiple=True,
+    callback=_parse_injections,
+    metavar="RPC:POSITION:KIND",
+    help="Inject only this fault, to reproduce a finding. Repeatable.",
+)
+@click.option("--max-runs", type=click.IntRange(0), metavar="N", help="Stop after N faults.")
+@click.option(
+    "--timeout",
+    type=duration,
+    help="Report a hang if the command runs longer.  [default: 30s plus ten times the first run]",
+)
+@click.option(
+    "--settle",
+    type=duration,
+    help="Wait this long for cleanup after the command exits.  [default: 0s]",
+)
+@click.option("--preset", metavar="NAME", help="Tolerate the known deviations of: kubernetes.")
+@click.option(
+    "--ignore",
+    multiple=True,
+    metavar="NAME",
+    help="Tolerate a rule, a warning, or leaks of a kind: volume, snapshot, attachment or mount. "
+    "Repeatable.",
+)
+@click.option(
+    "--strict",
+    is_flag=True,
+    help="Also fail on a new warning, and on a resource whose ID the command never received.",
+)
+@click.option(
+    "--findings",
+    "directory",
+    type=click.Path(file_okay=False, path_type=Path),
+    default="findings",
+    show_default=True,
+    help="Save the calls, output and scenario of each finding here.",
+)
+@click.option("-o", "--output", "format", type=click.Choice(["text", "json"]), default="text")
+@click.option(
+    "--junit",
+    "junit_file",
+    type=click.File("wb", lazy=False),
+    metavar="FILE",
+    help="Also write a JUnit XML report.",
+)
+@click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED)
+def explore(**options: Any) -> None:
+    """Rerun a test with each kind of fault at each CSI call.
+
+    COMMAND finds the driver in CSI_ENDPOINT and MOCKDRIVER_ENDPOINT. It must pass without faults,
+    and remove what it creates. Progress goes to standard error.
+
+    The exit code is 1 for a leak, a rule violation or a hang; 2 if the run without faults fails or
+    makes no CSI call; and otherwise 0.
+    """
+    if options["endpoint"] and (options["scenario"] or options["serve_option"]):
+        raise click.UsageError("--scenario and --serve-option do not apply to --endpoint")
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.default_int_handler)
+    plan = Plan(
+        directory=options["directory"],
+        rpcs=options["rpc"] or ("*",),
+        kinds=options["kind"] or DEFAULT_KINDS,
+        only=options["only"],
+        max_runs=options["max_runs"],
+        timeout_seconds=options["timeout"],
+        strict=options["strict"],
+    )
+    report, error, exit_code = Report(), "", 0
+    try:
+        with _runner(options) as runner:
+            explorer = Explorer(runner, plan, _show_progress)
+            report = explorer.report
+            explorer.explore()
+    except KeyboardInterrupt:
+        error, exit_code = "interrupted", INTERRUPTED
+    except (ExploreError, ControlError, testing.StartFailed, OSError) as failure:
+        error, exit_code = str(failure), CANNOT_EXPLORE
+    _print_report(report, error, options)
+    sys.exit(exit_code or (FOUND if any(g.is_finding for g in report.groups.values()) else 0))
+
+
+@contextmanager
+def _runner(options: dict[str, Any]) -> Iterator[Runner]:
+    with _control(options) as control:
+        # A driver can have a separate socket for the control API.
+        server = control.state.GetServer()
+        has_csi = control.endpoint != server.control_endpoint or not server.endpoint
+        variables = {
+            "CSI_ENDPOINT": control.endpoint if has_csi else server.endpoint,
+            "MOCKDRIVER_ENDPOINT": control.endpoint,
+        }
+        settings = Settings(
+            command=options["command"],
+            variables=variables,
+            is_shared=bool(options["endpoint"]),
+            settle_seconds=options["settle"] or 0.0,
+            preset=options["preset"] or "",
+            ignore=options["ignore"],
+        )
+        yield Runner(control, settings)
+
+
+@contextmanager
+def _control(options: dict[str, Any]) -> Iterator[ControlClient]:
+    if options["endpoint"]:
+        with ControlClient(options["endpoint"]) as control:
+            yield control
+        return
+    scenario = [options["scenario"]] if options["scenario"] else []
+    with (
+        testing.start(*scenario, serve_options=options["serve_option"], strict=False) as driver,
+        ControlClient(driver.control_endpoint) as control,
+    ):
+        yield control
+
+
+def _show_progress(report: Report) -> None:
+    click.echo(output.progress_line(report), err=True)
+
+
+def _print_report(report: Report, error: str, options: dict[str, Any]) -> None:
+    reproduce = partial(_reproduce, options)
+    if options["format"] == "json":
+        click.echo(json.dumps(output.to_dict(report, reproduce) | {"error": error}, indent=2))
+    elif report.results:
+        click.echo("\n".join(output.text_lines(report, reproduce)))
+    if options["junit_file"]:
+        cases = [output.junit_case(result, reproduce) for result in report.results]
+        cases += [junit.Case("exploration", "error", error)] if error else []
+        options["junit_file"].write(junit.to_xml({"mockdriver explore": cases}))
+    if error:
+        click.echo(f"Error: {error}", err=True)
+
+
+def _reproduce(options: dict[str, Any], injection: Injection | None) -> str:
+    words = ["mockdriver", "explore"]
+    for name in _REPEATED_OPTIONS:
+        values = options[name] if isinstance(options[name], tuple) else [options[name]]
+        unit = "s" if name in ("timeout", "settle") else ""
+        words += [f"--{name.replace('_', '-')}={value}{unit}" for value in values if value]
+    words += ["--strict"] if options["strict"] else []
+    words.append("--max-runs=0" if injection is None else f"--only={injection}")
+    return shlex.join([*words, "--", *options["command"]])

@@ -1,0 +1,79 @@
+"""The ways in which a call can fail, as faults."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from typing import Any, NamedTuple
+
+from mockdriver.client import ControlClient, ControlError
+from mockdriver.control.v1.faults_pb2 import Fault
+from mockdriver.explore.rpcs import SETUP_RPCS
+
+Action = Mapping[str, Any]
+"""The fields of a fault that say what happens to a call."""
+
+REFUSED: Action = {"code": "INTERNAL"}
+LOST: Action = {"code": "UNAVAILABLE", "when": "after"}
+TIMEOUT: Action = {"code": "DEADLINE_EXCEEDED", "when": "after"}
+NO_RESPONSE: Action = {"no_answer": True}
+
+
+class Kind(NamedTuple):
+    """What happens to one call, and to the later calls of the same RPC."""
+
+    first: Action
+    second: Action | None = None
+    persists: bool = False
+    """Whether `second` applies to all later calls. On a teardown RPC it applies to only one,
+    because no CO can clean up while every attempt fails."""
+
+
+KINDS: Mapping[str, Kind] = {
+    "refused": Kind(REFUSED),
+    "twice": Kind(REFUSED, REFUSED),
+    "lost": Kind(LOST),
+    "timeout": Kind(TIMEOUT),
+    "timeout-then-refused": Kind(TIMEOUT, REFUSED, persists=True),
+    "outage": Kind(TIMEOUT, TIMEOUT, persists=True),
+    "hang": Kind(NO_RESPONSE),
+}
+DEFAULT_KINDS = tuple(name for name in KINDS if name != "hang")
+
+
+class Injection(NamedTuple):
+    """One kind of fault at the `position`-th call of an RPC."""
+
+    rpc: str
+    position: int
+    kind: str
+
+    def __str__(self) -> str:
+        return f"{self.rpc}:{self.position}:{self.kind}"
+
+    def faults(self, name: str) -> list[Fault]:
+        kind = KINDS[self.kind]
+        faults = [Fault(name=name, rpc=self.rpc, calls=str(self.position), **kind.first)]
+        if kind.second is not None:
+            # The second fault does not count the call on which the first one fired.
+            persists = kind.persists and self.rpc in SETUP_RPCS
+            calls = f"from {self.position}" if persists else str(self.position)
+            faults.append(Fault(name=f"{name}-later", rpc=self.rpc, calls=calls, **kind.second))
+        return faults
+
+
+@contextmanager
+def installed(control: ControlClient, faults: Sequence[Fault]) -> Iterator[None]:
+    """Insert faults ahead of the existing ones, and remove them when the block exits."""
+
+    def remove(name: str) -> None:
+        with suppress(ControlError):  # The fault may have expired, or the server may be gone.
+            control.faults.DeleteFault(name=name)
+
+    existing = control.faults.ListFaults().faults
+    with ExitStack() as stack:
+        for fault in faults:
+            fault.optional = True  # The caller reports which faults have fired.
+            stack.callback(remove, fault.name)
+            control.faults.CreateFault(fault=fault, before=existing[0].name if existing else "")
+        yield

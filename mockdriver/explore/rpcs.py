@@ -1,0 +1,25 @@
+"""The RPCs that get faults. `ctl --help` imports this module, so it must not need gRPC."""
+
+SETUP_RPCS = (
+    "NodeGetInfo",
+    "ControllerGetNodeInfo",
+    "CreateVolume",
+    "ControllerPublishVolume",
+    "NodeStageVolume",
+    "NodePublishVolume",
+    "CreateSnapshot",
+    "CreateVolumeGroupSnapshot",
+    "ControllerModifyVolume",
+    "ControllerExpandVolume",
+    "NodeExpandVolume",
+)
+TEARDOWN_RPCS = (
+    "DeleteVolumeGroupSnapshot",
+    "DeleteSnapshot",
+    "NodeUnpublishVolume",
+    "NodeUnstageVolume",
+    "ControllerUnpublishVolume",
+    "DeleteVolume",
+)
+RPCS = (*SETUP_RPCS, *TEARDOWN_RPCS)
+"""Probes, capabilities and statistics are left out, because COs poll them."""

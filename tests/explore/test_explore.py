@@ -1,0 +1,177 @@
+"""`mockdriver explore` finds planted orchestrator bugs, and accuses no correct orchestrator."""
+
+import json
+import shlex
+import signal
+import subprocess
+import sys
+from pathlib import Path
+from xml.etree import ElementTree
+
+import psutil
+import pytest
+
+from tests.requests import CAPABILITY
+from tests.serving import environment
+from tests.waiting import TIMEOUT_SECONDS, wait_until
+
+pytestmark = pytest.mark.slow
+
+EXPLORE = [sys.executable, "-m", "mockdriver", "explore"]
+ORCHESTRATOR = [sys.executable, str(Path(__file__).with_name("orchestrator.py"))]
+
+
+@pytest.fixture
+def explore(tmp_path):
+    def run(options, command):
+        command = [*ORCHESTRATOR, command] if isinstance(command, str) else command
+        return subprocess.run(
+            [*EXPLORE, *shlex.split(options), "--", *command],
+            cwd=tmp_path,
+            env=environment(),
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+
+    return run
+
+
+def faults_with(outcome, report):
+    return [run["fault"] for run in report["runs"] if run["outcome"] == outcome]
+
+
+def test_correct_orchestrator_raises_no_alarm(explore):
+    result = explore("-o json", "correct")
+
+    report = json.loads(result.stdout)
+    assert (result.returncode, report["findings"]) == (0, [])
+    assert len(report["runs"]) == 1 + 4 * 6 + 4 * 5
+    assert faults_with("not-reached", report) == []
+    assert "NodeStageVolume:1:outage" in faults_with("failed-cleanly", report)
+    [group] = report["suspicious"]
+    assert group["problems"] == [{"category": "unreturned-id", "subject": "CreateVolume"}]
+    assert group["faults"] == ["CreateVolume:1:timeout-then-refused", "CreateVolume:1:outage"]
+    assert "[44/44] DeleteVolume:1:timeout-then-refused: passed" in result.stderr
+
+
+@pytest.mark.parametrize(
+    ("bug", "rpc", "fault", "problem"),
+    [
+        ("new-name-on-retry", "CreateVolume", "CreateVolume:1:lost", ("leak", "CreateVolume")),
+        (
+            "forgets-failed-attach",
+            "ControllerPublishVolume",
+            "ControllerPublishVolume:1:timeout-then-refused",
+            ("leak", "ControllerPublishVolume"),
+        ),
+        (
+            "ignores-failed-unstage",
+            "NodeUnstage*",
+            "NodeUnstageVolume:1:twice",
+            ("violation", "teardown-order"),
+        ),
+        ("never-deletes", "NodeUnstage*", "without faults", ("leak", "CreateVolume")),
+    ],
+)
+def test_planted_bug_is_found_confirmed_and_reproducible(
+    explore, tmp_path, bug, rpc, fault, problem
+):
+    result = explore(f"-o json --rpc {rpc}", bug)
+
+    finding = json.loads(result.stdout)["findings"][0]
+    assert (result.returncode, finding["faults"][0], finding["confirmed"]) == (1, fault, True)
+    assert {"category": problem[0], "subject": problem[1]} in finding["problems"]
+    assert "CreateVolume" in (tmp_path / finding["directory"] / "calls.txt").read_text()
+
+    options, _, command = finding["reproduce"].removeprefix("mockdriver explore").partition(" -- ")
+    again = explore(options, shlex.split(command))
+    assert again.returncode == 1
+    assert f"FINDING: {fault}\n" in again.stdout
+
+
+def test_saved_scenario_reproduces_the_finding(explore, mockdriver_factory, tmp_path):
+    explore("--only NodeUnstageVolume:1:twice", "ignores-failed-unstage")
+    driver = mockdriver_factory(tmp_path / "findings/NodeUnstageVolume-1-twice/scenario.yaml")
+
+    subprocess.run(
+        [*ORCHESTRATOR, "ignores-failed-unstage"],
+        env=environment({"CSI_ENDPOINT": driver.endpoint}),
+        check=True,
+    )
+
+    with pytest.raises(AssertionError, match="teardown-order"):
+        driver.verify_rules()
+
+
+@pytest.mark.parametrize(
+    ("options", "exit_code"), [("", 0), ("--strict", 1), ("--strict --ignore volume", 0)]
+)
+def test_unreturned_id_is_a_finding_only_in_strict_mode(explore, options, exit_code):
+    assert explore(f"--only CreateVolume:1:outage {options}", "correct").returncode == exit_code
+
+
+def test_hang_and_unreached_fault_are_reported_in_junit(explore, tmp_path):
+    options = "--only CreateVolume:1:hang --only CreateVolume:2:refused --timeout 8s --junit r.xml"
+
+    result = explore(options, "correct")
+
+    assert result.returncode == 1
+    assert "The fault was not reached:\n  CreateVolume:2:refused" in result.stdout
+    report = ElementTree.parse(tmp_path / "r.xml").getroot()
+    assert report.attrib == {"tests": "3", "failures": "1", "errors": "0", "skipped": "1"}
+    assert report.find(".//failure").get("message").startswith("hang: the command did not exit")
+
+
+def test_orchestrator_that_retries_through_an_outage_does_not_hang(explore):
+    result = explore("--only CreateVolume:1:outage --timeout 12s", "retries-forever")
+
+    assert (result.returncode, result.stdout) == (0, "2 runs: 2 passed\n")
+
+
+@pytest.mark.parametrize(
+    ("options", "command", "error"),
+    [
+        ("", ["sh", "-c", "echo broken; exit 3"], "the command exited with 3\nbroken"),
+        ("", ["true"], "the command made no CSI call"),
+        ("", ["./missing"], "No such file or directory"),
+        ("--rpc CreateSnapshot", "correct", "no call that the selected faults apply to"),
+        ("--rpc CreateVolum", "correct", 'did you mean "CreateVolume"?'),
+        ("--ignore teardown", "correct", 'did you mean "teardown-order"?'),
+        ("--only CreateVolume:0:lost", "correct", "expected RPC:POSITION:KIND"),
+    ],
+)
+def test_exploration_that_cannot_start_exits_with_2(explore, options, command, error):
+    result = explore(options, command)
+
+    assert result.returncode == 2
+    assert error in result.stderr
+
+
+def test_running_driver_keeps_its_volumes_faults_and_violations(explore, mockdriver):
+    mockdriver.csi.controller.CreateVolume(name="earlier", volume_capabilities=[CAPABILITY])
+    mockdriver.csi.controller.ControllerUnpublishVolume(volume_id="vol-manual")
+    mockdriver.fail("CreateVolume", name="slow", delay="1ms")
+    disks = mockdriver.cloud.ListDisks().disks
+
+    result = explore(f"--endpoint {mockdriver.endpoint} --only CreateVolume:1:lost", "correct")
+
+    assert (result.returncode, result.stdout) == (0, "2 runs: 2 passed\n")
+    assert mockdriver.cloud.ListDisks().disks == disks
+    assert [fault.name for fault in mockdriver.control.faults.ListFaults().faults] == ["slow"]
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+def test_interrupt_removes_the_fault_and_stops_the_command(mockdriver, tmp_path, number):
+    options = ["--endpoint", mockdriver.endpoint, "--only", "CreateVolume:1:hang"]
+    with subprocess.Popen([*EXPLORE, *options, *ORCHESTRATOR, "correct"], cwd=tmp_path) as process:
+        mockdriver.calls("CreateVolume").wait(2, arrived=True, timeout_seconds=TIMEOUT_SECONDS)
+        [fault] = mockdriver.control.faults.ListFaults().faults
+        [command] = psutil.Process(process.pid).children()
+
+        process.send_signal(number)
+
+        assert process.wait(TIMEOUT_SECONDS) == 130
+    assert fault.lifetime, "the fault must expire if the explorer is killed"
+    assert mockdriver.control.faults.ListFaults().faults == []
+    wait_until(lambda: not command.is_running(), "the command's exit")
