@@ -95,11 +95,14 @@ def test_random_faults_leave_no_never_fired_warning(mockdriver):
 
 
 @pytest.mark.parametrize(("optional", "exit_code"), [("true", 0), ("false", 1)])
-def test_optional_fault_may_stay_unfired_in_a_strict_story(optional, exit_code):
+def test_optional_fault_may_stay_unfired_in_a_strict_story(tmp_path, optional, exit_code):
     story = f"""
         scenario: optional
+        cloud: {{instances: [{{id: i-1}}]}}
         faults: [{{rpc: Probe, code: INTERNAL, optional: {optional}}}]
         story: [create_volume: {{name: data}}]
     """
 
-    assert CliRunner().invoke(main, ["play", "--strict", "-"], input=story).exit_code == exit_code
+    (tmp_path / "story.yaml").write_text(story)
+
+    assert CliRunner().invoke(main, ["play", "--strict", str(tmp_path)]).exit_code == exit_code
