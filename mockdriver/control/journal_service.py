@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from datetime import datetime
 from functools import lru_cache
 from typing import Any
 
@@ -131,7 +132,7 @@ class JournalService:
         fields = record(call, self._runtime.epoch_seconds)
         start, request, response = (fields.pop(name) for name in ("start", "request", "response"))
         converted = pb.Call(**fields)
-        converted.start.FromJsonString(start)
+        converted.start.FromDatetime(datetime.fromisoformat(start))
         converted.request.update(_for_struct(request))
         converted.response.update(_for_struct(response))
         return converted

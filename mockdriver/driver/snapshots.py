@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from datetime import datetime
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import DiskSnapshot
@@ -49,7 +50,7 @@ def to_csi(context: DriverContext, snapshot: DiskSnapshot) -> csi_pb2.Snapshot:
         ready_to_use=snapshot.pending is None,
         group_snapshot_id=snapshot.tags.get(GROUP_TAG, ""),
     )
-    message.creation_time.FromJsonString(snapshot.created)
+    message.creation_time.FromDatetime(datetime.fromisoformat(snapshot.created))
     if SNAPSHOT_ACCESSIBILITY_CONSTRAINTS in context.config.capabilities:
         message.accessible_topology.extend(map(context.topology.of_zone, snapshot.zones))
     return message
