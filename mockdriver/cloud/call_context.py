@@ -80,13 +80,20 @@ class CallContext:
             self.prepare()
             self.wait(moment_seconds)
 
-    def work_until(self, moment_seconds: float) -> None:
-        """Like `sleep_until`, but ignore peer disconnects. Only `cancel(reason)` interrupts."""
+    def work_until(
+        self, moment_seconds: float, is_needed: Callable[[], bool] = lambda: True
+    ) -> None:
+        """Like `sleep_until`, but ignore a peer disconnect for as long as the work `is_needed`.
+
+        `cancel(reason)` always interrupts. `is_needed` is checked after each wake-up.
+        """
         self.reserve()
         while self._runtime.now() < moment_seconds:
             self._events[-1].clear()
             if self._reason is not None:
                 raise self._reason
+            if self.gone and not is_needed():
+                self.raise_if_canceled()
             self._runtime.wait(self._events[-1], moment_seconds)
         self.abandoned = self.gone
 

@@ -68,8 +68,8 @@ class RpcContext(CallContext):
 
     is_batched = False
     """Batched lookups are exempt from MAX_WAITING. Their own thread pool bounds them."""
-    serves_others = False
-    """Whether the current cloud call must finish even if this RPC is canceled."""
+    is_awaited: Callable[[], bool] | None = None
+    """Set while this RPC sends a batch. It keeps sending after a cancel while others wait."""
 
     def watch_peer(self) -> None:
         if not self.is_batched:
@@ -77,8 +77,8 @@ class RpcContext(CallContext):
         super().watch_peer()
 
     def sleep_until(self, moment_seconds: float) -> None:
-        if self.serves_others:
-            self.work_until(moment_seconds)
+        if self.is_awaited is not None:
+            self.work_until(moment_seconds, self.is_awaited)
         else:
             super().sleep_until(moment_seconds)
 

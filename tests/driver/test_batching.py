@@ -107,6 +107,17 @@ def test_cancelled_sender_does_not_delay_its_batch(fleet, cancel_at):
     assert (codes, driver.runtime.now()) == (["OK", "CANCELLED", "OK"], 2)
 
 
+@pytest.mark.parametrize("order", [(2, 3), (3, 2)], ids=["sender first", "sender last"])
+def test_batch_is_abandoned_once_all_its_callers_are_canceled(fleet, order):
+    driver, peers = fleet(delay_seconds=600), {number: Peer() for number in (1, 2, 3)}
+    codes = driver.run_for_codes(
+        *(lookups(driver, [f"i-{n}"], at=n / 10, peer=peer)[0] for n, peer in peers.items()),
+        *(driver.later_without_result(at, peers[n].hang_up) for at, n in enumerate((1, *order), 1)),
+        *lookups(driver, ["i-4"], at=5),
+    )
+    assert (codes, driver.runtime.now()) == (["CANCELLED"] * 3 + ["OK"], 605)
+
+
 def test_cloud_fault_affects_only_the_lookup_it_matches(fleet):
     driver = fleet(delay_seconds=1)
     driver.faults.create(FaultModel(cloud_api="describe_instances", node_id="i-1", code="INTERNAL"))

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from itertools import islice, takewhile
+from itertools import chain, islice, takewhile
 from typing import Generic, TypeVar
 
 from mockdriver.cloud.errors import (
@@ -40,6 +40,8 @@ class _Lookup(Generic[_Result]):
     """Set when the lookup is first held up by throttling."""
     is_survivor: bool = False
     """Whether its last batch failed because of another lookup's unknown id."""
+    sender: RpcContext | None = None
+    """The RPC that sends this lookup's batch."""
 
 
 _Batch = dict[str, list[_Lookup[_Result]]]
@@ -80,6 +82,8 @@ class Batcher(Generic[_Result]):
         except CallerGone as gone:
             with self._lock:
                 self._fail(lookup, gone)
+                if lookup.sender is not None:  # It stops if this was the last waiting lookup.
+                    lookup.sender.wake()
                 self._wake_first()
         if isinstance(lookup.outcome, Exception):
             raise lookup.outcome
@@ -97,7 +101,7 @@ class Batcher(Generic[_Result]):
                     wake_at = self._retry_at
                 # A full batch gains nothing by waiting for the calls in flight.
                 elif not self._calls_in_flight or len(self._queue) >= self._max_ids():
-                    batch = self._take_batch(survivors_only=lookup.is_survivor)
+                    batch = self._take_batch(lookup)
         if batch is None:
             lookup.caller.wait(wake_at)
         else:
@@ -107,12 +111,13 @@ class Batcher(Generic[_Result]):
         lookups = [lookup for same_id in batch.values() for lookup in same_id]
         began_at, results, failure = self._runtime.now(), {}, None
         # The sender's deadline must not cancel a call that others depend on.
-        sender.serves_others = len(lookups) > 1
+        if len(lookups) > 1:
+            sender.is_awaited = lambda: any(not lookup.caller.gone for lookup in lookups)
         try:
             results = dict(zip(batch, self._describe(list(batch), sender), strict=True))
         except Exception as error:
             failure = error
-        sender.serves_others = False
+        sender.is_awaited = None
         error_name = "" if failure is None else type(failure).__name__
         record = CloudCall(self._api, tuple(batch), self._runtime.now() - began_at, error_name)
         with self._lock:
@@ -134,11 +139,13 @@ class Batcher(Generic[_Result]):
 
     # The methods below run with the lock held.
 
-    def _take_batch(self, *, survivors_only: bool) -> _Batch[_Result]:
+    def _take_batch(self, first: _Lookup[_Result]) -> _Batch[_Result]:
         ids = list(islice(self._queue, self._max_ids()))
-        if survivors_only:  # Otherwise a stream of unknown ids could fail every batch.
+        if first.is_survivor:  # Otherwise a stream of unknown ids could fail every batch.
             ids = list(takewhile(lambda key: self._queue[key][0].is_survivor, ids))
         batch = {id: self._queue.pop(id) for id in ids}
+        for lookup in chain.from_iterable(batch.values()):
+            lookup.sender = first.caller
         self._calls_in_flight += 1
         self._wake_first()
         return batch
