@@ -15,6 +15,7 @@ from tools.go_programs import program
 
 CALLERS = 16
 ROUNDS = 3
+LARGE_BURST = 50_000
 OPERATIONS = {"lookups": 2 * NODES, "cycle": 2_000}
 
 
@@ -50,7 +51,7 @@ def faults() -> None:
 
 
 def burst() -> None:
-    """5,000 simultaneous lookups against a fast, a throttled and a slow cloud."""
+    """5,000 simultaneous lookups against a fast, a throttled and a slow cloud; then 50,000."""
     quotas: dict[str, dict[str, object]] = {
         "unlimited": {},
         "20 calls/s": {"burst": 100, "per_second": 20},
@@ -67,6 +68,17 @@ def burst() -> None:
                 f"{name:16}{result.seconds:9.2f}{result.failed:9}{calls:13}"
                 f"{server.peak_mib():10.0f}"
             )
+    instances = [{"count": LARGE_BURST, "id": "i-{n}"}]
+    with (
+        running(scenario={"cloud": {"instances": instances}}) as server,
+        ControlClient(server.socket) as control,
+    ):
+        control.cloud.GetCloud()
+        idle_mib = server.peak_mib()
+        result = _load(server, "lookups", LARGE_BURST, callers=LARGE_BURST, nodes=LARGE_BURST)
+        peak_mib = server.peak_mib()
+        print(f"{'50,000 lookups':16}{result.seconds:9.2f}{result.failed:9}{'':13}{peak_mib:10.0f}")
+        print(f"memory per queued call: {(peak_mib - idle_mib) * 1024 / LARGE_BURST:.0f} KiB")
     print("targets: no failures; throttled within 1.5x of unlimited; at most 50 slow cloud calls")
 
 
@@ -104,9 +116,11 @@ def _compare(
         return rates
 
 
-def _load(server: Server, workload: str, operations: int, callers: int = CALLERS) -> Result:
+def _load(
+    server: Server, workload: str, operations: int, callers: int = CALLERS, nodes: int = NODES
+) -> Result:
     command = [str(program("csi-load")), f"-workload={workload}", f"-callers={callers}"]
-    command += [f"-operations={operations}", f"-nodes={NODES}", str(server.socket)]
+    command += [f"-operations={operations}", f"-nodes={nodes}", str(server.socket)]
     cpu_before = server.cpu_seconds()
     report = json.loads(subprocess.check_output(command))
     return Result(**report, cpu_seconds=server.cpu_seconds() - cpu_before)

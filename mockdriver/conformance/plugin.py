@@ -21,6 +21,8 @@ _OPTIONS = (
     ("grpc.initial_reconnect_backoff_ms", 100),  # The cleanup resumes if the driver restarts.
     ("grpc.max_reconnect_backoff_ms", 500),
     ("grpc.max_receive_message_length", 64 << 20),
+    # Otherwise, grpcio turns an error with a message over 8 KiB into RESOURCE_EXHAUSTED.
+    ("grpc.max_metadata_size", 16 << 20),
 )
 _SERVICES = {
     method.name: service.full_name

@@ -25,6 +25,7 @@ MAX_RECEIVE_BYTES = 64 * 1024 * 1024
 """Large enough that the driver's validation, which names the field, rejects oversized requests."""
 
 MAX_PENDING_CALLS = 1_000_000
+MAX_QUEUED_SECONDS = 2**31 - 1
 MAX_CONNECTIONS = 100_000
 
 
@@ -121,6 +122,8 @@ class GrpcServer:
                 # With the default limits, gRPC cancels calls in a burst of thousands.
                 ("grpc.server.max_pending_requests", MAX_PENDING_CALLS),
                 ("grpc.server.max_pending_requests_hard_limit", MAX_PENDING_CALLS),
+                # By default, gRPC cancels a call after 30 s in its queue, whatever the deadline.
+                ("grpc.server_max_unrequested_time_in_server", MAX_QUEUED_SECONDS),
                 *options,
             ],
         )
