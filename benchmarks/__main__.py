@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from benchmarks import call_rate, fixtures, startup, states
+from benchmarks import call_rate, explore, fixtures, startup, states
 
 BENCHMARKS = {
     "startup": startup.main,
@@ -12,6 +12,7 @@ BENCHMARKS = {
     "cycle": call_rate.cycle,
     "faults": call_rate.faults,
     "burst": call_rate.burst,
+    "explore": explore.main,
     "fixtures": fixtures.main,
     "snapshots": states.main,
 }
