@@ -163,8 +163,12 @@ def test_control_api_adds_no_snapshot_on_a_full_disk(tmp_path):
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "none", tmp_path], check=True)
         with start(serve_options=["--node-mounts=bind", f"--volumes-dir={tmp_path}/v"]) as mock:
             mock.cloud.AddDisk(id="a")
-            (tmp_path / "v/a").mkdir()
-            write(tmp_path / "v/a/block", "x" * 700_000)
+            clone = mock.csi.controller.CreateVolume(  # A clone has its directory from the start.
+                name="clone",
+                volume_capabilities=[capability_for("block")],
+                volume_content_source={"volume": {"volume_id": "a"}},
+            ).volume.volume_id
+            write(tmp_path / "v" / clone / "block", "x" * 700_000)
             with pytest.raises(ControlError, match="no space left"):
-                mock.cloud.AddDiskSnapshot(id="s", disk="a")
+                mock.cloud.AddDiskSnapshot(id="s", disk=clone)
             assert mock.csi.controller.ListSnapshots().entries == []
