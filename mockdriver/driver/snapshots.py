@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from datetime import datetime
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import DiskSnapshot
@@ -11,6 +10,9 @@ from mockdriver.cloud.api import ClientToken
 from mockdriver.driver.capabilities import SNAPSHOT_ACCESSIBILITY_CONSTRAINTS
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.in_flight import RpcContext
+
+# The first use of this parser imports a module, which would fail if file descriptors had run out.
+csi_pb2.Snapshot().creation_time.FromJsonString("1970-01-01T00:00:00Z")
 
 NAME_TAG = "csi-snapshot-name"
 GROUP_TAG = "csi-group-snapshot"
@@ -50,7 +52,7 @@ def to_csi(context: DriverContext, snapshot: DiskSnapshot) -> csi_pb2.Snapshot:
         ready_to_use=snapshot.pending is None,
         group_snapshot_id=snapshot.tags.get(GROUP_TAG, ""),
     )
-    message.creation_time.FromDatetime(datetime.fromisoformat(snapshot.created))
+    message.creation_time.FromJsonString(snapshot.created)
     if SNAPSHOT_ACCESSIBILITY_CONSTRAINTS in context.config.capabilities:
         message.accessible_topology.extend(map(context.topology.of_zone, snapshot.zones))
     return message

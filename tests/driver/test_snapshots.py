@@ -17,6 +17,7 @@ from mockdriver.driver.capabilities import (
 from mockdriver.driver.errors import PathInTheWay
 from mockdriver.driver.mounts.contents import Contents
 from tests.cloud.small_region import OTHER_ZONE, ZONE, SmallRegion
+from tests.driver.scenario_driver import ScenarioDriver
 from tests.driver.small_driver import GIB, SmallDriver, assert_ok, in_zone, topology
 from tests.driver.test_listing import ids_of as volume_ids_of
 
@@ -347,3 +348,12 @@ def test_group_snapshot_can_be_deleted_only_as_a_whole() -> None:
         assert driver.call_with_fields("DeleteVolumeGroupSnapshot", **members(created)).ok
     assert driver.call_with_fields("GetVolumeGroupSnapshot", **members(created)).code == "NOT_FOUND"
     assert ids_of(driver.call_with_fields("ListSnapshots")) == []
+
+
+def test_creation_time_keeps_its_nanoseconds():
+    snapshot = {"id": "snap", "disk": "vol", "created": "2026-01-31T12:00:00.123456789Z"}
+    driver = ScenarioDriver(disks=[{"id": "vol"}], snapshots=[snapshot])
+
+    [entry] = assert_ok(driver.call("ListSnapshots")).entries
+
+    assert entry.snapshot.creation_time.nanos == 123456789
