@@ -1,0 +1,48 @@
+"""`mockdriver explore` confirms that the conformance check cleans up, or names what remains."""
+
+import json
+import subprocess
+import sys
+
+import pytest
+
+from tests.serving import environment
+
+pytestmark = pytest.mark.slow
+
+PROGRAM = [sys.executable, "-m", "mockdriver"]
+CHECK = (
+    '"$@" conformance --controller-endpoint $CSI_ENDPOINT --node-endpoint $CSI_ENDPOINT --attach'
+)
+
+
+def explore(directory, *options):
+    command = [*PROGRAM, "explore", "--scenario=three-zones", "-o", "json", *options]
+    command += ["--ignore=required-field", "--ignore=node-id"]  # Two checks send invalid IDs.
+    result = subprocess.run(
+        [*command, "--", "sh", "-c", CHECK, "sh", *PROGRAM],
+        cwd=directory,
+        env=environment(),
+        capture_output=True,
+        check=False,
+    )
+    return result.returncode, json.loads(result.stdout)
+
+
+def test_repeated_errors_and_timeouts_leave_nothing_behind(tmp_path):
+    options = ["--strict", "--rpc=*Volume", "--kind=twice", "--kind=timeout"]
+
+    exit_code, report = explore(tmp_path, *options)
+
+    assert (exit_code, report["findings"]) == (0, [])
+    assert len(report["runs"]) > 8
+    assert "not-reached" not in {run["outcome"] for run in report["runs"]}
+
+
+def test_volume_that_cannot_be_deleted_is_named(tmp_path):
+    _, report = explore(tmp_path, "--only=CreateVolume:1:timeout-then-refused")
+
+    [group] = report["suspicious"]
+    name = group["details"][0].partition(" named '")[2].partition("'")[0]
+    assert name.startswith("mockdriver-conformance-")
+    assert f"may remain: {name}" in (tmp_path / group["directory"] / "output.txt").read_text()
