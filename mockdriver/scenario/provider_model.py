@@ -8,11 +8,13 @@ from typing import Annotated, TypeVar
 
 from pydantic import Field
 
+from mockdriver.cloud import DEFAULT_REGION
 from mockdriver.cloud.ids import GENERIC_IDS, IdFormats
 from mockdriver.faults.targets import ERROR_NAMES, rpcs
 from mockdriver.scenario.cloud_model import (
     ApiName,
     CloudModel,
+    CloudSettingsModel,
     DiskTypeModel,
     InstanceTypeModel,
     QuotaModel,
@@ -28,6 +30,17 @@ from mockdriver.validation.models import Model, validate
 _Model = TypeVar("_Model", bound=Model)
 _ErrorName = Annotated[str, OneOf("cloud error", ERROR_NAMES)]
 _RpcName = Annotated[str, OneOf("RPC", rpcs())]
+
+
+class CloudDefaults(CloudSettingsModel):
+    """The keys of a scenario's `cloud` section that a provider can set.
+
+    Validating all of CloudModel here would build its schema a second time at startup.
+    """
+
+    region: str = DEFAULT_REGION
+    instance_types: dict[str, InstanceTypeModel] = Field(default_factory=dict)
+    disk_types: dict[str, DiskTypeModel] = Field(default_factory=dict)
 
 
 class Provider(Model):
@@ -56,7 +69,7 @@ class Provider(Model):
     """The limits of well-formed instance types. The first matching rule applies."""
     default_slots: int | None = None
     """The real driver's limit for an instance type that it does not know."""
-    cloud: CloudModel = Field(default_factory=CloudModel.model_construct)
+    cloud: CloudDefaults = Field(default_factory=CloudDefaults.model_construct)
     """Defaults for a scenario's `cloud` section, including the catalog of types."""
     rate_limits: dict[ApiName, QuotaModel] = Field(default_factory=dict)
     """The defaults of `cloud.api` if `cloud.provider_rate_limits` is set."""
@@ -90,7 +103,7 @@ class Provider(Model):
 
     def complete(self, overrides: CloudModel) -> CloudModel:
         """Fill in everything that a scenario's `cloud` section leaves to the provider."""
-        cloud = _merged(self.cloud, overrides)
+        cloud = _merged(CloudModel.model_construct(), self.cloud, overrides)
         limits = self.rate_limits if cloud.provider_rate_limits else {}
         update: dict[str, object] = {
             "instance_types": {
@@ -123,7 +136,7 @@ def provider(name: str) -> Provider:
     )
 
 
-def _merged(base: _Model, *layers: _Model | None) -> _Model:
+def _merged(base: _Model, *layers: Model | None) -> _Model:
     """Apply the explicitly set fields of each layer, in order."""
     for layer in filter(None, layers):
         base = base.model_copy(update={key: getattr(layer, key) for key in layer.model_fields_set})
