@@ -23,7 +23,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from mockdriver.endpoint import DEFAULT_ENDPOINT
-from tests.docs.blocks import Block, blocks_of
+from tests.docs.blocks import ROOT, Block, blocks_of
 from tests.serving import environment, serving
 from tools.go_programs import BINARIES, names, program
 
@@ -129,6 +129,7 @@ def run(commands: Sequence[Command], *, before: str = "") -> list[tuple[str, int
         serving("--seed", "0", "--scenario", *scenarios) if scenarios else nullcontext() as server,
     ):
         directory = Path(name)
+        (directory / "tests").symlink_to(ROOT / "tests")  # examples run the sample programs there
         for block in blocks:
             if "file" in block.attributes:
                 (directory / block.attributes["file"]).write_text(block.text, encoding="utf-8")
