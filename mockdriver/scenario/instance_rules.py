@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-from mockdriver.scenario.cloud_model import InstanceTypeModel
+from mockdriver.scenario.cloud_model import InstanceTypeModel, Slots
 from mockdriver.validation.models import Model
 
-BySize = int | dict[int, int]
+BySize = Slots | dict[int, Slots]
 """One figure for all sizes, or figures by the largest size that each applies to, in ascending
 order. The last figure also applies to larger sizes."""
 

@@ -18,9 +18,10 @@ from mockdriver.scenario.cloud_model import (
     DiskTypeModel,
     InstanceTypeModel,
     QuotaModel,
+    Slots,
 )
 from mockdriver.scenario.document.reader import read_document
-from mockdriver.scenario.driver_model import TopologyKeysModel
+from mockdriver.scenario.driver_model import IdSizeLimit, TopologyKeysModel
 from mockdriver.scenario.instance_rules import InstanceRule
 from mockdriver.scenario.parameter_rules import ParameterRules
 from mockdriver.scenario.providers import FILES
@@ -55,7 +56,7 @@ class Provider(Model):
     zones: tuple[str, ...] = ()
     """The default zones. `{region}` expands to the region's name."""
     id_formats: IdFormats = GENERIC_IDS
-    max_volume_id_bytes: int = MAX_CSI_BYTES
+    max_volume_id_bytes: IdSizeLimit = MAX_CSI_BYTES
     """The default of `driver.max_volume_id_bytes`."""
     parameters: ParameterRules = Field(default_factory=ParameterRules.model_construct)
     read_only_many_file_systems: bool = False
@@ -67,7 +68,7 @@ class Provider(Model):
     a numeric `size`."""
     instance_rules: tuple[InstanceRule, ...] = ()
     """The limits of well-formed instance types. The first matching rule applies."""
-    default_slots: int | None = None
+    default_slots: Slots | None = None
     """The real driver's limit for an instance type that it does not know."""
     cloud: CloudDefaults = Field(default_factory=CloudDefaults.model_construct)
     """Defaults for a scenario's `cloud` section, including the catalog of types."""

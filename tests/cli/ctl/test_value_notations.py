@@ -44,6 +44,8 @@ REQUIRED_KEYS = {
     "AttachmentModel": {"disk": "d", "instance": "i"},
     "DiskModel": {"id": "d"},
     "InstanceModel": {"count": "2"},
+    "InstanceRule": {"family": "m5", "slots": "1"},
+    "Provider": {"source": "s", "date": "d"},
     "Publish": {"node": "i"},
     "QuotaModel": {"burst": "1", "per_second": "1"},
     "SnapshotModel": {"id": "s", "disk": "d"},
