@@ -15,7 +15,7 @@ from google.protobuf.message import Message
 from csi_spec import csi_pb2
 
 GIB = 1024**3
-DEFAULT_GIB, CAPACITY_GIB, SLOTS = 10, 60, 1
+DEFAULT_GIB, CAPACITY_GIB, SLOTS = 10, 35, 1
 NODES = ("i-1", "i-2")
 MUTABLE = ("iops", "throughput")
 
