@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 
 class Rule(StrEnum):
-    """Each rule is described in docs/co-rules.md and checked in `driver/co_rules`."""
+    """Each rule is described in docs/journal.md and checked in `driver/co_rules`."""
 
     REQUIRED_FIELD = "required-field"
     SIZE_LIMIT = "size-limit"
