@@ -54,7 +54,7 @@ class _LazyCommands(click.Group):
     """Imports commands on demand, because gRPC is slow to import and not every command uses it."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        return list(_LISTED)
+        return list(COMMANDS)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         with formatter.section("Commands"):

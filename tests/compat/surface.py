@@ -89,10 +89,6 @@ def reflected_server(*flags: str | Path) -> Iterator[Server]:
             yield Server(ready, channel)
 
 
-HIDDEN_COMMANDS = {"mockdriver": ("pin-volume",)}
-"""The commands that a group runs but does not list."""
-
-
 def command_facts(command: click.Command, path: str) -> Facts:
     yield "commands", path
     for option in command.params:
@@ -105,7 +101,7 @@ def command_facts(command: click.Command, path: str) -> Facts:
             yield from (("variables", f"{path} {name}") for name in names)
     if isinstance(command, click.Group):
         context = click.Context(command)
-        for name in (*command.list_commands(context), *HIDDEN_COMMANDS.get(path, ())):
+        for name in command.list_commands(context):
             yield from command_facts(command.get_command(context, name), f"{path} {name}")
 
 
