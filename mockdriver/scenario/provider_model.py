@@ -92,11 +92,10 @@ class Provider(Model):
     def instance_type(
         self, name: str, overrides: InstanceTypeModel | None = None
     ) -> InstanceTypeModel:
-        """Return a type with a scenario's overrides. A definition with `slots` ignores rules."""
+        """Return a type with a scenario's overrides. Rules skip the types that a scenario adds."""
         base = self.cloud.instance_types.get(name)
-        definition = base or overrides
-        has_slots = definition is not None and "slots" in definition.model_fields_set
-        by_rule = None if has_slots else self.type_by_rule(name)
+        uses_rules = overrides is None if base is None else "slots" not in base.model_fields_set
+        by_rule = self.type_by_rule(name) if uses_rules else None
         return _merged(self.slot_rules, by_rule, base, overrides)
 
     def disk_type(self, name: str, overrides: DiskTypeModel | None = None) -> DiskTypeModel:

@@ -91,9 +91,9 @@ def test_a_failed_request_adds_no_type():
 
 @pytest.mark.parametrize(
     ("definition", "expected"),
-    [({"slots": 28}, 27), ({"slots": None}, 0), ({"topology": {"rack": "a"}}, 26), (None, 26)],
+    [({"slots": 28}, 27), ({"slots": None}, 0), ({"topology": {"rack": "a"}}, 0), (None, 26)],
 )
-def test_a_definition_with_slots_ignores_the_rules_and_survives_export(definition, expected):
+def test_defined_type_ignores_the_rules_and_survives_export(definition, expected):
     types = {} if definition is None else {"c5d.large": definition}
     instance = {"id": "i-1", "type": "c5d.large"}
     driver = ScenarioDriver(provider="aws", instance_types=types, instances=instance)
