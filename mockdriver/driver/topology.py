@@ -11,7 +11,6 @@ from mockdriver.cloud import Cloud, Instance, InstanceType
 from mockdriver.cloud.errors import quoted
 from mockdriver.cloud.resources import NO_TAGS
 from mockdriver.driver.errors import InvalidField, NoAccessibleZone
-from mockdriver.journal.violations import Rule
 from mockdriver.scenario.codec import record
 from mockdriver.scenario.driver_model import is_topology_value
 from mockdriver.scenario.provider_model import provider
@@ -87,13 +86,11 @@ class TopologyKeys:
                 raise InvalidField(
                     field,
                     f"unknown topology key {quoted(key)}; expected one of: {', '.join(known)}",
-                    Rule.TOPOLOGY_REQUIREMENT,
                 )
         if requisite and not set(preferred) <= set(requisite):
             raise InvalidField(
                 f"{field}.preferred",
                 "every preferred topology must also be requisite",
-                Rule.TOPOLOGY_REQUIREMENT,
             )
 
     def zones_to_try(

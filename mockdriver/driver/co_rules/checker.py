@@ -54,9 +54,6 @@ _CHECKS: Mapping[str, tuple[Callable[[Call, History, DriverContext], Findings], 
 }
 """The checks that run before each RPC, so that no fault can hide a violation."""
 
-_JUDGED_BY_HISTORY = {Rule.OFFLINE_EXPANSION, Rule.TOPOLOGY_REQUIREMENT, Rule.GROUP_SNAPSHOT}
-"""A service rejects these by the actual state, which the CO may not know."""
-
 
 class RuleChecker:
     def __init__(self, driver: DriverContext, runtime: Runtime, journal: Journal) -> None:
@@ -125,6 +122,4 @@ def _violated_rule(error: Exception) -> Rule | None:
     """Return the rule whose violation caused an error. Most errors are not the CO's fault."""
     if isinstance(error, PathInTheWay) and error.missing:
         return Rule.DIRECTORY_EXISTS
-    if isinstance(error, DriverError) and error.rule not in _JUDGED_BY_HISTORY:
-        return error.rule
-    return None
+    return error.rule if isinstance(error, DriverError) else None

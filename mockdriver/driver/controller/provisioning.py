@@ -37,7 +37,6 @@ from mockdriver.driver.errors import (
 )
 from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.new_volumes import DEFAULT_SIZE_GIB, choose_size_gib
-from mockdriver.journal.violations import Rule
 
 
 class ProvisioningRpcs(ControllerBase):
@@ -214,7 +213,6 @@ class ProvisioningRpcs(ControllerBase):
             if in_use and ONLINE not in self._capabilities:
                 raise NotUsable(
                     f"volume {quoted(disk.id)} is in use, and the capability {ONLINE} is off",
-                    Rule.OFFLINE_EXPANSION,
                 )
             disk = self._cloud.modify_disk(disk.id, caller, size_gib=size_gib)
         return csi_pb2.ControllerExpandVolumeResponse(

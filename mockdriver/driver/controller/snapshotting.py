@@ -21,7 +21,6 @@ from mockdriver.driver.errors import (
     InvalidField,
 )
 from mockdriver.driver.in_flight import RpcContext
-from mockdriver.journal.violations import Rule
 
 
 class SnapshotRpcs(ControllerBase):
@@ -72,7 +71,6 @@ class SnapshotRpcs(ControllerBase):
                 raise InvalidField(
                     "snapshot_id",
                     f"the snapshot belongs to group {quoted(group)}; use DeleteVolumeGroupSnapshot",
-                    Rule.GROUP_SNAPSHOT,
                 )
             snapshots.delete(self._context, [request.snapshot_id], caller)
         return csi_pb2.DeleteSnapshotResponse()
