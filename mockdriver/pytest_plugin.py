@@ -205,9 +205,9 @@ def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> Non
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(
-    item: pytest.Item,
+    item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Add the warnings to a report and, if it failed, the calls and log of each driver."""
+    """Add the warnings to a report and, if it failed, each driver's timelines, calls and log."""
     report = yield
     _add_warnings(item, report)
     if not report.passed:
@@ -216,8 +216,9 @@ def pytest_runtest_makereport(
     if report.failed and "mockdriver.testing.driver" in sys.modules:
         from mockdriver.testing.report import sections
 
+        failure = call.excinfo.exconly() if call.excinfo else str(report.longrepr)
         for driver in _used_drivers(item):
-            report.sections += sections(driver)
+            report.sections += sections(driver, failure)
     if report.when == "teardown" and _FACTORIES in item.stash:
         # Items live until the session ends, so drop their references to the drivers.
         del item.stash[_FACTORIES]

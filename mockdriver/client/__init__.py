@@ -17,6 +17,7 @@ from mockdriver.client.errors import CallFailed, CallsNotAsExpected, ControlErro
 from mockdriver.client.faults import ActiveFault, Held
 from mockdriver.client.names_of_rpcs import CodeName, RpcName
 from mockdriver.client.partial_results import EvidenceMissing
+from mockdriver.client.timeline import Timeline
 from mockdriver.client.warning_reporter import StrictModeError
 from mockdriver.deprecated import forward_names
 from mockdriver.endpoint import EndpointError
@@ -43,6 +44,7 @@ __all__ = [
     "Held",
     "RpcName",
     "StrictModeError",
+    "Timeline",
 ]
 
 forward_names(globals())

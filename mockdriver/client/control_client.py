@@ -16,6 +16,7 @@ from mockdriver.client.errors import CallsNotAsExpected, ControlError
 from mockdriver.client.faults import Faults
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
 from mockdriver.client.rpc import TRANSITION_SECONDS, Connection
+from mockdriver.client.timeline import Timeline
 from mockdriver.client.warning_reporter import WarningReporter
 from mockdriver.control.v1 import cloud_pb2, state_pb2
 from mockdriver.deprecated import with_attributes
@@ -138,6 +139,8 @@ class ControlClient:
         self.state = State(connection)
         """The loaded scenario, state snapshots and server information."""
         self.clock = Clock(connection)
+        self.diagnostics = control_rpcs.Diagnostics(connection)
+        """Timelines, problem groups and searches. See also `timeline`."""
 
     @deprecated.with_journal_methods
     def calls(self, rpc: RpcName | RpcPattern = "*", **filter: Unpack[CallConditions]) -> Calls:
@@ -147,6 +150,25 @@ class ControlClient:
         `request={"volume_id": "pvc-1"}`.
         """
         return Calls(self.journal, CallFilter(rpc=rpc, **filter), self.warnings)
+
+    def timeline(
+        self,
+        volume_id: str = "",
+        *,
+        node_id: str = "",
+        after: int = 0,
+        limit: int = 0,
+        polling: bool = False,
+    ) -> Timeline:
+        """Return the calls, faults and out-of-band changes of a volume or a node, in order.
+
+        `volume_id` may also be a CSI name. `after` is a result of `mark()`, `limit` defaults to the
+        newest 1,000 events, and `polling` includes calls such as NodeGetVolumeStats.
+        """
+        response = self.diagnostics.GetTimeline(
+            volume_id=volume_id, node_id=node_id, after=after, limit=limit, polling=polling
+        )
+        return Timeline(self.warnings.check(response))
 
     def verify_rules(self, *, ignore: Sequence[str] = (), preset: str = "") -> None:
         """Raise CallsNotAsExpected, an AssertionError, if the CO has violated the CSI spec.

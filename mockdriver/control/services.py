@@ -14,22 +14,24 @@ from google.protobuf.message_factory import GetMessageClass
 from mockdriver.cloud import CallContext
 from mockdriver.control.cloud_service import CloudService
 from mockdriver.control.decoding import decode
+from mockdriver.control.diagnostics.changes import ChangeLog
+from mockdriver.control.diagnostics.service import DiagnosticsService
 from mockdriver.control.errors import NoSuchRpc, TooManyWaiting
 from mockdriver.control.faults_service import FaultsService
 from mockdriver.control.name_warnings import add_warnings
 from mockdriver.control.state_service import ClockService, StateService
 from mockdriver.control.status import ERROR_KEY, status_of
 from mockdriver.control.truncation import truncate_to_fit
-from mockdriver.control.v1 import cloud_pb2, faults_pb2, journal_pb2, state_pb2
+from mockdriver.control.v1 import cloud_pb2, diagnostics_pb2, faults_pb2, journal_pb2, state_pb2
 from mockdriver.control.verdict_rpcs import VerdictRpcs
 from mockdriver.state.server_state import ServerState
 
 DESCRIPTORS: Mapping[str, ServiceDescriptor] = {
     name: service
-    for module in (cloud_pb2, faults_pb2, journal_pb2, state_pb2)
+    for module in (cloud_pb2, faults_pb2, journal_pb2, state_pb2, diagnostics_pb2)
     for name, service in cast(FileDescriptor, module.DESCRIPTOR).services_by_name.items()
 }
-"""The services by their short names: Cloud, Faults, Journal, State, Clock."""
+"""The services by their short names: Cloud, Faults, Journal, State, Clock, Diagnostics."""
 
 CONCURRENCY_LIMITS = {"wait": 150, "watch": 40}
 """The maximum numbers of concurrent blocking requests and streams.
@@ -51,12 +53,14 @@ class ControlServices:
         self._runtime = server_state.runtime
         self._lock = server_state.runtime.lock()
         self._active = dict.fromkeys(CONCURRENCY_LIMITS, 0)
+        self._changes = ChangeLog(server_state)
         self._services = {
             "Cloud": CloudService(server_state),
             "Faults": FaultsService(server_state.faults, server_state.runtime),
             "Journal": VerdictRpcs(server_state),
             "State": StateService(server_state),
             "Clock": ClockService(server_state),
+            "Diagnostics": DiagnosticsService(server_state, self._changes),
         }
 
     def call(self, service: str, rpc: str, request: Message, caller: CallContext) -> Any:
@@ -72,7 +76,7 @@ class ControlServices:
             return self._stream(method(request, caller))
         waits = "timeout" in descriptor.input_type.fields_by_name or getattr(request, "wait", False)
         with self._admit("wait") if waits else nullcontext():
-            response = method(request, caller)
+            response = self._changes.record(service, rpc, request, lambda: method(request, caller))
         add_warnings(rpc, request, response, self._state)
         return GetMessageClass(descriptor.output_type)() if response is None else response
 

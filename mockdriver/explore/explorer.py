@@ -118,7 +118,7 @@ class Explorer:
         self._on_result(self.report)
 
     def _investigate(self, run: Run, problems: Sequence[Problem]) -> Group:
-        """Explain the problems of the latest run, and save its calls, output and scenario."""
+        """Explain the problems of the latest run, and save the evidence and the scenario."""
         calls = self._runner.calls(run)
         name = str(run.injection or "without-faults").replace(":", "-")
         group = Group(
@@ -127,7 +127,9 @@ class Explorer:
             is_finding=any(problem.is_finding(strict=self._plan.strict) for problem in problems),
             directory=self._plan.directory / name,
         )
-        _save(group.directory, run, calls, self._runner.scenario(run.injection))
+        # Exporting the scenario resets a private driver, so read the timelines first.
+        timelines = self._runner.timelines(run, group.details)
+        _save(group.directory, run, calls, timelines, self._runner.scenario(run.injection))
         return group
 
     def _confirm(self, group: Group, run: Run, baseline: Run | None, timeout: float) -> None:
@@ -136,10 +138,13 @@ class Explorer:
             group.confirmed = new_problems(again, baseline) == new_problems(run, baseline)
 
 
-def _save(directory: Path, run: Run, calls: Sequence[Call], scenario: str | None) -> None:
+def _save(
+    directory: Path, run: Run, calls: Sequence[Call], timelines: str, scenario: str | None
+) -> None:
     directory.mkdir(parents=True, exist_ok=True)
     lines = "".join(f"{printable(str(call))}\n" for call in calls)
     (directory / "calls.txt").write_text(lines, encoding="utf-8")
+    (directory / "timeline.txt").write_text(f"{timelines}\n", encoding="utf-8")
     (directory / "output.txt").write_text(run.exit.output, encoding="utf-8")
     if scenario is not None:
         (directory / "scenario.yaml").write_text(scenario, encoding="utf-8")

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from mockdriver.client import Call, ControlClient, ControlError
+from mockdriver.client.timeline import relevant_timelines
 from mockdriver.control.v1 import journal_pb2
 from mockdriver.durations import format_duration
 from mockdriver.explore.command import Exit, finished
@@ -111,6 +112,13 @@ class Runner:
             filter=journal_pb2.CallFilter(after=run.after), limit=MAX_SAVED_CALLS
         )
         return [Call(call) for call in response.calls]
+
+    def timelines(self, run: Run, details: Sequence[str]) -> str:
+        """Return the timelines of the volumes or nodes in the problems of the latest run."""
+        timelines = relevant_timelines(
+            self._control.diagnostics, "\n".join(details), after=run.after, limit=MAX_SAVED_CALLS
+        )
+        return "\n\n".join(map(str, timelines or [self._control.timeline(after=run.after)]))
 
     def scenario(self, injection: Injection | None) -> str | None:
         """Return the starting state and the fault as a scenario, unless it is too large."""

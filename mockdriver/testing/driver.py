@@ -18,6 +18,7 @@ from mockdriver.client import (
     ControlError,
     FaultFields,
     Held,
+    Timeline,
 )
 from mockdriver.client.control_client import Clock, Cloud, LeakKind
 from mockdriver.client.control_rpcs import Faults
@@ -185,6 +186,24 @@ class Driver(ServerProcess):
         `request={"volume_id": "pvc-1"}`.
         """
         return self.control.calls(rpc, **filter)
+
+    def timeline(
+        self,
+        volume_id: str = "",
+        *,
+        node_id: str = "",
+        after: int = 0,
+        limit: int = 0,
+        polling: bool = False,
+    ) -> Timeline:
+        """Return the calls, faults and out-of-band changes of a volume or a node, in order.
+
+        `volume_id` may also be a CSI name. `after` is a result of `mark()`, `limit` defaults to the
+        newest 1,000 events, and `polling` includes calls such as NodeGetVolumeStats.
+        """
+        return self.control.timeline(
+            volume_id, node_id=node_id, after=after, limit=limit, polling=polling
+        )
 
     def verify_rules(self, *, ignore: Sequence[str] = (), preset: str = "") -> None:
         """Raise CallsNotAsExpected, an AssertionError, if the CO has violated the CSI spec.

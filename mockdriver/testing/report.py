@@ -1,22 +1,39 @@
-"""The sections that a failed test's report shows for a driver: its CSI calls and its log."""
+"""The sections that a failed test's report shows for a driver: timelines, calls and its log."""
 
 from __future__ import annotations
 
 from mockdriver.client import Call, ControlClient, ControlError
+from mockdriver.client.timeline import relevant_timelines
 from mockdriver.testing.driver import Driver
 
 MAX_CALLS = 50
+MAX_TIMELINE_EVENTS = 30
 MAX_LINE = 500
 MAX_LOG_CHARACTERS = 10_000
 _DEADLINE_SECONDS = 5.0
 """Keeps a hung driver from blocking the report."""
 
 
-def sections(driver: Driver) -> list[tuple[str, str]]:
+def sections(driver: Driver, failure: str = "") -> list[tuple[str, str]]:
+    """Return titles and texts. The `failure` message helps to select the timelines."""
+    timelines = _timelines(driver, failure)
     return [
+        *([(f"timelines of {driver!r}", timelines)] if timelines else []),
         (f"calls of {driver!r}", _calls(driver)),
         (f"log of {driver!r}", _tail(driver.log)),
     ]
+
+
+def _timelines(driver: Driver, failure: str) -> str:
+    """Return an empty string if the driver is unreachable, which the section of calls reports."""
+    if not driver.is_running:
+        return ""
+    try:
+        with ControlClient(driver.control_endpoint, deadline_seconds=_DEADLINE_SECONDS) as control:
+            timelines = relevant_timelines(control.diagnostics, failure, limit=MAX_TIMELINE_EVENTS)
+    except ControlError:
+        return ""
+    return "\n".join(map(_truncate, "\n\n".join(map(str, timelines)).splitlines()))
 
 
 def _calls(driver: Driver) -> str:

@@ -15,9 +15,9 @@ from google.protobuf.descriptor import MethodDescriptor
 from google.protobuf.message import Message
 from google.protobuf.message_factory import GetMessageClass
 
-from mockdriver.control.v1 import cloud_pb2, faults_pb2, journal_pb2, state_pb2
+from mockdriver.control.v1 import cloud_pb2, diagnostics_pb2, faults_pb2, journal_pb2, state_pb2
 
-PROTOS = (cloud_pb2, faults_pb2, journal_pb2, state_pb2)
+PROTOS = (cloud_pb2, diagnostics_pb2, faults_pb2, journal_pb2, state_pb2)
 
 METHODS: dict[str, MethodDescriptor] = {
     method.name: method

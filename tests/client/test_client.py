@@ -56,8 +56,15 @@ def only_request(fake: FakeControl) -> tuple[str, dict[str, Any]]:
 def test_client_exposes_every_rpc_with_its_message_types(
     client: ControlClient, fake: FakeControl
 ) -> None:
-    services = (client.cloud, client.faults, client.journal, client.state, client.clock)
-    assert [type(service).__mro__[-2] for service in services] == list(control_rpcs.SERVICES)
+    services = (
+        client.cloud,
+        client.diagnostics,
+        client.faults,
+        client.journal,
+        client.state,
+        client.clock,
+    )
+    assert {type(service).__mro__[-2] for service in services} == set(control_rpcs.SERVICES)
     rpcs = {name: rpc for service in services for name, rpc in vars(service).items()}
     rpcs = {name: rpc for name, rpc in rpcs.items() if not name.startswith("_")}
     assert rpcs.keys() == METHODS.keys()

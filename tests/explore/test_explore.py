@@ -83,6 +83,10 @@ def test_planted_bug_is_found_confirmed_and_reproducible(
     assert (result.returncode, finding["faults"][0], finding["confirmed"]) == (1, fault, True)
     assert {"category": problem[0], "subject": problem[1]} in finding["problems"]
     assert "CreateVolume" in (tmp_path / finding["directory"] / "calls.txt").read_text()
+    timeline = (tmp_path / finding["directory"] / "timeline.txt").read_text()
+    assert timeline.startswith("timeline of volume vol-")
+    assert "CreateVolume" in timeline
+    assert ("CreateFault" in timeline) == (fault != "without faults")
 
     options, _, command = finding["reproduce"].removeprefix("mockdriver explore").partition(" -- ")
     again = explore(options, shlex.split(command))

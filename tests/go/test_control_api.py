@@ -15,7 +15,7 @@ from tests.serving import serving
 pytestmark = pytest.mark.go
 
 PACKAGE = "mockdriver.control.v1"
-SERVICES = {"Clock", "Cloud", "Faults", "Journal", "State"}
+SERVICES = {"Clock", "Cloud", "Diagnostics", "Faults", "Journal", "State"}
 
 
 class ControlApi:

@@ -188,6 +188,21 @@ def test_factory_returns_a_separate_driver_for_each_call(pytester: Pytester) -> 
     assert_passes(pytester, 2)
 
 
+def test_failure_report_has_the_timeline_of_the_volume_in_the_message(pytester: Pytester) -> None:
+    pytester.makepyfile("""
+        def test_it(mockdriver):
+            mockdriver.cloud.attach("i-worker-1", "vol-suspect")
+            mockdriver.cloud.attach("i-worker-1", "vol-bystander")
+            raise AssertionError("vol-suspect is still attached")
+    """)
+
+    output = failure_output(pytester)
+
+    assert "timeline of volume vol-suspect" in output
+    assert "out-of-band  Attach instance=i-worker-1 disk=vol-suspect" in output
+    assert "timeline of volume vol-bystander" not in output
+
+
 def test_failure_report_includes_calls_and_log_of_each_driver(pytester: Pytester) -> None:
     pytester.makepyfile("""
         def test_before(mockdriver):

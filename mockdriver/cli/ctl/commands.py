@@ -206,6 +206,36 @@ def calls(session: Session, args: Args, follow: bool, count: bool) -> None:
 
 
 @subcommand(
+    "[VOLUME|NODE] [FIELD=VALUE]...",
+    "ctl timeline pvc-1",
+    "ctl timeline i-worker-1 after=42 polling",
+    "ctl timeline volume_id=vol-1 node_id=i-worker-1",
+    rpc="GetTimeline",
+)
+def timeline(session: Session, args: Args) -> None:
+    """Show what happened to a volume or a node.
+
+    Lists its calls with their faults, violations and warnings, and the out-of-band changes between
+    them. Successful polling calls are hidden. Times are in UTC.
+    """
+    method = session.rpc("GetTimeline")
+    request = requests.read(method, args)
+    response = method(request)
+    is_bare_name = request.volume_id in args and not request.node_id
+    if is_bare_name and response.warnings:
+        as_node = method.request_type()
+        as_node.CopyFrom(request)
+        as_node.node_id, as_node.volume_id = request.volume_id, ""
+        node_response = method(as_node)
+        if node_response.warnings:
+            response.warnings.extend(node_response.warnings)
+        else:
+            response = node_response
+    session.warnings += response.warnings
+    views.timeline(response, output_format())
+
+
+@subcommand(
     "RPC [FIELD=VALUE]... [then RPC [FIELD=VALUE]...]...",
     "ctl expect NodeGetInfo exactly=2",
     "ctl expect ControllerPublishVolume node_id=i-worker-1 never",

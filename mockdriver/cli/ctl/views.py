@@ -386,6 +386,15 @@ def _mounts(response: Data) -> None:
         _hint("no mounts")
 
 
+def timeline(response: Any, output: str) -> None:
+    from mockdriver.client import Timeline  # noqa: PLC0415 - keeps --help fast
+
+    if output == "table":
+        click.echo(str(Timeline(response)))
+    else:
+        show("GetTimeline", to_dict(response), output)
+
+
 def follow(calls: Iterable[Data], output: str) -> None:
     """Print calls as they arrive. JSON output has one call per line."""
     if output == "table":

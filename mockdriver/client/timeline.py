@@ -1,0 +1,108 @@
+"""Timelines of volumes and nodes, and their text form."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from datetime import UTC
+
+from mockdriver.client.control_rpcs import Diagnostics
+from mockdriver.control.v1 import diagnostics_pb2
+from mockdriver.message_text import printable
+
+MAX_RELEVANT = 3
+"""How many volumes, and how many nodes, `relevant_timelines` selects."""
+
+_LABELS = {"change": "out-of-band", "fault": "fault"}
+_INDENT = " " * 27
+
+
+class Timeline:
+    """The calls, fault changes and out-of-band changes of a volume or a node, for printing."""
+
+    def __init__(self, timeline: diagnostics_pb2.Timeline) -> None:
+        self.original = timeline
+        """The message that the control API returned."""
+        self.events = list(timeline.events)
+        """The events, oldest first. Each has a `kind`, `rpc` and `summary`; a call has `call`."""
+
+    def __str__(self) -> str:
+        return "\n".join(map(printable, self._lines()))
+
+    def __repr__(self) -> str:
+        return f"<timeline of {printable(self.original.title)}>"
+
+    def _lines(self) -> Iterator[str]:
+        timeline = self.original
+        yield f"timeline of {timeline.title}"
+        if timeline.incomplete:
+            yield f"(incomplete: {timeline.incomplete})"
+        if older := timeline.total - len(self.events):
+            yield f"(older events omitted: {older})"
+        for event in self.events:
+            yield from _event_lines(event)
+        if not self.events:
+            yield "no events"
+        if timeline.hidden:
+            yield f"(polling calls hidden: {timeline.hidden})"
+
+
+def _event_lines(event: diagnostics_pb2.TimelineEvent) -> Iterator[str]:
+    call = event.call
+    time = event.time.ToDatetime(tzinfo=UTC).time().isoformat("milliseconds")
+    label = _LABELS.get(event.kind, f"call {call.sequence}")
+    duration = f"  [{call.duration_seconds:.1f} s]" if call.duration_seconds >= 0.1 else ""
+    yield f"{time}  {label:11}  {event.rpc} {event.summary}{duration}".rstrip()
+    notes = (("fault", call.faults), ("spec violation", call.notes), ("warning", call.warnings))
+    for heading, texts in notes:
+        yield from (f"{_INDENT}{heading}: {text}" for text in texts)
+
+
+def relevant_timelines(
+    diagnostics: Diagnostics, failure: str, *, after: int = 0, limit: int = 0
+) -> list[Timeline]:
+    """Return the timelines that are most likely to explain a failure.
+
+    Volumes and nodes that the `failure` message names come first, then those with a violation, a
+    warning, an error or a fault. If there are none, the most recently used ones are selected.
+    """
+    words = {word.rstrip(".") for word in re.split(r"""[\s'",:;()\[\]{}<>=]+""", failure)}
+    volumes: dict[str, tuple[int, int]] = {}
+    nodes: dict[str, tuple[int, int]] = {}
+    for position, event in enumerate(diagnostics.GetTimeline(after=after).events):
+        severity = _severity(event)
+        # A node's timeline adds nothing to that of a volume, unless the node itself is the problem.
+        about_node = not event.volume_id or event.call.code == "RESOURCE_EXHAUSTED"
+        for ranks, name, rank in (
+            (volumes, event.volume_id, severity),
+            (nodes, event.node_id, severity if about_node else 0),
+        ):
+            if name:
+                current = (3 if name in words else rank, position)
+                ranks[name] = max(ranks.get(name, current), current)
+    ranked = [
+        (field, name, ranks[name][0])
+        for field, ranks in (("volume", volumes), ("node", nodes))
+        for name in sorted(ranks, key=ranks.__getitem__, reverse=True)[:MAX_RELEVANT]
+    ]
+    chosen = [item for item in ranked if item[2]] or [
+        item for item in ranked if item[0] == ranked[0][0]
+    ]
+    return [
+        Timeline(
+            diagnostics.GetTimeline(
+                volume_id=name if field == "volume" else "",
+                node_id=name if field == "node" else "",
+                after=after,
+                limit=limit,
+            )
+        )
+        for field, name, _ in chosen
+    ]
+
+
+def _severity(event: diagnostics_pb2.TimelineEvent) -> int:
+    call = event.call
+    if call.notes or call.warnings:
+        return 2
+    return int(event.kind == "call" and (call.code != "OK" or bool(call.faults)))

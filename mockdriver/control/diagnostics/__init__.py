@@ -1,0 +1,1 @@
+"""The control API's Diagnostics service: timelines, problem groups and searches."""

@@ -1,0 +1,184 @@
+"""Works out which node and volumes each call in the journal is about."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable
+from operator import attrgetter
+from typing import Any, NamedTuple
+from weakref import WeakKeyDictionary
+
+from mockdriver.cloud.store import Store
+from mockdriver.control.diagnostics.changes import Change
+from mockdriver.driver.new_volumes import NAME_TAG
+from mockdriver.journal.entry import RUNNING, Entry, parse_message
+from mockdriver.state.server_state import ServerState
+
+_VOLUME_FIELDS = (
+    "volume_id",
+    "source_volume_id",
+    "source_volume_ids",
+    "volume_content_source.volume.volume_id",
+)
+_SNAPSHOT_FIELDS = (
+    "snapshot_id",
+    "snapshot_ids",
+    "base_snapshot_id",
+    "target_snapshot_id",
+    "group_snapshot_id",
+    "volume_content_source.snapshot.snapshot_id",
+)
+_POLLING_WORDS = ("Capabilities", "Stats", "Capacity", "Health", "List", "Probe")
+_POLLING_RPCS = ("GetPluginInfo", "ControllerGetVolume", "GetSnapshot", "GetVolumeGroupSnapshot")
+
+
+class References(NamedTuple):
+    """The resources that one call names."""
+
+    node: str
+    volumes: tuple[str, ...]
+    snapshots: tuple[str, ...]
+    name: str
+    """The name in a CreateVolume request."""
+    created: str
+    """The volume ID in a CreateVolume response."""
+    sources: tuple[tuple[str, str], ...]
+    """The snapshots and group snapshots that the call created, each with a source volume."""
+
+
+class IndexedCall(NamedTuple):
+    entry: Entry
+    references: References
+    volumes: list[str]
+    """The call's own volume, then its sources. A volume that never had an ID appears by name."""
+
+    @property
+    def node(self) -> str:
+        return self.references.node
+
+    @property
+    def volume(self) -> str:
+        return self.volumes[0] if self.volumes else ""
+
+    @property
+    def failed(self) -> bool:
+        return self.entry.code not in ("OK", RUNNING)
+
+    @property
+    def is_routine_polling(self) -> bool:
+        """Whether this is a polling call without an error, fault, violation or warning."""
+        entry = self.entry
+        if self.failed or entry.faults or entry.notes or entry.warnings:
+            return False
+        if entry.rpc == "ValidateVolumeCapabilities":
+            return False
+        return entry.rpc in _POLLING_RPCS or any(word in entry.rpc for word in _POLLING_WORDS)
+
+
+class CallIndex(NamedTuple):
+    calls: list[IndexedCall]
+    names: dict[str, str]
+    """CSI names by volume ID."""
+    sources: dict[str, list[str]]
+    """Source volumes by snapshot ID."""
+
+
+class Indexer:
+    """Builds indexes of the journal, and decodes each completed call only once."""
+
+    def __init__(self, state: ServerState) -> None:
+        self._state = state
+        self._cache: WeakKeyDictionary[Entry, References] = WeakKeyDictionary()
+
+    def index(self, changes: Iterable[Change] = ()) -> CallIndex:
+        entries = self._state.journal.entries()
+        calls = [IndexedCall(entry, self._references(entry), []) for entry in entries]
+        names, sources = self._state.cloud.inspect(_existing)
+        sources |= {change.snapshot: [change.volume] for change in changes if change.snapshot}
+        _assign_creations(calls, {name: id for id, name in names.items()})
+        for _, references, volumes in calls:
+            if references.created:
+                names[references.created] = references.name
+            for snapshot, volume in references.sources:
+                if volume not in sources.setdefault(snapshot, []):
+                    sources[snapshot].append(volume)
+            volumes.extend(references.volumes)
+            for snapshot in references.snapshots:
+                volumes.extend(sources.get(snapshot, ()))
+        return CallIndex(calls, names, sources)
+
+    def _references(self, entry: Entry) -> References:
+        references = self._cache.get(entry)
+        if references is None:
+            ended = entry.ended
+            references = _decode(entry)
+            if ended:
+                self._cache[entry] = references
+        return references
+
+
+def _existing(store: Store) -> tuple[dict[str, str], dict[str, list[str]]]:
+    """Return the names and sources in the cloud, which cover calls whose response was lost."""
+    names = {disk.id: disk.tags[NAME_TAG] for disk in store.disks if NAME_TAG in disk.tags}
+    return names, {snapshot.id: [snapshot.disk] for snapshot in store.snapshots}
+
+
+def _assign_creations(calls: Iterable[IndexedCall], existing: dict[str, str]) -> None:
+    """Give each CreateVolume call its volume, although a name can be reused after a deletion.
+
+    A failed call belongs to the volume that has its name at that time, or else to the next one.
+    """
+    ids: dict[str, str] = {}
+    deleted: set[str] = set()
+    unassigned: dict[str, list[IndexedCall]] = defaultdict(list)
+    for call in calls:
+        name, created = call.references.name, call.references.created
+        if name:
+            unassigned[name].append(call)
+            if created:
+                ids[name] = created
+                deleted.discard(created)
+            if name in ids and ids[name] not in deleted:
+                for attempt in unassigned.pop(name):
+                    attempt.volumes.append(ids[name])
+        elif call.entry.rpc == "DeleteVolume" and call.entry.code == "OK":
+            deleted.update(call.references.volumes)
+    for name, attempts in unassigned.items():
+        for attempt in attempts:
+            attempt.volumes.append(existing.get(name, name))
+
+
+def _decode(entry: Entry) -> References:
+    request = parse_message(entry.request_type, entry.request_bytes)
+    response: Any = None
+    if entry.rpc.startswith("Create") and entry.code == "OK":
+        response = parse_message(entry.response_type, entry.response_bytes)
+    volumes = _values(request, *_VOLUME_FIELDS)
+    sources = [
+        (snapshot, volume)
+        for snapshot in _values(
+            response, "snapshot.snapshot_id", "group_snapshot.group_snapshot_id"
+        )
+        for volume in volumes
+    ]
+    if hasattr(response, "group_snapshot"):
+        members = response.group_snapshot.snapshots
+        sources += [(member.snapshot_id, member.source_volume_id) for member in members]
+    return References(
+        node=getattr(request, "node_id", "") or entry.node_id or "",
+        volumes=volumes,
+        snapshots=_values(request, *_SNAPSHOT_FIELDS),
+        name=getattr(request, "name", "") if entry.rpc == "CreateVolume" else "",
+        created="".join(_values(response, "volume.volume_id")),
+        sources=tuple(sources),
+    )
+
+
+def _values(message: Any, *paths: str) -> tuple[str, ...]:
+    """Return the non-empty strings at those field paths that the message has."""
+    values: list[str] = []
+    for path in paths:
+        if message is not None and path.partition(".")[0] in message.DESCRIPTOR.fields_by_name:
+            value = attrgetter(path)(message)
+            values += [value] if isinstance(value, str) else value
+    return tuple(filter(None, values))

@@ -1,0 +1,215 @@
+"""Records the changes that the control API makes, so that timelines can show them between calls.
+
+Changes are kept outside the journal, so they never affect call counts, filters or sequence numbers.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import deque
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, replace
+from typing import Any
+
+import grpc
+
+from mockdriver.cloud.store import Store
+from mockdriver.control.errors import AttachmentGone
+from mockdriver.control.messages import to_dict
+from mockdriver.control.status import CODES
+from mockdriver.state.server_state import ServerState
+from mockdriver.validation.errors import plural
+
+MAX_CHANGES = 10_000
+MAX_SUMMARY_CHARACTERS = 1_000
+
+FAULT_RPCS = frozenset(
+    {"CreateFault", "UpdateFault", "EnableFault", "DeleteFault", "ClearFaults", "ReleaseBarrier"}
+)
+_STATE_RPCS = frozenset({"Reset", "ClearMounts", "RestartDriver", "AdvanceClock"})
+_CLEARING_RPCS = frozenset({"ClearCalls", "LoadScenario", "RestoreSnapshot"})
+_COUNTS = {
+    "ClearFaults": "removed",
+    "Release": "released",
+    "ReleaseBarrier": "released",
+    "ClearMounts": "mounts",
+}
+"""The response field that is zero or empty if an RPC changed nothing."""
+
+_FAULT_VOLUME_FIELDS = ("volume_id", "source_volume_id", "name", "disk")
+
+
+@dataclass(frozen=True, eq=False)
+class Change:
+    """One change. A change that names no node, volume or instance type applies to the whole cloud.
+
+    For a fault, `node` and `volume` are patterns.
+    """
+
+    rpc: str
+    after: int
+    """The sequence number of the newest call when the change began."""
+    seconds: float
+    summary: str = ""
+    node: str = ""
+    volume: str = ""
+    snapshot: str = ""
+    fault: str = ""
+    instance_type: str = ""
+    affected_nodes: tuple[str, ...] = ()
+    affected_volumes: tuple[str, ...] = ()
+
+
+class ChangeLog:
+    """Retains the newest MAX_CHANGES changes since the journal was last cleared."""
+
+    def __init__(self, state: ServerState) -> None:
+        self._state = state
+        self._lock = state.runtime.lock()
+        self._changes: deque[Change] = deque()
+        self._dropped = 0
+        self._newest_dropped = -1
+
+    def view(self, after: int) -> tuple[list[Change], str]:
+        """Return the changes since call `after`, and the reason if some were dropped."""
+        with self._lock:
+            changes = [change for change in self._changes if change.after >= after]
+            if self._newest_dropped < after:
+                return changes, ""
+            return changes, f"{plural(self._dropped, 'older change')} dropped"
+
+    def record(self, service: str, rpc: str, request: Any, invoke: Callable[[], Any]) -> Any:
+        """Invoke an RPC, and record it if it changes something."""
+        if rpc in _CLEARING_RPCS or (
+            rpc == "Reset" and "journal" in (request.parts or ["journal"])
+        ):
+            response = invoke()
+            self._clear()
+            return response
+        changes_cloud = service == "Cloud" and not rpc.startswith(("Get", "List"))
+        if not (changes_cloud or rpc in FAULT_RPCS or rpc in _STATE_RPCS):
+            return invoke()
+        change = self._begin(rpc, request)
+        if getattr(request, "wait", False):
+            return self._record_blocking(change, request, invoke)
+        response = invoke()
+        if rpc not in _COUNTS or getattr(response, _COUNTS[rpc]):
+            self._append(self._complete(change, request, response))
+        return response
+
+    def _record_blocking(self, change: Change, request: Any, invoke: Callable[[], Any]) -> Any:
+        """Record a change before its RPC returns, because it takes effect before the wait."""
+        pending = replace(change, summary=_summary(to_dict(request)))
+        self._append(pending)
+        try:
+            response = invoke()
+        except Exception as error:
+            interruptions = (grpc.StatusCode.CANCELLED, grpc.StatusCode.DEADLINE_EXCEEDED)
+            if not (isinstance(error, AttachmentGone) or CODES.get(type(error)) in interruptions):
+                self._replace(pending, None)
+            raise
+        self._replace(pending, self._complete(change, request, response))
+        return response
+
+    def _begin(self, rpc: str, request: Any) -> Change:
+        """Find what a request refers to, before the RPC removes it."""
+        state = self._state
+        change = Change(rpc, state.journal.sequence, state.runtime.now())
+        if rpc in ("EnableFault", "DeleteFault"):
+            for item in state.faults.snapshot().faults:
+                if item.name == request.name:
+                    return _with_fault(change, item.fault)
+        if rpc in FAULT_RPCS or rpc in _STATE_RPCS:
+            return change
+        return state.cloud.inspect(lambda store: _with_resources(change, request, store))
+
+    def _complete(self, change: Change, request: Any, response: Any) -> Change:
+        if change.rpc in ("CreateFault", "UpdateFault"):
+            fields = to_dict(response, "matched", "acted", "warnings")
+            if fields.get("enabled"):
+                del fields["enabled"]
+            return replace(_with_fault(change, response), summary=_summary(fields))
+        fields = to_dict(request)
+        if change.rpc == "EnableFault":
+            fields["enabled"] = request.enabled
+        elif change.rpc == "AddInstance":
+            disks = tuple(item.disk for item in response.attachments)
+            change = replace(change, affected_volumes=disks)
+        elif change.rpc == "ClearMounts":
+            change = replace(
+                change,
+                affected_nodes=tuple({mount.node_id for mount in response.mounts}),
+                affected_volumes=tuple({mount.volume_id for mount in response.mounts}),
+            )
+        usage = self._state.cloud.inspect(lambda store: _usage(store, change.node))
+        return replace(change, summary=_summary(fields) + usage)
+
+    def _append(self, change: Change) -> None:
+        with self._lock:
+            self._changes.append(change)
+            if len(self._changes) > MAX_CHANGES:
+                self._newest_dropped = max(self._newest_dropped, self._changes.popleft().after)
+                self._dropped += 1
+
+    def _replace(self, old: Change, new: Change | None) -> None:
+        with self._lock:
+            if old not in self._changes:
+                return
+            if new is None:
+                self._changes.remove(old)
+            else:
+                self._changes[self._changes.index(old)] = new
+
+    def _clear(self) -> None:
+        with self._lock:
+            self._changes.clear()
+            self._dropped, self._newest_dropped = 0, -1
+
+
+def _with_fault(change: Change, fault: Any) -> Change:
+    request = fault.request
+    volumes = (str(request[field]) for field in _FAULT_VOLUME_FIELDS if field in request)
+    nodes = (str(request[field]) for field in ("node_id", "instance") if field in request)
+    node = fault.node_id or next(nodes, "")
+    return replace(change, fault=fault.name, node=node, volume=next(volumes, ""))
+
+
+def _with_resources(change: Change, request: Any, store: Store) -> Change:
+    rpc = change.rpc
+    if rpc in ("ChangeInstanceType", "RemoveInstanceType"):
+        return replace(change, instance_type=request.name)
+    node = request.id if rpc.endswith("Instance") else getattr(request, "instance", "")
+    volume = request.id if rpc.endswith("Disk") else getattr(request, "disk", "")
+    if rpc.endswith("DiskSnapshot"):
+        existing = store.snapshots.get(request.id)
+        return replace(change, snapshot=request.id, volume=existing.disk if existing else volume)
+    change = replace(change, node=node, volume=volume)
+    if volume and not node:
+        nodes = tuple(item.instance for item in store.attachments_of(volume))
+        return replace(change, affected_nodes=nodes)
+    if rpc.endswith("Instance"):
+        disks = tuple(item.disk for item in store.attachments_on(node))
+        return replace(change, affected_volumes=disks)
+    return change
+
+
+def _usage(store: Store, node: str) -> str:
+    instance = store.instances.get(node)
+    if instance is None or (slots := store.type_of(instance).slots) is None:
+        return ""
+    return f" -> {store.slot_users(instance)} of {plural(slots, 'slot')} in use"
+
+
+def _summary(fields: Mapping[str, Any]) -> str:
+    """Format request fields as `ctl` accepts them."""
+    text = " ".join(_assignments(fields))
+    return text if len(text) <= MAX_SUMMARY_CHARACTERS else f"{text[:MAX_SUMMARY_CHARACTERS]}…"
+
+
+def _assignments(fields: Mapping[str, Any], prefix: str = "") -> Iterator[str]:
+    for name, value in fields.items():
+        if isinstance(value, Mapping):
+            yield from _assignments(value, f"{prefix}{name}.")
+        else:
+            is_word = isinstance(value, str) and value and " " not in value
+            yield f"{prefix}{name}={value if is_word else json.dumps(value, ensure_ascii=False)}"

@@ -1,0 +1,64 @@
+"""Ranks instances by slot usage."""
+
+from __future__ import annotations
+
+from collections import Counter
+from math import inf
+
+from mockdriver.cloud import InstanceState
+from mockdriver.cloud.store import Store
+from mockdriver.control.v1 import diagnostics_pb2 as pb
+from mockdriver.driver.new_volumes import NAME_TAG
+from mockdriver.faults.pattern import Pattern
+
+NEARLY_FULL = 0.8
+
+
+def rank_instances(
+    store: Store, request: pb.SearchInstancesRequest
+) -> tuple[list[str], pb.SlotUsage]:
+    """Return the IDs of the matching instances in order, and the usage of all instances."""
+    id_pattern, usage = Pattern(request.id or "*"), Counter[str]()
+    holders = _holders(store, request.volume_id.casefold()) if request.volume_id else None
+    ranks: dict[str, tuple[float, int]] = {}
+    for instance in store.instances:
+        slots, used = store.type_of(instance).slots, store.slot_users(instance)
+        fraction = _fraction(used, slots)
+        usage["unlimited" if slots is None else _level(fraction)] += 1
+        usage["stopped"] += instance.state is InstanceState.STOPPED
+        if slots is not None:
+            usage["slots"] += slots
+            usage["slot_users"] += used
+        if (
+            id_pattern.matches(instance.id)
+            and request.type in ("", instance.type)
+            and request.zone in ("", instance.zone)
+            and (holders is None or instance.id in holders)
+        ):
+            ranks[instance.id] = (-fraction, -used)
+    ids = list(ranks) if request.unsorted else sorted(ranks, key=ranks.__getitem__)
+    return ids, pb.SlotUsage(**{name: min(count, 2**63 - 1) for name, count in usage.items()})
+
+
+def _fraction(used: int, slots: int | None) -> float:
+    if slots is None:
+        return 0.0
+    if slots == 0:
+        return inf if used else 1.0
+    return used / slots
+
+
+def _level(fraction: float) -> str:
+    if fraction >= 1:
+        return "full" if fraction == 1 else "over_limit"
+    return "nearly_full" if fraction >= NEARLY_FULL else "available"
+
+
+def _holders(store: Store, text: str) -> set[str]:
+    """Return the instances that have a disk whose ID or CSI name contains `text`."""
+    return {
+        attachment.instance
+        for disk in store.disks
+        if text in disk.id.casefold() or text in disk.tags.get(NAME_TAG, "").casefold()
+        for attachment in store.attachments_of(disk.id)
+    }

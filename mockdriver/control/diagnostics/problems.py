@@ -1,0 +1,55 @@
+"""Groups the violations, warnings and errors in the journal."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator
+
+from mockdriver.control.diagnostics.call_index import IndexedCall
+from mockdriver.control.v1 import diagnostics_pb2 as pb
+from mockdriver.journal.violations import Rule, Violations, merge
+
+MAX_GROUPS = 100
+_KINDS = ("violation", "warning", "error")
+
+
+def group_problems(
+    calls: Iterable[IndexedCall], tallies: Iterable[Violations]
+) -> list[pb.ProblemGroup]:
+    """Return the groups in order of severity. `tallies` also cover calls that were dropped."""
+    counts = Counter[tuple[str, str, str]]()
+    latest: dict[tuple[str, str, str], tuple[IndexedCall, str]] = {}
+    for call in calls:
+        for kind, name, message in _problems(call):
+            key = (kind, name, call.entry.rpc if kind == "error" else "")
+            counts[key] += 1
+            latest[key] = call, message
+    groups = {
+        key: pb.ProblemGroup(
+            kind=key[0],
+            name=key[1],
+            count=counts[key],
+            rpc=call.entry.rpc,
+            message=message,
+            sequence=call.entry.sequence,
+            volume_id=call.volume,
+            node_id=call.node,
+        )
+        for key, (call, message) in latest.items()
+    }
+    for tally in merge(tallies):
+        kind, name = "violation" if isinstance(tally.rule, Rule) else "warning", tally.rule.value
+        dropped = pb.ProblemGroup(kind=kind, name=name, message=str(tally))
+        groups.setdefault((kind, name, ""), dropped).count = tally.times
+    ordered = sorted(groups.values(), key=lambda item: (_KINDS.index(item.kind), -item.sequence))
+    return ordered[:MAX_GROUPS]
+
+
+def _problems(call: IndexedCall) -> Iterator[tuple[str, str, str]]:
+    entry = call.entry
+    for kind, texts in (("violation", entry.notes), ("warning", entry.warnings)):
+        for text in texts:
+            name, _, message = text.partition(": ")
+            yield (kind, name, message) if message and " " not in name else (kind, "", text)
+    if call.failed:
+        yield "error", entry.code, entry.message

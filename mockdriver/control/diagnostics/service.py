@@ -1,0 +1,224 @@
+"""The RPCs of the Diagnostics service, which are documented in diagnostics.proto."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
+from typing import Annotated, TypeVar
+
+from google.protobuf.message import Message
+from pydantic import Field
+
+from mockdriver.cloud import CallContext
+from mockdriver.cloud.errors import InstanceNotFound
+from mockdriver.control.cloud_service import CloudService
+from mockdriver.control.diagnostics.call_index import CallIndex, IndexedCall, Indexer
+from mockdriver.control.diagnostics.changes import FAULT_RPCS, Change, ChangeLog
+from mockdriver.control.diagnostics.instances import rank_instances
+from mockdriver.control.diagnostics.problems import group_problems
+from mockdriver.control.diagnostics.timeline import Event, Selection
+from mockdriver.control.journal_service import DEFAULT_LIMIT, JournalService
+from mockdriver.control.paging import MAX_PAGE_SIZE
+from mockdriver.control.truncation import MAX_RESPONSE_BYTES
+from mockdriver.control.v1 import cloud_pb2, journal_pb2
+from mockdriver.control.v1 import diagnostics_pb2 as pb
+from mockdriver.message_text import quoted
+from mockdriver.runtime.utc import timestamp
+from mockdriver.state.server_state import ServerState
+from mockdriver.validation.errors import InvalidInput, unknown_name_error
+from mockdriver.validation.field_types import Count
+from mockdriver.validation.models import validate
+
+DEFAULT_PAGE_SIZE = 100
+
+_FRAME_BYTES = 8
+"""An upper bound on the tag and length prefix of each item in a list."""
+
+_PageSize = Annotated[int, Field(ge=0, le=MAX_PAGE_SIZE)]
+_Message = TypeVar("_Message", bound=Message)
+
+_ONLY: Mapping[str, Callable[[IndexedCall], object]] = {
+    "errors": lambda call: call.failed,
+    "running": lambda call: not call.entry.ended,
+    "violations": lambda call: call.entry.notes,
+    "warnings": lambda call: call.entry.warnings,
+    "faults": lambda call: call.entry.faults,
+}
+
+
+class DiagnosticsService(JournalService):
+    def __init__(self, state: ServerState, changes: ChangeLog) -> None:
+        super().__init__(state.journal, state.runtime)
+        self._state = state
+        self._changes = changes
+        self._cloud = CloudService(state)
+        self._indexer = Indexer(state)
+
+    def GetTimeline(self, request: pb.GetTimelineRequest, caller: CallContext) -> pb.Timeline:
+        after = validate(Count, request.after, "after")
+        limit = validate(Count, request.limit, "limit") or DEFAULT_LIMIT
+        changes, changes_gap = self._changes.view(after)
+        index = self._indexer.index(changes)
+        recent = index._replace(calls=[call for call in index.calls if call.entry.sequence > after])
+        selection = Selection(recent, request.volume_id, request.node_id, self._type_of)
+        events = selection.events(changes)
+        shown = [
+            event
+            for event in events
+            if request.polling or isinstance(event, Change) or not event.is_routine_polling
+        ]
+        return pb.Timeline(
+            title=selection.title,
+            events=_while_fitting(map(self._event, reversed(shown[-limit:])))[::-1],
+            total=len(shown),
+            hidden=len(events) - len(shown),
+            incomplete="; ".join(filter(None, (self._journal.gap(after), changes_gap))),
+            warnings=self._unknown_names(request, index, changes),
+        )
+
+    def ListProblems(
+        self, request: pb.ListProblemsRequest, caller: CallContext
+    ) -> pb.ListProblemsResponse:
+        groups = group_problems(self._indexer.index().calls, self._journal.violations()[0])
+        return pb.ListProblemsResponse(problems=groups, incomplete=self._journal.gap(0))
+
+    def SearchCalls(
+        self, request: pb.SearchCallsRequest, caller: CallContext
+    ) -> journal_pb2.ListCallsResponse:
+        if request.only and request.only not in _ONLY:
+            raise InvalidInput(("only",), unknown_name_error("selection", request.only, _ONLY))
+        limit = validate(Count, request.limit, "limit") or DEFAULT_LIMIT
+        index = self._indexer.index()
+        entries = [call.entry for call in _search(index, request)]
+        newest = [entry.snapshot(ended=entry.ended) for entry in entries[-limit:]]
+        return journal_pb2.ListCallsResponse(
+            calls=self._newest(newest, limit), total=len(entries), incomplete=self._journal.gap(0)
+        )
+
+    def SearchInstances(
+        self, request: pb.SearchInstancesRequest, caller: CallContext
+    ) -> pb.SearchInstancesResponse:
+        size = validate(_PageSize, request.page_size, "page_size") or DEFAULT_PAGE_SIZE
+        ids, usage = self._state.cloud.inspect(lambda store: rank_instances(store, request))
+        token = request.page_token
+        if token and not (re.fullmatch("[0-9]{1,9}", token) and int(token) < len(ids)):
+            problem = f"{quoted(token)} is not a page token of this search"
+            raise InvalidInput(("page_token",), problem)
+        start = int(token or 0)
+        page = _while_fitting(self._instances(ids[start : start + size], caller))
+        end = ids.index(page[-1].id, start) + 1 if page else start + size
+        return pb.SearchInstancesResponse(
+            instances=page,
+            next_page_token=str(end) if end < len(ids) else "",
+            total=len(ids),
+            usage=usage,
+        )
+
+    def _instances(self, ids: Iterable[str], caller: CallContext) -> Iterator[cloud_pb2.Instance]:
+        for id in ids:
+            with suppress(InstanceNotFound):  # It was removed after the ranking.
+                yield self._cloud.GetInstance(cloud_pb2.GetInstanceRequest(id=id), caller)
+
+    def _type_of(self, node: str) -> str | None:
+        instance = self._state.cloud.inspect(lambda store: store.instances.get(node))
+        return None if instance is None else instance.type
+
+    def _event(self, event: Event) -> pb.TimelineEvent:
+        if isinstance(event, IndexedCall):
+            call = self._to_message(event.entry.snapshot(ended=event.entry.ended))
+            return pb.TimelineEvent(
+                kind="call",
+                time=call.start,
+                rpc=call.rpc,
+                summary=_call_summary(event, call),
+                volume_id=event.volume,
+                node_id=event.node,
+                call=call,
+            )
+        kind = "fault" if event.rpc in FAULT_RPCS else "change"
+        message = pb.TimelineEvent(kind=kind, rpc=event.rpc, summary=event.summary)
+        if kind == "change":
+            message.volume_id, message.node_id = event.volume, event.node
+        message.time.FromJsonString(
+            timestamp(self._runtime.epoch_seconds + event.seconds, "microseconds")
+        )
+        return message
+
+    def _unknown_names(
+        self, request: pb.GetTimelineRequest, index: CallIndex, changes: list[Change]
+    ) -> Iterator[str]:
+        disks, nodes = self._state.cloud.inspect(
+            lambda store: ([item.id for item in store.disks], [item.id for item in store.instances])
+        )
+        disks += [*index.names.values(), *index.sources]
+        for call in index.calls:
+            disks += [*call.volumes, *call.references.snapshots]
+            nodes.append(call.node)
+        for change in changes:
+            if not change.fault:
+                disks += [change.volume, *change.affected_volumes]
+                nodes.append(change.node)
+        for kind, name, known in (
+            ("volume", request.volume_id, disks),
+            ("node", request.node_id, nodes),
+        ):
+            if name and name not in known:
+                names = list(dict.fromkeys(filter(None, known)))
+                yield f"{kind}_id: {unknown_name_error(kind, name, names)}"
+
+
+def _search(index: CallIndex, request: pb.SearchCallsRequest) -> Iterable[IndexedCall]:
+    def volumes(call: IndexedCall) -> Iterable[str]:
+        names = (index.names.get(id, "") for id in call.volumes)
+        return (*call.volumes, *call.references.snapshots, *names)
+
+    def texts(call: IndexedCall) -> Iterable[str]:
+        entry = call.entry
+        return (entry.code, entry.message, *entry.notes, *entry.warnings, *entry.faults)
+
+    calls = list(filter(_ONLY[request.only], index.calls)) if request.only else index.calls
+    if request.hide_polling:
+        calls = [call for call in calls if not call.is_routine_polling]
+    conditions: list[tuple[str, Callable[[IndexedCall], Iterable[str]]]] = [
+        (request.rpc, lambda call: [call.entry.rpc]),
+        (request.node_id, lambda call: [call.node]),
+        (request.volume_id, volumes),
+        (request.text, texts),
+    ]
+    for text, values in conditions:
+        if wanted := text.casefold():
+            calls = [call for call in calls if any(wanted in v.casefold() for v in values(call))]
+    return calls
+
+
+def _call_summary(indexed: IndexedCall, call: journal_pb2.Call) -> str:
+    references = indexed.references
+    words = [references.name, *references.volumes, *references.snapshots]
+    if references.name and any(words[1:]):
+        words.insert(1, "from")
+    if references.node:
+        words.append(f"on {references.node}")
+    for field in ("target_path", "staging_target_path"):
+        if field in call.request.fields:
+            words.append(f"at {call.request.fields[field].string_value}")
+            break
+    words += ["->", "in flight" if call.code == "RUNNING" else call.code, references.created]
+    words += dict(references.sources)
+    if "max_volumes_per_node" in call.response.fields:
+        limit = call.response.fields["max_volumes_per_node"]
+        words.append(f"max_volumes_per_node={limit.string_value or int(limit.number_value)}")
+    return " ".join(filter(None, words)) + (f": {call.message}" if call.message else "")
+
+
+def _while_fitting(messages: Iterable[_Message]) -> list[_Message]:
+    """Take messages until the response size limit is reached. The first is always included."""
+    taken: list[_Message] = []
+    size_bytes = 0
+    for message in messages:
+        size_bytes += message.ByteSize() + _FRAME_BYTES
+        # Leave space for the response's other fields.
+        if taken and size_bytes > MAX_RESPONSE_BYTES - 64 * 1024:
+            break
+        taken.append(message)
+    return taken

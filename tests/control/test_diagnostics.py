@@ -1,0 +1,225 @@
+"""Timelines, problem groups and searches, through the client and `ctl`."""
+
+from __future__ import annotations
+
+import json
+from contextlib import suppress
+
+import pytest
+from click.testing import CliRunner
+
+from mockdriver.cli.ctl import ctl
+from mockdriver.client import ControlError, CsiError
+from mockdriver.control.diagnostics import changes
+from tests.control.small_server import SmallServer
+from tests.requests import create, publish
+from tests.waiting import wait_until
+
+SCENARIO = """
+scenario: timelines
+cloud:
+  instance_types: {small: {slots: 2}, other: {slots: 5}}
+  instances: [{id: i-1, type: small}, {id: i-2, type: other}]
+"""
+pytestmark = pytest.mark.mockdriver(SCENARIO)
+
+
+def new_volume(driver, name):
+    return driver.csi.controller.CreateVolume(create(name)).volume.volume_id
+
+
+def try_publish(driver, volume, node):
+    with suppress(CsiError):
+        driver.csi.controller.ControllerPublishVolume(publish(volume, node))
+
+
+def rpcs(timeline):
+    return [event.rpc for event in timeline.events]
+
+
+def test_volume_timeline_has_failed_creations_snapshots_and_no_other_volume(mockdriver):
+    controller = mockdriver.csi.controller
+    mockdriver.fail("CreateVolume", name="flaky", code="UNAVAILABLE", times=1)
+    with pytest.raises(CsiError):
+        new_volume(mockdriver, "pvc-1")
+    assert rpcs(mockdriver.timeline("pvc-1")) == ["CreateFault", "CreateVolume"]
+    volume, other = new_volume(mockdriver, "pvc-1"), new_volume(mockdriver, "pvc-2")
+    try_publish(mockdriver, other, "i-1")
+    snapshot = controller.CreateSnapshot(name="s", source_volume_id=volume).snapshot.snapshot_id
+    controller.DeleteSnapshot(snapshot_id=snapshot)
+    controller.DeleteVolume(volume_id=volume)
+
+    timeline = mockdriver.timeline(volume)
+
+    assert rpcs(timeline) == [
+        *("CreateFault", "CreateVolume", "CreateVolume"),
+        *("CreateSnapshot", "DeleteSnapshot", "DeleteVolume"),
+    ]
+    assert timeline.events[1].call.faults == ["flaky"]
+    assert timeline.original.title == f"volume {volume} (pvc-1)"
+    assert mockdriver.timeline("pvc-1").events == timeline.events
+    assert mockdriver.timeline(snapshot).events == timeline.events
+
+
+def test_reused_name_does_not_mix_two_volumes(mockdriver):
+    first = new_volume(mockdriver, "pvc")
+    mockdriver.csi.controller.DeleteVolume(volume_id=first)
+    mockdriver.fail("CreateVolume", when="after", code="UNAVAILABLE", times=1)
+    with pytest.raises(CsiError):
+        new_volume(mockdriver, "pvc")
+    [second] = [disk.id for disk in mockdriver.cloud.ListDisks().disks]
+
+    def codes(volume):
+        return [
+            item.call.code for item in mockdriver.timeline(volume).events if item.kind == "call"
+        ]
+
+    assert (codes(first), codes(second)) == (["OK", "OK"], ["UNAVAILABLE"])
+
+
+def test_change_that_filled_a_node_appears_between_the_calls(mockdriver):
+    first, second = new_volume(mockdriver, "a"), new_volume(mockdriver, "b")
+    try_publish(mockdriver, first, "i-1")
+    mockdriver.cloud.attach("i-1", "manual")
+    mockdriver.cloud.attach("i-2", "elsewhere")
+    mockdriver.cloud.ChangeInstanceType(name="other", slots=9)
+    try_publish(mockdriver, second, "i-1")
+    with pytest.raises(ControlError):
+        mockdriver.cloud.attach("i-1", "rejected", wait=True)
+
+    node = mockdriver.timeline(node_id="i-1")
+
+    assert rpcs(node) == ["ControllerPublishVolume", "Attach", "ControllerPublishVolume"]
+    assert node.events[1].summary == "instance=i-1 disk=manual -> 2 of 2 slots in use"
+    assert rpcs(mockdriver.timeline(second)) == [
+        "CreateVolume",
+        "Attach",
+        "ControllerPublishVolume",
+    ]
+    assert rpcs(mockdriver.timeline(first)) == ["CreateVolume", "ControllerPublishVolume"]
+    assert (mockdriver.calls().count, mockdriver.mark() - node.events[0].call.sequence) == (4, 1)
+
+
+def test_removal_appears_in_the_timelines_that_it_affects(mockdriver):
+    mockdriver.cloud.attach("i-1", "a")
+    mockdriver.cloud.attach("i-1", "b")
+    mockdriver.cloud.RemoveDisk(id="a", force=True)
+    mockdriver.cloud.RemoveInstance(id="i-1")
+
+    assert rpcs(mockdriver.timeline(node_id="i-1"))[2:] == ["RemoveDisk", "RemoveInstance"]
+    assert rpcs(mockdriver.timeline("b")) == ["Attach", "RemoveInstance"]
+
+
+def test_waiting_attach_is_visible_before_it_returns(mockdriver):
+    mockdriver.cloud.SetTransitions(attach="held")
+    pending = mockdriver.cloud.Attach.begin(instance="i-1", disk="slow", wait=True)
+    wait_until(lambda: mockdriver.cloud.ListAttachments().attachments, "the attachment")
+    assert rpcs(mockdriver.timeline("slow")) == ["SetTransitions", "Attach"]
+    mockdriver.cloud.Release()
+    pending.result()
+    assert rpcs(mockdriver.timeline("slow")) == ["SetTransitions", "Attach", "Release"]
+
+
+def test_fault_for_another_node_is_left_out(mockdriver):
+    mockdriver.control.faults.CreateFault(
+        fault={"name": "f", "rpc": "Node*", "node_id": "i-2", "code": "INTERNAL", "optional": True}
+    )
+    mockdriver.control.faults.DeleteFault(name="f")
+
+    assert rpcs(mockdriver.timeline(node_id="i-1")) == []
+    assert rpcs(mockdriver.timeline(node_id="i-2")) == ["CreateFault", "DeleteFault"]
+
+
+def test_polling_is_hidden_unless_it_fails(mockdriver):
+    mockdriver.csi.node.NodeGetCapabilities()
+    mockdriver.csi.identity.Probe()
+    mockdriver.csi.controller.ListVolumes()
+    mockdriver.csi.controller.GetCapacity()
+    with pytest.raises(CsiError):
+        mockdriver.csi.node.NodeGetVolumeStats(volume_id="none", volume_path="/none")
+
+    assert rpcs(mockdriver.timeline()) == ["NodeGetVolumeStats"]
+    assert str(mockdriver.timeline()).endswith("(polling calls hidden: 4)")
+    assert len(mockdriver.timeline(polling=True).events) == 5
+
+
+@pytest.mark.parametrize(
+    ("rpc", "fields", "remaining"),
+    [
+        ("Journal.ClearCalls", {}, []),
+        ("State.Reset", {}, []),
+        ("State.Reset", {"parts": ["journal"]}, []),
+        ("State.RestoreSnapshot", {"name": "saved"}, []),
+        ("State.LoadScenario", {"name": "three-zones"}, []),
+        ("State.Reset", {"parts": ["cloud"]}, ["StopInstance", "Reset"]),
+    ],
+)
+def test_changes_are_cleared_with_the_journal(rpc, fields, remaining):
+    server = SmallServer()
+    server.call("State.SaveSnapshot", name="saved")
+    server.call("Cloud.StopInstance", id="i-1")
+    server.call(rpc, **fields)
+
+    assert rpcs(server.call("Diagnostics.GetTimeline")) == remaining
+
+
+def test_changes_are_bounded_and_the_loss_is_reported(monkeypatch):
+    monkeypatch.setattr(changes, "MAX_CHANGES", 3)
+    server = SmallServer()
+    for number in range(5):
+        server.call("Cloud.AddDisk", id=f"d-{number}")
+
+    timeline = server.call("Diagnostics.GetTimeline")
+
+    assert [event.volume_id for event in timeline.events] == ["d-2", "d-3", "d-4"]
+    assert timeline.incomplete == "2 older changes dropped"
+
+
+def test_ctl_accepts_a_volume_or_a_node_and_escapes_text(mockdriver):
+    def run(*args):
+        return CliRunner().invoke(ctl, ["--endpoint", mockdriver.endpoint, "timeline", *args])
+
+    mockdriver.fail("ControllerPublishVolume", code="INTERNAL", message="a\x1b[2J\nb", name="f")
+    try_publish(mockdriver, new_volume(mockdriver, "pvc-1"), "i-1")
+
+    assert "on i-1 -> INTERNAL: a\\x1b[2J\\nb\n" in run("pvc-1").stdout
+    assert run("pvc-1").stdout.endswith(" fault: f\n")
+    assert run("i-1").stdout.startswith("timeline of node i-1\n")
+    assert json.loads(run("node_id=i-1", "limit=1", "-o", "json").stdout)["total"] == 2
+    typo = run("pvc1", "--strict")
+    assert (typo.exit_code, "pvc-1" in typo.stderr) == (1, True)
+    assert run("limit=-1").exit_code == 2
+
+
+def test_search_and_problem_groups(mockdriver):
+    diagnostics, volume = mockdriver.control.diagnostics, new_volume(mockdriver, "PVC-data")
+    for node in ("i-8", "i-9", "i-1"):
+        try_publish(mockdriver, volume, node)
+    with pytest.raises(CsiError):
+        mockdriver.csi.controller.DeleteVolume(volume_id=volume)
+
+    assert diagnostics.SearchCalls(volume_id="pvc-DA").total == 5
+    assert diagnostics.SearchCalls(only="errors", rpc="publish").total == 2
+    assert diagnostics.SearchCalls(text="not_found", node_id="9").total == 1
+    problems = diagnostics.ListProblems().problems
+    assert (problems[0].kind, problems[0].rpc) == ("warning", "DeleteVolume")
+    last = problems[-1]
+    assert (last.name, last.count, last.node_id, last.volume_id) == ("NOT_FOUND", 2, "i-9", volume)
+    with pytest.raises(ControlError, match=r"only: .*errors"):
+        diagnostics.SearchCalls(only="error")
+
+
+def test_instances_are_ranked_by_usage():
+    server = SmallServer()
+    server.call("Cloud.AddNetworkInterface", instance="i-2", count=4)
+
+    def search(**fields):
+        return server.call("Diagnostics.SearchInstances", **fields)
+
+    first = search(page_size=2)
+    assert [item.id for item in first.instances] == ["i-2", "i-1"]
+    assert [item.id for item in search(page_token=first.next_page_token).instances] == ["i-3"]
+    assert [item.id for item in search(volume_id="MANU").instances] == ["i-1"]
+    assert [item.id for item in search(unsorted=True).instances] == ["i-1", "i-2", "i-3"]
+    usage = first.usage
+    assert (usage.over_limit, usage.full, usage.unlimited, usage.slot_users) == (1, 1, 1, 9)
