@@ -164,7 +164,8 @@ def test_program_does_not_hide_a_built_in_scenario(fake, tmp_path, monkeypatch):
 @pytest.mark.parametrize("name", ctl_command.commands)
 def test_help_examples_cause_no_usage_error(fake: FakeControl, name: str) -> None:
     for example in re.findall(r"^  ctl (.*)$", ctl(name, "--help").stdout, re.MULTILINE):
-        result = ctl(*shlex.split(example, comments=True), at=fake)
+        brief = re.sub(r"--duration \S+", "--duration 10ms", example)
+        result = ctl(*shlex.split(brief, comments=True), at=fake)
 
         assert "Usage: " not in result.stderr, result.stderr
 
