@@ -15,7 +15,7 @@ from tests.waiting import wait_until
 from tools import chromium
 
 SCREENSHOT = ROOT / "docs" / "dashboard.png"
-SIZE: ViewportSize = {"width": 1280, "height": 730}
+SIZE: ViewportSize = {"width": 1280, "height": 860}
 
 SCENARIO = """
 scenario: kep-6011-example

@@ -1,22 +1,21 @@
 // The calls of the driver as they come, newest first.
 
-import { batch, call, follow, Refused } from "./api.js";
+import { call, follow } from "./api.js";
+import { CallSearch } from "./call-search.js";
 import { byId, count, counted, h, say, setText } from "./dom.js";
 
-const MOST_SHOWN = 200;
-const MOST_KEPT = 1000;
+const POLL_MILLISECONDS = 5000;
 const SAY_MILLISECONDS = 5000;
 
 /** Shows calls. `onCall` is called with each that arrives or ends, `onLive` with the connection. */
 export class Calls {
-  constructor({ onCall, onLive, onProblem }) {
+  constructor({ onCall, onLive, onProblem, links }) {
+    this.links = links;
     this.onCall = onCall;
     this.onLive = onLive;
     this.onProblem = onProblem;
-    this.calls = new Map(); // by sequence number
+    this.search = new CallSearch({ onResult: () => this.#plan(), onProblem });
     this.rows = new Map();
-    this.skipped = 0;
-    this.clearedAt = 0;
     this.paused = false;
     this.planned = false;
     this.toSay = { ended: 0, failed: 0 };
@@ -27,19 +26,18 @@ export class Calls {
     follow("Journal/WatchCalls", {}, {
       open: () => {
         this.onLive("live");
-        this.#list();
+        this.search.refresh();
       },
-      answers: (calls, skipped) => this.#take(calls, skipped),
+      answers: (calls) => this.#take(calls),
       lost: () => this.onLive("lost"),
     });
     setInterval(() => this.#tick(), 1000);
+    // The stream does not report that another client has cleared the journal.
+    setInterval(() => { if (!document.hidden) this.search.refresh(); }, POLL_MILLISECONDS);
     setInterval(() => this.#sayCounts(), SAY_MILLISECONDS);
   }
 
   #listen() {
-    for (const id of ["calls-rpc", "calls-code", "hide-probe"]) {
-      byId(id).addEventListener("input", () => this.#plan());
-    }
     byId("calls-form").addEventListener("submit", (event) => event.preventDefault());
     byId("pause").addEventListener("click", (event) => {
       this.paused = !this.paused;
@@ -49,45 +47,15 @@ export class Calls {
     byId("clear-calls").addEventListener("click", () => this.#clear());
   }
 
-  /** Get the newest calls: those from before the stream, and what it has skipped. */
-  async #list() {
-    try {
-      const [answer] = await batch([["Journal/ListCalls", { limit: 100 }]]);
-      if (answer instanceof Refused) throw answer;
-      for (const item of answer.calls) {
-        const known = this.calls.get(Number(item.sequence));
-        if (!known || known.code === "RUNNING") this.#put(item);
-      }
-      this.#plan();
-    } catch (error) {
-      this.onProblem(error);
-    }
-  }
-
-  #take(calls, skipped) {
-    this.skipped += skipped;
+  #take(calls) {
     for (const item of calls) {
-      this.#put(item);
       this.onCall(item);
       if (item.code !== "RUNNING") {
         this.toSay.ended += 1;
         if (item.code !== "OK") this.toSay.failed += 1;
       }
     }
-    this.#plan();
-  }
-
-  #put(item) {
-    const sequence = Number(item.sequence);
-    if (sequence <= this.clearedAt && item.code !== "RUNNING" && !this.calls.has(sequence)) return;
-    item.sequence = sequence;
-    const known = this.calls.get(sequence);
-    item.arrived = known ? known.arrived : performance.now();
-    this.calls.set(sequence, item);
-    if (this.calls.size > 2 * MOST_KEPT) {
-      const oldest = [...this.calls.keys()].sort((one, other) => one - other);
-      for (const key of oldest.slice(0, this.calls.size - MOST_KEPT)) this.calls.delete(key);
-    }
+    if (!document.hidden) this.search.refreshSoon();
   }
 
   async #clear() {
@@ -97,29 +65,8 @@ export class Calls {
       this.onProblem(error);
       return;
     }
-    this.forget();
+    this.search.refresh();
     say(byId("said"), "Journal cleared.");
-  }
-
-  /** Forget the calls that have ended, as the server has. */
-  forget() {
-    this.clearedAt = Math.max(0, ...this.calls.keys());
-    for (const [sequence, item] of this.calls) {
-      if (item.code !== "RUNNING") this.calls.delete(sequence);
-    }
-    this.skipped = 0;
-    this.#plan();
-  }
-
-  #matches() {
-    const rpc = byId("calls-rpc").value.trim().toLowerCase();
-    const code = byId("calls-code").value;
-    const hideProbe = byId("hide-probe").checked;
-    return (item) =>
-      (!rpc || item.rpc.toLowerCase().includes(rpc)) &&
-      (!hideProbe || item.rpc !== "Probe") &&
-      (!code ||
-        (code === "errors" ? !["OK", "RUNNING"].includes(item.code) : item.code === code));
   }
 
   /** Draw in the next frame, however much has come until then. */
@@ -133,11 +80,12 @@ export class Calls {
   }
 
   #draw() {
-    const matching = [...this.calls.values()].filter(this.#matches());
-    matching.sort((one, other) => other.sequence - one.sequence);
-    this.#count(matching.length);
+    const { result, limit } = this.search;
+    if (!result) return;
+    this.#count(result);
     if (this.paused) return;
-    const shown = matching.slice(0, MOST_SHOWN);
+    const shown = result.calls.toReversed();
+    byId("calls-older").hidden = shown.length < limit || shown.length >= Number(result.total);
     const keep = new Set(shown.map((item) => item.sequence));
     for (const [sequence, row] of this.rows) {
       if (!keep.has(sequence)) {
@@ -149,7 +97,7 @@ export class Calls {
     shown.forEach((item, place) => {
       let row = this.rows.get(item.sequence);
       if (!row) {
-        row = new Row();
+        row = new Row(this.links);
         this.rows.set(item.sequence, row);
       }
       row.show(item);
@@ -159,15 +107,15 @@ export class Calls {
     });
     const none = byId("no-calls");
     none.hidden = shown.length > 0;
-    setText(none, this.calls.size ? "No calls match the filter." : "No calls yet.");
+    setText(none, this.search.isFiltered ? "No calls match the filter." : "No calls yet.");
   }
 
-  #count(matching) {
-    const running = [...this.calls.values()].filter((item) => item.code === "RUNNING").length;
-    const all = counted(matching, "call", "calls");
-    const parts = [matching > MOST_SHOWN ? `latest ${MOST_SHOWN} of ${all}` : all];
+  #count({ calls, total, incomplete }) {
+    const running = calls.filter((item) => item.code === "RUNNING").length;
+    const all = counted(Number(total), "call", "calls");
+    const parts = [Number(total) > calls.length ? `latest ${count(calls.length)} of ${all}` : all];
     if (running) parts.push(`${count(running)} in flight`);
-    if (this.skipped) parts.push(`${count(this.skipped)} skipped`);
+    if (incomplete) parts.push("older calls dropped");
     if (this.paused) parts.push("paused");
     setText(byId("calls-count"), parts.join(", "));
   }
@@ -188,7 +136,10 @@ export class Calls {
 
 /** One call; opened, it shows request and response. */
 class Row {
-  constructor() {
+  constructor(links) {
+    this.links = links;
+    this.arrived = performance.now();
+    this.message = h("span", { class: "message" });
     this.time = h("span", { class: "time" });
     this.rpc = h("span", { class: "rpc" });
     this.about = h("span", { class: "about" });
@@ -198,7 +149,7 @@ class Row {
     this.details = h(
       "details",
       { ontoggle: () => this.#fill() },
-      h("summary", {}, this.time, this.rpc, this.code, this.took, this.about),
+      h("summary", {}, this.time, this.rpc, this.code, this.took, this.about, this.message),
       this.body,
     );
     this.element = h("li", { class: "call" }, this.details);
@@ -206,7 +157,7 @@ class Row {
   }
 
   show(item) {
-    if (this.item === item) return;
+    if (JSON.stringify(this.item) === JSON.stringify(item)) return;
     this.item = item;
     setText(this.time, timeOf(item.start));
     setText(this.rpc, item.rpc);
@@ -214,6 +165,12 @@ class Row {
     this.code.dataset.kind =
       item.code === "OK" ? "ok" : item.code === "RUNNING" ? "running" : "error";
     setText(this.about, about(item));
+    const annotation = (kind, text) => h("span", { class: "annotation", "data-kind": kind }, text);
+    this.message.replaceChildren(
+      item.message,
+      ...item.notes.map((text) => annotation("violation", `spec violation: ${text}`)),
+      ...item.warnings.map((text) => annotation("warning", `warning: ${text}`)),
+    );
     this.tick();
     if (this.details.open) this.#fill();
   }
@@ -221,7 +178,7 @@ class Row {
   tick() {
     const { item } = this;
     if (item.code !== "RUNNING") setText(this.took, duration(item.duration_seconds));
-    else setText(this.took, duration(Math.floor((performance.now() - item.arrived) / 1000)));
+    else setText(this.took, duration(Math.floor((performance.now() - this.arrived) / 1000)));
   }
 
   #fill() {
@@ -240,6 +197,11 @@ class Row {
     if (item.faults.length) facts.push(`faults: ${item.faults.join(", ")}`);
     this.body.replaceChildren(
       h("p", { class: "muted" }, facts.join(" · ")),
+      h("div", { class: "buttons" }, ...this.links({
+        volume: item.request?.volume_id || item.request?.source_volume_id || item.request?.snapshot_id
+          || (item.rpc === "CreateVolume" ? item.response?.volume?.volume_id || item.request?.name : ""),
+        node: item.request?.node_id || item.node_id,
+      })),
       ...parts.flatMap(([title, text]) => [h("h4", {}, title), h("pre", { tabindex: 0 }, text)]),
     );
   }
@@ -249,7 +211,6 @@ function about(item) {
   const { volume_id: volume, node_id: node, name } = item.request ?? {};
   const parts = [volume, name, node || item.node_id].filter(Boolean);
   if (item.faults.length) parts.push(`fault ${item.faults.join(", ")}`);
-  parts.push(...item.notes);
   return parts.join(" · ");
 }
 
@@ -259,7 +220,7 @@ function cloudCall({ api, ids, duration_seconds: seconds, error }) {
 
 const json = (value) => JSON.stringify(value ?? {}, null, 2);
 
-function timeOf(timestamp) {
+export function timeOf(timestamp) {
   const time = new Date(timestamp);
   const two = (number) => String(number).padStart(2, "0");
   return `${two(time.getHours())}:${two(time.getMinutes())}:${two(time.getSeconds())}`

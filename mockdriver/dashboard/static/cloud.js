@@ -3,6 +3,7 @@
 import { batch, isMissing, Refused } from "./api.js";
 import { byId, count, counted, debounced, h, setText, throttled } from "./dom.js";
 import { draw, formulaOf, keyOf, limitOf, slotsOf, usersOf } from "./slots.js";
+import { showUsage } from "./usage.js";
 
 const POLL_MILLISECONDS = 2500;
 const SOON_MILLISECONDS = 250;
@@ -70,7 +71,8 @@ export class Cloud {
       this.refresh();
     };
     byId("search").addEventListener("input", debounced(anew, 200));
-    for (const id of ["type", "zone", "page-size"]) byId(id).addEventListener("change", anew);
+    byId("search-volume").addEventListener("input", debounced(anew, 200));
+    for (const id of ["type", "zone", "order", "page-size"]) byId(id).addEventListener("change", anew);
     byId("search-form").addEventListener("submit", (event) => {
       event.preventDefault();
       anew();
@@ -96,6 +98,8 @@ export class Cloud {
       id,
       type: byId("type").value,
       zone: byId("zone").value,
+      volume_id: byId("search-volume").value.trim(),
+      unsorted: byId("order").value === "created",
       page_size: Number(byId("page-size").value),
       page_token: this.tokens.at(-1),
     };
@@ -108,7 +112,7 @@ export class Cloud {
       ["Cloud/GetCloud"],
       ["Cloud/GetCloudSettings"],
       ["Cloud/ListInstanceTypes"],
-      ["Cloud/ListInstances", wanted],
+      ["Diagnostics/SearchInstances", wanted],
     ]);
     if (page instanceof Refused) {
       // Such as a page of a cloud that has been replaced meanwhile.
@@ -134,6 +138,7 @@ export class Cloud {
   }
 
   #show(page, infos) {
+    showUsage(page.usage);
     this.nextToken = page.next_page_token;
     const total = Number(page.total);
     const first = this.#before(page) + 1;
@@ -152,8 +157,8 @@ export class Cloud {
     this.#showCards(page.instances, infos);
     const none = byId("no-instances");
     none.hidden = page.instances.length > 0;
-    const { id, type, zone } = this.#wanted();
-    setText(none, id || type || zone ? "No matching instances." : "The cloud has no instances.");
+    const { id, type, zone, volume_id: volume } = this.#wanted();
+    setText(none, id || type || zone || volume ? "No matching instances." : "The cloud has no instances.");
   }
 
   starts = new Map(); // how many instances come before a page, by its token
@@ -189,7 +194,7 @@ export class Cloud {
 /** One instance. Its elements stay, so that focus and animations do. */
 class Card {
   constructor(id, onOpen) {
-    this.button = h("button", { type: "button", class: "open", onclick: onOpen }, id);
+    this.button = h("button", { type: "button", class: "open" }, id);
     this.place = h("p", { class: "muted place" });
     this.stopped = h("p", { class: "stopped" }, "Stopped");
     this.used = h("p", { class: "used" });
@@ -197,7 +202,7 @@ class Card {
     this.beside = h("p", { class: "muted beside" });
     this.info = h("p", { class: "info" });
     this.element = h(
-      "li", { class: "card" },
+      "li", { class: "card", onclick: onOpen },
       h("div", { class: "card-head" }, h("h3", {}, this.button), this.used),
       this.place, this.stopped, this.slots, this.beside, this.info,
     );

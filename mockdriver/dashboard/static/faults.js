@@ -185,7 +185,8 @@ function matchesWhat(fault) {
 function doesWhat(fault) {
   const parts = [];
   if (fault.when === "after") parts.push("performs the operation");
-  if (fault.delay) parts.push(`waits ${fault.delay}`);
+  if (fault.max_delay) parts.push(`waits ${fault.delay || "0s"} to ${fault.max_delay}`);
+  else if (fault.delay) parts.push(`waits ${fault.delay}`);
   if (fault.hold) parts.push(`holds at barrier ${fault.hold}`);
   if (fault.no_answer) parts.push("never responds");
   if (fault.code) parts.push(`returns ${fault.code}`);

@@ -6,7 +6,9 @@ import { draw, formulaOf, keyOf, limitOf, nameOf, pendingOf, usersOf } from "./s
 
 /** The dialog of an instance. `onChange` is called after something was done. */
 export class InstanceDialog {
-  constructor({ onChange }) {
+  constructor({ onChange, onTimeline }) {
+    this.onTimeline = onTimeline;
+    byId("instance-timeline").addEventListener("click", () => onTimeline({ node: this.id }));
     this.onChange = onChange;
     this.dialog = byId("instance");
     this.id = null;
@@ -145,7 +147,12 @@ export class InstanceDialog {
         { instance: this.id, id: user.id }, "removed")];
     }
     const request = { instance: this.id, disk: user.id };
-    const buttons = [];
+    const buttons = [h("button", {
+      type: "button",
+      class: "small",
+      "aria-label": `Timeline of volume ${user.id}`,
+      onclick: () => this.onTimeline({ volume: user.id }),
+    }, "Timeline")];
     if (user.waitsFor === "held") {
       buttons.push(this.#button("Release", user, "Cloud/Release", request, "released"));
     }

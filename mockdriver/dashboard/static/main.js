@@ -6,6 +6,8 @@ import { Cloud } from "./cloud.js";
 import { byId, count, h, say, setText } from "./dom.js";
 import { Faults } from "./faults.js";
 import { InstanceDialog } from "./instance.js";
+import { Problems } from "./problems.js";
+import { TimelineDialog } from "./timeline.js";
 
 const PROBLEM_MILLISECONDS = 8000;
 const THEMES = ["system", "light", "dark"];
@@ -85,7 +87,8 @@ async function startOver(question, rpc, request, done) {
   } catch (error) {
     showProblem(error);
   }
-  calls.forget();
+  calls.search.refresh();
+  problems.refreshSoon();
   faults.refresh();
   cloud.refresh();
 }
@@ -113,7 +116,21 @@ startTheme();
 startKeys();
 startScenarios();
 
-const dialog = new InstanceDialog({ onChange: () => cloud.refresh() });
+const timeline = new TimelineDialog();
+const links = (names) => timeline.links(names);
+byId("open-timeline").addEventListener("click", () => timeline.open());
+const problems = new Problems({
+  links,
+  onSearch: (filters) => {
+    calls.search.set(filters);
+    byId("calls").focus();
+  },
+  onProblem: showProblem,
+});
+const dialog = new InstanceDialog({
+  onChange: () => cloud.refresh(),
+  onTimeline: (names) => timeline.open(names),
+});
 const cloud = new Cloud({
   onOpen: (id) => dialog.open(id),
   onProblem: showProblem,
@@ -121,12 +138,14 @@ const cloud = new Cloud({
 });
 const faults = new Faults({ onProblem: showProblem });
 const calls = new Calls({
+  links,
   onCall: (item) => {
     const node = item.request?.node_id || item.node_id;
     if (node) cloud.flash(node);
     faults.sawRpc(item.rpc);
     if (item.faults.length || item.code === "RUNNING") faults.refreshSoon();
     cloud.refreshSoon();
+    problems.refreshSoon();
   },
   onLive: (state) => {
     showLive(state);
@@ -139,3 +158,4 @@ cloud.onRefresh(() => dialog.refresh());
 cloud.start();
 calls.start();
 faults.start();
+problems.start();

@@ -1,0 +1,164 @@
+// The timeline dialog: the events of a volume or a node, on a time axis and as a list.
+
+import { call } from "./api.js";
+import { duration, timeOf } from "./calls.js";
+import { byId, count, counted, debounced, h, setText } from "./dom.js";
+import { drawTimeAxis } from "./time-axis.js";
+
+const POLL_MILLISECONDS = 2500;
+const TYPING_MILLISECONDS = 250;
+const EVENTS_PER_PAGE = 300;
+
+export class TimelineDialog {
+  #dialog = byId("timeline");
+  #limit = EVENTS_PER_PAGE;
+  #events = [];
+  #rows = [];
+  #shownResponse = "";
+  #latestRequest = 0;
+  #pendingRequests = 0;
+
+  constructor() {
+    byId("timeline-close").addEventListener("click", () => this.#dialog.close());
+    this.#dialog.addEventListener("click", (event) => {
+      if (event.target === this.#dialog) this.#dialog.close();
+    });
+    const form = byId("timeline-form");
+    form.addEventListener("submit", (event) => event.preventDefault());
+    form.addEventListener("input", debounced(() => this.#refresh(), TYPING_MILLISECONDS));
+    byId("timeline-zoom").addEventListener("input", () => this.#drawAxis());
+    byId("timeline-older").addEventListener("click", () => {
+      this.#limit += EVENTS_PER_PAGE;
+      this.#refresh();
+    });
+    setInterval(() => {
+      if (!document.hidden && !this.#pendingRequests) this.#refresh();
+    }, POLL_MILLISECONDS);
+  }
+
+  /** Show the timeline of a volume, a node or, without either, everything. */
+  open({ volume = "", node = "" } = {}) {
+    byId("timeline-volume").value = volume;
+    byId("timeline-node").value = node;
+    byId("timeline-zoom").value = 0;
+    this.#limit = EVENTS_PER_PAGE;
+    this.#shownResponse = "";
+    setText(byId("timeline-title"), "Timeline");
+    for (const id of ["timeline-axis", "timeline-events", "timeline-count"]) {
+      byId(id).replaceChildren();
+    }
+    if (!this.#dialog.open) this.#dialog.showModal();
+    this.#refresh();
+  }
+
+  /** Return buttons that open the timelines of a volume and a node. Empty names are skipped. */
+  links({ volume = "", node = "" }) {
+    return Object.entries({ volume, node }).filter(([, name]) => name).map(([kind, name]) => h(
+      "button",
+      {
+        type: "button",
+        class: "small timeline-link",
+        "aria-label": `Timeline of ${kind} ${name}`,
+        title: `Show the timeline of this ${kind}`,
+        onclick: () => this.open({ [kind]: name }),
+      },
+      `${kind} ${name}`,
+    ));
+  }
+
+  async #refresh() {
+    if (!this.#dialog.open) return;
+    const request = ++this.#latestRequest;
+    this.#pendingRequests += 1;
+    try {
+      const timeline = await call("Diagnostics/GetTimeline", {
+        volume_id: byId("timeline-volume").value.trim(),
+        node_id: byId("timeline-node").value.trim(),
+        polling: byId("timeline-polling").checked,
+        limit: this.#limit,
+      });
+      if (request === this.#latestRequest) this.#show(timeline);
+    } catch (error) {
+      setText(byId("timeline-problem"), error.message);
+    } finally {
+      this.#pendingRequests -= 1;
+    }
+  }
+
+  #show(timeline) {
+    const incomplete = timeline.incomplete && `Incomplete: ${timeline.incomplete}`;
+    setText(byId("timeline-problem"), [...timeline.warnings, incomplete].filter(Boolean).join("\n"));
+    const total = Number(timeline.total);
+    const shown = timeline.events.length;
+    const hidden = Number(timeline.hidden);
+    setText(byId("timeline-title"), `Timeline of ${timeline.title}`);
+    setText(byId("timeline-count"), [
+      (shown < total ? `latest ${count(shown)} of ` : "") + counted(total, "event", "events"),
+      hidden && `${counted(hidden, "polling call", "polling calls")} hidden`,
+    ].filter(Boolean).join(", "));
+    byId("timeline-older").hidden = shown >= total || shown < this.#limit;
+
+    // Redrawing would discard the focus and the text selection.
+    const response = JSON.stringify([timeline.title, timeline.events]);
+    if (response === this.#shownResponse) return;
+    this.#shownResponse = response;
+    this.#events = timeline.events;
+    this.#rows = timeline.events.map((event) => this.#row(event));
+    byId("timeline-events").replaceChildren(...this.#rows);
+    this.#drawAxis();
+  }
+
+  #drawAxis() {
+    const marks = this.#events.map((event, index) => ({
+      lane: { change: "Out-of-band changes", fault: "Fault changes" }[event.kind] ?? event.rpc,
+      start: Date.parse(event.time),
+      milliseconds: 1000 * (event.call?.duration_seconds ?? 0),
+      ...appearance(event),
+      title: `${event.rpc} ${event.summary}`,
+      onSelect: () => this.#rows[index].focus(),
+    }));
+    drawTimeAxis(byId("timeline-axis"), marks, 2 ** Number(byId("timeline-zoom").value));
+  }
+
+  #row(event) {
+    const { style, symbol } = appearance(event);
+    const { call: item } = event;
+    const label = item ? `call ${item.sequence}` : { change: "out-of-band", fault: "fault" }[event.kind];
+    const links = this.links({
+      volume: byId("timeline-volume").value.trim() ? "" : event.volume_id,
+      node: byId("timeline-node").value.trim() ? "" : event.node_id,
+    });
+    return h(
+      "li", { class: "event", "data-style": style, tabindex: -1 },
+      h("span", { class: "mark", "data-style": style, "aria-hidden": "true" }, symbol),
+      h("span", { class: "muted" }, timeOf(event.time)),
+      h("span", { class: "muted" }, label),
+      h(
+        "div", { class: "event-text" },
+        h("p", {}, h("b", {}, event.rpc), ` ${event.summary}`),
+        ...(item ? annotations(item) : []),
+        h("div", { class: "buttons" }, ...links),
+      ),
+      h("span", { class: "muted" }, item && item.code !== "RUNNING" && duration(item.duration_seconds)),
+    );
+  }
+}
+
+function appearance({ kind, call: item }) {
+  if (kind !== "call") return { style: kind, symbol: kind === "fault" ? "F" : "O" };
+  if (item.notes.length) return { style: "error", symbol: "!" };
+  if (item.warnings.length) return { style: "warning", symbol: "!" };
+  if (item.code === "RUNNING") return { style: "warning", symbol: "…" };
+  const style = item.code === "OK" ? "ok" : "error";
+  if (item.faults.length) return { style, symbol: "F" };
+  return { style, symbol: style === "ok" ? "✓" : "×" };
+}
+
+function annotations(item) {
+  return [
+    ["fault", "fault", item.faults],
+    ["violation", "spec violation", item.notes],
+    ["warning", "warning", item.warnings],
+  ].flatMap(([kind, heading, texts]) =>
+    texts.map((text) => h("p", { class: "annotation", "data-kind": kind }, `${heading}: ${text}`)));
+}

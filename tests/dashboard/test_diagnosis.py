@@ -1,0 +1,109 @@
+"""Diagnosing a failure from the dashboard alone, in a browser."""
+
+from __future__ import annotations
+
+import pytest
+from playwright.sync_api import expect
+
+from csi_spec import csi_pb2
+from mockdriver.co.calling import call
+from tests.dashboard.client import serve_dashboard
+from tests.requests import call_ok, create, is_ready, publish
+
+pytestmark = pytest.mark.browser
+
+LARGE = """
+scenario: large
+cloud:
+  instance_types: {m: {slots: 3}}
+  instances: [{count: 5000, id: "node-{n}", type: m, attached: 1}]
+"""
+MARKUP = "<img src=x onerror=alert(1)>"
+
+
+def test_old_failure_is_traced_to_its_cause_among_5000_nodes(open_tab, tmp_path):
+    with serve_dashboard(scenario=LARGE) as dashboard, dashboard.server.connect() as client:
+        controller = client.controller
+        first, second = (
+            call_ok(controller.CreateVolume, create(name)).volume.volume_id
+            for name in ("pvc-logs", "pvc-data")
+        )
+        call_ok(controller.ControllerPublishVolume, publish(first, "node-4321"))
+        dashboard.call("Cloud/Attach", {"instance": "node-4321", "disk": "vol-backup"})
+        call(controller.ControllerPublishVolume, publish(second, "node-4321"))
+        call(controller.DeleteVolume, csi_pb2.DeleteVolumeRequest(volume_id=first))
+        for _ in range(250):
+            is_ready(client)
+        page = open_tab(dashboard, viewport={"width": 1400, "height": 900}).page
+        cards, calls = page.locator("li.card"), page.locator("#call-list > li")
+
+        expect(page.locator("#usage li")).to_have_text(
+            ["1 full", "4,999 below 80%", "5,002 of 15,000 slots in use"]
+        )
+        expect(cards.first.get_by_role("button")).to_have_text("node-4321")
+        expect(calls).to_have_count(200)
+        page.get_by_role("button", name="Show older calls").click()
+        expect(calls).to_have_count(255)
+        page.locator("#calls-code").select_option("errors")
+        expect(calls.locator(".rpc")).to_have_text(["DeleteVolume", "ControllerPublishVolume"])
+        expect(calls.first.locator(".message")).to_contain_text("warning: delete-in-use")
+        page.screenshot(path=tmp_path / "overview.png")
+        page.locator("#calls-code").select_option("")
+        page.locator("#calls-volume").fill("pvc-data")
+        expect(calls.locator(".rpc")).to_have_text(["ControllerPublishVolume", "CreateVolume"])
+        page.locator("#calls-node").fill("4321")
+        expect(calls).to_have_count(1)
+        page.get_by_label("With volume").fill("pvc-logs")
+        expect(cards).to_have_count(1)
+
+        problem = page.locator("#problem-list > li").filter(has_text="RESOURCE_EXHAUSTED")
+        problem.get_by_role("button", name=f"Timeline of volume {second}").click()
+        events = page.locator("#timeline-events > li")
+        expect(events.locator("b")).to_have_text(
+            ["CreateVolume", "Attach", "ControllerPublishVolume"]
+        )
+        expect(events.nth(1)).to_contain_text("disk=vol-backup -> 3 of 3 slots in use")
+        marks = page.locator("#timeline-axis .mark")
+        positions = [mark.bounding_box()["x"] for mark in marks.all()]
+        assert positions == sorted(set(positions))
+        marks.nth(1).click()
+        expect(events.nth(1)).to_be_focused()
+        page.screenshot(path=tmp_path / "timeline.png")
+        events.nth(1).get_by_role("button", name="Timeline of node node-4321").click()
+        expect(page.locator("#timeline-title")).to_have_text("Timeline of node node-4321")
+        expect(events).to_have_count(3)
+
+
+def test_violation_and_long_error_are_shown_in_full_as_text(tab, tmp_path):
+    page, message = tab.page, f"{MARKUP} {'long ' * 60}end"
+    fault = {"name": "slow", "rpc": "CreateVolume", "code": "INTERNAL", "message": message}
+    tab.dashboard.call(
+        "Faults/CreateFault", {"fault": fault | {"delay": "1ms", "max_delay": "2ms"}}
+    )
+    with tab.dashboard.server.connect() as client:
+        call(client.controller.CreateVolume, create(MARKUP))
+        call(client.controller.DeleteVolume, csi_pb2.DeleteVolumeRequest())
+
+    expect(page.locator("#fault-list")).to_contain_text("waits 1ms to 2ms")
+    shown = page.locator("#call-list .message").last
+    expect(shown).to_have_text(message)
+    assert shown.evaluate("e => e.scrollWidth <= e.clientWidth && e.scrollHeight <= e.clientHeight")
+    expect(page.locator("#problems-count")).to_have_text("1 spec violation, 0 warnings, 2 errors")
+    page.screenshot(path=tmp_path / "violation.png")
+    page.locator("#problem-list > li").first.get_by_role("button", name="1 call").click()
+    expect(page.locator("#call-list .rpc")).to_have_text(["DeleteVolume"])
+
+    page.get_by_role("button", name=f"Timeline of volume {MARKUP}").click()
+    expect(page.locator("#timeline-title")).to_have_text(f"Timeline of volume {MARKUP}")
+    expect(page.locator("#timeline-events > li").last).to_contain_text(f"{message}fault: slow")
+    expect(page.locator("img[src=x]")).to_have_count(0)
+
+
+def test_slot_opens_the_card_and_its_timeline_follows_changes(tab):
+    tab.card("i-1").locator(".slot").first.click()
+    tab.page.get_by_role("button", name="Node timeline").click()
+    expect(tab.page.locator("#timeline-count")).to_have_text("0 events")
+
+    tab.dashboard.call("Cloud/StopInstance", {"id": "i-1"})
+
+    expect(tab.page.locator("#timeline-events b")).to_have_text(["StopInstance"])
