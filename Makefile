@@ -1,6 +1,6 @@
 # Run `make help` for the targets. They are implemented in tools/ and e2e/.
 .DEFAULT_GOAL := help
-.PHONY: help serve check test soak e2e storage-suite cluster kubernetes lock format clean environment-run environment-dev lint go-programs chromium
+.PHONY: help serve check test soak e2e storage-suite cluster kubernetes lock format clean environment-run environment-dev lint go-programs chromium eslint
 
 # The dashboard address for `make serve`. Port 0 selects a free port.
 DASHBOARD ?= 127.0.0.1:0
@@ -39,7 +39,7 @@ check: lint
 	QUICK_TESTS=1 $(pytest) -q -m 'not mounts and not slow' $(quick)
 
 test:
-	$(MAKE) --jobs lint go-programs chromium
+	$(MAKE) --jobs lint go-programs chromium eslint
 	options=$$($(venv)/python -m tools.real_mounts) && $(pytest) $$options
 
 soak: environment-dev
@@ -66,7 +66,7 @@ lint: environment-dev
 	$(venv)/mypy
 	$(venv)/lint-imports
 
-go-programs chromium: environment-dev
+go-programs chromium eslint: environment-dev
 	$(venv)/python -m tools.$(subst -,_,$@)
 
 format: environment-dev
