@@ -87,7 +87,6 @@ def test_restarted_kubelet_tears_down_previously_published_volume(
 
 
 @pytest.mark.scenario(SLOW_ATTACH)
-@pytest.mark.gate_off  # without the proxy, csi-attacher exits when it loses the driver
 def test_attach_completes_after_driver_is_killed_and_restarted(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:
@@ -109,7 +108,6 @@ def test_attach_completes_after_driver_is_killed_and_restarted(
 
 
 @pytest.mark.scenario(SCENARIO)
-@pytest.mark.gate_off  # without the proxy, csi-attacher exits when it loses the driver
 def test_volume_in_use_is_torn_down_after_driver_restart(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:
