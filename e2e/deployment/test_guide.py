@@ -50,6 +50,7 @@ def test_guide_from_install_to_uninstall(cluster, environment):
     run("".join(uninstall))
     kinds = "namespaces,pv,storageclasses,csidrivers,clusterroles,clusterrolebindings"
     assert "mock" not in cluster.kubectl("get", kinds)
+    assert "mock" not in cluster.kubectl("get", "leases", "--namespace=kube-system")
     for node in environment.nodes:
         assert node.registered(DRIVER_NAME) is None
         assert not [label for label in node.labels() if DRIVER_NAME in label]
