@@ -98,7 +98,7 @@ def main(arguments: list[str]) -> int:
                     installation = Installation(cluster, environment, COMPONENTS, SCENARIO)
                     installation.apply()
                     results = _run(cluster, directory.logs, options, ginkgo_flags)
-                    rules = installation.ctl("verify")
+                    rules = installation.ctl("verify", "preset=kubernetes")
                     print(f"mockdriver ctl verify:\n{rules.stdout}{rules.stderr}", flush=True)
             finally:
                 print(f"logs of all programs: {directory.move_logs()}", flush=True)

@@ -77,4 +77,4 @@ def test_killed_driver_restarts_and_serves_a_new_pod(
 
 
 def test_expected_documents_have_cluster_examples() -> None:
-    assert DOCUMENTS == ["docs/kep-6011-coverage.md", "docs/real-kubernetes.md"]
+    assert DOCUMENTS == ["docs/finding-bugs.md", "docs/real-kubernetes.md"]
