@@ -51,7 +51,8 @@ def check_modes_supported(
 ) -> None:
     """Raise InvalidField for an access mode that requires a capability that is off.
 
-    Without SINGLE_NODE_MULTI_WRITER, the driver behaves as if it predated these modes.
+    Without SINGLE_NODE_MULTI_WRITER, the driver behaves as if it predated the access modes that
+    this capability introduced.
     """
     if required in capabilities:
         return

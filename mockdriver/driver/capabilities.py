@@ -107,7 +107,10 @@ def parse_switch(text: str) -> tuple[Capability, bool]:
 
 
 def is_on_by_default(capability: Capability) -> bool:
-    """Only OFFLINE is off by default, because the driver can expand volumes that are in use."""
+    """Return whether a capability is on by default.
+
+    Only OFFLINE is off, because the driver can expand volumes that are in use.
+    """
     return capability != OFFLINE
 
 

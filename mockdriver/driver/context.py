@@ -93,10 +93,11 @@ class DriverContext:
     def copies(
         self, kind: str, source_ids: Sequence[str], token: ClientToken, zones: Sequence[str] = ()
     ) -> Iterator[list[str]]:
-        """Copy the contents of disks or snapshots to new ids, which the block then creates.
+        """Copy the contents of disks or snapshots to new IDs, and yield those IDs.
 
-        Copying comes first, so that no incomplete resource is ever visible. The copies are removed
-        unless the cloud commits `token`, which it may do and still report an error.
+        The `with` block creates the resources. Copying comes first, so that no incomplete resource
+        is ever visible. The copies are removed unless the cloud commits `token`. The cloud can
+        commit a token and still report an error.
         """
         ids = [self.client.new_id(kind, zones) for _ in source_ids]
         try:
@@ -108,7 +109,10 @@ class DriverContext:
 
     @contextmanager
     def deleting(self, ids: Sequence[str]) -> Iterator[ClientToken]:
-        """Yield a token to delete disks or snapshots; remove their contents if it commits."""
+        """Yield a client token with which to delete disks or snapshots.
+
+        If the cloud commits the token, their contents are removed too.
+        """
         token = ClientToken()
         try:
             yield token

@@ -14,7 +14,10 @@ from mockdriver.driver.new_volumes import lowercase_keys
 
 
 class DiskAttempts:
-    """The remaining zones for each disk type. A better zone outranks a better type."""
+    """The remaining zones for each disk type.
+
+    Zone preference takes precedence over type preference.
+    """
 
     def __init__(
         self,
@@ -63,7 +66,7 @@ def _zones_for(
 ) -> Sequence[str]:
     """Return the zones that a new volume may be in, best first.
 
-    A provider's zone parameter narrows them, unless it names none of them.
+    A provider's zone parameter restricts the result, but is ignored if it names no allowed zone.
     """
     key = context.region.provider.parameters.zones
     listed = lowercase_keys(request.parameters).get(key, "").split(",") if key else []

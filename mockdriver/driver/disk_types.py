@@ -1,6 +1,7 @@
 """How StorageClass and VolumeAttributesClass parameters select a disk type.
 
-Keys are case-insensitive, as in the real drivers. In a cloud without disk types they are opaque.
+Keys are case-insensitive, as in the real drivers. In a cloud without disk types the parameters are
+not interpreted.
 """
 
 from __future__ import annotations
@@ -76,7 +77,10 @@ def _listed_types(store: Store, values: Mapping[str, str]) -> Sequence[str]:
 
 
 def _type_key(store: Store, values: Mapping[str, str], aliases: Sequence[str]) -> str | None:
-    """Return the first key that names a disk type. A scenario's own key has no aliases."""
+    """Return the first key that names a disk type.
+
+    The provider's `aliases` apply only if the scenario has not overridden the provider's key.
+    """
     key = store.region.disk_type_parameter
     is_inherited = key == provider(store.region.provider).cloud.disk_type_parameter
     keys = [key, *aliases] if is_inherited else [key]

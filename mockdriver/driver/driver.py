@@ -129,7 +129,8 @@ class Driver(DriverContext):
         if handlers is None:
             handlers = self._pipeline.handlers("Node", self._node_service(node_id), node_id)
             if node_id is not None and self.cloud.inspect(lambda store: node_id in store.instances):
-                # Concurrent first calls must share handlers, and so one in-flight guard.
+                # Concurrent first calls must get the same handlers, so that they share one
+                # in-flight guard.
                 handlers = self._nodes.setdefault(node_id, handlers)
         return handlers
 

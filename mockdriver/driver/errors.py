@@ -80,7 +80,7 @@ class NoAccessibleZone(DriverError):
 
 
 class TooManyWaiting(DriverError):
-    """Too many calls are blocked. One more could exhaust the thread pool."""
+    """Too many calls are blocked. Another blocked call could exhaust the thread pool."""
 
 
 class NodeStopped(DriverError):

@@ -71,9 +71,10 @@ the response to send, or raises.
 def act(
     acting: FaultState, operation: Callable[[], _Reply], reply: _Reply, caller: RpcContext
 ) -> _Reply:
-    """Apply a fault before `operation`, instead of it, or after it, even if it failed.
+    """Apply a fault before, instead of or after `operation`.
 
-    `reply` is an empty response, for a fault that responds instead of the operation.
+    A fault that acts afterwards applies even if the operation failed. `reply` is an empty response,
+    for a fault that responds instead of the operation.
     """
     fault, entry, operation_error = acting.fault, caller.entry, None
     if fault.name not in entry.faults:  # List a fault once, even if it fires twice.
@@ -89,7 +90,8 @@ def act(
             operation_error = error
     acting.wait(caller, entry.sequence)
     keys = fault.actions(ActionKind.RESPONSE)
-    # A `reply` fault does not hide an error, which has no fields to override.
+    # A `reply` fault overrides response fields. A failed operation has no response, so its error is
+    # raised unchanged.
     if operation_error is not None and keys in ((), ("reply",)):
         raise operation_error
     if keys:

@@ -41,7 +41,10 @@ _FIELD_WITH_TOTAL_LIMIT = "mount_flags"
 """The only repeated string field whose total size is limited, like that of a map."""
 
 _FIELD_WITH_OPTIONAL_MODE = "csi.v1.GetCapacityRequest.volume_capabilities"
-"""external-provisioner 2.0 to 4.0 sends the access mode UNKNOWN. It is served, and reported."""
+"""external-provisioner 2.0 to 4.0 sends the access mode UNKNOWN.
+
+The driver serves such a request and records a violation.
+"""
 
 _SECRET_KEY = re.compile(r"[A-Za-z0-9._-]+")
 """CSI spec, "Secrets Requirements"."""

@@ -47,7 +47,8 @@ class WaitingCalls:
     def remove(self, caller: CallContext) -> None:
         with self._lock:
             self.callers.discard(caller)
-            # Wait until half the capacity is free, or sustained overload would flood the log.
+            # Log rejections only once half the capacity is free. Otherwise sustained overload would
+            # flood the log.
             if self._rejected and len(self.callers) <= MAX_WAITING // 2:
                 _log.warning("calls rejected because too many were blocked: %d", self._rejected)
                 self._rejected = 0
@@ -59,7 +60,7 @@ class RpcContext(CallContext):
     entry: Entry
     waiting: WaitingCalls
     targets: Targets | None = None
-    """The file system of the calling node, if that is not the local one."""
+    """The calling node's file system, or None to use the local file system."""
     end_process: Callable[[str, int], None] | None = None
     """Ends the calling node's agent for an `exit` fault, instead of this process."""
 
@@ -69,7 +70,11 @@ class RpcContext(CallContext):
     is_batched = False
     """Batched lookups are exempt from MAX_WAITING. Their own thread pool bounds them."""
     is_awaited: Callable[[], bool] | None = None
-    """Set while this RPC sends a batch. It keeps sending after a cancel while others wait."""
+    """Set while this RPC sends a batch.
+
+    Returns whether any lookup still waits for the batch, in which case canceling this RPC does not
+    stop the cloud call.
+    """
 
     def watch_peer(self) -> None:
         if not self.is_batched:

@@ -20,7 +20,8 @@ _KUBELET_ID = re.compile(ID_PREFIX + "[0-9a-f]{64}")
 def is_requested(request: csi_pb2.NodePublishVolumeRequest) -> bool:
     if _CONTEXT_KEY in request.volume_context:
         return request.volume_context[_CONTEXT_KEY] == "true"
-    # The kubelet sends the key only with podInfoOnMount.
+    # The kubelet sends the context key only with podInfoOnMount. Without the key, recognize an
+    # inline volume by the format of its ID.
     return not request.staging_target_path and bool(_KUBELET_ID.fullmatch(request.volume_id))
 
 

@@ -51,7 +51,10 @@ _RESOURCES: Mapping[str, Callable[[str, Any, str], _Resource]] = {
         "mount", rpc, request.volume_id, node_id, normalize(request.target_path)
     ),
 }
-"""For each RPC that creates something, a function of the RPC name, the request and the node."""
+"""Maps each creating RPC to a function that identifies the resource that a call creates.
+
+The function receives the RPC name, the request and the node ID.
+"""
 
 
 @dataclass(slots=True)
@@ -68,7 +71,7 @@ class Origin:
 
 
 class Leak(NamedTuple):
-    """See the Leak message in journal.proto."""
+    """A resource that a call created and that still exists. See Leak in journal.proto."""
 
     sequence: int
     rpc: str
@@ -131,7 +134,10 @@ class Origins:
         return [(item.kind, origin.sequence) for item, origin in records if origin.is_running()]
 
     def leaks(self, after: int, also: Container[int] = ()) -> list[Leak]:
-        """Return the existing resources that the calls after `after`, or in `also`, created."""
+        """Return the resources that the selected calls created and that still exist.
+
+        A call is selected if its sequence number is greater than `after` or is in `also`.
+        """
         records = self._select(after, also)
         return sorted(
             Leak(
@@ -150,7 +156,7 @@ class Origins:
 
     @contextmanager
     def discarding(self) -> Iterator[None]:
-        """Forget all records if the block succeeds in replacing the cloud."""
+        """Forget all records after the `with` block replaces the cloud, unless the block raises."""
         leaks = self.leaks(after=0)
         yield
         with self._lock:

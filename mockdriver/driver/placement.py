@@ -39,7 +39,8 @@ def with_replicas(
 ) -> tuple[list[str], int]:
     """Return the candidate zones of a regional disk, and how many of them it needs.
 
-    CSI lets the plugin add zones of its own only if fewer are requisite than the disk needs.
+    CSI lets the plugin add other zones only if the request has fewer requisite zones than the disk
+    needs.
     """
     zones = context.region.zones_in_use_first()
     if len(zones) < MIN_REGIONAL_ZONES:
@@ -75,7 +76,8 @@ def _without_extra_keys(
 ) -> list[csi_pb2.Topology]:
     """Rewrite topologies without extra keys, because a disk is accessible from its whole zone.
 
-    A topology that names no zone stands for the zones of the nodes that have its extra segments.
+    A topology that names no zone is replaced by the zones of the nodes that have its extra
+    segments.
     """
     keys, result = context.topology.keys, []
     zone_keys = {key.lower() for key in (keys.zone, *keys.zone_aliases)}

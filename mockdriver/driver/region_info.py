@@ -45,7 +45,7 @@ class RegionInfo:
             return next((instance.zone for _, instance in store.instances.after(0)), None)
 
     def available_bytes(self, zones: Iterable[str], types: Choices) -> list[tuple[int, int]]:
-        """Return each zone's free capacity for all of these types, and for the freest one."""
+        """Return each zone's free bytes as (total for `types`, maximum for any single type)."""
         result = []
         with self._cloud.core as store:
             for zone in zones:

@@ -17,7 +17,7 @@ csi_pb2.Snapshot().creation_time.FromJsonString("1970-01-01T00:00:00Z")
 NAME_TAG = "csi-snapshot-name"
 GROUP_TAG = "csi-group-snapshot"
 GROUP_NAME_TAG = "csi-group-snapshot-name"
-"""Snapshot tags that hold its CSI name, and the ID and CSI name of its group."""
+"""Tags that hold a snapshot's CSI name, and the ID and CSI name of its group."""
 
 
 def take(

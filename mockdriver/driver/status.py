@@ -87,7 +87,7 @@ _log = logging.getLogger("mockdriver.driver")
 
 
 def codes_of(error_mapping: str) -> Codes:
-    """Return the table with the deviations of a provider's real driver, if any."""
+    """Return the error-to-code table, adjusted to match a provider's real driver, if any."""
     profile = provider(error_mapping)
     codes: dict[Any, grpc.StatusCode] = {**CODES, **_by_class(profile.error_codes)}
     for rpc, deviations in profile.rpc_error_codes.items():

@@ -64,6 +64,7 @@ def streaming(
         peer = Stream(context, send, lambda: request_type.FromString(body))
         peer.finish(response_type.FromString(handle(body, peer)))
 
-    # This makes gRPC pass `send`. With a generator, `handle` could not send a part and then fail.
+    # This attribute makes gRPC pass a `send` callback. With a generator, `handle` could not send a
+    # part and then fail.
     stream.experimental_non_blocking = True  # type: ignore[attr-defined]
     return stream

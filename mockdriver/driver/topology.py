@@ -144,7 +144,7 @@ class TopologyBuilder:
 
     @property
     def keys(self) -> TopologyKeys:
-        # Not fixed at start-up: a state file can replace the cloud, and with it the provider.
+        # Look up the keys on each use, because a state file can replace the cloud and its provider.
         return self._keys or _default_keys(self._cloud.settings.provider, self._driver_name)
 
     def of_zone(self, zone: str, extra: Mapping[str, str] = NO_TAGS) -> csi_pb2.Topology:
@@ -189,5 +189,8 @@ def _segments(topology: csi_pb2.Topology) -> _Segments:
 
 
 def is_empty(requirement: csi_pb2.TopologyRequirement) -> bool:
-    """Return whether a requirement is unset or empty. Nomad sends an empty one to mean none."""
+    """Return whether a requirement is unset or empty.
+
+    Nomad sends an empty requirement when it has no constraints.
+    """
     return not (requirement.requisite or requirement.preferred)

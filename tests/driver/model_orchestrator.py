@@ -1,4 +1,4 @@
-"""A model CO that follows CSI using only its responses, and a seeded source of trouble for it."""
+"""A model CO that follows CSI using only responses, under seeded faults and cloud changes."""
 
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -131,7 +131,7 @@ def sized(size):
 
 
 class ModelOrchestrator(Client):
-    """Runs random workloads. Any call can meet a fault, and `interfere` changes the cloud.
+    """Runs random workloads. Any call can trigger a fault, and `interfere` changes the cloud.
 
     `latency` adds delays without changing any other random choice.
     """
@@ -210,7 +210,10 @@ class ModelOrchestrator(Client):
     # Correct behavior
 
     def run(self, actions, blunders=0.0):
-        """Perform random actions, of which the fraction `blunders` ignores all rules."""
+        """Perform random actions.
+
+        `blunders` is the fraction of actions that ignore the CSI rules.
+        """
         for _ in range(actions):
             roll = self.random.random()
             if roll < 0.08:

@@ -64,7 +64,7 @@ def test_full_batches_are_sent_in_parallel(fleet):
     assert (driver.runtime.now(), driver.cloud_calls()) == (1.5, {"describe_instances": 5})
 
 
-def test_batches_get_through_a_rate_limit(fleet):
+def test_batched_lookups_succeed_under_a_rate_limit(fleet):
     driver = fleet(burst=1, per_second=0.5, max_ids=5)
     assert set(driver.run_for_codes(*lookups(driver))) == {"OK"}
 

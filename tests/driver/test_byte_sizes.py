@@ -18,7 +18,7 @@ def test_fractional_gib_error_names_the_size_unit_setting():
 
 
 @pytest.mark.parametrize("size", [1, 10**9, GIB - 1, 65_536 * GIB - 1])
-def test_sizes_are_exact_with_a_unit_of_one_byte(size):
+def test_volume_sizes_are_exact_with_a_size_unit_of_one_byte(size):
     driver = ScenarioDriver({"size_unit_bytes": 1})
     volume = assert_ok(driver.create("v", capacity_range=exactly(size))).volume
     snapshot = assert_ok(
@@ -38,7 +38,7 @@ def test_sizes_are_exact_with_a_unit_of_one_byte(size):
     )
 
 
-def test_sizes_round_up_to_the_unit():
+def test_volume_sizes_round_up_to_the_size_unit():
     driver = ScenarioDriver({"size_unit_bytes": "1Mi"})
     assert (
         assert_ok(driver.create("v", capacity_range={"required_bytes": 5})).volume.capacity_bytes

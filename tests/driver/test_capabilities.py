@@ -34,7 +34,7 @@ def test_every_capability_can_be_switched_by_its_full_name(
     "switch",
     ["", "GET_NODE_INFO", "GET_NODE_INFO=", "GET_NODE_INFO=ON", "GET_NODE_INFO=yes", "=on="],
 )
-def test_malformed_switch_is_rejected(switch: str) -> None:
+def test_malformed_capability_switch_is_rejected(switch: str) -> None:
     with pytest.raises(CapabilityError, match=r"expected \[service\.\]NAME=on"):
         parse_switch(switch)
 

@@ -44,7 +44,9 @@ def capacity_range(required: int = 0, limit: int = 0) -> csi_pb2.CapacityRange:
         (LARGEST, 0, 2**33),
     ],
 )
-def test_smallest_size_in_the_range_is_chosen(required: int, limit: int, size_gib: int) -> None:
+def test_smallest_volume_size_in_the_capacity_range_is_chosen(
+    required: int, limit: int, size_gib: int
+) -> None:
     assert choose_size_gib(capacity_range(required, limit)) == size_gib
 
 
@@ -75,7 +77,7 @@ def test_negative_capacity_error_names_the_field(field: str, value: int) -> None
 
 
 @given(BYTES, BYTES)
-def test_chosen_size_is_always_within_the_range(required: int, limit: int) -> None:
+def test_chosen_volume_size_is_always_within_the_capacity_range(required: int, limit: int) -> None:
     requested = capacity_range(required, limit)
     try:
         size_gib = choose_size_gib(requested)

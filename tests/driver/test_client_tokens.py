@@ -1,4 +1,4 @@
-"""A cloud that commits a mutation and then reports an error must not cause a second mutation."""
+"""The driver does not repeat a mutation that the cloud committed but reported as failed."""
 
 from unittest.mock import Mock
 
@@ -25,7 +25,7 @@ def resources(driver):
 
 
 @pytest.mark.parametrize("api", sorted(MUTATING_APIS))
-def test_retries_have_the_effect_of_one_call(api):
+def test_retried_cloud_mutation_is_applied_only_once(api):
     healthy, throttled = driver_with(), driver_with(fails_after(api, times=2))
     for driver in (healthy, throttled):
         driver.operator.take_snapshot("snap", "vol")
@@ -41,7 +41,7 @@ def test_retries_have_the_effect_of_one_call(api):
     assert throttled.cloud_calls()[api] == 3
 
 
-def test_group_snapshots_survive_retries():
+def test_group_snapshot_succeeds_when_cloud_calls_are_retried():
     driver = driver_with(fails_after("create_snapshot"), fails_after("delete_snapshot"))
     created = driver.call_with_fields(
         "CreateVolumeGroupSnapshot", name="g", source_volume_ids=["vol"]
@@ -74,7 +74,9 @@ def test_falling_back_to_another_zone_creates_no_second_disk():
         ("delete_snapshot", "after", 1),
     ],
 )
-def test_contents_exist_exactly_when_the_resource_does(monkeypatch, api, when, removals):
+def test_stored_contents_exist_only_while_their_disk_or_snapshot_exists(
+    monkeypatch, api, when, removals
+):
     driver = driver_with(make_fault(cloud_api=api, when=when, code="INTERNAL"))
     driver.operator.take_snapshot("snap", "vol")
     monkeypatch.setattr(driver.driver.contents, "remove", remove := Mock())

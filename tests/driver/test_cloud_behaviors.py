@@ -43,7 +43,7 @@ def test_a_clone_stays_in_the_zone_of_its_source(mapping, code):
     assert zones_of(driver, clone(driver, "elsewhere", "ab")) == ["a"]
 
 
-def test_a_new_instance_is_not_found_until_the_lag_has_passed():
+def test_new_instance_is_not_found_until_the_read_lag_has_passed():
     cloud = {"instances": {"id": "i-1"}, "instance_template": {}, "disks": [{"id": "d"}]}
     driver = exported(ScenarioDriver(new_instance_lag="30s", **cloud))
     driver.control("AddInstance", id="added")

@@ -19,7 +19,7 @@ from tests.seeds import seeds
 
 
 @pytest.mark.parametrize("seed", seeds(30))
-def test_correct_orchestrator_is_never_accused(tmp_path, seed):
+def test_correct_orchestrator_causes_no_reported_violations(tmp_path, seed):
     co = ModelOrchestrator(tmp_path, seed, latency=True, offline=seed % 2 == 1)
 
     co.run(400)
@@ -30,7 +30,7 @@ def test_correct_orchestrator_is_never_accused(tmp_path, seed):
 
 
 @pytest.mark.parametrize("seed", seeds(15))
-def test_latency_never_changes_a_verdict(tmp_path, seed):
+def test_latency_does_not_change_the_reported_violations(tmp_path, seed):
     def findings_by_call(latency):
         co = ModelOrchestrator(tmp_path / str(latency), seed, latency=latency)
         co.run(250, blunders=0.3)
@@ -46,7 +46,7 @@ def test_latency_never_changes_a_verdict(tmp_path, seed):
 
 
 def until(code, call, *arguments, **fields):
-    """Retry a call until it gets past the faults."""
+    """Retry a call until it returns `code`, because random faults can fail any attempt."""
     for _ in range(100):
         if (result := call(*arguments, **fields)).code == code:
             return result
@@ -66,7 +66,7 @@ def new_snapshot(co):
     return until("OK", co.send, "CreateSnapshot", name="s", source_volume_id=source)
 
 
-# Each function below prepares a mistake, and returns the call that makes it.
+# Each function below sets up a rule violation, and returns the call that commits it.
 
 
 def on_new_volume(steps, rpc, **overrides):
@@ -224,7 +224,7 @@ MISTAKES = [
     ("forced-detach", on_new_volume(3, TEARDOWN[0], reason="NODE_CLEANUP_TIMEOUT")),
     ("unknown-outcome", ignore_unavailable),
 ]
-# Once the disk is gone, these calls are no longer mistakes, or cannot be observed to be.
+# After the disk is deleted, these calls break no rule that the driver can detect.
 MISTAKES_ON_EXISTING_DISKS = [
     ("directory-exists", missing_directory),
     ("foreign-volume", foreign("ControllerUnpublishVolume")),
@@ -233,7 +233,7 @@ MISTAKES_ON_EXISTING_DISKS = [
 ]
 
 
-def test_every_rule_and_warning_has_a_mistake():
+def test_every_co_rule_and_warning_has_a_test_case():
     assert {name for name, _ in MISTAKES + MISTAKES_ON_EXISTING_DISKS} == {*Rule, *Hazard}
 
 
@@ -243,7 +243,7 @@ def remove_disks(co):
 
 
 @pytest.mark.parametrize(("name", "prepare"), MISTAKES + MISTAKES_ON_EXISTING_DISKS)
-def test_mistake_is_always_reported(tmp_path, name, prepare):
+def test_deliberate_co_rule_violation_is_always_reported(tmp_path, name, prepare):
     for seed in seeds(6):
         co = ModelOrchestrator(
             tmp_path / str(seed),

@@ -43,7 +43,7 @@ def leaks(co):
 # Problems that the Kubernetes preset must still report
 
 
-def test_kubelet_forgets_a_mount_after_a_timeout_and_a_final_error(co):
+def test_unstaging_after_a_publish_timeout_and_a_final_error_is_a_violation(co):
     volume = new_volume(co, ATTACH, STAGE)
     fail(co, volume, PUBLISH, **TIMEOUT)
     fail(co, volume, PUBLISH, code="INTERNAL")
@@ -54,7 +54,7 @@ def test_kubelet_forgets_a_mount_after_a_timeout_and_a_final_error(co):
     assert problem.endswith("call 4, NodePublishVolume, ended with DEADLINE_EXCEEDED (1 more)")
 
 
-def test_restarted_kubelet_forgets_a_volume_whose_unpublish_failed(co):
+def test_detaching_after_a_failed_node_unpublish_is_a_violation(co):
     volume = new_volume(co, *SETUP)
     fail(co, volume, UNPUBLISH, code="UNAVAILABLE")
     succeed(co, volume, DETACH)
@@ -63,7 +63,7 @@ def test_restarted_kubelet_forgets_a_volume_whose_unpublish_failed(co):
     assert co.findings(preset="kubernetes") == ({"teardown-order"}, set())
 
 
-def test_volume_is_requested_on_a_second_node_after_a_failed_detach(co):
+def test_attaching_to_a_second_node_after_a_failed_detach_is_a_warning(co):
     volume = new_volume(co, ATTACH)
     fail(co, volume, DETACH, code="UNAVAILABLE")
     co.step(ATTACH, replace(volume, node="n2"))
@@ -79,7 +79,7 @@ def test_volume_is_requested_on_a_second_node_after_a_failed_detach(co):
     assert not any(call.notes for call in co.state.journal.entries())
 
 
-def test_provisioner_abandons_a_volume_after_a_timeout_and_a_final_error(co):
+def test_volume_abandoned_after_a_create_timeout_is_reported_as_a_leak(co):
     co.inject("CreateVolume", **TIMEOUT)
     co.inject("CreateVolume", code="INTERNAL")
     assert [co.provision("pvc").code for _ in range(2)] == ["DEADLINE_EXCEEDED", "INTERNAL"]
@@ -89,8 +89,8 @@ def test_provisioner_abandons_a_volume_after_a_timeout_and_a_final_error(co):
 
 
 @pytest.mark.parametrize("when", ["before", "after"])
-def test_detach_without_unstaging_after_a_staging_timeout(co, when):
-    """kubernetes/kubernetes#82190, and #88086 for block volumes."""
+def test_detaching_without_unstaging_after_a_stage_timeout_is_a_violation(co, when):
+    """Replays kubernetes/kubernetes#82190, and #88086 for block volumes."""
     volume = new_volume(co, ATTACH)
     fail(co, volume, STAGE, code="DEADLINE_EXCEEDED", when=when)
     succeed(co, volume, DETACH)
@@ -98,8 +98,8 @@ def test_detach_without_unstaging_after_a_staging_timeout(co, when):
     assert co.findings(preset="kubernetes") == ({"teardown-order"}, set())
 
 
-def test_failed_detach_counts_as_done(co):
-    """kubernetes-csi/external-attacher#164."""
+def test_deleting_a_volume_after_a_failed_detach_reports_a_warning_and_leaks(co):
+    """Replays kubernetes-csi/external-attacher#164."""
     volume = new_volume(co, ATTACH)
     fail(co, volume, DETACH, code="INTERNAL")
     co.send("DeleteVolume", volume_id=volume.id)
@@ -108,8 +108,8 @@ def test_failed_detach_counts_as_done(co):
     assert leaks(co) == [("volume", "CreateVolume"), ("attachment", ATTACH)]
 
 
-def test_snapshot_is_abandoned_after_a_timeout(co):
-    """kubernetes-csi/external-snapshotter#1388."""
+def test_snapshot_abandoned_after_a_timeout_is_reported_as_a_leak(co):
+    """Replays kubernetes-csi/external-snapshotter#1388."""
     volume = new_volume(co)
     co.inject("CreateSnapshot", **TIMEOUT)
     co.send("CreateSnapshot", name="s", source_volume_id=volume.id)
@@ -118,8 +118,8 @@ def test_snapshot_is_abandoned_after_a_timeout(co):
     assert (co.findings(), leaks(co)) == (NOTHING, [("snapshot", "CreateSnapshot")])
 
 
-def test_node_expansion_names_the_wrong_staging_path(co):
-    """hashicorp/nomad#24465."""
+def test_node_expansion_with_the_wrong_staging_path_is_a_violation(co):
+    """Replays hashicorp/nomad#24465."""
     volume = new_volume(co, *SETUP)
     assert_ok(co.expand(volume))
     assert_ok(co.step("NodeExpandVolume", volume, staging_target_path="/elsewhere"))
@@ -127,7 +127,7 @@ def test_node_expansion_names_the_wrong_staging_path(co):
     assert "staging_target_path is '/elsewhere', but" in co.verdict().problem
 
 
-def test_node_expansion_ignores_a_controller_timeout(co):
+def test_node_expansion_after_a_controller_expansion_timeout_is_a_violation(co):
     volume = new_volume(co, *SETUP)
     co.inject("ControllerExpandVolume", **TIMEOUT)
     co.expand(volume)
@@ -136,7 +136,7 @@ def test_node_expansion_ignores_a_controller_timeout(co):
     assert co.findings(preset="kubernetes") == ({"setup-order"}, set())
 
 
-# What a healthy Kubernetes does
+# Known deviations of a healthy Kubernetes cluster
 
 
 def retry_every_error(co):
@@ -203,7 +203,7 @@ def get_capacity_with_unknown_mode(co):
         (get_capacity_with_unknown_mode, "required-field"),
     ],
 )
-def test_preset_tolerates_a_known_deviation(co, replay, name):
+def test_kubernetes_preset_tolerates_known_kubernetes_violations(co, replay, name):
     replay(co)
 
     assert set.union(*co.findings()) == {name}
@@ -223,10 +223,10 @@ def test_tolerated_violation_does_not_hide_another_of_the_same_rule(co):
     )
 
 
-# Correct behavior that resembles a mistake
+# Correct behavior that resembles a violation
 
 
-def test_restarted_kubelet_repeats_its_calls(co):
+def test_node_calls_repeated_by_a_restarted_kubelet_are_not_violations(co):
     volume = new_volume(co, *SETUP)
     fail(co, volume, STAGE, code="UNAVAILABLE")
     succeed(co, volume, STAGE, PUBLISH, UNPUBLISH, UNPUBLISH, UNSTAGE, UNSTAGE, DETACH)
@@ -234,7 +234,7 @@ def test_restarted_kubelet_repeats_its_calls(co):
     assert co.findings() == NOTHING
 
 
-def test_mount_whose_call_failed_for_good_is_only_a_leak(co):
+def test_skipping_unpublish_after_a_final_publish_error_is_not_a_violation(co):
     co.mode = Mode.SINGLE_NODE_MULTI_WRITER
     volume = new_volume(co, ATTACH, STAGE)
     fail(co, volume, PUBLISH, code="INTERNAL", when="after")
@@ -253,7 +253,7 @@ def test_node_that_is_down_may_be_declared_out_of_service(co, rpc):
     assert co.findings() == NOTHING
 
 
-def test_volume_may_move_once_a_listing_shows_it_detached(co):
+def test_volume_may_attach_elsewhere_once_list_volumes_shows_it_detached(co):
     volume = new_volume(co, ATTACH)
     co.control("Detach", instance="n1", disk=volume.id)
     co.send("ListVolumes")
@@ -262,7 +262,7 @@ def test_volume_may_move_once_a_listing_shows_it_detached(co):
     assert co.findings() == NOTHING
 
 
-def test_retry_may_lose_a_freed_slot(co):
+def test_publish_retry_is_not_a_violation_if_another_disk_took_the_freed_slot(co):
     first, _, waiting = new_volume(co, ATTACH), new_volume(co, ATTACH), new_volume(co)
     co.step(ATTACH, waiting)
     succeed(co, first, DETACH)
@@ -272,7 +272,7 @@ def test_retry_may_lose_a_freed_slot(co):
     assert co.findings() == NOTHING
 
 
-def test_retry_below_the_node_limit_is_allowed(tmp_path):
+def test_publish_retry_after_hitting_a_disk_type_limit_is_not_a_violation(tmp_path):
     types = {"instance_types": {"small": {"slots": 16, "disk_types": {"ssd": 1}}}}
     disk_types = {"disk_types": {"ssd": {}}, "default_disk_type": "ssd"}
     co = Client(tmp_path, cloud=CLOUD | types | disk_types)
@@ -292,10 +292,10 @@ def test_topology_key_from_a_response_may_be_requested(co):
     assert co.findings() == NOTHING
 
 
-# The request and the response
+# Verdict options, warnings and history limits
 
 
-def test_verdict_on_no_calls_passes_with_a_warning(co):
+def test_violation_check_passes_with_a_warning_if_there_were_no_calls(co):
     assert (co.verdict().met, co.verdict().warnings) == (True, ["no calls were checked"])
 
 
@@ -313,13 +313,13 @@ def test_violation_is_reported_although_a_fault_replaces_its_error(co):
     assert co.verdict().violations == {"directory-exists": 1}
 
 
-def test_note_filter_that_names_a_warning_is_pointed_out(co):
+def test_filtering_notes_by_a_warning_name_returns_a_hint(co):
     verdict = co.control("Journal.ExpectCalls", filter={"note": "second-node"}, never=True)
 
     assert "is a warning, and warnings are not notes" in verdict.warnings[0]
 
 
-def test_history_is_empty_after_a_lifecycle_with_errors(co):
+def test_rule_checker_history_is_empty_after_a_volume_lifecycle_with_errors(co):
     volume = new_volume(co)
     for rpc in (*SETUP, *reversed(TEARDOWN)):
         fail(co, volume, rpc, **TIMEOUT)
@@ -331,7 +331,7 @@ def test_history_is_empty_after_a_lifecycle_with_errors(co):
     assert (history.volumes, history.steps._volumes, history.steps._volume_by_path) == ({}, {}, {})
 
 
-def test_abandoned_steps_are_bounded(co, monkeypatch):
+def test_rule_checker_history_of_abandoned_operations_is_bounded(co, monkeypatch):
     monkeypatch.setattr(steps, "MAX_STEPS", 5)
     volume = new_volume(co, ATTACH, STAGE)
     for number in range(20):

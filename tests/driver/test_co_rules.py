@@ -207,7 +207,7 @@ def test_using_a_disabled_capability_is_a_violation(tmp_path, rule, off, misbeha
     assert violation_counts(node) == {rule: 1}
 
 
-def test_every_rule_has_an_example():
+def test_every_co_rule_has_an_example_violation():
     assert {rule for rule, *_ in VIOLATIONS + WITHOUT_CAPABILITY} == set(Rule)
 
 
@@ -230,7 +230,7 @@ def test_forced_detach_with_a_reason_is_only_a_warning(node, reason):
     assert not any(entry.notes for entry in node.driver.journal.entries())
 
 
-def test_co_is_not_blamed_for_the_cloud_or_for_faults(node):
+def test_cloud_errors_and_injected_faults_are_not_co_violations(node):
     node.driver.node_info()
     node.driver.operator.detach("vol-2", "i-1")
     assert node.stage("vol-2").code == PRECONDITION
@@ -243,7 +243,7 @@ def test_co_is_not_blamed_for_the_cloud_or_for_faults(node):
     assert violation_counts(node) == {}
 
 
-def test_retry_after_removing_the_cause_is_allowed(node):
+def test_retry_after_fixing_the_cause_of_an_error_is_not_a_violation(node):
     assert node.driver.publish("vol-1", readonly=True).code == "ALREADY_EXISTS"
     detach(node)
     assert_ok(node.driver.publish("vol-1", readonly=True))
@@ -278,7 +278,7 @@ def test_inline_volume_needs_no_attach_or_stage(node):
     assert violation_counts(node) == {}
 
 
-def test_checks_do_not_block_on_a_stuck_node_operation(node):
+def test_rule_checks_do_not_block_on_a_stuck_node_operation(node):
     def other_calls():
         results = [node.stage(node="i-2"), detach(node, ""), node.driver.delete("vol-1")]
         return [result.code for result in results]

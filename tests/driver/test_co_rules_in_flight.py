@@ -44,7 +44,7 @@ def test_detach_while_the_volume_is_being_staged_is_a_violation(co):
     assert co.verdict().problem.endswith("call 3, NodeStageVolume, is still in flight")
 
 
-def test_call_that_is_held_across_a_clear_can_leak(co):
+def test_leak_check_includes_a_call_in_flight_when_the_journal_was_cleared(co):
     with holding(co, "CreateVolume", co.provision):
         co.send("Probe")
         co.control("Journal.ClearCalls")

@@ -65,7 +65,7 @@ def test_unpublished_volume_is_not_listed_after_a_slow_detach() -> None:
 # ----------------------------------------------------------------------------------- the limit
 
 
-def test_full_instance_reports_a_limit_of_one() -> None:
+def test_instance_whose_interfaces_use_all_slots_reports_a_volume_limit_of_one() -> None:
     region = SmallRegion()
     region.add_instance(slots=2, shared=True, interfaces=2)
     driver = SmallDriver(region)
@@ -75,7 +75,7 @@ def test_full_instance_reports_a_limit_of_one() -> None:
     assert driver.controller_info().max_volumes_per_node == 1
 
 
-def test_an_added_interface_lowers_the_limit_by_one() -> None:
+def test_added_network_interface_lowers_the_volume_limit_by_one() -> None:
     region = SmallRegion()
     region.add_instance(slots=28, shared=True, interfaces=1, boot_disk="vol-boot")
     driver = SmallDriver(region)
@@ -97,7 +97,7 @@ def test_an_instance_without_a_type_has_no_limit_and_lists_its_disks() -> None:
 
 
 @pytest.mark.parametrize("node", ["i-unknown", "I-1", "i-1 "])
-def test_an_unknown_node_is_not_found(node: str) -> None:
+def test_controller_get_node_info_returns_not_found_for_an_unknown_node(node: str) -> None:
     driver = SmallDriver()
     driver.region.add_instance(slots=5)
     result = driver.get_controller_info(node)

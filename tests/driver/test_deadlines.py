@@ -53,7 +53,7 @@ def test_retry_after_the_deadline_reuses_the_attachment(driver, time, publish):
     assert [item.number for item in driver.operator.attachments("i-1")] == [1]
 
 
-def test_cancellation_unlocks_the_volume(driver, publish):
+def test_canceling_a_publish_releases_its_volume_lock(driver, publish):
     assert driver.publish("vol").code == "ABORTED"
 
     publish.cancel()

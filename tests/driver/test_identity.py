@@ -45,7 +45,9 @@ def test_all_capabilities_except_offline_expansion_are_advertised_by_default() -
 
 
 @pytest.mark.parametrize("capability", ALL, ids=str)
-def test_each_switch_changes_exactly_one_capability(capability: Capability) -> None:
+def test_each_capability_switch_changes_exactly_one_advertised_capability(
+    capability: Capability,
+) -> None:
     default = advertised(SmallDriver(), capability.service)
     enabled = capability.name not in default
     switched = advertised(SmallDriver(switches={capability: enabled}), capability.service)

@@ -37,7 +37,7 @@ def test_conflicting_call_gets_an_error_that_names_the_object() -> None:
 
 @settings(max_examples=examples(100), deadline=None)
 @given(st.lists(st.tuples(st.booleans(), KEYS), max_size=30))
-def test_call_is_rejected_exactly_when_a_held_key_conflicts(
+def test_call_is_rejected_only_if_a_call_in_flight_holds_a_conflicting_lock(
     steps: list[tuple[bool, InFlightKey]],
 ) -> None:
     guard = InFlight(VirtualRuntime())
@@ -69,7 +69,7 @@ def test_call_is_rejected_exactly_when_a_held_key_conflicts(
 
 
 @pytest.mark.parametrize("seed", seeds(10))
-def test_stop_fails_blocked_calls_and_waits_for_them(seed: int) -> None:
+def test_driver_stop_fails_blocked_calls_and_waits_for_them(seed: int) -> None:
     driver = RacingDriver(seed, attach=Transition(held=True))
     driver.region.add_instance(slots=5)
     volumes = driver.region.add_disks(3)
@@ -86,7 +86,7 @@ def test_stop_fails_blocked_calls_and_waits_for_them(seed: int) -> None:
     assert driver.get_controller_info().message.startswith("the driver stopped")
 
 
-def test_canceled_stop_returns_without_waiting_for_calls() -> None:
+def test_canceled_driver_stop_returns_without_waiting_for_calls() -> None:
     driver = SmallDriver()
     stuck = CallContext(driver.runtime)
     driver.driver._pipeline._callers[stuck] = None  # A call that never ends.

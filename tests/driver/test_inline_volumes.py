@@ -35,7 +35,7 @@ def test_inline_volume_exists_from_publish_to_unpublish(node, volume):
     assert not any(entry.notes for entry in node.driver.journal.entries())
 
 
-def test_unpublish_is_idempotent(node):
+def test_inline_volume_unpublish_is_idempotent(node):
     assert_ok(publish_inline(node))
     assert [node.unpublish("csi-abc").code for _ in range(2)] == ["OK", "OK"]
 
@@ -44,15 +44,15 @@ def test_unpublish_is_idempotent(node):
     ("volume", "context", "code"),
     [(KUBELET_ID, {}, "OK"), (KUBELET_ID, {KEY: "false"}, "NOT_FOUND"), ("csi-a", {}, "NOT_FOUND")],
 )
-def test_without_pod_info_the_id_identifies_an_inline_volume(node, volume, context, code):
+def test_inline_volume_is_recognized_by_its_id_without_pod_info(node, volume, context, code):
     assert node.publish(volume, staging="", volume_context=context).code == code
 
 
-def test_cloud_disk_is_never_inline(node):
+def test_cloud_disk_is_never_treated_as_an_inline_volume(node):
     assert publish_inline(node, "vol-1").code == "FAILED_PRECONDITION"
 
 
-def test_block_access_and_expansion_are_rejected(node):
+def test_inline_volume_rejects_block_access_and_expansion(node):
     assert publish_inline(node, volume_capability=BLOCK).code == "INVALID_ARGUMENT"
     assert_ok(publish_inline(node))
     response = node.driver.call_with_fields(

@@ -28,18 +28,18 @@ def two_disks_out_of_band(
 # ------------------------------------------------------------------------------------ with the flag
 
 
-def test_flagged_request_returns_only_the_node_id() -> None:
+def test_node_get_info_with_the_controller_flag_returns_only_the_node_id() -> None:
     driver = two_disks_out_of_band()
     assert driver.node_info(flagged=True) == csi_pb2.NodeGetInfoResponse(node_id="i-1")
 
 
-def test_flagged_request_makes_no_cloud_calls() -> None:
+def test_node_get_info_with_the_controller_flag_makes_no_cloud_calls() -> None:
     driver = two_disks_out_of_band()
     driver.node_info(flagged=True)
     assert driver.cloud_calls() == {}
 
 
-def test_misleading_reply_has_a_wrong_limit_and_topology() -> None:
+def test_node_get_info_in_misleading_mode_returns_a_wrong_limit_and_topology() -> None:
     driver = two_disks_out_of_band(NodeInfoReply.MISLEADING)
     misleading, correct = driver.node_info(flagged=True), driver.controller_info()
     assert misleading.node_id == "i-1"
@@ -50,7 +50,9 @@ def test_misleading_reply_has_a_wrong_limit_and_topology() -> None:
 
 
 @pytest.mark.parametrize("reply", NodeInfoReply)
-def test_reply_setting_does_not_affect_unflagged_requests(reply: NodeInfoReply) -> None:
+def test_node_info_reply_setting_is_ignored_without_the_controller_flag(
+    reply: NodeInfoReply,
+) -> None:
     expected = csi_pb2.NodeGetInfoResponse(
         node_id="i-1", max_volumes_per_node=8, accessible_topology=topology(ZONE)
     )
@@ -58,7 +60,9 @@ def test_reply_setting_does_not_affect_unflagged_requests(reply: NodeInfoReply) 
 
 
 @pytest.mark.parametrize("reply", NodeInfoReply)
-def test_flag_is_ignored_without_the_capability(reply: NodeInfoReply) -> None:
+def test_controller_get_node_info_flag_is_ignored_without_the_capability(
+    reply: NodeInfoReply,
+) -> None:
     driver = two_disks_out_of_band(reply, has_capability=False)
     assert driver.node_info(flagged=True) == driver.node_info()
     assert driver.node_info(flagged=True).max_volumes_per_node == 8
@@ -89,7 +93,7 @@ def test_node_side_limit_subtracts_out_of_band_attachments() -> None:
 # ------------------------------------------------------------------------------------- both flows
 
 
-def test_empty_zone_is_omitted_from_the_topology_in_both_flows() -> None:
+def test_both_node_info_rpcs_omit_an_empty_zone_from_the_topology() -> None:
     region = SmallRegion()
     region.operator.add_instance(Instance(id="i-1", zone=""))
     driver = SmallDriver(region)

@@ -76,7 +76,7 @@ def test_each_gpu_and_local_disk_lowers_the_limit_by_one() -> None:
 
 
 @pytest.mark.parametrize("state", AttachmentState)
-def test_an_attachment_is_listed_in_every_state(state: AttachmentState) -> None:
+def test_node_info_lists_an_attachment_regardless_of_its_state(state: AttachmentState) -> None:
     info = controller_side_limit(describe(csi=2, state=state), type_of(5))
     assert info.published_volumes == ("csi-0", "csi-1")
 
@@ -104,7 +104,7 @@ def test_node_side_limit_is_unspecified_without_an_instance_type() -> None:
     shared=st.booleans(),
     boot_uses_slot=st.booleans(),
 )
-def test_both_flows_give_the_same_effective_limit_except_at_zero(
+def test_controller_and_node_side_volume_limits_agree_except_at_zero(
     slots: int,
     interfaces: int,
     boot: bool,
@@ -138,7 +138,7 @@ def test_both_flows_give_the_same_effective_limit_except_at_zero(
         pytest.param(UNTYPED, 0, id="no limit"),
     ],
 )
-def test_guessed_limit_assumes_one_interface_and_one_boot_disk(
+def test_volume_limit_without_credentials_assumes_one_interface_and_a_boot_disk(
     type_: InstanceType, limit: int
 ) -> None:
     assert guessed_limit(type_) == limit

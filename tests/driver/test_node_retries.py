@@ -19,7 +19,7 @@ def test_repeated_publish_restores_a_missing_target(node):
     assert node.target.is_dir()
 
 
-def test_missing_target_is_not_restored_after_a_detach(node):
+def test_repeated_publish_does_not_restore_a_missing_target_after_a_detach(node):
     node.stage_and_publish().target.rmdir()
     assert_ok(node.driver.unpublish("vol-1"))
     assert node.publish().code == "FAILED_PRECONDITION"
@@ -37,7 +37,7 @@ def test_repeated_stage_accepts_a_different_mount_group(node, group):
 
 
 @pytest.mark.parametrize("field", ["volume_context", "secrets"])
-def test_republish_with_new_tokens_keeps_the_files(node, field):
+def test_republish_with_new_service_account_tokens_keeps_the_volume_files(node, field):
     (node.stage_and_publish().target / "file").write_text("hello")
     for token in ("first", "second"):
         assert_ok(node.publish(**{field: {"csi.storage.k8s.io/serviceAccount.tokens": token}}))
@@ -48,14 +48,14 @@ def fail_to_save(*_):
     raise ChangeNotKept("database or disk is full")
 
 
-def test_unpublish_that_cannot_be_saved_keeps_the_target(node):
+def test_node_unpublish_keeps_the_target_if_saving_state_fails(node):
     (node.stage_and_publish().target / "file").touch()
     node.driver.driver.mounts.persist = fail_to_save
     assert node.unpublish().code == "UNAVAILABLE"
     assert (node.target / "file").exists()
 
 
-def test_publish_that_cannot_be_saved_creates_no_target(node):
+def test_node_publish_creates_no_target_if_saving_state_fails(node):
     assert_ok(node.stage())
     node.driver.driver.mounts.persist = fail_to_save
     assert node.publish().code == "UNAVAILABLE"
@@ -81,7 +81,7 @@ def test_failed_publish_is_removed_from_the_saved_state(node):
         (capability_for("ext4", mode=Mode.MULTI_NODE_MULTI_WRITER), "INVALID_ARGUMENT"),
     ],
 )
-def test_expand_requires_a_compatible_capability(node, capability, code):
+def test_node_expand_requires_a_compatible_volume_capability(node, capability, code):
     assert_ok(node.stage(volume_capability=capability_for("ext4")))
     response = node.driver.call_with_fields(
         "NodeExpandVolume",

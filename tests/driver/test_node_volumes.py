@@ -109,7 +109,7 @@ def test_invalid_path_takes_precedence_over_not_found(
 
 
 @every_call
-def test_unknown_volume_returns_not_found(
+def test_node_rpc_on_an_unknown_volume_returns_not_found(
     call: Callable[[SmallNode, str], CallResult], node: SmallNode
 ) -> None:
     result = call(node, "vol-no-such")
@@ -209,7 +209,7 @@ def test_volume_calls_fail_on_a_node_without_an_instance(
 
 
 @every_call
-def test_boot_disk_returns_not_found(
+def test_node_rpc_on_a_boot_disk_returns_not_found(
     call: Callable[[SmallNode, str], CallResult], tmp_path: Path
 ) -> None:
     region = SmallRegion()
@@ -240,7 +240,9 @@ def test_new_single_node_modes_require_the_node_capability(
 # ----------------------------------------------------------------------------------- without mounts
 
 
-def test_calls_without_mounts_return_the_usual_codes_and_touch_no_files(tmp_path: Path) -> None:
+def test_node_rpcs_with_mounts_disabled_return_the_usual_codes_and_touch_no_files(
+    tmp_path: Path,
+) -> None:
     node = SmallNode(tmp_path, targets=Targets())
     before = sorted(tmp_path.rglob("*"))
     missing_target = "/no-such-directory/target"

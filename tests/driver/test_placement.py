@@ -28,7 +28,7 @@ def zones_of(result):
     return "".join(item.segments[ZONE_KEY] for item in assert_ok(result).volume.accessible_topology)
 
 
-def test_parameters_are_opaque_without_disk_types():
+def test_type_parameter_is_not_interpreted_in_a_cloud_without_disk_types():
     assert create(ScenarioDriver(), "v", "anything").code == "OK"
     assert create(three_zones(), "v", "anything").code == "INVALID_ARGUMENT"
     assert (
@@ -37,7 +37,7 @@ def test_parameters_are_opaque_without_disk_types():
     )
 
 
-def test_each_disk_type_has_its_own_limit():
+def test_each_disk_type_has_its_own_attachment_limit():
     driver = three_zones()
     driver.control("ChangeInstance", id="a", type="t")
     types = ["ssd", "ssd", "hdd"]
@@ -67,7 +67,7 @@ def test_regional_disk_attaches_in_each_of_its_zones(requested, zones):
         assert_ok(driver.unpublish(id, zone))
 
 
-def test_regional_disk_skips_a_full_zone_only_within_the_requirement():
+def test_regional_disk_replaces_a_full_zone_only_with_a_requisite_zone():
     driver = three_zones()
     driver.control("AddDisk", id="filler", zone="b", size_gib=30)
     assert create(driver, "v", "mirror", "a", "b").code == "RESOURCE_EXHAUSTED"

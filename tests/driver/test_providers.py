@@ -34,7 +34,7 @@ REAL_LIMITS = {
 
 
 @pytest.mark.parametrize("name", REAL_LIMITS)
-def test_both_flows_report_the_same_limit_as_the_real_driver(name):
+def test_both_node_info_rpcs_report_the_real_drivers_volume_limit(name):
     driver = ScenarioDriver(provider=name)
     for type_ in provider(name).cloud.instance_types:
         real = REAL_LIMITS[name][type_]
@@ -102,7 +102,7 @@ def test_volume_ids_and_topology_use_the_provider_format(name, pattern, key, zon
     ],
     ids=["aws-ebs-csi-driver#2064", "kubernetes#115632", "aws-ebs-csi-driver#2105"],
 )
-def test_limits_match_public_bug_reports(instance, type_, limit):
+def test_aws_volume_limits_match_figures_from_public_bug_reports(instance, type_, limit):
     driver = ScenarioDriver(
         provider="aws",
         instance_types={instance["type"]: type_},
@@ -159,7 +159,7 @@ def test_azure_rate_limit_is_opt_in_and_per_instance(enabled):
         ),
     ],
 )
-def test_unknown_name_errors_identify_the_scenario_key(cloud, message):
+def test_unknown_name_in_provider_settings_is_reported_with_its_scenario_key(cloud, message):
     with pytest.raises(ScenarioErrors, match=message):
         ScenarioDriver(provider="aws", **cloud)
 
@@ -172,7 +172,7 @@ def test_unknown_name_errors_identify_the_scenario_key(cloud, message):
         ("alibaba", {"alibabacloud.com/ecs-instance-id": "i-1"}),
     ],
 )
-def test_nodes_report_the_real_keys_and_requirements_may_use_them(name, segment):
+def test_provider_topology_keys_are_reported_by_nodes_and_accepted_in_requests(name, segment):
     driver = ScenarioDriver(provider=name, zones=["a", "b"], instances={"id": "i-1", "zone": "b"})
     topology = driver.node_info().accessible_topology
     assert topology == driver.controller_info().accessible_topology
@@ -199,7 +199,7 @@ def test_an_alibaba_regional_volume_reports_only_its_region():
         ("alibaba", "INTERNAL", "INTERNAL", "ABORTED"),
     ],
 )
-def test_error_codes_can_differ_by_rpc(mapping, create, delete, attached_elsewhere):
+def test_provider_error_codes_can_differ_by_rpc(mapping, create, delete, attached_elsewhere):
     driver = ScenarioDriver(
         {"error_mapping": mapping},
         instances=[{"id": "i-1"}, {"id": "i-2", "published": ["d"]}],

@@ -28,7 +28,9 @@ def cloud_view(driver):
 
 @pytest.mark.parametrize("node", ["i-1", ""])
 @pytest.mark.parametrize("already_detached", [False, True])
-def test_unpublished_volume_stays_hidden_across_a_driver_restart(node, already_detached):
+def test_stale_read_does_not_list_an_unpublished_volume_after_a_driver_restart(
+    node, already_detached
+):
     driver = lagging()
     if already_detached:
         driver.control("Detach", instance="i-1", disk="v")
@@ -39,7 +41,7 @@ def test_unpublished_volume_stays_hidden_across_a_driver_restart(node, already_d
     assert driver.listed() == ["v"]
 
 
-def test_unpublished_volume_stays_hidden_in_a_slow_stale_response():
+def test_slow_stale_read_does_not_list_an_unpublished_volume():
     driver = lagging()
     assert_ok(driver.unpublish("v"))
     fault = {"cloud_api": "describe_instances", "when": "after", "delay": "15s"}
@@ -47,7 +49,7 @@ def test_unpublished_volume_stays_hidden_in_a_slow_stale_response():
     assert driver.listed() == []
 
 
-def test_lag_counts_from_the_end_of_a_transition():
+def test_read_lag_starts_when_an_attachment_transition_ends():
     driver = lagging(transitions={"detach": "5s"})
     driver.control("Detach", instance="i-1", disk="v")
     advance(driver, 14)
@@ -56,7 +58,7 @@ def test_lag_counts_from_the_end_of_a_transition():
     assert driver.listed() == []
 
 
-def test_changing_the_lag_makes_past_changes_visible():
+def test_changing_the_read_lag_makes_past_changes_visible():
     driver = lagging()
     driver.control("Attach", instance="i-1", disk="manual")
     assert driver.listed() == ["v"]
@@ -65,7 +67,7 @@ def test_changing_the_lag_makes_past_changes_visible():
 
 
 @pytest.mark.parametrize("seed", seeds(3))
-def test_driver_is_current_while_the_cloud_is_ten_seconds_behind(seed):
+def test_driver_lists_current_attachments_while_cloud_reads_lag_ten_seconds(seed):
     driver, rng = lagging(disks=[{"id": "w"}, {"id": "x"}]), random.Random(seed)
     history = [{"v"}] * 10
     for _ in range(100):

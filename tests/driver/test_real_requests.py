@@ -55,7 +55,7 @@ def test_maximum_volume_size_is_capped_by_free_capacity(driver, free_gib):
     assert capacity().maximum_volume_size.value == free_gib * GIB
 
 
-def test_resizer_metadata_is_ignored(driver):
+def test_parameters_added_by_external_resizer_are_ignored(driver):
     parameters = {"iops": "9", "csi.storage.k8s.io/pvc/name": "data"}
     assert_ok(
         driver.call_with_fields(
@@ -103,7 +103,7 @@ def test_mounted_volume_is_not_deleted_or_expanded_offline(tmp_path):
     assert_ok(node.driver.delete("vol-1"))
 
 
-def test_equal_disk_and_storage_conditions_are_merged():
+def test_duplicate_disk_and_storage_health_conditions_are_merged():
     disk = Disk(id="v", zone=ZONE, health={"Slow": "DEGRADED"})
     [entry] = health.of_volume(disk, {"Slow": "STORAGE_DEGRADED: link"}).health_statuses
     assert (entry.reason, entry.message) == ("Slow", "link")

@@ -28,7 +28,7 @@ def public_methods(service: type) -> list[str]:
 
 
 @pytest.mark.parametrize("rpc", RPCS, ids=lambda rpc: rpc.name)
-def test_every_table_entry_is_a_csi_rpc(rpc: Rpc) -> None:
+def test_every_rpc_table_entry_is_a_csi_rpc(rpc: Rpc) -> None:
     assert rpc.name in DESCRIPTORS[rpc.service].methods_by_name
 
 
@@ -39,6 +39,6 @@ def test_every_required_field_exists_in_the_request(rpc: Rpc) -> None:
 
 
 @pytest.mark.parametrize("service", SERVICES)
-def test_table_entries_match_the_service_methods(service: str) -> None:
+def test_rpc_table_entries_match_the_service_methods(service: str) -> None:
     rows = {rpc.name for rpc in RPCS if rpc.service == service}
     assert rows == set(public_methods(SERVICES[service]))

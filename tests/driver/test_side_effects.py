@@ -60,14 +60,16 @@ def test_overload_does_not_unpublish_from_only_some_nodes(overloaded):
 
 @pytest.mark.parametrize("api", MUTATIONS)
 @pytest.mark.parametrize("fault", [{"hold": "gate"}, {"no_answer": True}, {"error": "Throttled"}])
-def test_overload_rejects_before_the_work_if_a_fault_waits_after_it(overloaded, api, fault):
+def test_overloaded_driver_rejects_a_call_up_front_if_a_fault_would_block_it_later(
+    overloaded, api, fault
+):
     driver, (rpc, fields) = sequential_driver(), MUTATIONS[api]
     driver.faults.load([make_fault(cloud_api=api, when="after", **fault)])
     assert_rejected(driver, lambda: driver.call_with_fields(rpc, **fields))
 
 
 @pytest.mark.parametrize("api", MUTATIONS)
-def test_accepted_work_completes_after_the_caller_times_out(api):
+def test_accepted_cloud_operation_completes_after_the_caller_times_out(api):
     driver, peer, (rpc, fields) = racing_driver_with_disks(), Peer(), MUTATIONS[api]
     driver.region.api.set_quota(api, Quota(delay_seconds=4))
     before, during = records(driver), []

@@ -135,7 +135,7 @@ def test_field_one_byte_over_its_limit_is_named_in_the_error(
     assert len(message) < 500
 
 
-def test_generated_cases_include_the_limits_named_in_the_spec() -> None:
+def test_generated_size_limit_cases_include_the_limits_in_the_csi_spec() -> None:
     found = {str(field_case): field_case.limit for field_case in LIMITED_FIELDS}
     assert found["CreateVolume-name"] == 128
     assert found["CreateVolume-volume_capabilities[0].mount.mount_flags"] == 4096

@@ -60,7 +60,7 @@ contents = st.dictionaries(numbers, st.sampled_from((b"a", b"b", b"\0")), max_si
 
 @settings(deadline=None, max_examples=examples(200))
 @given(old=contents, new=contents, start=numbers)
-def test_changed_returns_exactly_the_blocks_that_differ(
+def test_snapshot_delta_contains_exactly_the_blocks_that_differ(
     old: dict[int, bytes], new: dict[int, bytes], start: int, tmp_path_factory: Any
 ) -> None:
     directory = tmp_path_factory.getbasetemp()
@@ -75,7 +75,7 @@ def test_changed_returns_exactly_the_blocks_that_differ(
     assert written <= set(blocks_of(allocated(target, start * BLOCK_BYTES)))
 
 
-def test_missing_image_has_no_allocated_blocks(tmp_path: Path) -> None:
+def test_snapshot_without_an_image_has_no_allocated_blocks(tmp_path: Path) -> None:
     target = write_image(tmp_path / "target", {3: b"a"})
     assert list(allocated(None, 0)) == list(changed(None, None, 0)) == []
     assert blocks_of(changed(None, target, 0)) == blocks_of(changed(target, None, 0)) == [3]
@@ -173,7 +173,7 @@ def test_max_results_limits_the_extents_per_message(driver: SmallDriver) -> None
     assert len(driver.journal.entries()[0].response()["block_metadata"]) == 3
 
 
-def test_empty_result_is_sent_as_one_message(driver: SmallDriver) -> None:
+def test_empty_snapshot_delta_is_streamed_as_one_message(driver: SmallDriver) -> None:
     driver.faults.create(make_fault(rpc="GetMetadataDelta", reply={"block_metadata": []}))
     assert stream_delta(driver, 2) == [[]]
 

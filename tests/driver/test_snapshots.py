@@ -119,7 +119,7 @@ def test_snapshot_cannot_be_restored_until_it_is_ready() -> None:
     assert restore(driver, created.snapshot_id).ok
 
 
-def test_create_snapshot_retries_count_as_reads_toward_readiness() -> None:
+def test_create_snapshot_retries_count_as_polls_until_the_snapshot_is_ready() -> None:
     driver = driver_with(snapshot=Transition(after_reads=2))
     ready = [assert_ok(snapshot(driver)).snapshot.ready_to_use for _ in range(4)]
     assert ready == [False, False, False, True]
@@ -325,7 +325,7 @@ def test_failed_group_snapshot_leaves_no_members() -> None:
     assert contents(driver) == {"vol": "hello", "vol-2": "damaged"}
 
 
-def test_group_retry_requires_the_same_volumes_and_parameters() -> None:
+def test_group_snapshot_retry_requires_the_same_volumes_and_parameters() -> None:
     driver = two_volumes()
     assert_ok(group(driver, "vol"))
     assert group(driver, "vol", "vol-2").code == "ALREADY_EXISTS"

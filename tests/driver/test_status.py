@@ -25,7 +25,7 @@ def subclasses(base: type[Exception]) -> Iterator[type[Exception]]:
 ALL_ERRORS = [*subclasses(CloudError), *subclasses(DriverError)]
 
 
-def test_table_covers_exactly_the_cloud_and_driver_errors() -> None:
+def test_status_code_table_covers_exactly_the_cloud_and_driver_errors() -> None:
     assert set(CODES) == set(ALL_ERRORS)
 
 

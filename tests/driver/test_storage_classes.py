@@ -39,13 +39,15 @@ def modify(driver, id="d", **values):
         ("alibaba", {"type": "cloud_auto,cloud"}, {"diskTags/a": "b"}, ("cloud_auto", 1, 1)),
     ],
 )
-def test_parameters_select_the_type_zones_and_shares(provider, parameters, mutable, expected):
+def test_storage_class_parameters_select_disk_type_zones_and_max_attachments(
+    provider, parameters, mutable, expected
+):
     driver = ScenarioDriver({"reject_unknown_parameters": True}, provider=provider)
     disk = create(driver, parameters=parameters, mutable_parameters=mutable)
     assert (disk.type, 1 + len(disk.replica_zones), disk.max_attachments) == expected
 
 
-def test_a_fallback_type_is_tried_before_another_zone():
+def test_fallback_disk_type_is_tried_before_another_zone():
     driver = ScenarioDriver(provider="alibaba", disk_types={"cloud_essd": {"capacity_gib": 10}})
     zones = [{"segments": {ALIBABA_ZONE: f"cn-hangzhou-{letter}"}} for letter in "ih"]
     fields = {
@@ -57,7 +59,7 @@ def test_a_fallback_type_is_tried_before_another_zone():
     assert {disk.zone for disk in disks} == {"cn-hangzhou-i"}
 
 
-def test_a_fallback_list_skips_types_that_the_preferred_node_refuses():
+def test_disk_type_fallback_skips_types_that_the_preferred_node_cannot_attach():
     driver = ScenarioDriver(
         provider="alibaba",
         instance_types={"old": {"disk_types": {"cloud_ssd": 8}}},
@@ -90,7 +92,7 @@ def test_the_zone_parameter_selects_a_zone():
         ("alibaba", {"type": "cloud_essd,cloud_ssd"}),
     ],
 )
-def test_an_infeasible_value_is_rejected_and_nothing_is_applied(provider, values):
+def test_invalid_mutable_parameter_is_rejected_and_none_is_applied(provider, values):
     driver = ScenarioDriver(provider=provider, disks=[{"id": "d"}])
     before = driver.control("GetDisk", id="d")
     assert modify(driver, **values).code == "INVALID_ARGUMENT"
@@ -98,7 +100,7 @@ def test_an_infeasible_value_is_rejected_and_nothing_is_applied(provider, values
     assert list(driver.control("ListDisks").disks) == [before]
 
 
-def test_modifying_the_type_changes_the_disk():
+def test_modifying_the_type_parameter_changes_the_disk_type():
     driver = ScenarioDriver(provider="azure", disks=[{"id": "d", "type": "Standard_LRS"}])
     assert_ok(modify(driver, skuName="Premium_ZRS"))
     disk = driver.control("GetDisk", id="d")
@@ -106,7 +108,7 @@ def test_modifying_the_type_changes_the_disk():
     assert modify(driver, skuName="Premium_LRS").code == "INVALID_ARGUMENT"
 
 
-def test_a_new_type_must_suit_the_instance_and_have_capacity():
+def test_changing_the_disk_type_requires_instance_support_and_free_capacity():
     driver = ScenarioDriver(
         provider="aws",
         disk_types={"io1": {"capacity_gib": 9}},
@@ -118,7 +120,7 @@ def test_a_new_type_must_suit_the_instance_and_have_capacity():
     assert codes == ["INVALID_ARGUMENT", "RESOURCE_EXHAUSTED", "OK", "OK"]
 
 
-def test_listed_mutable_keys_replace_those_of_the_provider():
+def test_configured_mutable_parameter_keys_replace_the_provider_defaults():
     settings = {"mutable_parameters": ["iops", "throughput"]}
     driver = ScenarioDriver(settings, provider="aws", disks=[{"id": "d"}])
     driver = ScenarioDriver(text=driver.control("State.ExportScenario").yaml)
@@ -126,7 +128,7 @@ def test_listed_mutable_keys_replace_those_of_the_provider():
 
 
 @pytest.mark.parametrize(("enabled", "code"), [(False, "OK"), (True, "INVALID_ARGUMENT")])
-def test_stricter_checks_are_opt_in(enabled, code):
+def test_rejecting_unknown_parameters_and_multi_node_file_systems_is_opt_in(enabled, code):
     settings = {"reject_unknown_parameters": enabled, "reject_multi_node_file_systems": enabled}
     driver = ScenarioDriver(settings, provider="gcp")
     driver = ScenarioDriver(text=driver.control("State.ExportScenario").yaml)
@@ -141,7 +143,7 @@ def test_stricter_checks_are_opt_in(enabled, code):
 @pytest.mark.parametrize(
     ("settings", "code"), [({}, "OK"), ({"max_volume_id_bytes": 128}, "INVALID_ARGUMENT")]
 )
-def test_azure_accepts_ids_of_the_real_length(settings, code):
+def test_azure_provider_accepts_volume_ids_longer_than_128_bytes_by_default(settings, code):
     driver = ScenarioDriver(settings, provider="azure")
     driver = ScenarioDriver(text=driver.control("State.ExportScenario").yaml)
     assert driver.call_with_fields("DeleteVolume", volume_id="x" * 272).code == code

@@ -62,7 +62,7 @@ def test_preferred_zones_are_tried_before_requisite_zones() -> None:
         ({}, ZONES),
     ],
 )
-def test_zone_must_match_only_the_segments_in_the_requirement(
+def test_zone_matching_ignores_topology_keys_absent_from_the_requirement(
     segments: dict[str, str], chosen: list[str]
 ) -> None:
     requirement = csi_pb2.TopologyRequirement(requisite=[csi_pb2.Topology(segments=segments)])

@@ -76,7 +76,7 @@ def test_multi_node_mode_is_not_confirmed_for_a_single_attach_disk(mode: AccessM
     )
 
 
-def test_only_the_creation_parameters_are_confirmed() -> None:
+def test_validation_confirms_only_the_parameters_the_volume_was_created_with() -> None:
     driver, parameters = small_driver(), {"type": "fast"}
     volume = assert_ok(driver.create("pvc-1", parameters=parameters)).volume.volume_id
     assert dict(

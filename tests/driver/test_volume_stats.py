@@ -58,7 +58,9 @@ def test_block_volume_reports_only_its_total_size(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("path", ["some/path", ".", "{}x", "{}/a"])
-def test_path_without_the_volume_returns_not_found(path: str, node: SmallNode) -> None:
+def test_volume_stats_for_a_path_without_the_volume_returns_not_found(
+    path: str, node: SmallNode
+) -> None:
     result = node.stats(path=path.format(node.target))
     assert result.code == "NOT_FOUND"
     assert result.message.startswith("volume_path: volume 'vol-1' is not staged or published at ")

@@ -39,7 +39,7 @@ class _Lookup(Generic[_Result]):
     give_up_at: float | None = None
     """Set when the lookup is first held up by throttling."""
     is_survivor: bool = False
-    """Whether its last batch failed because of another lookup's unknown id."""
+    """Whether this lookup's last batch failed because of another lookup's unknown id."""
     sender: RpcContext | None = None
     """The RPC that sends this lookup's batch."""
 
@@ -82,7 +82,8 @@ class Batcher(Generic[_Result]):
         except CallerGone as gone:
             with self._lock:
                 self._fail(lookup, gone)
-                if lookup.sender is not None:  # It stops if this was the last waiting lookup.
+                # Wake the sender, which abandons its call if no other lookup is waiting.
+                if lookup.sender is not None:
                     lookup.sender.wake()
                 self._wake_first()
         if isinstance(lookup.outcome, Exception):
@@ -141,7 +142,9 @@ class Batcher(Generic[_Result]):
 
     def _take_batch(self, first: _Lookup[_Result]) -> _Batch[_Result]:
         ids = list(islice(self._queue, self._max_ids()))
-        if first.is_survivor:  # Otherwise a stream of unknown ids could fail every batch.
+        # Retry the survivors of a failed batch without new lookups. Otherwise a stream of unknown
+        # ids could fail every batch.
+        if first.is_survivor:
             ids = list(takewhile(lambda key: self._queue[key][0].is_survivor, ids))
         batch = {id: self._queue.pop(id) for id in ids}
         for lookup in chain.from_iterable(batch.values()):
@@ -187,7 +190,8 @@ class Batcher(Generic[_Result]):
             same_id.remove(lookup)
             if not same_id:
                 del self._queue[lookup.id]
-        if not self._queue:  # The next lookup is a lone one, and must not be delayed.
+        # With the queue empty, the next lookup must not inherit the backoff delay.
+        if not self._queue:
             self._retry_at = 0.0
             self._backoff.reset()
 

@@ -88,8 +88,8 @@ class CloudClient:
     ) -> InstanceType:
         """Return an instance's type, or a type without a limit if the instance has none.
 
-        Types are cached, as in real drivers. Unlike a real cloud, this one lets a test modify a
-        type, so a cache entry that no longer matches the cloud is fetched again.
+        Types are cached, as in real drivers. Unlike a real cloud, the simulated cloud lets a test
+        modify a type, so a cache entry that no longer matches the cloud is fetched again.
         """
         name = instance.type
         if name is None:
@@ -271,7 +271,7 @@ class CloudClient:
         """Poll an attachment until its transition ends or it reaches `stop_state`.
 
         Returns the last state read, or None if the attachment no longer exists. A real client polls
-        at intervals. This one polls only when the attachment may have changed, so it makes fewer
+        at intervals. This client polls only when the attachment may have changed, so it makes fewer
         calls, adds no latency, and does not poll while a transition is held.
         """
         with self._cloud.core.watching(attachment, caller):
@@ -280,7 +280,8 @@ class CloudClient:
                 try:
                     current = self._poll(attachment, caller)
                 except ChangeNotKept:
-                    # The transition is committed, so a full state file can only delay its end.
+                    # The state file could not be written. The transition is already committed, so
+                    # poll again later instead of failing the call.
                     caller.wait(self._runtime.now() + LONGEST_PAUSE_SECONDS)
                     continue
                 if current is None or current.pending is None or current.state is stop_state:
@@ -305,7 +306,11 @@ class CloudClient:
         recent_writes.record(self._cloud, node_id, volume_id, attachment)
 
     def recent_writes_on(self, node_id: str) -> recent_writes.Writes:
-        """Return the writes that `describe_instance` may not show yet. Call this one first."""
+        """Return the writes that `describe_instance` may not show yet.
+
+        Call this method before `describe_instance`, because a write can expire during a slow
+        lookup.
+        """
         return recent_writes.of_node(self._cloud, node_id)
 
     # Retries, faults and batching

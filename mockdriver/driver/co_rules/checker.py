@@ -84,7 +84,8 @@ class RuleChecker:
         return call
 
     def succeeded(self, entry: Entry, call: Call, response: Message | bytes) -> None:
-        if isinstance(response, bytes) and call.rpc != "ListVolumes":  # No check reads a page.
+        # Skip parsing ListVolumes responses, because no check reads their entries.
+        if isinstance(response, bytes) and call.rpc != "ListVolumes":
             response = entry.response_type.FromString(response)
         with self._lock:
             self._record(entry, self._retries.succeed(call, response))

@@ -24,7 +24,7 @@ _REQUIRED_BUT_TOLERATED = {
     "DeleteVolumeGroupSnapshot": "snapshot_ids",
     "GetVolumeGroupSnapshot": "snapshot_ids",
 }
-"""csi-sanity omits these fields and does not expect INVALID_ARGUMENT."""
+"""Required fields whose absence is reported but not rejected, because csi-sanity omits them."""
 
 
 def check(call: Call, capabilities: can.Capabilities) -> Findings:

@@ -34,9 +34,9 @@ class VolumeHistory:
     publish_contexts: dict[str, Mapping[str, str]] = field(default_factory=dict)
     capacity_bytes: int = 0
     size_before_expansion: int = 0
-    """Set from the start of a ControllerExpandVolume call until one succeeds."""
+    """The size when ControllerExpandVolume was first called. Reset to 0 when a call succeeds."""
     unexpanded: set[Step] | None = None
-    """While NodeExpandVolume is outstanding, the targets that were published without it."""
+    """The targets published while NodeExpandVolume was required but had not yet succeeded."""
 
 
 class SnapshotHistory(NamedTuple):
@@ -61,7 +61,7 @@ class History:
         self.node_ids = BoundedDict[str, None](MAX_RECORDS)
         """The node IDs that the CO can know from NodeGetInfo. Empty until the first response."""
         self.node_topologies = BoundedDict[str, list[Segments]](MAX_RECORDS)
-        """The topologies reported for each node. A CO may keep the one that it registered."""
+        """The topologies reported for each node. A CO may keep the topology from registration."""
         self.topology_keys = BoundedDict[str, None](MAX_TOPOLOGY_KEYS)
 
     def size_of(self, volume_id: str) -> int:
@@ -73,7 +73,8 @@ class History:
         if call.rpc in STEP_RPCS:
             self.steps.begin(call)
             if call.rpc in SETUP:
-                self._volume(call.request.volume_id)  # From now on, the volume is not foreign.
+                # Record the volume, so that later calls are not reported as using a foreign volume.
+                self._volume(call.request.volume_id)
         elif call.rpc == "ControllerExpandVolume" and (
             size := self.size_of(call.request.volume_id)
         ):
@@ -114,7 +115,7 @@ class History:
             ids = self._cloud.inspect(lambda store: [item.id for item in store.instances])
             self.node_ids.update(dict.fromkeys(ids))
         self.node_ids[response.node_id] = None
-        # With the flag, the CO must ignore this response's topology.
+        # With controller_get_node_info, the CO must ignore this response's topology.
         if not call.request.controller_get_node_info:
             self._add_node_topology(response.node_id, response)
 
@@ -125,7 +126,7 @@ class History:
         [segments] = segments_of([response.accessible_topology])
         known = self.node_topologies.get(node_id, [])
         if segments not in known:
-            # Keep the first one, with which the node registered.
+            # Always keep the first topology, because the node registered with it.
             recent = known[1:][2 - MAX_NODE_TOPOLOGIES :]
             self.node_topologies[node_id] = [*known[:1], *recent, segments]
             self.topology_keys.update(dict.fromkeys(segments))

@@ -35,7 +35,7 @@ def setup_order(call: Call, history: History, driver: DriverContext) -> Findings
 
 
 def _require(volume_id: str, step: Step, history: History) -> Findings:
-    """Report a call that builds on a step that the CO cannot know to be done."""
+    """Report a call whose prerequisite step the CO cannot know to be complete."""
     if history.steps.is_certain(volume_id, step):
         return
     belief = history.steps.belief(volume_id, step)
@@ -79,7 +79,8 @@ def detach_order(call: Call, history: History, driver: DriverContext) -> Finding
         claim = "reason is NODE_CLEANUP_SUCCEEDED, but " if reason else ""
         yield from _report(Rule.TEARDOWN_ORDER, mounts, driver, claim)
         return
-    # The CO declares that the node did not clean up. A stop or a reboot removes its mounts.
+    # The remaining reasons declare that the node did not clean up. Only mounts that still exist
+    # count, because stopping or rebooting a node removes its mounts.
     live = [item for item in mounts if item.exists]
     if reason == _Unpublish.NODE_OUT_OF_SERVICE:
         claim = "reason is NODE_OUT_OF_SERVICE, but the instance was not stopped or rebooted, and "
@@ -89,7 +90,8 @@ def detach_order(call: Call, history: History, driver: DriverContext) -> Finding
 
 
 def delete_order(call: Call, history: History, driver: DriverContext) -> Findings:
-    # With attachments, ControllerUnpublishVolume is where the order of node calls is checked.
+    # If the driver attaches volumes, `detach_order` already checks the order of node calls, so
+    # deleting a volume that is in use is only a warning.
     attaches = can.PUBLISH_UNPUBLISH_VOLUME in driver.config.capabilities
     rule = Hazard.DELETE_IN_USE if attaches else Rule.TEARDOWN_ORDER
     yield from _report(rule, _uses(call.request.volume_id, history, driver), driver)
@@ -181,7 +183,7 @@ def _report(
     claim: str = "",
     subject: str = "the volume",
 ) -> Findings:
-    """Report the most serious of the steps that a call wrongly treats as undone."""
+    """Report the most serious finding among the steps that the CO has not yet torn down."""
     findings = [_judge(rule, item, driver, f"{claim}{subject}") for item in remaining]
     if findings:
         yield min(findings, key=lambda item: (item.deviation is not None, item.rule is not rule))
@@ -196,7 +198,8 @@ def _judge(rule: Rule | Hazard, belief: Belief, driver: DriverContext, subject: 
     if belief.exists:
         return Finding(rule, detail)
     if not doubt.unanswered:
-        # The plugin responded with an error and did nothing, so this was a risk and no more.
+        # The plugin responded with an error and did nothing, so the CO's assumption was risky but
+        # correct. Report only a warning.
         warning = Hazard.UNKNOWN_OUTCOME if isinstance(rule, Rule) else rule
         return Finding(warning, detail, Deviation.HARMLESS_ASSUMPTION)
     is_known = doubt.refused or step.state == ATTACHED or _is_stopped(step.node_id, driver)

@@ -80,7 +80,10 @@ def _operands(call: Call) -> Sequence[str]:
 
 
 def _owner(volume_id: str, node_id: str, driver: DriverContext) -> str:
-    """Return the node of a disk that the driver has neither created nor attached."""
+    """Return the node to which a non-CSI disk is attached, or an empty string.
+
+    A non-CSI disk is a disk that the driver has neither created nor attached.
+    """
     disk, attachments = driver.cloud.inspect(
         lambda store: (store.disks.get(volume_id), store.attachments_of(volume_id))
     )
@@ -91,7 +94,10 @@ def _owner(volume_id: str, node_id: str, driver: DriverContext) -> str:
 
 
 def accessibility(call: Call, history: History, driver: DriverContext) -> Findings:
-    """Compare the reported topologies. The cloud stands in for one that was never reported."""
+    """Check that a volume is accessible from a node, according to their reported topologies.
+
+    If no response has reported a topology, use the topology in the cloud.
+    """
     if not driver.has_topology:
         return
     volume_id = call.request.volume_id
@@ -157,7 +163,7 @@ def group_snapshot(call: Call, history: History, driver: DriverContext) -> Findi
 
 
 def _snapshot(id: str, history: History, driver: DriverContext) -> SnapshotHistory | None:
-    """Return what the CO was told about a snapshot, or else what a lookup would tell it."""
+    """Return a snapshot as it was reported to the CO, or its current state if it never was."""
     if id in history.snapshots:
         return history.snapshots[id]
     actual = driver.cloud.inspect(lambda store: store.snapshots.get(id))

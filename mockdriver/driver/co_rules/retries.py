@@ -35,7 +35,7 @@ _REMEDIES = {
     ("NodeExpandVolume", "OUT_OF_RANGE"): ("ControllerExpandVolume",),
     ("CreateVolumeGroupSnapshot", "ALREADY_EXISTS"): ("DeleteVolumeGroupSnapshot",),
 }
-"""The other errors that forbid a blind retry, and the successful calls that justify a retry."""
+"""Maps errors that forbid an unchanged retry to the successful calls that permit a retry."""
 
 _REMEDY_RPCS = frozenset(rpc for rpcs in _REMEDIES.values() for rpc in rpcs) - {"GetCapacity"}
 
@@ -45,7 +45,7 @@ class _Failure(NamedTuple):
     sequence: int
     injected: bool
     newest_call: int
-    """The newest call when this one ended. A call up to that number is not a retry."""
+    """The journal's sequence number when the call failed. Calls up to it are not retries."""
 
 
 class Retries:
@@ -56,7 +56,7 @@ class Retries:
         self._journal = journal
         self._failures: dict[str, BoundedDict[int, _Failure]] = {}
         self._remedies = BoundedDict[tuple[str, str], int](MAX_REMEDIES)
-        """For each remedy and its node or volume, the newest call at the time that it succeeded."""
+        """The journal's sequence number when each remedy last succeeded on a node or volume."""
         self._reported_capacity = 0
 
     def succeed(self, call: Call, response: Any) -> Findings:
@@ -73,7 +73,8 @@ class Retries:
     def fail(self, call: Call, error: Exception, code: str) -> Findings:
         key, injected = _key(call), is_injected(error)
         yield from self._check(call, key, code, inconclusive=injected or code in UNKNOWN_OUTCOME)
-        # An injected shortage leaves nothing to free, and CSI knows no limit for a disk type.
+        # The CO may retry these errors unchanged. It cannot fix an injected RESOURCE_EXHAUSTED by
+        # freeing anything, and CSI has no way to report a limit for one disk type.
         if code == _EXHAUSTED and (injected or isinstance(error, DiskTypeLimitExceeded)):
             return
         if code in _FINAL_CODES or (call.rpc, code) in _REMEDIES:
@@ -85,7 +86,8 @@ class Retries:
         earlier = self._failures[call.rpc].get(key) if call.rpc in self._failures else None
         if earlier is None or call.sequence <= earlier.newest_call:
             return
-        # Unless the error was injected, a different result means that its cause was fixed.
+        # A different result shows that the earlier error's cause was fixed, unless that error was
+        # injected.
         is_blind = earlier.code == code or earlier.injected
         if is_blind and not self._was_remedied(call, earlier):
             rule = Rule.EXHAUSTED_RETRY if earlier.code == _EXHAUSTED else Rule.UNCHANGED_RETRY
@@ -125,9 +127,13 @@ def _key(call: Call) -> int:
 
 
 def _subject(remedy: str, call: Call) -> str:
-    """Return what a remedy must apply to. A create request has no ID, so any deletion counts."""
+    """Return the ID of the volume or node that a remedy must apply to, or "" for any.
+
+    A create request has no volume ID, so deleting any resource counts as a remedy.
+    """
     if remedy.startswith(("Delete", "Get")):
         return ""
     if remedy.startswith("Controller"):
         return str(call.request.volume_id)
-    return call.node_id  # Another volume on the node may be what is in the way.
+    # Any volume on the node may have caused the conflict.
+    return call.node_id

@@ -1,7 +1,7 @@
 """Tracks where each volume is attached, staged and published, as the CO knows it from responses.
 
-That can differ from the actual state: a fault can replace a response, and an administrator can
-detach a disk. If the CO received no response for a step, as for volumes that a scenario starts
+The CO's view can differ from the actual state: a fault can replace a response, and an administrator
+can detach a disk. If the CO received no response for a step, as for volumes that a scenario starts
 with, the actual state is used.
 """
 
@@ -25,7 +25,7 @@ MAX_RECORDS = 200_000
 """The limit on each table of the history. Beyond it, the oldest record is dropped."""
 
 MAX_STEPS = 10_000
-"""The limit on the nodes of one volume, and on its paths on one node."""
+"""The maximum number of nodes tracked per volume, and of paths per volume on one node."""
 
 ATTACHED, STAGED, PUBLISHED = "attached", "staged", "published"
 
@@ -66,7 +66,10 @@ def step_of(call: Call) -> Step:
 
 
 class Doubt(NamedTuple):
-    """A call that may have reversed a step's state. `refused` is set by a later final error."""
+    """A call with an unknown outcome, which may have set up or torn down a step.
+
+    `refused` is true if a later attempt failed with a final error.
+    """
 
     sequence: int
     rpc: str
@@ -97,12 +100,12 @@ class Belief(NamedTuple):
 class _Record:
     done: bool
     sequence: int
-    """The latest call for this step."""
+    """The sequence number of the latest call for this step."""
     tags: Mapping[str, str] = field(default_factory=lambda: NO_TAGS)
     doubt: Doubt | None = None
     running: tuple[Doubt, ...] = ()
     written_off: bool = False
-    """The mount outlived a detach. The CO may still use it, but no longer has to remove it."""
+    """Whether the mount outlived a detach. The CO may use such a mount, but need not remove it."""
 
 
 class Steps:
@@ -115,7 +118,7 @@ class Steps:
         self._volumes = BoundedDict[str, dict[str, dict[Step, _Record]]](MAX_RECORDS)
         self._volume_by_path = BoundedDict[tuple[str, str], str](MAX_RECORDS)
         self.last_listing = 0
-        """The latest call that told the CO which volumes are attached."""
+        """The sequence number of the latest call that listed the attached volumes."""
 
     def __contains__(self, volume_id: str) -> bool:
         return volume_id in self._volumes
@@ -154,7 +157,10 @@ class Steps:
         return tags if self._supports_readonly else {**tags, access.READONLY: "unknown"}
 
     def begin(self, call: Call) -> None:
-        """Pin the state of a call's steps, so that only its response changes them."""
+        """Record the current state of a call's steps before the call runs.
+
+        The record then changes with the call's response, not with its side effects.
+        """
         volume_id, is_setup = call.request.volume_id, call.rpc in SETUP
         for step in self._steps_of(call):
             record = self._records(volume_id, step.node_id).get(step)
@@ -188,7 +194,8 @@ class Steps:
             if record is None:
                 continue
             others = tuple(item for item in record.running if item.sequence != call.sequence)
-            # A call is not listed if it would change nothing, or if another call has overtaken it.
+            # The call is absent from `running` if it could not have changed the step, or if another
+            # call for the step has succeeded since. Its failure then adds no doubt.
             if others != record.running:
                 record.running = others
                 record.doubt = _after_error(record.doubt, Doubt(call.sequence, call.rpc, code))
@@ -229,7 +236,8 @@ class Steps:
     def _belief(self, step: Step, record: _Record, actual: Mapping[str, str] | None) -> Belief:
         done, exists = record.done, actual is not None
         doubt = record.running[0] if record.running else record.doubt
-        # A listing tells the CO the outcome of a call, and shows an out-of-band detach.
+        # A listing after the step's last call shows the CO whether the volume is attached,
+        # including after an out-of-band detach.
         if step.state == ATTACHED and not record.running and self.last_listing > record.sequence:
             if not exists:
                 return Belief(step, False, None, exists)
@@ -313,7 +321,10 @@ class Steps:
 
 
 def _after_error(earlier: Doubt | None, failed: Doubt) -> Doubt | None:
-    """Combine the outcomes of two attempts. A final error says nothing about the earlier one."""
+    """Combine the outcomes of two attempts.
+
+    A final error says nothing about the earlier attempt.
+    """
     if failed.code not in UNKNOWN_OUTCOME:
         return earlier and earlier._replace(refused=True)
     return earlier._replace(refused=False) if earlier and earlier.unanswered else failed

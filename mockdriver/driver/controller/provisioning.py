@@ -76,9 +76,10 @@ class ProvisioningRpcs(ControllerBase):
         return csi_pb2.DeleteVolumeResponse()
 
     def _mounted_on(self, volume_id: str) -> list[str]:
-        """Return the nodes that use a volume, for a driver that does not attach.
+        """Return the nodes that have a volume mounted, or no nodes if the driver attaches volumes.
 
-        Otherwise the attachments decide: a dead node never unmounts after a forced detach.
+        A driver that attaches checks only attachments, because a dead node never unmounts after a
+        forced detach.
         """
         if PUBLISH_UNPUBLISH_VOLUME in self._capabilities:
             return []
@@ -189,7 +190,8 @@ class ProvisioningRpcs(ControllerBase):
         requirement = request.accessibility_requirements
         is_clone = request.volume_content_source.HasField("volume")
         if is_clone and not requirement.requisite and self._region.settings.clones_stay_in_zone:
-            return True  # The source's zone overrode the preference.
+            # A clone stays in its source's zone, regardless of the preferred topologies.
+            return True
         # If there are requisite topologies, any of them is acceptable, preferred or not.
         allowed = requirement.requisite or requirement.preferred
         return bool(placement.accessible(self._context, disk.zones, allowed))
@@ -241,7 +243,7 @@ class ProvisioningRpcs(ControllerBase):
         return csi_pb2.ControllerModifyVolumeResponse()
 
     def _added_replicas(self, disk: Disk, type_: DiskType) -> Sequence[str]:
-        """Return the zones that a disk gains with a new type. Its topology cannot shrink."""
+        """Return the zones that a disk gains with a new type. A volume's topology cannot shrink."""
         previous = self._region.disk_type(disk.type or "")
         if type_.replicas == 1 and previous is not None and previous.replicas > 1:
             raise InvalidField(

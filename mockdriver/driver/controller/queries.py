@@ -55,7 +55,8 @@ class QueryRpcs(ControllerBase):
             response.message = problem
             return response
         response.confirmed.volume_context.update(request.volume_context)
-        # Omit unknown fields. A CO compares this with its request to detect an older driver.
+        # Omit unknown fields. A CO compares the confirmed capabilities with its request to detect
+        # an older driver.
         response.confirmed.volume_capabilities.extend(
             access.without_unknown_fields(item, self._capabilities)
             for item in request.volume_capabilities
@@ -111,7 +112,8 @@ class QueryRpcs(ControllerBase):
         entry = csi_pb2.ListVolumesResponse.Entry(volume=self._to_csi_volume(description.disk))
         if LIST_VOLUMES_PUBLISHED_NODES in self._capabilities:
             entry.status.SetInParent()
-            # An entry must fit in one page, so truncate the list of a volume on very many nodes.
+            # An entry must fit in one page, so truncate the node list if the volume is published on
+            # very many nodes.
             remaining_bytes = paging.MAX_PAGE_BYTES - entry.ByteSize() - paging.FRAME_BYTES
             for node_id in _published_node_ids(description):
                 remaining_bytes -= len(node_id.encode()) + paging.FRAME_BYTES
@@ -145,7 +147,7 @@ class QueryRpcs(ControllerBase):
         """Return the free capacity of the matching zones, and the allowed range of volume sizes.
 
         Capacity depends only on the disk type, but parameters and capabilities that CreateVolume
-        rejects are rejected here too. The access mode UNKNOWN is no constraint.
+        rejects are rejected here too. The access mode UNKNOWN does not restrict the result.
         """
         self._check_modes_supported(request.volume_capabilities)
         self._check_parameters(request.parameters)
