@@ -60,7 +60,7 @@ class BlockedCalls:
 
     @contextmanager
     def locked(self) -> Iterator[None]:
-        """Hold the lock. Calls unblocked in the meantime are woken after it is released."""
+        """Hold the lock, and wake any unblocked calls only after releasing the lock."""
         to_wake: list[CallContext] = []
         try:
             with self._lock:

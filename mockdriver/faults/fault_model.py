@@ -123,7 +123,7 @@ class FaultModel(Model):
 
     @property
     def acts_after(self) -> bool:
-        """Whether the operation runs first, which overriding its response requires."""
+        """Whether the fault acts after the operation, as it must to override the real response."""
         return self.when == "after" or (self.when is None and bool(self.reply))
 
 

@@ -14,7 +14,7 @@ _PATTERN_SYNTAX = re.compile(r"[*?\\]")
 
 
 class _Field(NamedTuple):
-    """Fault positions by the value, or the part of a value, that one field must have."""
+    """Maps the value or substring that faults require in one field to those faults' positions."""
 
     reader: Condition
     by_value: dict[str, list[int]]
@@ -40,7 +40,10 @@ class FaultIndex:
             table.setdefault(text, []).append(position)
 
     def candidates(self, call: Call) -> list[int]:
-        """Return positions in ascending order. They include every fault that matches."""
+        """Return the sorted positions of the faults that might match.
+
+        No matching fault is omitted.
+        """
         positions = set(self._unindexed)
         for reader, by_value, by_substring in self._fields.values():
             for value in filter(None, reader.values(call)):

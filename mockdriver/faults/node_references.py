@@ -17,7 +17,7 @@ NodeReference = tuple[Path, str]
 
 
 def node_references(selector: Any, *path: str | int) -> Iterator[NodeReference]:
-    """Yield the nodes that a fault or a call filter names, whether it is a model or a message."""
+    """Yield the nodes named by a fault or a call filter, given as a model or a protobuf message."""
     if selector.node_id:
         yield (*path, "node_id"), selector.node_id
     for side in ("request", "response"):

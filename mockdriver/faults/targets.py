@@ -118,7 +118,7 @@ class Call:
         self._request = request
 
     def fields(self, side: str) -> Mapping[str, Any]:
-        """Return the request as JSON data. `side` is ignored, since faults match only requests."""
+        """Return the request's fields for any `side`, because faults never match responses."""
         if not isinstance(self._request, Mapping):
             self._request = to_json_dict(self._request)
         return self._request

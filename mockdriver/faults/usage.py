@@ -14,7 +14,10 @@ MAX_REMOVED = 1_000
 
 @dataclass(eq=False)
 class Usage:
-    """The history of one fault. State snapshots share it, so restoring one does not erase it."""
+    """Records when one fault matched and fired.
+
+    State snapshots share this object, so restoring a snapshot does not erase the record.
+    """
 
     fault: FaultModel
     was_enabled: bool

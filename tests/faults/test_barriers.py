@@ -154,7 +154,7 @@ def test_canceled_call_stops_blocking(seed: int, keys: dict[str, object]) -> Non
 
 
 @pytest.mark.parametrize("seed", seeds(40))
-def test_release_racing_with_arrivals_loses_no_calls(seed: int) -> None:
+def test_barrier_release_racing_with_new_calls_loses_no_calls(seed: int) -> None:
     race = BarrierRace(seed, GATE)
     released: list[int] = []
 
@@ -221,7 +221,9 @@ def test_disabling_a_fault_keeps_its_calls_held(seed: int) -> None:
 @pytest.mark.parametrize(
     "keys", [{"hold": "b"}, {"delay_seconds": 60}, {"hold": "b", "delay_seconds": 0.5}]
 )
-def test_restoring_a_snapshot_fails_blocked_calls(seed: int, keys: dict[str, object]) -> None:
+def test_restoring_a_state_snapshot_fails_calls_blocked_by_faults(
+    seed: int, keys: dict[str, object]
+) -> None:
     race = BarrierRace(seed, fault("a", **keys))
     snapshot = race.faults.snapshot()
 
@@ -235,7 +237,7 @@ def test_restoring_a_snapshot_fails_blocked_calls(seed: int, keys: dict[str, obj
 
 
 @pytest.mark.parametrize("seed", seeds(25))
-def test_restore_racing_with_arrivals_leaves_no_call_blocked(seed: int) -> None:
+def test_state_restore_racing_with_new_calls_leaves_no_call_blocked(seed: int) -> None:
     race = BarrierRace(seed, GATE)
     snapshot = race.faults.snapshot()
 

@@ -20,7 +20,7 @@ def latencies(**keys):
     return results
 
 
-def test_latency_covers_the_range_and_depends_on_the_seed():
+def test_random_fault_delay_covers_its_range_and_depends_on_the_seed():
     first = latencies(delay_seconds=1, max_delay_seconds=3)
 
     assert 1 <= min(first) < 1.1
@@ -29,7 +29,7 @@ def test_latency_covers_the_range_and_depends_on_the_seed():
     assert first != latencies(delay_seconds=1, max_delay_seconds=3, seed=1)
 
 
-def test_latency_is_independent_of_the_probability_draw():
+def test_random_fault_delay_is_independent_of_the_probability_draw():
     assert max(latencies(max_delay_seconds=1, probability=0.3)) > 0.9
 
 

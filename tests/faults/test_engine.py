@@ -87,7 +87,7 @@ def test_empty_pattern_matches_a_cloud_call_without_that_field() -> None:
         ({"probability": 1.0}, [1, 2, 3, 4, 5, 6]),
     ],
 )
-def test_calls_and_times_select_which_calls_trigger(
+def test_calls_and_times_fields_select_which_calls_trigger_a_fault(
     keys: dict[str, object], numbers: list[int]
 ) -> None:
     faults = engine(fault("a", **keys))
@@ -107,7 +107,7 @@ def test_invalid_call_numbers_are_rejected(text: str) -> None:
     assert parse(text) is None
 
 
-def test_probability_is_deterministic_for_a_seed() -> None:
+def test_fault_probability_is_deterministic_for_a_seed() -> None:
     def triggered(seed: int, name: str = "a") -> list[int]:
         faults = engine(fault(name, probability=0.5, seed=seed))
         return triggered_calls(faults, 200)
@@ -160,7 +160,7 @@ def test_number_of_faults_is_limited() -> None:
 # -------------------------------------------------------------------------------------- snapshots
 
 
-def test_snapshot_preserves_remaining_lifetimes() -> None:
+def test_state_snapshot_preserves_the_remaining_lifetime_of_each_fault() -> None:
     runtime = VirtualRuntime()
     faults = engine(fault("a", lifetime_seconds=10), runtime=runtime)
     runtime.advance(4)

@@ -1,4 +1,4 @@
-"""The fault index skips faults that cannot match, and never one that does."""
+"""The fault index skips faults that cannot match a call, and never skips a matching fault."""
 
 from itertools import product
 
@@ -17,7 +17,7 @@ def attach(disk):
     return cloud_call("attach", {"instance": "i-1", "disk": disk})
 
 
-def test_candidates_include_every_match():
+def test_fault_index_returns_every_matching_fault():
     words = ["".join(word) for size in range(4) for word in product("ab*?\\", repeat=size)]
     matchers = list(map(matcher, words))
     index = FaultIndex(matchers)
