@@ -66,7 +66,10 @@ class Entry:
     notes: tuple[str, ...] = field(default=(), init=False)
     """Spec violations by the CO, each written as `rule: description`."""
     warnings: tuple[str, ...] = field(default=(), init=False)
-    """Problems that are not spec violations. Dangerous CO behavior is `name: description`."""
+    """Problems that are not spec violations.
+
+    Dangerous CO behavior is written as `name: description`.
+    """
     cloud_calls: list[CloudCall] = field(default_factory=list, init=False)
     """The cloud API calls made so far, in order of completion."""
 

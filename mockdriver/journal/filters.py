@@ -114,7 +114,7 @@ class CallFilter:
         mismatches = [
             f"its {condition.name} is {_format_values(condition.redacted_values(call))}"
             for condition in self.conditions
-            # The description always includes these three.
+            # `line` always shows the RPC, the code and the notes.
             if condition.name not in ("rpc", "code", "note") and not condition.is_met(call)
         ]
         line = f"call {call.sequence}, {call.rpc} {call.code}"

@@ -144,9 +144,9 @@ class Journal:
             self._violations[rule, deviation] = tally._replace(times=tally.times + 1)
 
     def violations(self) -> tuple[list[Violations], int]:
-        """Return the tallies of findings, and the number of calls, dropped calls included.
+        """Return the violation and warning counts, and the number of calls, since `clear`.
 
-        Both cover the time since `clear`.
+        The number of calls includes those that the journal has dropped.
         """
         with self._lock:
             return list(self._violations.values()), len(self._ring) + self._dropped
@@ -168,7 +168,7 @@ class Journal:
         return [entry.snapshot(ended=entry.ended) for entry in entries], dropped
 
     def outside_window(self, after: int) -> str:
-        """Explain why the calls since `after` cannot be known, or return an empty string."""
+        """Explain why `after` is not a position in the current journal, or return "" if it is."""
         if after > self.sequence:
             return f"there is no call {after} yet, so the server may have restarted since"
         if 0 < after < self.window_start:

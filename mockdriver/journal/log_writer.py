@@ -62,7 +62,7 @@ class LineWriter:
         raise NotImplementedError
 
     def lost_lines_notice(self) -> str:
-        """Return the line that reports lost lines, or an empty string for no report."""
+        """Return the line that reports lost lines, or an empty string to omit the report."""
         return ""
 
     def start(self) -> None:

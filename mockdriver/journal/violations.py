@@ -1,4 +1,7 @@
-"""The rules that CSI 1.14.0 sets for a CO, the warnings, and the presets that tolerate some."""
+"""The rules that CSI 1.14.0 sets for a CO, and warnings about dangerous behavior.
+
+A preset lists the known deviations of one orchestrator, which a check can tolerate.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +37,7 @@ class Rule(StrEnum):
 
 
 class Hazard(StrEnum):
-    """Dangerous behavior that breaks no MUST. It is reported as a warning."""
+    """Dangerous behavior that violates no MUST requirement of CSI. It is reported as a warning."""
 
     SECOND_NODE = "second-node"
     SECOND_TARGET = "second-target"

@@ -44,7 +44,7 @@ BOUNDS = [
 @pytest.mark.parametrize(
     ("bounds", "description", "expected"), BOUNDS, ids=[item[1] for item in BOUNDS]
 )
-def test_count_outside_its_bounds_reports_the_actual_count(
+def test_failed_call_count_expectation_reports_the_actual_count(
     bounds: tuple[int, int | None], description: str, expected: list[bool]
 ) -> None:
     for number, met in enumerate(expected):
@@ -78,14 +78,14 @@ def test_nearest_calls_are_ranked_by_conditions_met_then_recency() -> None:
     )
 
 
-def test_exceeded_upper_bound_lists_the_matching_calls() -> None:
+def test_exceeding_the_maximum_call_count_lists_the_matching_calls() -> None:
     recorder = journal_of("Probe", "DeleteVolume", "Probe")
     verdict = check_count(recorder.journal, PROBE, at_most=0)
     assert nearest_sequences(verdict) == [3, 1]
     assert verdict.problem.endswith("found 2; nearest: call 3, Probe OK; call 1, Probe OK")
 
 
-def test_nearest_calls_respect_the_after_filter() -> None:
+def test_closest_matches_exclude_calls_before_the_after_position() -> None:
     recorder = journal_of("Probe", "DeleteVolume", "DeleteVolume")
     verdict = check_count(recorder.journal, CallFilter(rpc="Probe", after=2), at_least=1)
     assert nearest_sequences(verdict) == [3]
@@ -149,7 +149,7 @@ def test_order_failure_names_the_missing_step_and_its_predecessor() -> None:
 # ------------------------------------------------------------------------------------ dropped calls
 
 
-def test_upper_bound_fails_if_the_journal_dropped_calls() -> None:
+def test_maximum_call_count_expectation_fails_if_the_journal_dropped_calls() -> None:
     recorder = journal_of(*["Probe"] * 5, capacity=3)
     for at_most in (0, 9):
         verdict = check_count(recorder.journal, DELETE, at_most=at_most)
@@ -171,6 +171,6 @@ def test_missing_calls_error_mentions_dropped_calls() -> None:
     assert "found none (the journal dropped 2 older calls" in verdict.problem
 
 
-def test_dropped_calls_outside_the_after_filter_are_ignored() -> None:
+def test_expectation_ignores_calls_dropped_before_the_after_position() -> None:
     recorder = journal_of(*["Probe"] * 5, capacity=3)
     assert check_count(recorder.journal, CallFilter(rpc="Probe", after=2), at_most=3).met

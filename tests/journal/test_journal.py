@@ -24,7 +24,7 @@ def test_on_end_receives_each_call_once_when_it_ends() -> None:
 # ------------------------------------------------------------------------------------ dropped calls
 
 
-def test_there_is_no_gap_after_the_last_dropped_call() -> None:
+def test_journal_reports_a_gap_only_for_ranges_that_include_dropped_calls() -> None:
     recorder = SmallJournal(capacity=3)
     for _ in range(5):
         recorder.call(DELETE)

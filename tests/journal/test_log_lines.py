@@ -87,7 +87,7 @@ FAILED_LINES = {
 
 
 @pytest.mark.parametrize("log_format", LogFormat)
-def test_line_contains_the_request_and_the_response_or_error(log_format: LogFormat) -> None:
+def test_log_line_contains_the_request_and_the_response_or_error(log_format: LogFormat) -> None:
     assert format_call(node_info(), log_format) == OK_LINES[log_format]
     failed = failed_delete("vol-1", "disk 'vol-1' is attached")
     assert format_call(failed, log_format) == FAILED_LINES[log_format]
@@ -97,7 +97,7 @@ def test_line_contains_the_request_and_the_response_or_error(log_format: LogForm
     ("log_format", "text"),
     [(LogFormat.TEXT, ' faults=["slow","full"]'), (LogFormat.JSON, ',"faults":["slow","full"]}')],
 )
-def test_line_names_the_faults_that_triggered(log_format: LogFormat, text: str) -> None:
+def test_log_line_names_the_faults_that_triggered(log_format: LogFormat, text: str) -> None:
     entry = node_info()
     entry.faults = ("slow", "full")
     assert format_call(entry, log_format).endswith(text)
@@ -124,7 +124,7 @@ def test_line_breaks_and_terminal_controls_are_escaped(log_format: LogFormat) ->
 
 
 @given(st.text(st.characters(exclude_categories=["Cs"]), max_size=30), st.sampled_from(LogFormat))
-def test_arbitrary_strings_produce_one_valid_line(text: str, log_format: LogFormat) -> None:
+def test_arbitrary_strings_produce_one_valid_log_line(text: str, log_format: LogFormat) -> None:
     entry = failed_delete(text, text)
     line = format_call(entry, log_format)
     assert len(line.splitlines()) == 1
@@ -135,7 +135,7 @@ def test_arbitrary_strings_produce_one_valid_line(text: str, log_format: LogForm
 
 
 @pytest.mark.parametrize("log_format", LogFormat)
-def test_line_shows_secret_keys_but_not_their_values(log_format: LogFormat) -> None:
+def test_log_line_shows_secret_keys_but_not_their_values(log_format: LogFormat) -> None:
     request = csi_pb2.DeleteVolumeRequest(secrets={"password": "hunter2"})
     line = format_call(SmallJournal().call(request), log_format)
     assert "hunter2" not in line

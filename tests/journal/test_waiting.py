@@ -117,7 +117,7 @@ def test_wait_for_running_calls_counts_only_concurrent_calls(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_timeout_reports_the_count_and_the_nearest_calls(seed: int) -> None:
+def test_wait_timeout_reports_the_match_count_and_the_closest_calls(seed: int) -> None:
     race = WaitRace(seed)
     outcome = race.run(
         race.wait(count=3, timeout_seconds=2.5), race.calls("Probe", "DeleteVolume", "Probe")
@@ -129,7 +129,7 @@ def test_timeout_reports_the_count_and_the_nearest_calls(seed: int) -> None:
     assert race.ended_at == 2.5
 
 
-def test_zero_timeout_checks_the_journal_once() -> None:
+def test_wait_with_zero_timeout_checks_the_journal_once() -> None:
     race = WaitRace()
     assert str(race.run(race.wait(timeout_seconds=0))).startswith(
         "CallsNotSeen: timed out after 0 s"
@@ -139,7 +139,7 @@ def test_zero_timeout_checks_the_journal_once() -> None:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_cancellation_ends_the_wait(seed: int) -> None:
+def test_cancellation_ends_a_wait_for_calls(seed: int) -> None:
     race = WaitRace(seed)
 
     def cancel() -> None:
@@ -164,7 +164,7 @@ def test_clearing_the_journal_keeps_calls_already_counted_by_a_wait(seed: int) -
 
 
 @pytest.mark.parametrize("count", [0, -1, 101])
-def test_count_outside_the_journal_capacity_is_rejected(count: int) -> None:
+def test_wait_rejects_a_count_outside_the_journal_capacity(count: int) -> None:
     recorder = SmallJournal(capacity=100)
     with pytest.raises(InvalidInput, match=f"count: {count} is not allowed; expected 1 to 100"):
         wait_for_calls(

@@ -63,7 +63,7 @@ def watch_events(
     return events
 
 
-def test_arrival_event_excludes_later_updates() -> None:
+def test_watch_arrival_event_excludes_later_updates_to_the_call() -> None:
     recorder = SmallJournal()
 
     def detailed_call() -> None:
@@ -80,7 +80,7 @@ def test_arrival_event_excludes_later_updates() -> None:
     assert len(end.cloud_calls) == 1
 
 
-def test_from_start_delivers_existing_calls_first_and_once() -> None:
+def test_watch_from_start_delivers_existing_calls_first_and_once() -> None:
     recorder = SmallJournal()
     recorder.call()
     running = recorder.begin()
@@ -98,7 +98,7 @@ def test_from_start_delivers_existing_calls_first_and_once() -> None:
         (CallFilter(code="!OK"), [(2, "ABORTED")]),
     ],
 )
-def test_filter_applies_to_the_call_state_at_each_event(
+def test_watch_filter_applies_to_the_call_state_at_each_event(
     call_filter: CallFilter, expected: list[Summary]
 ) -> None:
     recorder = SmallJournal()
