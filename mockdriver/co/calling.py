@@ -28,7 +28,7 @@ class CallResult:
 
 
 Call = Callable[[Stub, Any], CallResult]
-"""Calls a stub method with a request. Stories supply one that works with their virtual clock."""
+"""A function that sends a request through a stub. Stories pass their own, for the virtual clock."""
 
 
 def call(method: Stub, request: Any) -> CallResult:

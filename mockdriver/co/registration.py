@@ -39,7 +39,7 @@ class NodeView:
 
 @dataclass(frozen=True, slots=True)
 class Lookup:
-    """The result of a lookup's last call and, if it succeeded, the view of the node."""
+    """The outcome of a node lookup: the result of its last RPC and, on success, the `NodeView`."""
 
     result: CallResult
     view: NodeView | None = None

@@ -64,7 +64,10 @@ class VolumeRecords:
 
 
 class _Recording:
-    """The volume IDs of one lookup. Unlike sets, recordings compare by identity in `remove`."""
+    """The volume IDs that are collected during one lookup.
+
+    Instances compare by identity, so that `list.remove` cannot remove another lookup's equal set.
+    """
 
     def __init__(self) -> None:
         self.volume_ids: set[str] = set()

@@ -35,7 +35,7 @@ def test_reported_limit_of_zero_means_no_limit(published: list[str]) -> None:
 
 
 @given(LIMITS, IDS, IDS, st.data())
-def test_order_and_duplicates_do_not_matter(
+def test_effective_limit_ignores_volume_order_and_duplicates(
     reported: int, published: list[str], managed: list[str], data: st.DataObject
 ) -> None:
     shuffled = data.draw(st.permutations([*published, *published]))

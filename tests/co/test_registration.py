@@ -1,4 +1,4 @@
-"""The reference CO's registration flow. Each test plays the driver on a grpc_testing channel."""
+"""The reference CO's registration flow. Each test acts as the driver, through grpc_testing."""
 
 from concurrent.futures import Future
 from itertools import product
@@ -89,7 +89,7 @@ def co():
     return Co()
 
 
-def test_node_supplies_its_id_and_controller_supplies_the_rest(co):
+def test_node_supplies_its_id_and_controller_supplies_topology_and_limit(co):
     co.register()
 
     co.respond("NodeGetCapabilities")
@@ -138,7 +138,7 @@ def test_registration_fails_without_a_node_id(co, types):
 
 
 @pytest.mark.parametrize("types", [(), ("STAGE_UNSTAGE_VOLUME", 77)])
-def test_node_without_the_capability_supplies_everything(co, types):
+def test_node_without_the_kep_capability_supplies_its_topology_and_limit(co, types):
     co.register()
     co.respond("NodeGetCapabilities", **capabilities(*types))
     topology = {"segments": ZONE}

@@ -72,7 +72,7 @@ def test_volumes_recorded_before_or_during_a_lookup_are_managed(
     assert actual == managed
 
 
-def test_ending_one_lookup_does_not_end_an_identical_lookup() -> None:
+def test_lookup_keeps_recording_volumes_after_a_concurrent_lookup_ends() -> None:
     records = VolumeRecords()
     older, newer = records.recording("i-1"), records.recording("i-1")
     older_ids, newer_ids = older.__enter__(), newer.__enter__()
