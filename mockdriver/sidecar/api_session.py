@@ -116,7 +116,7 @@ class ApiSession:
             await self._close_if_unused(client)
 
     async def _reload(self, reloads_before_request: int) -> None:
-        """Reload once for all requests that were rejected at the same time."""
+        """Reload the credentials once for all requests that were rejected at the same time."""
         async with self._reloading:
             if self._reloads != reloads_before_request:
                 return
@@ -149,7 +149,8 @@ async def _load(kubeconfig: str | None) -> _Client:
 
 
 def _describe(error: Exception) -> str:
-    if isinstance(error, yaml.YAMLError):  # it quotes the file, which contains credentials
+    # A YAML error quotes the kubeconfig, which contains credentials.
+    if isinstance(error, yaml.YAMLError):
         return "invalid YAML"
     if isinstance(error, TimeoutError):
         return f"timed out after {_LOAD_TIMEOUT_SECONDS} seconds"
@@ -194,7 +195,7 @@ def _read_token(file: Path) -> str:
 
 
 def _checked_token(text: str, description: str) -> str:
-    """Reject an invalid token before httpx does, because its error would quote the token."""
+    """Reject an invalid token early, because the error from httpx would quote the token."""
     token = text.strip()
     if not (token and token.isascii() and token.isprintable()):
         raise ValueError(f"{description} must be one line of ASCII text")
@@ -206,7 +207,8 @@ def _scratch_directory() -> Iterator[None]:
     """Delete the temporary files that the block creates. kr8s leaves private keys in them."""
     try:
         directory = tempfile.TemporaryDirectory(prefix="mockdriver-credentials-")
-    except OSError:  # a read-only file system is enough for a ServiceAccount token
+    except OSError:
+        # The file system may be read-only. A ServiceAccount token needs no temporary files.
         yield
         return
     previous, tempfile.tempdir = tempfile.tempdir, directory.name

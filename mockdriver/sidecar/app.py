@@ -81,7 +81,8 @@ class Controller:
         return task
 
     async def _refresh(self, node_id: str) -> None:
-        for informer in self._triggers:  # just after a start, node and period are unknown
+        # Wait for the first lists, which supply the node's name and the refresh period.
+        for informer in self._triggers:
             await informer.listed.wait()
         await asyncio.gather(*map(self._queue.refresh_now, self._queue.names_of(node_id)))
 

@@ -28,7 +28,7 @@ class _Attachment:
 
 
 class Attachments(Informer):
-    """The driver's VolumeAttachments, plus the publish requests that are ahead of the watch."""
+    """Tracks the driver's VolumeAttachments, and publishes that the watch has not yet reported."""
 
     def __init__(self, kubernetes: Kubernetes, driver_name: str, sync_timeout: float) -> None:
         super().__init__(kubernetes, VOLUME_ATTACHMENTS)
@@ -72,7 +72,7 @@ class Attachments(Informer):
     async def relist(self) -> str:
         recorded_before = list(self._references)
         try:
-            # One list replaces a GET request for each attachment.
+            # List all PersistentVolumes once, to avoid a GET request for each attachment.
             self._listed_ids = {
                 volume["metadata"]["name"]: _volume_id(volume["spec"])
                 async for page in self._kubernetes.pages(PERSISTENT_VOLUMES)
@@ -93,7 +93,8 @@ class Attachments(Informer):
             async with self._updating:
                 volume_id = await self._resolve(item["spec"]["source"])
             self.deleted(name)
-            if volume_id is None:  # the scheduler does not count it either
+            # Like the scheduler, ignore an attachment whose PersistentVolume is missing.
+            if volume_id is None:
                 return
             attachment = _Attachment(item["metadata"]["uid"], item["spec"]["nodeName"], volume_id)
             self._attachments[name] = attachment

@@ -29,7 +29,7 @@ _GO_CODE_NAMES = {code: code.name.title().replace("_", "") for code in grpc.Stat
 
 SIZE_LIMITS = {
     # Error messages travel as metadata. Above its limit, which is 8 KiB by default, grpcio replaces
-    # their status with RESOURCE_EXHAUSTED. This is the limit of grpc-go.
+    # their status with RESOURCE_EXHAUSTED. 16 MiB is grpc-go's limit.
     "grpc.max_metadata_size": 16 << 20,
     "grpc.max_receive_message_length": -1,
 }
@@ -39,10 +39,12 @@ SIZE_LIMITS = {
 def open_channel(socket: Path) -> grpc.aio.Channel:
     """Return a channel that reconnects within a second of a driver restart."""
     options = SIZE_LIMITS | {
-        "grpc.default_authority": "localhost",  # some servers reject a socket path here
+        # Some servers reject a socket path as the authority.
+        "grpc.default_authority": "localhost",
         "grpc.initial_reconnect_backoff_ms": 100,
         "grpc.max_reconnect_backoff_ms": 1000,
-        "grpc.client_idle_timeout_ms": 2**31 - 1,  # never: the proxy would take it for a crash
+        # Disable the idle timeout, because the proxy would treat an idle channel as a driver crash.
+        "grpc.client_idle_timeout_ms": 2**31 - 1,
     }
     return grpc.aio.insecure_channel(grpc_target(socket), list(options.items()))
 

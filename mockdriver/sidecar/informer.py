@@ -16,10 +16,10 @@ _FIRST_BACKOFF_SECONDS = 0.5
 _MAX_BACKOFF_SECONDS = 5.0
 
 _STABLE_WATCH_SECONDS = 1.0
-"""A watch that ends sooner is short. One that lasts this long has delivered its backlog."""
+"""A watch that lasts this long has delivered its backlog. Any other watch counts as short."""
 _SHORT_WATCH_DELAY_SECONDS = 2.0
 _MAX_SHORT_WATCHES = 10
-"""After this many short watches in a row without an event, only a list can make progress."""
+"""After this many consecutive short watches without an event, the informer lists again."""
 
 _RESUMABLE_STATUSES = (
     None,
@@ -30,17 +30,17 @@ _RESUMABLE_STATUSES = (
 
 
 class Informer(ABC):
-    """Reports changes to its subclass, which stores only the fields that it needs."""
+    """Calls `updated` and `deleted` on changes. Subclasses store only the fields that they need."""
 
     def __init__(self, kubernetes: Kubernetes, resource: Resource) -> None:
         self.listed = asyncio.Event()
         """Set after the first complete list."""
         self.synced = asyncio.Event()
-        """Set from the first watch after a list until another list is needed."""
+        """Set when the watch opens after a list, and cleared when another list is needed."""
         self.caught_up = asyncio.Event()
         """Cleared while events may be waiting on the server for the watch to resume."""
         self.interruptions = 0
-        """How often events were lost, so that a new list was needed."""
+        """The number of times that lost events forced a new list."""
         self.last_error = "the initial list has not finished"
         self._kubernetes = kubernetes
         self._resource = resource
@@ -96,7 +96,8 @@ class Informer(ABC):
             short = loop.time() - started < _STABLE_WATCH_SECONDS
             short_watches = short_watches + 1 if short and self._version == version else 0
             if short:
-                self.caught_up.clear()  # current waiters have already been woken
+                # Lookups that were waiting have been woken. Later lookups wait for the next watch.
+                self.caught_up.clear()
                 await asyncio.sleep(_SHORT_WATCH_DELAY_SECONDS)
         raise ApiError(None, f"{short_watches} watches in a row ended immediately")
 
@@ -112,7 +113,8 @@ class Informer(ABC):
                         self._delete(metadata["name"])
                     elif event["type"] != "BOOKMARK":
                         await self._update(event["object"])
-                    self._version = metadata["resourceVersion"]  # a failed event is replayed
+                    # Update the version last, so that an event is resent if its handler fails.
+                    self._version = metadata["resourceVersion"]
             finally:
                 stable.cancel()
 

@@ -23,7 +23,8 @@ Json = dict[str, Any]
 _REQUEST_TIMEOUT_SECONDS = 30
 _WATCH_SECONDS = 60
 _PAGE_SIZE = 500
-_CONCURRENT_REQUESTS = 4  # httpx scans its whole connection pool for each request
+# Keep this low, because httpx scans its whole connection pool for each request.
+_CONCURRENT_REQUESTS = 4
 _RETRIES = 10  # as in client-go
 _MAX_RETRY_AFTER_SECONDS = 300
 
@@ -159,7 +160,7 @@ async def connect(kubeconfig: str | None) -> Kubernetes:
 
 
 def _retry_after(status: int | None, seconds: str | int | None) -> int:
-    """Return the delay that an error response requests, or 0. A 429 always requests one."""
+    """Return an error response's Retry-After delay, or 0. Status 429 always gets a delay."""
     throttled = status == HTTPStatus.TOO_MANY_REQUESTS
     if not throttled and (status or 0) < HTTPStatus.INTERNAL_SERVER_ERROR:
         return 0

@@ -20,7 +20,7 @@ log = logging.getLogger(__name__)
 
 class _Handler(WSGIRequestHandler):
     def log_message(self, *_: object) -> None:
-        """Probes would fill the log."""
+        """Do not log requests, because health probes would fill the log."""
 
 
 class _Server(ThreadingMixIn, WSGIServer):
@@ -33,7 +33,8 @@ class _Server(ThreadingMixIn, WSGIServer):
         super().__init__((str(address[0]), port), _Handler)
 
     def server_bind(self) -> None:
-        if self.address_family == socket.AF_INET6:  # the default depends on net.ipv6.bindv6only
+        # Accept IPv4 explicitly, because the default depends on net.ipv6.bindv6only.
+        if self.address_family == socket.AF_INET6:
             self.socket.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
         super().server_bind()
 

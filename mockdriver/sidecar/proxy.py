@@ -1,8 +1,8 @@
 """A gRPC proxy between csi-attacher and the driver.
 
 It forwards requests and responses unchanged. It records each volume before it is published, and
-holds back RESOURCE_EXHAUSTED briefly so that the node's count is corrected first. It listens only
-while the driver is connected, so that the attacher notices a driver restart.
+briefly delays a RESOURCE_EXHAUSTED response so that the CSINode's `allocatable.count` is corrected
+first. It listens only while the driver is connected, so that the attacher notices a driver restart.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ class PublishObserver(Protocol):
     def publishing(self, node_id: str, volume_id: str) -> None: ...
 
     def exhausted(self, node_id: str) -> asyncio.Task[None]:
-        """Start a refresh of the node's count."""
+        """Start a refresh of the node's `allocatable.count`."""
 
 
 class Proxy(grpc.GenericRpcHandler):
@@ -95,7 +95,7 @@ class Proxy(grpc.GenericRpcHandler):
         return response
 
     async def _wait_for_refresh(self, node_id: str, time_remaining: float | None) -> None:
-        # After its deadline, the attacher would see DEADLINE_EXCEEDED instead of the real error.
+        # Stop waiting before the attacher's deadline, or DEADLINE_EXCEEDED would hide the error.
         timeout = _MAX_REFRESH_WAIT_SECONDS
         if time_remaining is not None:
             timeout = min(timeout, time_remaining / 2)

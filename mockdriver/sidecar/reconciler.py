@@ -32,12 +32,12 @@ class Reconciler:
         self._attachments = attachments
         self._events = events
         self.snapshots: dict[str, Json] = {}
-        """Pending CSINodes from the watch. Each serves one attempt; a retry reads a new one."""
+        """Pending CSINodes from the watch. Each is used once, and a retry gets the object again."""
 
     async def reconcile(self, node: str, *, refresh: bool) -> None:
         """Complete a pending registration or, with `refresh`, update a completed one.
 
-        Raises LookupFailed or StaleSnapshot, and then leaves the CSINode unchanged.
+        If this raises LookupFailed or StaleSnapshot, the CSINode is unchanged.
         """
         csinode = self.snapshots.pop(node, None) or await self._kubernetes.get(CSI_NODES, node)
         if csinode is None:
@@ -92,7 +92,8 @@ class Reconciler:
                 if topology.keys() - labels.keys():
                     await self._kubernetes.patch(NODES, node, {"metadata": {"labels": topology}})
                 return
-            except ApiError as error:  # a kubelet status update also causes a conflict
+            except ApiError as error:
+                # Retry conflicts, because even a status update by the kubelet causes one.
                 if error.status != HTTPStatus.CONFLICT or not attempts_left:
                     raise
 

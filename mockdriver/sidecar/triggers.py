@@ -58,7 +58,8 @@ class CsiNodes(Informer):
                 CSI_NODES, csinode, probe, retries=0, dryRun="All"
             )
         except ApiError as error:
-            self._gate_checked = bool(error.retry_after)  # spare a busy server one request per node
+            # If the API server is throttling, give up instead of repeating the check per node.
+            self._gate_checked = bool(error.retry_after)
             log.debug("Cannot check the API server's feature gate: %s", error)
             return
         self._gate_checked = True

@@ -16,7 +16,7 @@ pytestmark = pytest.mark.filterwarnings("ignore::ResourceWarning")
 
 
 class Server:
-    """Accepts one token. A request for `held` ends when `release` is set."""
+    """An API server that accepts one token. Requests for `held` block until `release` is set."""
 
     def __init__(self, directory):
         self.kubeconfig = directory / "kubeconfig"
@@ -72,7 +72,7 @@ async def status(session):
         return response.status_code
 
 
-def test_rejected_requests_share_a_reload_that_leaves_a_watch_open(server, tmp_path):
+def test_concurrent_401s_reload_credentials_once_without_closing_a_watch(server, tmp_path):
     file, runs = tmp_path / "credential", tmp_path / "runs"
     file.write_text(credential("old"))
 
@@ -91,7 +91,7 @@ def test_rejected_requests_share_a_reload_that_leaves_a_watch_open(server, tmp_p
     assert runs.read_text().split() == ["run", "run"]
 
 
-def test_failed_renewal_is_logged_and_tried_again(server, tmp_path, caplog):
+def test_failed_credential_renewal_is_logged_and_retried(server, tmp_path, caplog):
     file = tmp_path / "credential"
     file.write_text(credential("old"))
 
@@ -144,7 +144,9 @@ def test_service_account_token_is_read_for_every_request(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("certificate", [{}, {"client-certificate-data": "-----invalid"}])
-def test_no_key_is_left_in_the_temporary_directory(server, tmp_path, monkeypatch, certificate):
+def test_no_private_key_is_left_in_the_temporary_directory(
+    server, tmp_path, monkeypatch, certificate
+):
     temporary = tmp_path / "tmp"
     temporary.mkdir()
     monkeypatch.setattr(tempfile, "tempdir", str(temporary))

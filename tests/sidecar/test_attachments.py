@@ -92,7 +92,7 @@ def test_lookup_waits_for_all_pages_and_ignores_other_drivers(server, look_up):
     assert look_up() == {"vol-a", "vol-c"}
 
 
-def test_attachment_added_or_deleted_during_a_lookup_is_managed(server, look_up):
+def test_attachment_added_or_deleted_during_a_lookup_counts_as_csi_managed(server, look_up):
     server.listed = [attachment("a")]
     assert look_up(("DELETED", attachment("a")), ("ADDED", attachment("b"))) == {"vol-a", "vol-b"}
     assert look_up() == {"vol-b"}

@@ -31,7 +31,7 @@ def stream(*events):
 
 
 class Cluster:
-    """Replaces ApiSession and the plugin. The count is 9, and a refresh corrects it to 1."""
+    """Fakes the API server and the driver. A refresh changes `allocatable.count` from 9 to 1."""
 
     name = "driver"
 
@@ -121,7 +121,9 @@ def cluster(runner):
         (429, "9" * 30, 300),
     ],
 )
-def test_throttled_correction_is_repeated_after_the_delay(cluster, status, retry_after, delay):
+def test_throttled_csinode_patch_is_retried_after_the_requested_delay(
+    cluster, status, retry_after, delay
+):
     cluster.responses[PATCH] = [failure(status, retry_after)]
     cluster.exhaust()
     cluster.run(1000)
@@ -141,7 +143,7 @@ def test_throttled_correction_is_repeated_after_the_delay(cluster, status, retry
         [httpx.ConnectError("refused")],
     ],
 )
-def test_correction_survives_transient_failures_of_any_request(cluster, kind, failures):
+def test_allocatable_count_is_corrected_despite_transient_api_errors(cluster, kind, failures):
     cluster.responses[kind] = list(failures)
     cluster.exhaust()
     cluster.run(1000)
@@ -155,7 +157,7 @@ def test_retry_after_also_delays_the_next_lookup(cluster):
     assert cluster.times[PATCH] == list(range(0, 221, 20))
 
 
-def test_forbidden_correction_waits_for_the_next_trigger(cluster):
+def test_forbidden_csinode_patch_is_not_retried_until_the_next_refresh(cluster):
     cluster.responses[PATCH] = [failure(403, "1")]
     cluster.exhaust()
     cluster.run(1000)
@@ -189,7 +191,7 @@ def test_unusable_resource_version_causes_a_list(cluster, response, delay):
     assert cluster.times[LIST] == [0, delay]
 
 
-def test_short_watches_are_rate_limited_and_end_in_a_list(cluster):
+def test_watches_that_close_immediately_are_rate_limited_and_cause_a_relist(cluster):
     cluster.responses[WATCH] = [stream()] * 100
     cluster.run(20.25)
     assert (cluster.times[WATCH], cluster.times[LIST]) == (list(range(0, 20, 2)), [0])
@@ -197,7 +199,7 @@ def test_short_watches_are_rate_limited_and_end_in_a_list(cluster):
     assert cluster.times[LIST] == [0, 20.5]
 
 
-def test_count_is_corrected_between_short_watches(cluster):
+def test_allocatable_count_is_corrected_even_if_watches_keep_closing(cluster):
     cluster.responses[WATCH] = [stream()] * 100
     cluster.run(3)
     cluster.exhaust()
@@ -214,7 +216,7 @@ def test_count_includes_an_attachment_that_the_paused_watch_has_not_delivered(cl
     assert cluster.count == 2  # 1 if vol-a were counted as a non-CSI volume
 
 
-def test_event_that_could_not_be_handled_is_requested_again(cluster):
+def test_watch_event_is_replayed_if_its_handler_fails(cluster):
     cluster.responses[WATCH] = [stream({"type": "ADDED", "object": ATTACHMENT})] * 2
     cluster.responses["GET persistentvolumes/a"] = [httpx.ReadTimeout("slow")]
     cluster.run(50)

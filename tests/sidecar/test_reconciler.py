@@ -163,7 +163,7 @@ def registered(server):
 
 
 @pytest.mark.parametrize("refresh", [False, True])
-def test_registration_labels_the_node_before_writing_the_entry(
+def test_registration_labels_the_node_before_updating_the_csinode(
     server, plugin, events, reconcile, refresh
 ):
     reconcile(refresh)
@@ -185,7 +185,9 @@ def test_registration_preserves_other_labels_and_drivers(server, reconcile):
 
 
 @pytest.mark.parametrize(("limit", "count"), [(1, 0), (2, 0), (3, 1), (2**63 - 1, 2**31 - 1)])
-def test_count_is_clamped_to_a_nonnegative_int32(server, plugin, reconcile, limit, count):
+def test_allocatable_count_is_clamped_to_a_nonnegative_int32(
+    server, plugin, reconcile, limit, count
+):
     plugin.limit = limit
     reconcile()
     assert server.drivers == [ENTRY | {"allocatable": {"count": count}}]
@@ -310,9 +312,7 @@ def test_rejected_csinode_patch_emits_a_warning(server, events, reconcile, statu
     assert (server.drivers, events) == (None, [("Warning", "worker", str(caught.value))])
 
 
-def test_snapshot_from_the_watch_serves_only_the_first_attempt(
-    server, plugin, reconciler, reconcile
-):
+def test_cached_csinode_is_used_only_for_the_first_attempt(server, plugin, reconciler, reconcile):
     reconciler.snapshots["worker"] = deepcopy(server.objects[CSINODE])
     server.update(CSINODE, {"spec": {"driverRegistrations": [REGISTRATION | {"nodeID": "i-2"}]}})
 
@@ -353,7 +353,9 @@ def test_refresh_with_an_unchanged_count_writes_nothing(
     assert (plugin.lookups, server.patched, events) == (["i-1"], [], [])
 
 
-def test_limit_of_zero_removes_the_count_once(registered, server, plugin, events, reconcile):
+def test_limit_of_zero_removes_the_allocatable_count_with_one_patch(
+    registered, server, plugin, events, reconcile
+):
     plugin.limit = 0
     reconcile(refresh=True)
     reconcile(refresh=True)

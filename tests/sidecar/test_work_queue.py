@@ -79,7 +79,7 @@ def test_refresh_interval_has_20_percent_jitter_even_after_a_failure(harness, er
     assert 118 < max(intervals) <= 120
 
 
-def test_changed_period_takes_effect_immediately(harness):
+def test_changed_refresh_period_takes_effect_immediately(harness):
     harness.queue.set_period(10)
     harness.track("a")
     harness.soon(harness.queue.set_period, None)
@@ -90,7 +90,7 @@ def test_changed_period_takes_effect_immediately(harness):
     assert len(harness.times) == 1
 
 
-def test_refreshes_requested_during_a_lookup_share_the_next_one(harness):
+def test_refreshes_requested_during_a_lookup_are_merged_into_one_more_lookup(harness):
     harness.latency = 2
     harness.queue.set_period(10**6)
     harness.track("a", pending=True)
