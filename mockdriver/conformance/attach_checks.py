@@ -13,7 +13,10 @@ _LOOKUPS_AFTER_UNPUBLISH = 5
 
 
 class AttachChecks:
-    """`idle` is the node before any test volume is published."""
+    """Publishes test volumes, and checks how the driver reports them and enforces its limit.
+
+    `idle` is the node's lookup result from before any test volume was published.
+    """
 
     def __init__(
         self,
@@ -57,7 +60,7 @@ class AttachChecks:
         report.skip(["unlisted"], "the volume was never listed")
 
     def _check_published(self, volume: Volume) -> frozenset[str]:
-        """Return the entries that the publish added to the list."""
+        """Return the entries that the publish added to `published_volumes`."""
         report, show = self._report, self._show
         if (info := self._checks.lookup()) is None:
             report.skip(("same-volume-id", "listed", "limit-is-total"), "a lookup failed")
@@ -103,11 +106,12 @@ class AttachChecks:
         if exhausted or 0 < free <= count:
             report.check("exhausted-code", exhausted, str(refusal))
         elif limit <= 0:
-            raise refusal  # Nothing shows that the node is full.
+            # The driver reports no limit, so the error may be unrelated to a full node.
+            raise refusal
         report.skip(FILL, "a publish failed below the limit")
 
     def _publish_until_refused(self, first: Volume, maximum: int) -> tuple[int, CallError | None]:
-        """Return the number of published volumes, and the error that stopped the next one."""
+        """Return the number of published volumes, and the error from the publish that failed."""
         for count in range(maximum):
             volume = self._volumes.create() if count else first
             try:

@@ -1,4 +1,4 @@
-"""The checks that create and attach nothing."""
+"""The read-only checks, which run by default. They create and attach no volumes."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ class DefaultChecks:
         self.node_id = settings.node_id or ""
 
     def run(self) -> NodeInfo | None:
-        """Return the result of a lookup, or None if none succeeded. Raises CannotCheck."""
+        """Run the checks, and return the node's info if a lookup succeeded. Raises CannotCheck."""
         has_flag = self._check_capabilities()
         node_side = self._check_node(self._node, has_flag=has_flag) if self._node else None
         if _CONTROLLER.GET_NODE_INFO not in self.capabilities:
@@ -57,7 +57,7 @@ class DefaultChecks:
         return info
 
     def lookup(self, check: str = "lookup") -> NodeInfo | None:
-        """Look up the node and check the response. An error fails `check` and returns None."""
+        """Look up the node and check the response. On an error, fail `check` and return None."""
         report, now = self._report, self._controller.runtime.now
         start = now()
         try:
@@ -123,7 +123,7 @@ class DefaultChecks:
         """Find the node's ID, and return what the node reports in the traditional flow."""
         report, show = self._report, self._show
         try:
-            # The spec forbids the flag unless the node has the capability.
+            # The spec allows `controller_get_node_info` only if the node has the capability.
             response = node.call("NodeGetInfo", controller_get_node_info=has_flag)
         except CallError as error:
             report.check("node-id", False, str(error))
@@ -135,7 +135,8 @@ class DefaultChecks:
             self._check_limit_and_topology("NodeGetInfo", response)
             try:
                 response = node.call("NodeGetInfo")
-            except CallError as error:  # A node without credentials may refuse.
+            except CallError as error:
+                # A node without cloud credentials may be unable to report its topology.
                 report.check("old-flow", False, str(error))
                 checks = ("same-node-id", "same-keys", "same-values")
                 report.skip(checks, "NodeGetInfo failed without controller_get_node_info")

@@ -15,10 +15,13 @@ from mockdriver.endpoint import Address, grpc_target
 from mockdriver.runtime import Runtime
 
 _OPTIONS = (
-    ("grpc.default_authority", "localhost"),  # Some servers reject a socket path here.
-    ("grpc.enable_http_proxy", 0),  # Requests can contain secrets.
+    # Some servers reject a socket path as the authority.
+    ("grpc.default_authority", "localhost"),
+    # Never use a proxy, because requests can contain secrets.
+    ("grpc.enable_http_proxy", 0),
     ("grpc.use_local_subchannel_pool", 1),
-    ("grpc.initial_reconnect_backoff_ms", 100),  # The cleanup resumes if the driver restarts.
+    # Reconnect quickly, so that the cleanup can continue after a driver restart.
+    ("grpc.initial_reconnect_backoff_ms", 100),
     ("grpc.max_reconnect_backoff_ms", 500),
     ("grpc.max_receive_message_length", 64 << 20),
     # Otherwise, grpcio turns an error with a message over 8 KiB into RESOURCE_EXHAUSTED.
@@ -49,8 +52,8 @@ class CallError(Exception):
 class Plugin:
     """A connection to one endpoint.
 
-    Calls and pauses raise `Interrupted` once `interrupted` returns true. They poll it, because an
-    exception from a signal handler could arrive while gRPC holds a lock.
+    Calls and pauses raise `Interrupted` once `interrupted` returns true. They poll that function,
+    because an exception from a signal handler could arrive while gRPC holds a lock.
     """
 
     def __init__(
@@ -83,7 +86,8 @@ class Plugin:
             message = self.show.redact(error.details() or "")
             details = _has_details(error)
             raise CallError(rpc, error.code().name, message, has_details=details) from None
-        except (DecodeError, UnicodeDecodeError, TypeError):  # TypeError: there is no message.
+        except (DecodeError, UnicodeDecodeError, TypeError):
+            # A TypeError means that the driver sent no response message.
             raise CallError(rpc, "INVALID_RESPONSE", f"not a valid {rpc}Response") from None
 
     def pause(self, seconds: float) -> None:

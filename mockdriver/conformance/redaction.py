@@ -13,7 +13,7 @@ from google.protobuf.text_encoding import CEscape
 from mockdriver.message_text import printable
 
 _FRAGMENT_CHARACTERS = 6
-"""Any part of a secret this long is hidden, because a driver may truncate or wrap the secret."""
+"""Substrings of a secret with this length are hidden too, as a driver may truncate or wrap it."""
 
 _SHOWN_CHARACTERS = 300
 _SHOWN_ITEMS = 8

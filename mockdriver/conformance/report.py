@@ -13,7 +13,7 @@ _RANK = {"skip": 0, "pass": 1, "warn": 2, "fail": 3}
 
 
 class Result(NamedTuple):
-    """`observed` has the values that the driver returned, or the reason for a skip."""
+    """The result of one check. `observed` has the driver's values, or the reason for a skip."""
 
     check: str
     status: Status
@@ -29,13 +29,16 @@ class Leftover(NamedTuple):
 
 
 class Report:
-    """A check can run on several responses. The report keeps the first of its worst results."""
+    """The results of all checks.
+
+    If a check runs several times, its most severe result is kept. On a tie, the earliest is kept.
+    """
 
     def __init__(self) -> None:
         self._results: dict[str, Result] = {}
         self.leftovers: list[Leftover] = []
         self.error = ""
-        """Why nothing could be checked, if that is so."""
+        """The reason why the driver could not be checked, or an empty string."""
 
     def add(self, check: str, status: Status, observed: str) -> None:
         previous = self._results.get(check)
@@ -46,7 +49,7 @@ class Report:
         self.add(check, "pass" if passed else REQUIREMENTS[check].severity, observed)
 
     def skip(self, checks: Iterable[str], reason: str) -> None:
-        """Skip those of the checks that have no result."""
+        """Mark the given checks as skipped, unless they already have a result."""
         for check in checks:
             self.add(check, "skip", reason)
 

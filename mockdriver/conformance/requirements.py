@@ -6,7 +6,11 @@ from typing import Literal, NamedTuple
 
 
 class Requirement(NamedTuple):
-    """`severity` is the result of a violation. "Implied" sources do not state the rule outright."""
+    """A rule that a driver must follow.
+
+    `severity` is the result that a violation gets. A source that is marked "implied" does not
+    state the rule explicitly.
+    """
 
     severity: Literal["fail", "warn"]
     text: str
@@ -53,7 +57,8 @@ DEFAULT = {
     "topology-syntax": Requirement(
         "fail", "Topology keys and values are valid, and keys differ in more than case", _TOPOLOGY
     ),
-    # The spec requires this, but widely used drivers also report topology.kubernetes.io keys.
+    # The spec requires a single prefix. A violation is only a warning, because widely used
+    # drivers report topology.kubernetes.io keys next to their own.
     "one-prefix": Requirement("warn", "All topology keys have the same prefix", _TOPOLOGY),
     "same-keys": Requirement("fail", "Both flows report the same topology keys", "KEP-6011"),
     "same-values": Requirement(

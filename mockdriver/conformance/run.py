@@ -1,4 +1,4 @@
-"""Runs the checks in order, and cleans up however they end."""
+"""Runs the checks in order, and deletes the test volumes even after an error or an interrupt."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _CAPABILITY = csi_pb2.ControllerServiceCapability.RPC
 
 
 class Run:
-    """`notify` receives progress messages.
+    """One conformance run against a driver. `notify` receives progress messages.
 
     `interrupts` counts the user's requests to stop. The first ends the checks, and the second
     abandons the cleanup.

@@ -34,14 +34,14 @@ class Volume:
     id: str = ""
     context: dict[str, str] | None = None
     needs_unpublish: bool = False
-    """Set before a publish, because one that fails can still attach the volume."""
+    """Set before the publish call, because a failed publish can still attach the volume."""
     deleted: bool = False
     not_ours: bool = False
     """CreateVolume returned the ID of another volume, which must not be deleted."""
     may_have_other_id: bool = False
     """A response was lost or had an unknown ID, so a faulty driver may hold a second volume."""
     problem: str = "the cleanup did not reach it"
-    """Why the volume may remain. Empty once it is gone."""
+    """The reason why the volume may still exist. Empty once the volume is deleted."""
 
     @property
     def needs_cleanup(self) -> bool:
@@ -74,7 +74,8 @@ class Volumes:
 
     def create(self) -> Volume:
         if not self._volumes:
-            # Without this list, a wrong ID from CreateVolume could get a user's volume deleted.
+            # Record existing volumes, so that the cleanup spares one whose ID CreateVolume
+            # returns by mistake.
             self._known_ids |= self._retry(self._list)
         volume = Volume(f"{self._prefix}-{len(self._volumes) + 1}")
         self._notify(f"Creating volume {volume.name}")
@@ -109,7 +110,8 @@ class Volumes:
         redact = self._plugin.show.redact
         report.leftovers = [Leftover(v.name, redact(v.id), v.problem) for v in remaining]
         if remaining:
-            # A cloud can list a deleted volume for a while, so that alone is not a failure.
+            # A volume that is still listed after a successful delete is only a warning, because
+            # cloud listings can be eventually consistent.
             report.add(
                 "cleanup",
                 "warn" if all(volume.deleted for volume in remaining) else "fail",
@@ -138,7 +140,8 @@ class Volumes:
 
     def _delete(self, volume: Volume) -> None:
         if not volume.id:
-            self._create(volume)  # CreateVolume is idempotent, and the only way to learn the ID.
+            # No response supplied the ID, so repeat the idempotent CreateVolume to get it.
+            self._create(volume)
         if volume.needs_unpublish:
             try:
                 self._unpublish(volume)
@@ -148,7 +151,7 @@ class Volumes:
         if volume.not_ours:
             volume.needs_unpublish = False
             return
-        # This fails if a canceled publish finishes late, so every round unpublishes first.
+        # DeleteVolume fails if a canceled publish finishes late, so each retry unpublishes again.
         self._call("DeleteVolume", volume)
         volume.deleted, volume.problem = True, ""
 

@@ -143,7 +143,10 @@ def parse(stdout):
 
 
 def check(endpoint, *flags):
-    """Return the click result, with `checks` by name and `problems`, the warnings and failures."""
+    """Run `mockdriver conformance`, and return the click result with two more attributes.
+
+    `checks` has every check by name, and `problems` has only the warnings and failures.
+    """
     result = invoke(endpoint, "--output=json", *flags)
     result.checks = parse(result.stdout)
     statuses = {name: line["status"] for name, line in result.checks.items()}

@@ -28,7 +28,7 @@ CALLS = {
     "ControllerUnpublishVolume": 4,
     "DeleteVolume": 3,
 }
-"""The calls of an undisturbed run."""
+"""The number of calls to each RPC in a run without faults."""
 
 MUTATIONS = ["CreateVolume", "ControllerPublishVolume", "ControllerUnpublishVolume", "DeleteVolume"]
 
@@ -64,7 +64,7 @@ def named(checks):
         ("azure", "Standard_D2s_v3"),
     ],
 )
-def test_each_provider_passes(mockdriver_factory, provider, type):
+def test_each_provider_passes_conformance(mockdriver_factory, provider, type):
     cloud = {"provider": provider, "instances": [{"type": type}]}
     driver = mockdriver_factory({"scenario": provider, "cloud": cloud})
     result = check(driver.endpoint, "--fill=130")
@@ -73,13 +73,13 @@ def test_each_provider_passes(mockdriver_factory, provider, type):
     assert result.checks["exhausted-code"]["status"] == "pass"
 
 
-def test_wrong_code_scenario_fails(mockdriver_factory):
+def test_conformance_fails_if_a_full_node_returns_the_wrong_code(mockdriver_factory):
     result = check(mockdriver_factory("full-node-wrong-code").endpoint, "--fill=130")
 
     assert result.problems.get("exhausted-code") == "fail"
 
 
-def test_undisturbed_run(driver):
+def test_conformance_run_without_faults_makes_the_expected_calls_and_cleans_up(driver):
     assert check(driver.endpoint, "--fill=9").problems == {}
     assert remaining_names(driver) == set()
     for rpc, count in CALLS.items():
@@ -98,7 +98,7 @@ def test_undisturbed_run(driver):
     ],
     ids=str,
 )
-def test_nothing_remains_after_one_fault(driver, rpc, number, fault):
+def test_conformance_deletes_its_volumes_after_one_fault(driver, rpc, number, fault):
     driver.fail(rpc, calls=str(number), **fault)
     result = check(driver.endpoint, "--fill=9")
 
@@ -106,7 +106,7 @@ def test_nothing_remains_after_one_fault(driver, rpc, number, fault):
 
 
 @pytest.mark.parametrize("rpc", MUTATIONS)
-def test_nothing_remains_after_a_timeout(driver, rpc):
+def test_conformance_deletes_its_volumes_after_a_timeout(driver, rpc):
     driver.fail(rpc, times=1, no_answer=True, when="after")
     check(driver.endpoint, "--fill=9", "--timeout=1s")
 
@@ -123,7 +123,7 @@ def test_nothing_remains_after_a_timeout(driver, rpc):
         ("DeleteVolume", {"code": "OK"}),
     ],
 )
-def test_every_remaining_volume_is_named(driver, rpc, fault):
+def test_conformance_reports_every_volume_that_it_could_not_delete(driver, rpc, fault):
     driver.fail(rpc, calls="from 2", **fault)
     result = check(driver.endpoint, "--fill=9")
 
@@ -133,7 +133,7 @@ def test_every_remaining_volume_is_named(driver, rpc, fault):
     assert all(f"Volume {name} (ID" in result.stderr for name in remaining)
 
 
-def test_crash_names_the_volumes(serve, tmp_path):
+def test_conformance_reports_leftover_volumes_after_a_driver_crash(serve, tmp_path):
     file = tmp_path / "crash.yaml"
     file.write_text(str(SCENARIO | {"faults": [{"rpc": "CreateVolume", "calls": 2, "exit": 1}]}))
     result = check(serve("--scenario", file).path, "--fill=9")
@@ -166,7 +166,7 @@ def held_run(driver, rpc, **fault):
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 @pytest.mark.parametrize("rpc", MUTATIONS[:3])
-def test_signal_cleans_up(driver, rpc, number):
+def test_conformance_deletes_its_volumes_after_a_signal(driver, rpc, number):
     calls = "1" if rpc == "ControllerUnpublishVolume" else "2"
     with held_run(driver, rpc, calls=calls, when="after") as process:
         process.send_signal(number)
@@ -177,7 +177,7 @@ def test_signal_cleans_up(driver, rpc, number):
     assert "Traceback" not in stderr
 
 
-def test_second_signal_abandons_the_cleanup_and_names_the_volumes(driver):
+def test_second_signal_aborts_the_cleanup_and_reports_leftover_volumes(driver):
     with held_run(driver, "DeleteVolume") as process:
         wait_until(
             lambda: process.send_signal(signal.SIGINT) or select([process.stdout], [], [], 0)[0],

@@ -166,18 +166,18 @@ def test_slow_lookup_is_a_warning(stub, monkeypatch):
     assert check(stub().endpoint).problems == {"latency": "warn"}
 
 
-def test_every_check_has_a_broken_driver():
+def test_every_conformance_check_is_tested_with_a_broken_driver():
     assert {name for name, _, _ in BROKEN} | {"latency"} == set(REQUIREMENTS)
 
 
-def test_default_level_only_reads(stub):
+def test_conformance_makes_only_read_only_calls_by_default(stub):
     driver = stub()
 
     assert check(driver.endpoint).exit_code == 0
     assert [rpc for rpc in driver.counts if "Get" not in rpc] == []
 
 
-def test_node_id_replaces_the_node_endpoint(stub):
+def test_node_id_option_makes_the_node_endpoint_unnecessary(stub):
     driver = stub()
     result = check(driver.endpoint, "--node-id", "n", "--attach")
 
@@ -186,27 +186,27 @@ def test_node_id_replaces_the_node_endpoint(stub):
     assert (driver.counts["NodeGetInfo"], driver.counts["CreateVolume"]) == (0, 1)
 
 
-def test_flag_is_not_sent_without_the_node_capability(stub):
+def test_controller_get_node_info_flag_is_not_sent_without_the_node_capability(stub):
     driver = stub(NodeGetCapabilities=reply(capabilities=[]))
 
     assert check(driver.endpoint).problems == {"node-capability": "warn"}
     assert csi_pb2.NodeGetInfoRequest(controller_get_node_info=True) not in driver.requests
 
 
-def test_node_without_credentials_skips_the_comparisons(stub):
+def test_flow_comparison_is_skipped_if_the_node_has_no_credentials(stub):
     result = check(stub(NodeGetInfo=refuse("UNAUTHENTICATED", unflagged)).endpoint)
 
     assert (result.exit_code, result.checks["same-keys"]["status"]) == (0, "skip")
 
 
-def test_driver_may_omit_the_list_and_subtract_disks_itself(stub):
+def test_driver_may_omit_published_volumes_and_subtract_disks_from_its_limit(stub):
     driver = stub(**lookup(reply(max_volumes_per_node=3, published_volumes=[])))
     result = check(driver.endpoint, "--fill=9")
 
     assert (result.problems, result.checks["limit-tight"]["status"]) == ({}, "pass")
 
 
-def test_fill_stops_at_its_maximum(stub):
+def test_fill_option_caps_the_number_of_test_volumes(stub):
     driver = stub()
     result = check(driver.endpoint, "--fill=2")
 
@@ -214,7 +214,7 @@ def test_fill_stops_at_its_maximum(stub):
     assert result.checks["limit-fits"]["observed"].endswith("requires --fill 4")
 
 
-def test_option_raises_the_id_limit(stub):
+def test_max_id_bytes_option_allows_longer_ids(stub):
     driver = stub(
         NodeGetInfo=reply(node_id="n" * 200), **lookup(reply(published_volumes=volumes("v" * 200)))
     )
@@ -222,7 +222,7 @@ def test_option_raises_the_id_limit(stub):
     assert check(driver.endpoint, "--max-id-bytes=200").problems == {}
 
 
-def test_driver_without_the_kep_exits_with_2(stub, tmp_path):
+def test_conformance_exits_with_2_if_the_driver_lacks_kep_6011(stub, tmp_path):
     driver = stub(NodeGetCapabilities=reply(capabilities=[]), **without("GET_NODE_INFO"))
     result = invoke(driver.endpoint, "--fill=9", "--junit", tmp_path / "junit.xml")
 
@@ -231,14 +231,14 @@ def test_driver_without_the_kep_exits_with_2(stub, tmp_path):
     assert ElementTree.parse(tmp_path / "junit.xml").getroot().get("errors") == "1"
 
 
-def test_unreachable_driver_exits_with_2(tmp_path):
+def test_conformance_exits_with_2_if_the_driver_is_unreachable(tmp_path):
     result = invoke(tmp_path / "no.sock")
 
     assert result.exit_code == 2
     assert "ControllerGetCapabilities: UNAVAILABLE" in result.stderr
 
 
-def test_text_and_junit_show_the_requirement_and_the_values(stub, tmp_path):
+def test_text_and_junit_reports_show_the_requirement_and_observed_values(stub, tmp_path):
     driver = stub(**lookup(reply(max_volumes_per_node=-1)))
     result = invoke(driver.endpoint, "--junit", tmp_path / "junit.xml")
 
@@ -252,7 +252,7 @@ def test_text_and_junit_show_the_requirement_and_the_values(stub, tmp_path):
 
 @pytest.mark.parametrize("rpc", RPCS)
 @pytest.mark.parametrize("respond", [lambda call: b"\x0a\x05\xff", lambda call: 1 / 0])
-def test_garbage_or_an_exception_is_reported(stub, rpc, respond):
+def test_malformed_response_or_driver_exception_is_reported(stub, rpc, respond):
     result = check(stub(**{rpc: respond}).endpoint, "--fill=9")
 
     assert result.exit_code == (2 if rpc.endswith("GetCapabilities") else 1)
@@ -268,7 +268,7 @@ def test_hanging_call_times_out(stub, rpc):
     assert f"{rpc}: DEADLINE_EXCEEDED" in result.output
 
 
-def test_endless_volume_list_creates_nothing(stub):
+def test_no_volume_is_created_if_list_volumes_pagination_never_ends(stub):
     driver = stub(ListVolumes=lambda call: {"next_token": "again"})
 
     assert check(driver.endpoint, "--attach").problems == {"test-volumes": "fail"}
@@ -278,7 +278,7 @@ def test_endless_volume_list_creates_nothing(stub):
 @pytest.mark.parametrize(
     ("existing", "overrides"), [("precious", {}), ("boot", without("LIST_VOLUMES"))]
 )
-def test_existing_volume_from_create_is_not_touched(stub, existing, overrides):
+def test_existing_volume_returned_by_create_volume_is_not_modified(stub, existing, overrides):
     driver = stub(CreateVolume=reply(volume={"volume_id": existing}), **overrides)
     result = check(driver.endpoint, "--fill=9")
 
@@ -288,7 +288,7 @@ def test_existing_volume_from_create_is_not_touched(stub, existing, overrides):
 
 
 @pytest.mark.parametrize(("flag", "size"), [("--attach", 1 << 30), ("--fill=9", 0)])
-def test_suspicious_volume_is_not_deleted_without_list_volumes(stub, flag, size):
+def test_possibly_preexisting_volume_is_not_deleted_without_list_volumes(stub, flag, size):
     volume = {"volume_id": "precious", "capacity_bytes": size}
     driver = stub(CreateVolume=reply(volume=volume), **without("LIST_VOLUMES"))
 
@@ -296,7 +296,7 @@ def test_suspicious_volume_is_not_deleted_without_list_volumes(stub, flag, size)
     assert (driver.counts["DeleteVolume"], driver.attached) == (0, ["boot"])
 
 
-def test_volume_behind_a_wrong_id_is_named(stub):
+def test_volume_is_reported_as_leftover_if_create_volume_returns_a_wrong_id(stub):
     driver = stub(CreateVolume=reply(volume={"volume_id": "wrong"}))
     (leftover,) = check(driver.endpoint, "--attach").checks["cleanup"]["may_remain"]
 
@@ -317,7 +317,7 @@ ECHOES = {
 
 @pytest.mark.parametrize("echo", ECHOES.values(), ids=ECHOES)
 @pytest.mark.parametrize("output", ["text", "json"])
-def test_echoed_secret_is_hidden(stub, tmp_path, echo, output):
+def test_secret_echoed_by_the_driver_is_redacted(stub, tmp_path, echo, output):
     (tmp_path / "secrets").write_text(json.dumps({"key": SECRET}))
     driver = stub(
         DeleteVolume=refuse("INTERNAL", message=echo),
@@ -338,7 +338,7 @@ def test_echoed_secret_is_hidden(stub, tmp_path, echo, output):
     "content",
     [b"key: [hunter2", b"hunter2", b"key: [hunter2]", b"\xffhunter2", b'{"a": "\\ud800"}'],
 )
-def test_invalid_secrets_file_is_not_quoted(tmp_path, content):
+def test_error_for_an_invalid_secrets_file_omits_its_content(tmp_path, content):
     (tmp_path / "secrets").write_bytes(content)
     result = invoke(tmp_path / "no.sock", "--secrets", tmp_path / "secrets")
 
