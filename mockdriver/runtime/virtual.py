@@ -43,8 +43,8 @@ class VirtualRuntime:
     Each `working` block increments a counter of active work, and each wait decrements it while it
     blocks. The clock therefore moves only when nothing else can happen.
 
-    Every waiting thread must be covered by a `working` block, or it would cancel out the count of
-    unrelated work. The block can be in another thread, such as the client of a blocked handler.
+    Every wait needs a matching `working` block. Otherwise, its decrement would hide unrelated
+    active work. The block can be in another thread, such as the client of a blocked handler.
 
     Moving the clock and waking threads is atomic: two threads with the same deadline both count
     as active before either runs.

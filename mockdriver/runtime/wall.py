@@ -56,7 +56,8 @@ class WallRuntime:
         overlaps a clock change is repeated under the lock, which keeps readings monotonic.
         """
         changes, seconds = self._changes, self._stopped_at
-        if seconds is None:  # Inlines _read(), whose call would cost as much as the reading.
+        # _read() is inlined here, because a function call costs as much as reading the clock.
+        if seconds is None:
             seconds = time.monotonic() - self._start + self._offset
         if changes & 1 or changes != self._changes:
             with self._mutex:

@@ -12,7 +12,7 @@ from tests.seeds import seeds
 
 SEEDS = seeds(20)
 MANY_SEEDS = range(50)
-"""For tests that must observe every possible outcome, so `make check` cannot use a sample."""
+"""Seeds for tests that must observe every possible outcome. Even `make check` runs all of them."""
 
 
 def trace(seed: int) -> list[str]:
@@ -96,8 +96,8 @@ SCHEDULING_POINTS: dict[str, Callable[[SeededRuntime], object]] = {
 
 
 @pytest.mark.parametrize("name", SCHEDULING_POINTS)
-def test_each_primitive_is_a_scheduling_point(name: str) -> None:
-    """Some seeds switch threads there and lose an update, and others do not."""
+def test_each_synchronization_primitive_allows_a_thread_switch(name: str) -> None:
+    """Some seeds switch threads at the primitive and lose an update, and others do not."""
     assert {count_without_lock(seed, SCHEDULING_POINTS[name]) for seed in MANY_SEEDS} == {1, 2}
 
 

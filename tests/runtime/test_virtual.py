@@ -54,7 +54,7 @@ def test_clock_is_paused_while_any_work_is_active() -> None:
     assert log == [("worked", 0), ("woke", 5)]
 
 
-def test_working_block_can_cover_a_wait_in_another_thread() -> None:
+def test_wait_in_another_thread_lets_the_clock_skip_during_a_working_block() -> None:
     runtime = VirtualRuntime()
     woke_at: list[float] = []
     call = runtime.working()
@@ -72,7 +72,7 @@ def test_working_block_can_cover_a_wait_in_another_thread() -> None:
     assert runtime.now() == 6
 
 
-def test_working_block_ends_when_it_raises() -> None:
+def test_exception_in_a_working_block_releases_the_virtual_clock() -> None:
     runtime = VirtualRuntime()
     with pytest.raises(ZeroDivisionError), runtime.working():
         _ = 1 // 0

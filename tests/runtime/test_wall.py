@@ -70,7 +70,7 @@ def test_no_wakeup_is_lost_between_alternating_threads() -> None:
     assert rounds == ["a", "b"] * 1_000
 
 
-def test_advance_that_races_with_a_wait_is_not_lost() -> None:
+def test_clock_advance_that_races_with_a_wait_still_wakes_the_waiter() -> None:
     runtime = WallRuntime()
     event, started = runtime.event(), runtime.event()
     waits = 0
@@ -87,7 +87,7 @@ def test_advance_that_races_with_a_wait_is_not_lost() -> None:
     for _ in range(200):
         runtime.wait(started)
         started.clear()
-        # The waiter must see this whether it comes before, at the start of or during the wait.
+        # The clock advance must end the wait, even if it happens before or as the wait starts.
         runtime.advance(HOUR)
     join_all(thread)
     assert waits == 200
@@ -109,7 +109,7 @@ def test_timed_wait_survives_stopping_and_starting_the_clock() -> None:
     assert results == [False]
 
 
-def test_wait_begun_on_a_stopped_clock_expires_after_it_starts() -> None:
+def test_wait_begun_on_a_stopped_clock_expires_after_the_clock_resumes() -> None:
     runtime = WallRuntime()
     event = runtime.event()
     woke_at: list[float] = []
