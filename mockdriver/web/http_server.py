@@ -16,7 +16,7 @@ from mockdriver.runtime import Runtime
 from mockdriver.web.addresses import BoundSocket
 
 MAX_CONNECTIONS = 100
-"""Further connections are closed immediately. Each one can occupy one worker thread."""
+"""Connections beyond this limit are closed, because each connection can occupy a worker thread."""
 
 TIMEOUT_SECONDS = 10.0
 """A connection is closed if the client sends nothing for this long while a request is expected."""
@@ -66,7 +66,7 @@ class HttpServer:
         await self._server.serve(sockets=[self._bound.socket])
 
     def _log_loop_error(self, _: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        """Log an event loop error, such as descriptor exhaustion, unless it repeats the last."""
+        """Log an event loop error, such as descriptor exhaustion, omitting consecutive repeats."""
         error = f"{context['message']}: {context.get('exception')}"
         if error != self._last_error:
             self._last_error = error
