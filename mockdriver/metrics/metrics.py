@@ -56,13 +56,13 @@ BUCKETS_SECONDS = (
 )
 
 MAX_NODES = 1_000
-"""The number of instances that get per-node series (up to 8 each). Totals cover all of them."""
+"""At most this many instances get per-node series (up to 8 each). Totals cover every instance."""
 
 USERS = ("boot", "network_interface", "csi", "out_of_band")
 """The kinds of device that can occupy a slot."""
 
 BUILT_IN_USERS = ("gpu", "local_disk")
-"""More kinds of user. Few instances have them, and only those get a per-node series."""
+"""Built-in devices that occupy slots. Only instances with such a device get a series for it."""
 
 
 class Metric(NamedTuple):
@@ -140,7 +140,8 @@ class CallMetrics:
         )
         self._operations(driver_name, method, code).observe(entry.duration_seconds)
         for call in entry.cloud_calls:
-            if call.sent_by:  # A batch counts once, with the RPC that sent it.
+            # Count a batched cloud call only for the RPC that sent the batch.
+            if call.sent_by:
                 continue
             outcome = call.error or "ok"
             self._cloud_calls(driver_name, call.api, outcome).observe(call.duration_seconds)
@@ -230,7 +231,7 @@ def _node(store: Store, instance: Instance) -> tuple[InstanceDescription, Instan
 
 
 class _Exporter:
-    """prometheus-client's ASGI app as an object.
+    """Wraps prometheus-client's ASGI app in an object, so that Starlette treats it as ASGI.
 
     Before version 0.27 the app is a function, which Starlette would call as a request handler.
     """

@@ -29,7 +29,7 @@ cloud:
 
 
 class Scraper:
-    """Scrapes an in-process server's state metrics on every lookup."""
+    """Reads an in-process server's state metrics. Each method call makes a new scrape."""
 
     def __init__(self, scenario: str) -> None:
         self.server: MockServer = make(scenario)
@@ -64,7 +64,7 @@ def test_gpus_and_local_disks_use_slots() -> None:
         assert scraper.value("csi_mock_slot_users", user=user) == slots
 
 
-def test_slot_users_are_reported_per_instance_and_kind(scraper: Scraper) -> None:
+def test_used_slots_are_reported_per_instance_and_device_kind(scraper: Scraper) -> None:
     assert scraper.users("i-1") == {"boot": 1, "network_interface": 2, "csi": 8, "out_of_band": 1}
     # Neither its boot disk nor its interfaces use slots.
     assert scraper.users("i-2") == {"boot": 0, "network_interface": 0, "csi": 0, "out_of_band": 2}
@@ -82,7 +82,7 @@ def test_unlimited_instance_has_no_slot_series_and_zero_limit(scraper: Scraper) 
     assert scraper.users("i-3")["out_of_band"] == 1
 
 
-def test_totals_cover_all_instances(scraper: Scraper) -> None:
+def test_metric_totals_cover_all_instances(scraper: Scraper) -> None:
     assert scraper.value("csi_mock_nodes") == scraper.value("csi_mock_nodes_shown") == 3
     assert scraper.value("csi_mock_slots") == 25 + 8
     assert scraper.value("csi_mock_slot_users", user="boot") == 1
