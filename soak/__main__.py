@@ -26,8 +26,8 @@ MAX_GROWTH = ResourceUsage(memory_mib=80, threads=50, descriptors=20)
 class Run:
     """A soak run. `seed` determines its random choices, and `size` scales the attacks.
 
-    A series is a set of rounds that uses each attack once. One long-lived server handles all
-    rounds, except that an attack that stops its server gets a temporary one.
+    A series is a set of rounds that uses each attack once. Attacks that stop the server run against
+    a temporary server. All other attacks share one long-lived server.
     """
 
     def __init__(self, seed: int, size: float = 1.0) -> None:

@@ -190,7 +190,7 @@ def many_kills(server: Server, random: Random, size: float) -> float:
 
 @contextmanager
 def _blocked_publishes(server: Server, count: int) -> Iterator[Calls]:
-    """Start publishes that the cloud delays during the block, and yield a query for them."""
+    """Start publishes that stay blocked in the cloud, and yield a journal query that finds them."""
     server.control.cloud.SetQuota(api="attach", quota=cloud_pb2.Quota(delay="1h"))
     publish = server.csi.controller.ControllerPublishVolume.within(5 * LIMIT_SECONDS)
     calls = [

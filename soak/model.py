@@ -18,7 +18,7 @@ volume id, node id).
 
 
 class Facts:
-    """The values, true or false or both, that each fact can currently have.
+    """Tracks whether each fact is known to be true, known to be false, or could be either.
 
     A successful response determines the value. A call with an unknown outcome may have taken
     effect, or may still do so after later calls complete. Its effect remains possible until the

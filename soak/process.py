@@ -38,7 +38,7 @@ serve --scenario scenario.yaml --endpoint csi.sock --node-socket-dir nodes --rea
 --dashboard 127.0.0.1:0 --metrics 127.0.0.1:0 --grace-seconds 600 --state state.db
 --until-stdin-closes
 """
-"""No shutdown should need the long grace period, because all callers cancel within seconds."""
+"""The server's arguments. Callers cancel within seconds, so the long grace period never expires."""
 ENVIRONMENT = {"PYTHONFAULTHANDLER": "1", "MALLOC_MMAP_THRESHOLD_": "131072"}
 """Makes the server dump its stacks on SIGABRT, and return large memory blocks immediately.
 
@@ -96,7 +96,8 @@ class Server:
             stdin=subprocess.PIPE,  # the pipe closes when the run exits, which stops the server
             stdout=subprocess.DEVNULL,
             stderr=subprocess.PIPE,
-            process_group=0,  # Ctrl-C must reach only the run
+            # Ctrl-C must interrupt the soak test but not the server.
+            process_group=0,
         )
         self.log, self.reading_log = deque[str](maxlen=25), threading.Event()
         self.reading_log.set()

@@ -32,7 +32,7 @@ def test_responses_match_server_state_under_disruptions() -> None:
 
 
 @pytest.mark.slow
-def test_settling_finishes_a_transition_that_waits_for_reads():
+def test_soak_check_completes_attachment_transitions_that_wait_for_cloud_reads():
     with TemporaryDirectory() as directory, Server(Path(directory)) as server:
         server.control.cloud.SetTransitions(attach="after 2 reads")
         server.control.cloud.attach("node-1", "extra")
