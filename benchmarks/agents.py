@@ -1,4 +1,4 @@
-"""Measures joining, memory use and relay latency on Linux: `python -m benchmarks.agents`."""
+"""Measures agents' join time, memory and latency on Linux: `python -m benchmarks.agents`."""
 
 from __future__ import annotations
 

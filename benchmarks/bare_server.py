@@ -1,4 +1,4 @@
-"""The baseline: a grpcio server that returns constant responses of the same size as ours."""
+"""The baseline: a grpcio server that returns constant responses as large as mockdriver's."""
 
 from __future__ import annotations
 

@@ -16,7 +16,8 @@ def main() -> None:
     """Time per run of `mockdriver explore`, with a Go command that makes four calls."""
     load = f"{program('csi-load')} -workload=cycle -callers=1 -operations=1 -nodes=1"
     command = ["sh", "-c", load + ' "${CSI_ENDPOINT#unix://}"']
-    # An unreached fault is installed and removed like any other, and the command always succeeds.
+    # The command never reaches the ninth CreateVolume call, so every run succeeds. The fault is
+    # still installed and removed, so its cost is measured.
     seconds = [
         _explore(["--only=CreateVolume:9:refused"] * runs, command) for runs in (1, 1 + RUNS)
     ]

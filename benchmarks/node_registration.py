@@ -46,7 +46,8 @@ def measure_flow(cluster: Cluster, *, controller_side: bool) -> None:
 
         for disk in disks:
             namespace.claim_disk(disk)
-        for number in range(_SLOTS - 2):  # one slot stays free: NodeGetInfo cannot report zero
+        # Leave one slot free, because a limit of zero in NodeGetInfo means no limit.
+        for number in range(_SLOTS - 2):
             driver.control.cloud.attach("i-1", f"manual-{number}")
 
         def create_pods() -> None:
