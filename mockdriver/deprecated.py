@@ -16,7 +16,7 @@ from typing import Any, NamedTuple, TypeVar
 _Class = TypeVar("_Class", bound=type)
 
 MODULES: Mapping[str, tuple[str, ...]] = {
-    # ae3c9b1
+    # Modules of release ae3c9b1
     "client.clock": ("client.control_client",),
     "client.cloud": ("client.control_client",),
     "client.connection": ("client.rpc", "client.control_client"),
@@ -27,7 +27,7 @@ MODULES: Mapping[str, tuple[str, ...]] = {
     "testing.calls_seen": ("client.calls",),
     "testing.faulting": ("client.faults",),
     "testing.scenario_source": ("testing.options",),
-    # fe80cd3
+    # Modules of release fe80cd3
     "control.kept_state": ("state.persistence",),
     "control.state_file": ("state.state_file",),
     "control.world": ("state.server_state",),
@@ -43,7 +43,7 @@ MODULES: Mapping[str, tuple[str, ...]] = {
     "scenario.story_checks": ("story.reader",),
     "scenario.story_model": ("story.model",),
     "scenario.validation": ("scenario.report",),
-    # fbde1f3
+    # Modules of release fbde1f3
     "cli.ending": ("cli.shutdown",),
     "cli.first_steps": ("cli.banner",),
     "cloud.caller": ("cloud.call_context",),
@@ -83,7 +83,7 @@ NAMES: Mapping[str, str] = {
     "testing.CallsSeen": "testing.Calls",
     "testing.calls_seen.CallsSeen": "testing.Calls",
 }
-"""Names that left a module that still exists. That module calls `forward_names`."""
+"""Names that were moved out of a module that still exists. The old module calls `forward_names`."""
 
 REMOVED: Mapping[str, str] = {
     "client.Connection": "ControlClient(endpoint) and its channel attribute",
@@ -100,12 +100,12 @@ _PREFIX = "mockdriver."
 
 
 def warn(old: str, new: str) -> None:
-    """Emit a warning that points at the caller of the function that calls this one."""
+    """Emit a DeprecationWarning that is attributed to the caller of the deprecated function."""
     warnings.warn(f"{old} is deprecated; use {new}", DeprecationWarning, stacklevel=3)
 
 
 def _reject_removed(path: str) -> None:
-    # Not an AttributeError: `from module import name` would discard its message.
+    # Do not raise AttributeError, because `from module import name` would discard the message.
     if replacement := REMOVED.get(path.removeprefix(_PREFIX)):
         raise ImportError(f"{path} was removed; use {replacement}")
 
@@ -128,7 +128,7 @@ def forward_names(namespace: dict[str, Any]) -> None:
 
 
 class MovedModules:
-    """The import hook for MODULES. Python consults it only after it has found no file."""
+    """The import hook for MODULES. Python uses it only for modules that have no source file."""
 
     def find_spec(self, name: str, path: object, target: object = None) -> ModuleSpec | None:
         if not name.startswith(_PREFIX):

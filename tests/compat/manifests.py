@@ -55,7 +55,7 @@ def object_facts(item: dict[str, Any]) -> Iterator[str]:
 
 def kustomization_facts(directory: Path) -> Iterator[str]:
     config = yaml.safe_load((directory / "kustomization.yaml").read_text())
-    # Setting one of these changes every name or selector, so their absence is a fact too.
+    # Adding one of these keys changes every name or selector, so record their absence too.
     keys = ("namespace", "namePrefix", "nameSuffix", "commonLabels")
     renames = [{key: config[key]} for key in keys if key in config]
     renames += [it["pairs"] for it in config.get("labels", ()) if it.get("includeSelectors")]

@@ -106,7 +106,7 @@ def command_facts(command: click.Command, path: str) -> Facts:
 
 
 def parameter_facts(function: Any, path: str) -> Facts:
-    """Yield its keywords, its parameter positions and how many arguments it requires."""
+    """Yield a function's keywords, parameter positions and number of required arguments."""
     parameters = [p for p in inspect.signature(function).parameters.values() if p.name != "self"]
     required = 0
     for index, parameter in enumerate(parameters):
@@ -132,7 +132,7 @@ def is_own(value: Any) -> bool:
 
 
 def assigned(class_: type) -> set[str]:
-    """Return the attributes that its `__init__` sets."""
+    """Return the attributes that the class's `__init__` sets."""
     init = vars(class_).get("__init__")
     steps = dis.get_instructions(init) if inspect.isfunction(init) else ()
     return {step.argval for step in steps if step.opname == "STORE_ATTR"}

@@ -19,12 +19,12 @@ SURFACE = json.loads((RELEASE / "surface.json").read_text())
 
 @pytest.fixture
 def new_driver():
-    """A process that no test has used, because a reset does not restart attachment numbers."""
+    """Start a new server, because resetting a pooled server does not restart attachment numbers."""
     with start() as driver:
         yield driver
 
 
-def test_recorded_session_gives_the_same_results(new_driver):
+def test_ctl_commands_of_an_earlier_release_give_the_recorded_results(new_driver):
     """The recording omits times, prose and the differences that CHANGELOG.md lists."""
     new_driver.csi.identity.Probe()
     new_driver.csi.controller.ControllerGetNodeInfo(node_id="i-worker-2")
@@ -41,7 +41,7 @@ def test_recorded_session_gives_the_same_results(new_driver):
     assert changed == []
 
 
-def test_every_command_and_option_has_an_alias():
+def test_every_former_ctl_command_and_option_has_an_alias():
     for line in SURFACE["commands"] + SURFACE["flags"]:
         _, program, *words = line.replace("VALUE", "a=b").split()
         if program == "ctl" and " ".join(words[:2]) not in deprecated.REMOVED:
@@ -50,14 +50,14 @@ def test_every_command_and_option_has_an_alias():
             assert {word for word in command if word[0] == "-"} <= {"-f", "--follow", "--count"}
 
 
-def test_warning_names_the_replacement_and_stays_out_of_stdout(mockdriver):
+def test_deprecation_warning_names_the_replacement_and_stays_out_of_stdout(mockdriver):
     done = ctl("--endpoint", mockdriver.endpoint, "calls", "--code", "!OK", "--count")
 
     assert done.stdout == "0\n"
     assert done.stderr.endswith("use: mockdriver ctl calls 'code=!OK' --count\n")
 
 
-def test_yaml_output(mockdriver):
+def test_deprecated_ctl_command_supports_yaml_output(mockdriver):
     done = ctl("type", "shared-25", "--output", "yaml", "--endpoint", mockdriver.endpoint)
 
     assert done.lines[:2] == ["name: shared-25", "slots: 25"]
@@ -66,7 +66,7 @@ def test_yaml_output(mockdriver):
 @pytest.mark.parametrize(
     "command", ["instances i-worker-1", "faults", "calls Probe --count", "hold Probe", "release"]
 )
-def test_current_commands_do_not_warn(mockdriver, command):
+def test_current_ctl_commands_print_no_deprecation_warning(mockdriver, command):
     done = ctl(*command.split(), "--endpoint", mockdriver.endpoint)
 
     assert done.exit_code == 0
@@ -91,19 +91,19 @@ def test_invalid_commands_are_usage_errors(tmp_path, command, error):
     assert error in done.stderr
 
 
-def test_aliases_are_not_in_help():
+def test_deprecated_ctl_aliases_are_hidden_from_help():
     assert "restart-driver" not in ctl("--help").stdout
     assert "--force" not in ctl("attach", "--help").stdout
     assert "--capability-number" not in CliRunner().invoke(main, ["serve", "--help"]).stdout
 
 
-def test_capability_number_accepts_the_assigned_number(serve):
+def test_capability_number_flag_accepts_the_number_in_the_csi_spec(serve):
     server = serve("--capability-number", "controller.GET_NODE_INFO=18")
 
     assert "--capability-number is deprecated" in server.log()
 
 
-def test_capability_number_rejects_other_numbers(serve):
+def test_capability_number_flag_rejects_a_number_that_differs_from_the_spec(serve):
     server = serve(variables={"MOCKDRIVER_CAPABILITY_NUMBER": "GET_NODE_INFO=99"}, ready=False)
 
     assert server.exit_code() == 2

@@ -7,7 +7,7 @@ from mockdriver.client import CallsNotAsExpected
 pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated; use:DeprecationWarning")
 
 
-def test_instances(mockdriver):
+def test_earlier_client_instance_methods_still_work(mockdriver):
     cloud = mockdriver.cloud
     assert cloud.add_zone("z") in cloud.zones()
     assert cloud.add_instance_type("t", slots=4) == cloud.instance_type("t")
@@ -27,7 +27,7 @@ def test_instances(mockdriver):
     assert "z" not in cloud.summary().zones
 
 
-def test_disks(mockdriver):
+def test_earlier_client_disk_methods_still_work(mockdriver):
     cloud, node = mockdriver.cloud, "i-worker-1"
     cloud.add_disk("d", size_gib=3, tags={"a": "1"})
     assert dict(cloud.change_disk("d", set_tags={"b": "2"}, remove_tags=["a"]).tags) == {"b": "2"}
@@ -44,7 +44,7 @@ def test_disks(mockdriver):
     assert cloud.set_quota("attach", burst=1, per_second=2, delay="500ms") in cloud.apis()
 
 
-def test_faults(mockdriver):
+def test_earlier_client_fault_methods_still_work(mockdriver):
     faults = mockdriver.control.faults
     assert faults.add(cloud_api="attach", name="f", error="Throttled").cloud_api == "attach"
     assert faults.update(name="f", rpc="Probe", hold="gate") == faults.get("f")
@@ -60,7 +60,7 @@ def test_faults(mockdriver):
     assert faults.clear() == 0
 
 
-def test_calls(mockdriver):
+def test_earlier_client_call_queries_still_work(mockdriver):
     calls = mockdriver.control.calls
     with calls.watch(rpc="Probe", timeout_seconds=60) as watch:
         mockdriver.csi.identity.Probe()
@@ -75,7 +75,7 @@ def test_calls(mockdriver):
     assert calls.clear() == 1
 
 
-def test_state_and_clock(mockdriver):
+def test_earlier_client_state_and_clock_methods_still_work(mockdriver):
     state, clock = mockdriver.control.state, mockdriver.control.clock
     assert state.load(yaml=state.export("mine").yaml).name == state.scenario().name == "mine"
     assert [state.snapshot("s")] == state.snapshots()

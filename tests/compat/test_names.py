@@ -16,7 +16,7 @@ HERE = Path(__file__).parent
 
 
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
-def test_every_name_of_ae3c9b1_resolves(mockdriver):
+def test_every_python_name_of_release_ae3c9b1_resolves(mockdriver):
     for name in json.loads((HERE / "ae3c9b1" / "surface.json").read_text())["names"]:
         root, _, path = name.partition(".")
         if root == "ControlClient()":
@@ -38,14 +38,14 @@ def test_moved_module_forwards_its_names(old):
 
 @pytest.mark.parametrize(("old", "new"), NAMES.items())
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
-def test_moved_name_is_forwarded(old, new):
+def test_moved_name_is_importable_from_its_former_module(old, new):
     with pytest.warns(DeprecationWarning, match=f"{old} is deprecated; use mockdriver.{new}"):
         assert resolve_name(f"mockdriver.{old}") is resolve_name(f"mockdriver.{new}")
 
 
 @pytest.mark.parametrize(("old", "replacement"), REMOVED.items())
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
-def test_removed_name_fails_with_its_replacement(old, replacement):
+def test_error_for_a_removed_import_names_its_replacement(old, replacement):
     module, _, name = old.rpartition(".")
 
     with pytest.raises(ImportError, match=re.escape(f"was removed; use {replacement}")):
@@ -53,13 +53,13 @@ def test_removed_name_fails_with_its_replacement(old, replacement):
     assert f"`mockdriver.{old}`" in (HERE.parents[1] / "CHANGELOG.md").read_text()
 
 
-def test_method_warning_points_at_the_caller(mockdriver):
+def test_deprecated_method_warning_points_at_the_caller(mockdriver):
     with pytest.warns(DeprecationWarning, match=r"Cloud.add_zone .* use AddZone\(\)") as caught:
         mockdriver.cloud.add_zone("z")
 
     assert caught[0].filename == __file__
 
 
-def test_removed_attribute_fails_with_its_replacement(mockdriver):
+def test_error_for_a_removed_attribute_names_its_replacement(mockdriver):
     with pytest.raises(AttributeError, match=r"use control\.state\.GetScenario"):
         _ = mockdriver.loaded

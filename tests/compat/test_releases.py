@@ -20,7 +20,7 @@ from tests.compat.surface import call, differences, reflected_server, surface
 HERE = Path(__file__).parent
 
 
-def test_nothing_is_missing_from_the_public_surface():
+def test_public_api_of_each_earlier_release_still_exists():
     current = surface()
 
     missing = [
@@ -45,14 +45,14 @@ def changed_responses(release, send):
     return changed
 
 
-def test_state_file_of_fe80cd3_gives_the_recorded_responses(tmp_path):
+def test_state_file_of_release_fe80cd3_gives_the_recorded_responses(tmp_path):
     state = shutil.copyfile(HERE / "fe80cd3" / "state.db", tmp_path / "state.db")
 
     with reflected_server("--state", state) as server:
         assert changed_responses("fe80cd3", server.call) == []
 
 
-def test_state_file_of_fbde1f3_gives_the_recorded_responses_to_cos_and_agents(tmp_path):
+def test_state_file_of_release_fbde1f3_gives_the_recorded_csi_and_agent_responses(tmp_path):
     state = shutil.copyfile(HERE / "fbde1f3" / "state.db", tmp_path / "state.db")
     scenario, address = HERE / "fbde1f3" / "state.yaml", free_address()
 
@@ -71,7 +71,7 @@ def test_state_file_of_fbde1f3_gives_the_recorded_responses_to_cos_and_agents(tm
 
 
 @pytest.mark.parametrize("release", ["ae3c9b1", "fe80cd3", "fbde1f3"])
-def test_scenarios_play_unchanged(release):
+def test_scenarios_of_earlier_releases_still_pass(release):
     files = sorted(map(str, (HERE / release / "scenarios").iterdir()))
 
     result = CliRunner().invoke(main, ["play", *files])
@@ -79,7 +79,7 @@ def test_scenarios_play_unchanged(release):
     assert result.exit_code == 0, result.output
 
 
-def test_differences_reports_changes_but_not_additions():
+def test_compatibility_diff_reports_changes_but_not_additions():
     found = differences({"a": [1], "b": 2}, {"a": [3], "c": 4}, "x")
 
     assert list(found) == ["x.a[0]: expected 1, got 3", "x.b: expected 2, got None"]

@@ -1,4 +1,4 @@
-"""Requests that a client encodes with other proto files than the server's."""
+"""Requests from clients whose .proto files differ from the server's."""
 
 from pathlib import Path
 
@@ -60,7 +60,7 @@ def test_renumbered_field_is_rejected_and_changes_nothing(mockdriver, send, rpc,
     assert mockdriver.control.state.ExportScenario() == before
 
 
-def test_fields_that_kept_their_numbers_work(mockdriver, send):
+def test_old_client_can_use_proto_fields_that_were_not_renumbered(mockdriver, send):
     send("AddDisk", id="d", size_gib=7)
     send("ChangeInstanceType", name="shared-25", slots=30)
 
