@@ -27,16 +27,16 @@ VERSION_CHECKS = {
 }
 """The generated statements that reject a runtime older than the generator. The build removes them.
 
-The remaining code is the same as the oldest supported generator emits, which
-tests/packaging/test_lowest_versions.py verifies. Building with that generator is not an option: it
-has no wheels for recent Python versions, and its output triggers a warning on protobuf 6.30.
+Without these statements, the code is identical to the output of the oldest supported protoc, as
+tests/packaging/test_lowest_versions.py verifies. The build cannot use that protoc, because it has
+no wheels for recent Python versions, and its output triggers a warning on protobuf 6.30.
 """
 
 
 class Protos(NamedTuple):
     """The .proto files of one package. All paths are relative to the project root.
 
-    This is not a dataclass, because those fail in a module that hatchling loads by path.
+    This is not a dataclass, because dataclasses fail in a module that hatchling loads by path.
     """
 
     directory: str

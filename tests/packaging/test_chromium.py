@@ -29,7 +29,7 @@ def script(path: Path, text: str = "") -> Path:
     return path
 
 
-def test_variable_overrides_the_browser_on_the_path(
+def test_browser_environment_variable_overrides_path_lookup(
     empty_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     on_path, custom = script(empty_path / chromium.NAMES[-1]), script(empty_path / "mine")
@@ -38,7 +38,7 @@ def test_variable_overrides_the_browser_on_the_path(
     assert chromium.program() == custom
 
 
-def test_variable_with_a_missing_program_is_an_error(
+def test_browser_environment_variable_naming_a_missing_program_is_an_error(
     empty_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv(chromium.VARIABLE, "/no/such/program")

@@ -38,14 +38,14 @@ def clone(tmp_path_factory: pytest.TempPathFactory) -> Clone:
 
 
 @pytest.mark.packaging
-def test_setup_works_with_an_empty_home(clone: Clone) -> None:
+def test_venv_setup_works_with_an_empty_home_directory(clone: Clone) -> None:
     assert "installing requirements/run.lock" in clone.first_output
     assert "  downloading grpcio==" in clone.first_output
     assert __version__ in clone.run(".venv/bin/mockdriver", "--version")
 
 
 @pytest.mark.packaging
-def test_second_setup_does_nothing(clone: Clone) -> None:
+def test_repeated_venv_setup_does_nothing(clone: Clone) -> None:
     assert clone.run("make", "environment-run") == ""
 
 

@@ -12,7 +12,7 @@ LOCAL_PROGRAMS = {"csi-client", "csi-load", "e2e-lines"}
 """Programs whose source is in this repository."""
 
 
-def test_version_of_a_local_program_follows_its_source(tmp_path: Path) -> None:
+def test_version_of_a_local_go_program_changes_with_its_source(tmp_path: Path) -> None:
     directory = tmp_path / "one"
     directory.mkdir()
     (directory / "go.mod").write_text("module a.invalid/one\n\ngo 1.25\n\ntool a.invalid/one\n")

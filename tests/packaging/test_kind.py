@@ -6,7 +6,7 @@ from e2e.cluster.programs import gate_flags
 from tools.bootstrap import ROOT
 
 
-def test_kep_configuration_adds_only_the_gate_that_the_e2e_cluster_uses():
+def test_kind_config_for_kep_6011_adds_only_the_feature_gate():
     plain, kep = (
         yaml.safe_load((ROOT / "deploy" / name).read_text())
         for name in ("kind.yaml", "kind-kep-6011.yaml")

@@ -35,7 +35,7 @@ def test_lockfile_has_hashes_and_no_index_url(name: str) -> None:
     assert "--find-links" not in text
 
 
-def test_each_lockfile_includes_the_smaller_one() -> None:
+def test_larger_lockfiles_include_the_pins_of_smaller_lockfiles() -> None:
     assert read_lock("core").items() <= read_lock("run").items() <= read_lock("dev").items()
 
 

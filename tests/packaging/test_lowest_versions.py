@@ -15,7 +15,7 @@ EXTRAS = "[dashboard,metrics,sidecar,pytest]"
 
 @pytest.fixture(scope="module")
 def environment(environment):
-    """Only the build is pinned to the development lockfile."""
+    """Remove the lockfile's constraint on installed packages. Build tools stay pinned."""
     return {name: value for name, value in environment.items() if name != "PIP_CONSTRAINT"}
 
 
@@ -42,7 +42,9 @@ def add(python, environment, tmp_path):
 
 
 @pytest.mark.packaging
-def test_wheel_runs_a_users_tests(python, add, wheel, environment, tmp_path):
+def test_user_tests_pass_with_the_lowest_dependency_versions(
+    python, add, wheel, environment, tmp_path
+):
     add(f"{wheel}{EXTRAS}")
     shutil.copy(Path(__file__).with_name("user_project.py"), tmp_path / "test_project.py")
 
@@ -50,7 +52,7 @@ def test_wheel_runs_a_users_tests(python, add, wheel, environment, tmp_path):
 
 
 @pytest.mark.packaging
-def test_git_url_installs(python, add, environment, tmp_path):
+def test_package_installs_from_a_git_url(python, add, environment, tmp_path):
     clone = copy_to(tmp_path / "clone")
     git = ["git", "-c", "user.name=test", "-c", "user.email=test@example.com"]
     for command in (["init"], ["add", "."], ["commit", "--no-gpg-sign", "--message=test"]):
@@ -72,8 +74,8 @@ def statements(path):
 
 
 @pytest.mark.packaging
-def test_oldest_generator_emits_the_same_code(python, tmp_path):
-    """The build may remove the version checks only as long as this holds."""
+def test_oldest_supported_protoc_generates_identical_stubs(python, tmp_path):
+    """The build removes protobuf's version checks, which is safe only if the stubs match."""
     for protos in PROTOS:
         package = ROOT / protos.directory
         root = package if protos.use_bare_names else ROOT
@@ -86,7 +88,7 @@ def test_oldest_generator_emits_the_same_code(python, tmp_path):
 
 
 def test_only_the_descriptors_module_uses_is_repeated():
-    """protobuf 5 lacks this attribute, and most tests run on protobuf 7 only."""
+    """protobuf 5 lacks `is_repeated`, and most tests run on protobuf 7 only."""
     files = (ROOT / "mockdriver").rglob("*.py")
 
     assert [file.name for file in files if ".is_repeated" in file.read_text()] == ["descriptors.py"]

@@ -74,7 +74,7 @@ def test_fixtures_work_in_a_user_project(python: Path, options: list[str], tmp_p
     assert 'NodeGetInfo at node i-worker-1 {} -> OK {"accessible' in result.stdout
 
 
-def test_only_the_extra_requires_pytest(wheel: Path) -> None:
+def test_wheel_requires_pytest_only_in_the_pytest_extra(wheel: Path) -> None:
     archive = zipfile.ZipFile(wheel)
     [metadata] = [name for name in archive.namelist() if name.endswith(".dist-info/METADATA")]
     required = re.findall(r"^Requires-Dist: (.*)$", archive.read(metadata).decode(), re.MULTILINE)

@@ -44,7 +44,7 @@ def test_no_file_names_a_registry_host_or_machine_path() -> None:
     assert found == []
 
 
-def test_pattern_matches_forbidden_strings_but_not_similar_ones() -> None:
+def test_forbidden_host_and_path_pattern_ignores_similar_strings() -> None:
     planted = [f"see https://{REGISTRY_HOSTS[0]}/simple", f"--find={MACHINE_DIRECTORIES[0]}/wheels"]
     assert all(map(FORBIDDEN.search, planted))
     similar = ["net/workers", "a/rootfs", "frame/root", "/rooted", "a /works b"]

@@ -18,17 +18,17 @@ def run(*arguments):
     return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout
 
 
-def test_shipped_scenarios_play():
+def test_installed_package_plays_its_built_in_scenarios():
     names = ["kep-6011-example", "attach-fails-twice", "race-attach-during-lookup"]
 
     assert "effective_limit: 21" in run("play", *names)
 
 
-def test_schema():
+def test_installed_package_provides_the_scenario_schema():
     assert "cloud" in json.loads(run("schema"))["properties"]
 
 
-def test_fixture(mockdriver):
+def test_installed_package_provides_the_pytest_fixture(mockdriver):
     lookup = mockdriver.csi.controller.ControllerGetNodeInfo
     details = [{"@type": "type.googleapis.com/google.rpc.ErrorInfo", "reason": "BUSY"}]
     mockdriver.fail(lookup.name, code="ABORTED", times=1, details=details, request={"node_id": "*"})
@@ -42,14 +42,14 @@ def test_fixture(mockdriver):
     assert "ControllerGetNodeInfo" in mockdriver.log
 
 
-def test_ctl_health_and_reflection(mockdriver):
+def test_installed_package_supports_ctl_health_and_reflection(mockdriver):
     run("wait", "--endpoint", mockdriver.endpoint)
 
     assert "12/25" in run("ctl", "instances", "type=shared-25", "--endpoint", mockdriver.endpoint)
     assert "csi.v1.Node" in ProtoReflectionDescriptorDatabase(mockdriver.channel()).get_services()
 
 
-def test_state_file(mockdriver_factory, tmp_path):
+def test_installed_package_supports_a_state_file(mockdriver_factory, tmp_path):
     driver = mockdriver_factory(serve_options=[f"--state={tmp_path}/state.db"])
     disk = driver.cloud.AddDisk(id="vol-9", tags={"a": "b"})
 
@@ -58,7 +58,7 @@ def test_state_file(mockdriver_factory, tmp_path):
     assert driver.cloud.GetDisk(id="vol-9") == disk
 
 
-def test_dashboard_and_metrics(mockdriver_factory, tmp_path):
+def test_installed_package_serves_the_dashboard_and_metrics(mockdriver_factory, tmp_path):
     ready = tmp_path / "ready.json"
     options = ["--dashboard=127.0.0.1:0", "--metrics=127.0.0.1:0", f"--ready-file={ready}"]
     mockdriver_factory(serve_options=options).csi.identity.Probe()
