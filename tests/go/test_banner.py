@@ -92,7 +92,7 @@ def test_banner_uses_the_shortest_working_program_path(
     assert first_command() == "  mockdriver ctl instances"
 
 
-def test_commands_use_the_zone_of_the_node(grpcurl: Path, serve: Serve) -> None:
+def test_banner_commands_use_the_zone_of_the_node(grpcurl: Path, serve: Serve) -> None:
     server = serve("--scenario", "three-zones", "--node", "i-c")
 
     _, _, created, published = run_grpcurl_lines(server, grpcurl)

@@ -1,6 +1,6 @@
 """The driver passes csi-sanity.
 
-csi-sanity rejects unknown capabilities, so the csi-sanity scenario disables the two of KEP-6011.
+csi-sanity rejects unknown capabilities, so the csi-sanity scenario disables those of KEP-6011.
 """
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ def run_sanity(csi_sanity: Path, server: ServerHandle, *flags: str, seed: int = 
 
 @pytest.mark.parametrize("mounts", ["directory", pytest.param("bind", marks=pytest.mark.mounts)])
 @pytest.mark.parametrize("sockets", ["one socket", "two sockets"])
-def test_all_specs_pass_repeatedly_in_random_order(
+def test_csi_sanity_passes_repeatedly_in_random_order(
     csi_sanity: Path, mounts: str, sockets: str
 ) -> None:
     flags, endpoints = ["--scenario", "csi-sanity", "--node-mounts", mounts], []
@@ -86,7 +86,8 @@ def test_all_specs_pass_repeatedly_in_random_order(
         endpoints = ["--csi.endpoint=nodes/0.sock", "--csi.controllerendpoint=csi.sock"]
     with (
         private_mount_namespace() if mounts == "bind" else nullcontext(),
-        # The variable bypasses the fork server, which is outside this mount namespace.
+        # Setting PYTHONIOENCODING makes `serving` start a new interpreter. A forked server
+        # would run outside this mount namespace.
         serving(*flags, variables={"PYTHONIOENCODING": "utf-8"}) as server,
     ):
         for seed in range(1, 6):
@@ -99,7 +100,9 @@ def test_all_specs_pass_repeatedly_in_random_order(
 
 @pytest.mark.parametrize("mounts", ["directory", pytest.param("bind", marks=pytest.mark.mounts)])
 @pytest.mark.parametrize("size", [100 * 2**20, 10 * 10**9], ids=["100MiB", "10GB"])
-def test_all_specs_pass_with_byte_sizes(csi_sanity: Path, mounts: str, size: int) -> None:
+def test_csi_sanity_passes_with_byte_granular_volume_sizes(
+    csi_sanity: Path, mounts: str, size: int
+) -> None:
     flags = ["--scenario", "csi-sanity", "--node-mounts", mounts, "--size-unit-bytes", "1"]
     with (
         private_mount_namespace() if mounts == "bind" else nullcontext(),
@@ -108,7 +111,9 @@ def test_all_specs_pass_with_byte_sizes(csi_sanity: Path, mounts: str, size: int
         assert run_sanity(csi_sanity, server, f"--csi.testvolumesize={size}") == ALL_PASS
 
 
-def test_all_specs_pass_with_custom_options_and_secrets_stay_out_of_logs(csi_sanity: Path) -> None:
+def test_csi_sanity_passes_with_custom_options_and_secrets_stay_out_of_logs(
+    csi_sanity: Path,
+) -> None:
     with serving("--scenario", "csi-sanity") as server:
         flags = [
             f"--csi.mountdir={server.directory}/mount",
@@ -141,7 +146,9 @@ def test_all_specs_pass_with_custom_options_and_secrets_stay_out_of_logs(csi_san
         "GROUP_CONTROLLER_SERVICE LIST_VOLUME_HEALTH controller.GET_VOLUME_HEALTH",
     ],
 )
-def test_no_spec_fails_when_capabilities_are_disabled(csi_sanity: Path, capabilities: str) -> None:
+def test_csi_sanity_passes_when_capabilities_are_disabled(
+    csi_sanity: Path, capabilities: str
+) -> None:
     switches = [f"--capability={name}=off" for name in capabilities.split()]
     with serving("--scenario", "csi-sanity", *switches) as server:
         states = run_sanity(csi_sanity, server)

@@ -46,7 +46,9 @@ def test_kep_6011_capabilities_match_the_go_constants(driver: GoClient) -> None:
     assert "NODE_INFO_FROM_CONTROLLER" in capabilities(driver, "Node/Node")
 
 
-def test_node_get_info_returns_only_the_id_when_flagged(driver: GoClient) -> None:
+def test_node_get_info_returns_only_the_id_if_controller_get_node_info_is_set(
+    driver: GoClient,
+) -> None:
     flagged = driver.call("Node/NodeGetInfo", {"controller_get_node_info": True})
     assert flagged == {"nodeId": "i-life"}
 
@@ -61,7 +63,7 @@ def test_published_volumes_are_listed_by_id(driver: GoClient) -> None:
     assert [item["volumeId"] for item in info["publishedVolumes"]] == ["vol-boot", "p1", "e-001"]
 
 
-def test_five_more_volumes_fit_in_the_spec_example(driver: GoClient) -> None:
+def test_node_with_limit_8_and_3_published_volumes_accepts_5_more(driver: GoClient) -> None:
     info = driver.call("Controller/ControllerGetNodeInfo", {"node_id": "i-spec"})
     assert (info["maxVolumesPerNode"], len(info["publishedVolumes"])) == ("8", 3)
 

@@ -324,7 +324,9 @@ VALID_LINE = (
         ("ControllerPublishVolume", "ControllerUnpublishVolume"),
     ],
 )
-def test_checker_rejects_an_incorrect_line(checker: Path, right: str, wrong: str) -> None:
+def test_go_log_checker_rejects_an_incorrect_log_line(
+    checker: Path, right: str, wrong: str
+) -> None:
     assert right in VALID_LINE
     request = publish("v", "")
     sent = SentCall("/csi.v1.Controller/ControllerPublishVolume", request.SerializeToString())

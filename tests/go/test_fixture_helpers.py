@@ -52,7 +52,7 @@ def module(tmp_path_factory):
     return directory
 
 
-def test_each_helper_fails_or_warns_when_it_should(module):
+def test_go_fixture_helpers_report_the_expected_failures_and_warnings(module):
     flags = (FAST_BUILD_FLAGS, "-vet=off", "-count=1", "-json", "-run=TestHelpers")
     result = run(module, go(), "test", *flags)
 
