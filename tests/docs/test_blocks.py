@@ -65,7 +65,7 @@ def _padded_text(block: Block) -> str:
     return "\n" * block.line + block.text
 
 
-def test_every_block_has_a_known_language_and_attributes() -> None:
+def test_every_code_block_has_a_known_language_and_attributes() -> None:
     unknown = [
         f"{block}: ```{block.language} {' '.join(block.attributes)}"
         for block in all_blocks()
@@ -112,7 +112,7 @@ def test_python_example_is_run_by_a_command_on_its_page(block: Block) -> None:
 @pytest.mark.parametrize(
     "block", [block for block in all_blocks() if block.language == "go"], ids=str
 )
-def test_go_example_is_part_of_the_tested_file(block: Block) -> None:
+def test_documented_go_example_is_an_excerpt_of_a_tested_file(block: Block) -> None:
     path = block.attributes["from"]
 
     assert path.startswith("docs/fixtures/go/")
@@ -140,13 +140,13 @@ def test_untested_examples_are_labelled_for_the_reader():
         assert "untested" in (before + after).lower(), str(block)
 
 
-def test_tested_by_names_an_existing_file():
+def test_tested_by_attribute_of_a_code_block_names_an_existing_file():
     for block in _marked("tested-by"):
         assert (ROOT / block.attributes["tested-by"]).is_file(), str(block)
 
 
 @pytest.mark.parametrize("block", SHELL_BLOCKS, ids=str)
-def test_shell_commands_are_make_targets_or_declare_their_test(block):
+def test_documented_shell_commands_are_make_targets_or_name_their_test(block):
     makefile = (ROOT / "Makefile").read_text(encoding="utf-8")
     for line in block.lines:
         if not line.startswith("make "):
@@ -160,7 +160,7 @@ def test_shell_commands_are_make_targets_or_declare_their_test(block):
                 load(value)
 
 
-def test_unclosed_block_is_an_error() -> None:
+def test_unclosed_code_block_is_an_error() -> None:
     with pytest.raises(UnclosedFence, match=r"page\.md:2"):
         parse("text\n```yaml\nscenario: x\n", "page.md")
 
@@ -173,7 +173,7 @@ def test_indented_block_is_parsed_with_its_line_and_attributes() -> None:
     assert block.text == "$ a\n  b\n"
 
 
-def test_commands_have_continuation_lines_and_output() -> None:
+def test_console_block_is_parsed_into_multiline_commands_and_output() -> None:
     block = Block("page.md", 10, "console", {}, ("$ for n in 1 2", "> do echo $n; done", "1", "2"))
 
     assert commands_of(block) == [
@@ -181,7 +181,7 @@ def test_commands_have_continuation_lines_and_output() -> None:
     ]
 
 
-def test_commands_share_variables_files_and_the_exit_status() -> None:
+def test_console_commands_share_variables_files_and_the_exit_status() -> None:
     commands = [
         Command("CHANGELOG.md", 1, "name=x; echo hello >file", ""),
         Command("CHANGELOG.md", 2, "cat file; echo $name >&2; (exit 3)", "hello\nx"),
@@ -202,11 +202,11 @@ def test_commands_share_variables_files_and_the_exit_status() -> None:
         ("a .\n...", False),
     ],
 )
-def test_ellipsis_matches_whole_lines_or_part_of_one(documented, expected):
+def test_ellipsis_in_documented_output_matches_lines_or_part_of_a_line(documented, expected):
     assert matches(documented, "a 1\nb 2\nc 3") is expected
 
 
-def test_ellipsis_does_not_hide_a_failure():
+def test_ellipsis_in_documented_output_does_not_hide_a_failure():
     assert mismatches([Command("CHANGELOG.md", 1, "echo broken; false", "...")])
 
 

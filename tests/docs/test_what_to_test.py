@@ -104,7 +104,7 @@ def advertised_capabilities(server):
     return {word for response in responses for word in str(response).split()}
 
 
-def test_every_command_is_covered_by_a_test():
+def test_every_checklist_command_is_covered_by_a_test():
     prefixes = ["serve --capability", "serve --node-info-reply misleading", "play"]
     prefixes += [f"ctl {name}" for name in ("attach", "call", "expect", "fail", "hold")]
 
@@ -122,7 +122,7 @@ def test_capability_option_changes_the_advertised_capabilities(serve, command):
         assert (name in default, name in changed) == (state == "off", state == "on")
 
 
-def test_misleading_option_adds_a_wrong_limit_to_a_flagged_node_get_info(serve):
+def test_misleading_option_returns_a_wrong_limit_despite_controller_get_node_info(serve):
     with serve("--node-info-reply", "misleading").connect() as client:
         node = call(*method_and_request(client, "flagged")).response
         controller = call(*method_and_request(client, "lookup")).response
@@ -133,7 +133,7 @@ def test_misleading_option_adds_a_wrong_limit_to_a_flagged_node_get_info(serve):
 
 
 @pytest.mark.parametrize("command", commands("ctl fail", "ctl hold"))
-def test_fault_triggers_on_the_next_call(serve, command):
+def test_documented_fault_triggers_on_the_next_call(serve, command):
     server = serve()
     assert run(server, command).exit_code == 0
 
@@ -178,5 +178,5 @@ def test_expectation_distinguishes_correct_from_incorrect_calls(serve, command, 
 
 
 @pytest.mark.parametrize("command", commands("play"))
-def test_story_passes(command):
+def test_each_story_in_the_documented_checklist_passes(command):
     assert CliRunner().invoke(main, shlex.split(command)).exit_code == 0

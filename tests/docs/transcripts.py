@@ -75,7 +75,7 @@ def programs_needed(commands: Sequence[Command]) -> list[str]:
 
 
 def matches(documented: str, output: str) -> bool:
-    """Compare output with a page. A line of `...` matches any lines, and `...` any part of one."""
+    """Compare output with a page. `...` matches any lines, or any text within a line."""
     pattern = "".join(
         r"(?:.*\n)*?"
         if line.strip() == ELLIPSIS
