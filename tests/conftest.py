@@ -30,7 +30,7 @@ def pytest_configure() -> None:
     """Make sure that child processes do not ignore SIGINT or SIGHUP.
 
     A shell's background jobs ignore SIGINT, and `nohup` ignores SIGHUP. Children inherit an ignored
-    signal but not a handler, so installing a handler restores their default behavior.
+    signal but not a handler, so a handler here gives child processes the default behavior.
     """
     signal.signal(signal.SIGINT, signal.default_int_handler)
     if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:

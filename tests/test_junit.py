@@ -3,7 +3,7 @@ from xml.etree import ElementTree
 from mockdriver.junit import Case, to_xml
 
 
-def test_report_counts_outcomes_and_keeps_user_text_as_text():
+def test_junit_report_counts_outcomes_and_escapes_user_text():
     text = "<b>\x00\udcff\nsecond line"
     cases = [Case("a", output="warning"), Case(text, "failure", text), Case("c", "skipped")]
 

@@ -15,11 +15,11 @@ from tests.csi_spec.facts import compiled_facts, differences, load_document, pub
 COMPILED = compiled_facts(csi_pb2.DESCRIPTOR)
 
 
-def test_compiled_descriptors_equal_the_published_facts() -> None:
+def test_compiled_csi_proto_matches_the_published_spec() -> None:
     assert differences(published_facts(load_document()), COMPILED) == []
 
 
-def test_comparison_covers_every_entry_of_the_fact_file() -> None:
+def test_proto_comparison_covers_every_element_of_the_published_spec() -> None:
     text = json.dumps(load_document())
     facts = published_facts(load_document())
 
@@ -100,7 +100,7 @@ DEVIATIONS: list[tuple[list[str | int], Any, str]] = [
 
 
 @pytest.mark.parametrize(("path", "value", "element"), DEVIATIONS)
-def test_changed_fact_is_reported_by_name(
+def test_proto_comparison_names_the_element_that_differs(
     path: list[str | int], value: object, element: str
 ) -> None:
     release = copy.deepcopy(load_document())
@@ -117,7 +117,7 @@ def test_changed_fact_is_reported_by_name(
 
 
 @pytest.mark.parametrize("kind", ["services", "messages", "enums"])
-def test_missing_and_extra_elements_are_reported(kind: str) -> None:
+def test_proto_comparison_reports_missing_and_extra_elements(kind: str) -> None:
     release = copy.deepcopy(load_document())
     name, facts = release[kind].popitem()
     only_compiled = differences(published_facts(release), COMPILED)

@@ -24,7 +24,7 @@ def compiled() -> dict[str, str]:
     return facts
 
 
-def test_compiled_descriptors_equal_the_published_facts() -> None:
+def test_compiled_registration_proto_matches_the_kubelet_api() -> None:
     assert differences(published_facts(published()), compiled()) == []
 
 
