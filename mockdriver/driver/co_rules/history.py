@@ -36,7 +36,7 @@ class VolumeHistory:
     size_before_expansion: int = 0
     """The size when ControllerExpandVolume was first called. Reset to 0 when a call succeeds."""
     unexpanded: set[Step] | None = None
-    """The targets published while NodeExpandVolume was required but had not yet succeeded."""
+    """The targets published while NodeExpandVolume was required but had not yet been called."""
 
 
 class SnapshotHistory(NamedTuple):
