@@ -15,6 +15,7 @@ from typing import BinaryIO
 import click
 
 from mockdriver import junit
+from mockdriver.cli import scenario_files
 from mockdriver.cli.shutdown import STOP_SIGNALS, exit_immediately
 from mockdriver.client import ControlError
 from mockdriver.control import name_warnings
@@ -25,12 +26,13 @@ from mockdriver.play.records import FileResult
 from mockdriver.play.targets import RemoteTarget
 from mockdriver.runtime import WallRuntime
 from mockdriver.scenario import shipped
-from mockdriver.scenario.document.source import STDIN, SUFFIXES
+from mockdriver.scenario.document.source import STDIN
 from mockdriver.story.load import PlayableScenario, load
-from mockdriver.validation.errors import ScenarioErrors, fatal_error, plural
+from mockdriver.validation.errors import Diagnostic, ScenarioErrors, fatal_error, plural
 
 _EXIT_CODES = {"mismatch": 1, "invalid": 2, "error": 3}
 _NO_STORY = "the scenario has no story"
+_HIDDEN = "skipped because it is hidden; pass it as an argument to play it"
 
 
 @click.command()
@@ -128,15 +130,15 @@ class _Report:
         elif isinstance(result, StepResult):
             click.echo(records.text_line(result))
 
-    def add_missing_story(self, loaded: PlayableScenario) -> None:
-        problem = f"{loaded.file}: {_NO_STORY}"
+    def add_skipped(self, file: str, reason: str, warnings: tuple[Diagnostic, ...] = ()) -> None:
+        """Report a file that is not played, which is a failure in strict mode."""
+        problem = printable(f"{file}: {reason}")
         if self._strict:
-            self.add(FileResult(loaded.file, "mismatch", (problem,), loaded.warnings))
+            self.add(FileResult(file, "mismatch", (problem,), warnings))
             return
-        warnings = records.warning_lines(loaded.warnings)
-        click.echo(f"{warnings}\n{problem}".lstrip(), err=True)
-        case = junit.Case("story", "skipped", _NO_STORY, warnings)
-        self.suites.setdefault(loaded.file, []).append(case)
+        lines = records.warning_lines(warnings)
+        click.echo(f"{lines}\n{problem}".lstrip(), err=True)
+        self.suites.setdefault(file, []).append(junit.Case("story", "skipped", reason, lines))
 
     def summarize(self) -> None:
         if self._is_json or (self.exit_code > 1 and not self._passed + self._failed):
@@ -152,7 +154,8 @@ def _open_report(path: Path | None) -> Iterator[BinaryIO | None]:
     if path is None:
         yield None
         return
-    if path.suffix in SUFFIXES:  # as in `--junit *.yaml`, which would overwrite a scenario
+    # A mistyped command such as `--junit *.yaml` would overwrite a scenario.
+    if scenario_files.has_scenario_suffix(path.name):
         problem = f"{printable(str(path))} looks like a scenario; expected a name such as junit.xml"
         raise click.BadParameter(problem, param_hint="--junit")
     try:
@@ -166,9 +169,13 @@ def _open_report(path: Path | None) -> Iterator[BinaryIO | None]:
 
 
 def _load_all(arguments: Iterable[str], report: _Report) -> Iterator[PlayableScenario]:
-    """Yield the valid scenarios, and report the invalid ones."""
+    """Yield the valid scenarios, and report invalid files and skipped hidden files."""
+    all_names: list[str] = []
+    all_hidden: list[str] = []
     for argument in arguments:
-        names = _files_in(argument)
+        names, hidden = _files_in(argument)
+        all_names += names
+        all_hidden += hidden
         if not names:
             problem = "the directory has no .yaml, .yml or .json file"
             report.add(_invalid(fatal_error(argument, problem)))
@@ -177,20 +184,18 @@ def _load_all(arguments: Iterable[str], report: _Report) -> Iterator[PlayableSce
                 yield load(name)
             except ScenarioErrors as errors:
                 report.add(_invalid(errors))
+    for entry in scenario_files.with_unplayed_files(all_hidden, all_names):
+        report.add_skipped(entry, _HIDDEN)
 
 
-def _files_in(argument: str) -> list[str]:
-    """Return a directory's scenario files in order, except hidden ones, or else the argument."""
+def _files_in(argument: str) -> tuple[list[str], list[str]]:
+    """Return the scenarios that an argument selects, and the hidden entries that it skips."""
     if argument == STDIN or not os.path.isdir(argument):  # noqa: PTH112 - Path raises for long names
-        return [argument]
-    files: list[str] = []
-    # An unreadable directory is listed like a file, so that loading it reports the error.
-    tree = os.walk(argument, onerror=lambda error: files.append(error.filename))
-    for parent, directories, names in tree:
-        directories[:] = [name for name in directories if not name.startswith(".")]
-        visible = (name for name in names if not name.startswith("."))
-        files += [str(Path(parent, name)) for name in visible if name.endswith(SUFFIXES)]
-    return sorted(files) or ([argument] if argument in shipped.names() else [])
+        return [argument], []
+    files, hidden = scenario_files.search(argument)
+    if not files and argument in shipped.names():
+        return [argument], []
+    return files, hidden
 
 
 def _invalid(errors: ScenarioErrors) -> FileResult:
@@ -208,7 +213,7 @@ def _play_scenario(
     strict: bool,
 ) -> None:
     if not loaded.story:
-        report.add_missing_story(loaded)
+        report.add_skipped(loaded.file, _NO_STORY, loaded.warnings)
     try:
         target = None
         if endpoint is not None:

@@ -324,3 +324,47 @@ def test_junit_report_has_every_kind_of_result(directory: Path) -> None:
 def test_junit_report_never_overwrites_a_scenario(directory: Path) -> None:
     assert play("--junit", "right.yaml", "wrong.yaml")[0] == 2
     assert (directory / "right.yaml").read_text() == STORY
+
+
+@pytest.mark.parametrize("name", ["sub/B.YAML", "link/bad.yaml"])
+def test_upper_case_extensions_and_linked_directories_are_played(
+    directory: Path, name: str
+) -> None:
+    Path("stories/sub").mkdir(parents=True)
+    Path("elsewhere").mkdir()
+    Path("stories/link").symlink_to("../elsewhere")
+    Path("stories/sub/loop").symlink_to("..")
+    Path("right.yaml").rename("stories/a.yaml")
+    Path("wrong.yaml").rename(f"stories/{name}")
+
+    code, out, err = play("--strict", "stories")
+
+    assert (code, out[-1], err) == (1, "7 steps passed, 1 failed", [])
+    assert out[4].endswith(f"stories/{name}:6")
+
+
+@pytest.mark.parametrize("name", [".h.yaml", ".old/.deep/h.yaml"])
+def test_hidden_scenario_is_reported_and_fails_in_strict_mode(directory: Path, name: str) -> None:
+    Path("stories/.old/.deep").mkdir(parents=True)
+    Path("right.yaml").rename("stories/a.yaml")
+    Path("wrong.yaml").rename(f"stories/{name}")
+    hidden = name.partition("/")[0]
+    notice = f"stories/{hidden}: skipped because it is hidden; pass it as an argument to play it"
+
+    assert play("stories")[::2] == (0, [notice])
+    assert play("--strict", "stories")[::2] == (1, [notice])
+    assert play("--strict", "stories", f"stories/{name}")[1][-1] == "7 steps passed, 1 failed"
+    assert play("--strict", "stories", f"stories/{name}")[2] == []
+
+
+def test_config_map_mount_plays_each_file_once(directory: Path) -> None:
+    Path("mount/..2026_01_01/sub").mkdir(parents=True)
+    Path("mount/..data").symlink_to("..2026_01_01")
+    for name in ("a.yaml", "sub/b.yaml"):
+        Path("mount/..data", name).write_text(STORY)
+    for name in ("a.yaml", "sub"):
+        Path("mount", name).symlink_to(f"..data/{name}")
+
+    code, out, err = play("--strict", "mount")
+
+    assert (code, out[-1], err) == (0, "8 steps passed, 0 failed", [])
