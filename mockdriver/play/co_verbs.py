@@ -169,7 +169,7 @@ def unpublish(session: StorySession, step: Unpublish) -> Outcome:
 
 
 def call(session: StorySession, step: CallRpc) -> Outcome:
-    """Call any RPC. If it creates a resource, later steps can refer to that by its CSI name."""
+    """Call any RPC. Later steps can refer to a created resource by its CSI name."""
     client: CsiClient = session.controller if step.node is None else session.node(step.node)
     request: Any = getattr(csi_pb2, f"{step.rpc}Request")()
     fill(request, step.request)
@@ -204,7 +204,10 @@ def _topology_of_node(session: StorySession, node_id: str) -> Mapping[str, str] 
 
 
 def _topology_of_zone(session: StorySession, name: str) -> Mapping[str, str]:
-    """Return a zone's topology. For an unknown zone, substitute its name into another's."""
+    """Return a zone's topology.
+
+    For an unknown zone, copy the last zone's topology and replace the zone name in it.
+    """
     zones = session.control("list_zones").zones
     zone = next((zone for zone in zones if zone.name == name), zones[-1])
     topology = dict(zone.accessible_topology)

@@ -38,7 +38,7 @@ def run(session: StorySession, step: Step) -> Outcome:
         warnings = _name_warnings(session, verb, written, has_start=bool(step.after))
         response = session.control(verb, request)
         _track_changes(session, step, verb, written, response)
-        if verb not in _FAULT_VERBS:  # a fault's names matter only if it never fires
+        if verb not in _FAULT_VERBS:  # names in a fault are reported only if it never fires
             warnings += _server_warnings(session, verb, written, response)
         if verb == "expect_calls" and step.expect.count is not None:
             count = session.control("count_calls", filter=request.filter)
@@ -105,7 +105,10 @@ def _name_warnings(session: StorySession, verb: str, written: Any, *, has_start:
 
 
 def _server_warnings(session: StorySession, verb: str, written: Any, response: Any) -> list[str]:
-    """Return a response's warnings. Suggest the story's names, which the server does not know."""
+    """Return a response's warnings, with suggestions from the story's volume and snapshot names.
+
+    The server cannot suggest those names, because only the player resolves them.
+    """
     warnings = list(getattr(response, "warnings", ()))
     for path, kind, value in references.in_message(written, verb) if warnings else ():
         known = [name for name in session.names.known(kind) if name != value]
@@ -131,7 +134,7 @@ def _attach_or_detach(session: StorySession, step: Step) -> Outcome:
             f"{len(disks)} attached out of band"
         )
     should_wait = request.wait
-    # A transition that needs a release or a read would block the step forever.
+    # Waiting for a transition that ends only on a release or a read would block forever.
     request.wait = should_wait and not re.search(
         "held|read", getattr(session.control("get_transitions"), verb)
     )

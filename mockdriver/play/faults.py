@@ -1,4 +1,4 @@
-"""Follows a story's faults: points them at the volumes that they name, and notes which fired."""
+"""Tracks a story's faults: replaces volume names in them with IDs, and records which fired."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _MIN_LIFETIME_SECONDS = 0.001
 
 @dataclass
 class _Fault:
-    """A fault of the scenario or of a step. `origin` is its place in the file."""
+    """A fault that the scenario or a step added. `origin` is its position in the file."""
 
     name: str
     origin: Diagnostic
@@ -33,7 +33,7 @@ class _Fault:
 
 
 class StoryFaults:
-    """The faults that a story is responsible for. Those of other clients are left alone."""
+    """The faults that a story added. Faults that other clients added are ignored."""
 
     def __init__(self, control: Callable[..., Any], names: Names) -> None:
         self._control = control
@@ -76,14 +76,14 @@ class StoryFaults:
         self._by_name[fault.name] = self._installed[fault.name] = watched
 
     def on_faults_restored(self) -> None:
-        """Note a reset or a restored state snapshot, which brings back faults and lifetimes."""
+        """Handle a reset or a snapshot restore, which reinstalls faults with new lifetimes."""
         now = self._now()
         self._installed = dict(self._by_name)
         for watched in self._installed.values():
             watched.installed_at = now
 
     def update(self) -> None:
-        """Read the faults' counters, and give them the IDs of new volumes and snapshots."""
+        """Record which faults fired, and put the IDs of new volumes and snapshots into faults."""
         if not self._installed:
             return
         listed = {fault.name: fault for fault in self._control("list_faults").faults}
@@ -94,7 +94,7 @@ class StoryFaults:
                 self._rebind(watched, fault)
                 continue
             del self._installed[name]
-            if not watched.has_fired:  # it may have fired and expired within one step
+            if not watched.has_fired:  # the fault may have fired and expired within one step
                 pattern = re.sub(r"[*?\\]", r"\\\g<0>", name)
                 calls = self._control("list_calls", filter={"fault": pattern}, limit=1).calls
                 watched.has_fired = bool(calls) and self._is_only_one_named(name)
@@ -111,7 +111,10 @@ class StoryFaults:
                 yield watched.origin._replace(text=text)
 
     def _is_only_one_named(self, name: str) -> bool:
-        """Return whether calls in the journal cannot be those of an earlier fault of this name."""
+        """Return True unless an earlier fault with this name has fired.
+
+        The journal identifies faults by name, so it cannot tell two such faults apart.
+        """
         return not any(item.name == name and item.has_fired for item in self._all)
 
     def _resolve(self, fault_name: str, reference: Reference) -> str:
@@ -122,7 +125,10 @@ class StoryFaults:
         return id
 
     def _rebind(self, watched: _Fault, fault: Any) -> None:
-        """Replace a fault whose names now mean other IDs. It keeps `times` and its lifetime."""
+        """Update a fault whose volume or snapshot names now resolve to different IDs.
+
+        The fault keeps its remaining `times` and its remaining lifetime.
+        """
         updated = references.replace_in_message(fault, lambda item: self._resolve(fault.name, item))
         if updated == fault or 0 < fault.times <= fault.acted:
             return
@@ -136,7 +142,7 @@ class StoryFaults:
         try:
             self._control("update_fault", fault=updated)
         except ControlError as error:
-            if error.error != "FaultNotFound":  # it has just expired
+            if error.error != "FaultNotFound":  # the fault may have just expired
                 raise
 
     def _now(self) -> float:

@@ -34,7 +34,7 @@ class Names:
         """IDs that exist or existed."""
 
     def on_request(self, kind: str, name: str) -> None:
-        """Note a create call. It may take effect even if its response is lost."""
+        """Record a create call, which may take effect even if its response is lost."""
         self._requested[kind, name] = False
 
     def record(self, kind: str, name: str, id: str) -> None:
@@ -46,13 +46,16 @@ class Names:
             self._seen.add((kind, id))
 
     def on_cloud_replaced(self) -> None:
-        """Forget all IDs. A restored state snapshot may still have some of the resources."""
+        """Forget all IDs, but keep the names, whose resources a restored snapshot may contain."""
         self._ids.clear()
         self._reused.clear()
         self._requested = dict.fromkeys(list(self._requested), False)
 
     def resolve(self, reference: Reference) -> str:
-        """Return the ID for a name, and any other value unchanged. An existing ID beats a name."""
+        """Return the ID for a name, and any other value unchanged.
+
+        A value that is both a name and the ID of an existing resource is treated as the ID.
+        """
         _, kind, name = reference
         if self._requested.get((kind, name)) is False:
             self._look_up(kind, name)
@@ -84,7 +87,7 @@ class Names:
         return unknown_name_error(kind, value, islice(known, COMPARED_NAMES))
 
     def resources(self, kind: str, pattern: str = "") -> Iterator[Any]:
-        """Yield the cloud's disks, or its snapshots for the other kinds."""
+        """Yield the cloud's disks if `kind` is VOLUME, and its snapshots otherwise."""
         verb, token = "list_disks" if kind == VOLUME else "list_disk_snapshots", ""
         while True:
             page = self._control(verb, id=pattern, page_token=token)

@@ -81,7 +81,7 @@ def mismatches(expect: Expect, outcome: Outcome, cloud_calls: Mapping[str, int])
     if outcome.error != expect.error and not checked_by_code:
         error, expected_error = outcome.error or "none", expect.error or "none"
         problems.append(f"the cloud error is {error}, expected {expected_error}{details}")
-    # Zero counts of errors hold trivially if there was no call to return them.
+    # An expectation of zero errors would pass trivially if the step made no calls.
     is_vacuous = not codes and "OK" not in expect.codes
     if outcome.create_errors and (not expects_codes or is_vacuous):
         reasons = "; ".join(dict.fromkeys(outcome.create_errors))

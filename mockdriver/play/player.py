@@ -86,14 +86,17 @@ def _diagnostics(session: StorySession, step: Step, outcome: Outcome) -> list[Di
 
 
 def _subject(warning: Diagnostic) -> str:
-    """Return what a warning is about. The reader and the server may both notice an unknown name."""
+    """Return the key by which duplicate warnings are removed.
+
+    The story reader and the server may both warn about the same unknown name.
+    """
     match = _UNKNOWN_NAME.search(str(warning.text))
     return match[0] if match else str(warning)
 
 
 def _play_step(session: StorySession, step: Step) -> tuple[Outcome, Mapping[str, int], list[str]]:
     """Return a step's outcome, its cloud API calls and its mismatches."""
-    # An expected name means the volume that had it before the step, if there was one.
+    # Resolve the names in `expect` first, because the step may give a name to a new volume.
     expect = _with_ids(session, step.expect)
     warnings = _unknown_names(session, step)
     run = _prepare(session, step)
@@ -107,7 +110,7 @@ def _play_step(session: StorySession, step: Step) -> tuple[Outcome, Mapping[str,
     session.faults.update()
     if step.name:
         session.mark(step.name)
-    if not outcome.codes.keys() - {"OK"}:  # an error shows the unknown name by itself
+    if not outcome.codes.keys() - {"OK"}:  # a failed call already reveals the unknown name
         outcome = replace(outcome, warnings=(*warnings, *outcome.warnings))
     return outcome, cloud_calls, mismatches(_with_ids(session, expect), outcome, cloud_calls)
 

@@ -39,7 +39,7 @@ def text_line(result: StepResult) -> str:
 
 
 def json_line(result: StepResult | FileResult) -> str:
-    """Return a record. Those of steps and of files have the same keys."""
+    """Return a result as one line of JSON. Step results and file results have the same keys."""
     step = result.step if isinstance(result, StepResult) else None
     if isinstance(result, StepResult):
         line: int | None = result.step.line

@@ -48,7 +48,7 @@ Replace = Callable[[Reference], str]
 
 
 def replace_in_data(data: Any, replace: Replace, verb: str = "", path: Path = ()) -> Any:
-    """Return a copy of `data` in which `replace` has supplied each ID."""
+    """Return a copy of `data` with each ID replaced by the result of `replace`."""
     if isinstance(data, dict):
         return {
             key: replace_in_data(item, replace, verb, (*path, key)) for key, item in data.items()
@@ -69,7 +69,7 @@ def replace_in_data(data: Any, replace: Replace, verb: str = "", path: Path = ()
 
 
 def replace_in_message(message: Any, replace: Replace, verb: str = "") -> Any:
-    """Return a copy of a control API message in which `replace` has supplied each ID."""
+    """Return a copy of a control API message with each ID replaced by the result of `replace`."""
     data = json_format.MessageToDict(message, preserving_proto_field_name=True)
     return json_format.ParseDict(replace_in_data(data, replace, verb), type(message)())
 

@@ -101,7 +101,8 @@ class StorySession:
     def missing_evidence(self, name: str) -> str:
         """Explain why the calls since a named step are unknown, or return an empty string.
 
-        The server cannot tell for a step before the first call, because `after: 0` means no limit.
+        The server cannot detect a cleared journal for a step that ran before the first call,
+        because that step's sequence number is 0, and `after: 0` means no lower bound.
         """
         if self._marks[name] < self._cleared_through:
             return f"the calls after step {quoted(name)} are unknown: the journal was cleared"

@@ -120,8 +120,8 @@ class PrivateTarget(_Target):
     def wait_until_in_flight(self, limit: int) -> None:
         """Wait until the driver has noticed timed-out calls, and at most `limit` are in flight.
 
-        Otherwise the next step could overlap with those calls. Its own calls would be ABORTED, or
-        the clock, which counts them as work, would advance too early.
+        Otherwise the next step could overlap with those calls. Its calls would be ABORTED, or
+        the clock, which counts calls as work, would advance too early.
         """
         # Hold an extra unit of work, so that the clock does not advance during this wait.
         with self.runtime.working():
@@ -182,7 +182,7 @@ class RemoteTarget(_Target):
         return _RoutedNodeClient(parse_address(others[0]), node_id)
 
     def settle(self, in_flight: Callable[[], int]) -> None:
-        """Wait until the story's calls have arrived. Their further progress is not observable."""
+        """Wait until the story's calls reach the server, which reports no later progress."""
         self._poll(lambda: self._running() >= in_flight())
 
     def wait_until_in_flight(self, limit: int) -> None:

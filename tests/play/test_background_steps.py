@@ -85,7 +85,7 @@ def test_blocking_step_advances_the_clock_for_background_steps() -> None:
     )
 
 
-def test_collect_selects_a_step_by_name_or_the_oldest() -> None:
+def test_collect_waits_for_the_named_or_the_oldest_background_step() -> None:
     assert_passes(
         """
         - hold: {rpc: "Controller*lishVolume", barrier: b}
@@ -197,7 +197,7 @@ def test_held_call_times_out_while_a_background_call_is_in_flight() -> None:
     )
 
 
-def test_background_step_summary_is_started() -> None:
+def test_background_step_reports_started_as_its_result() -> None:
     [started, _] = play_steps("- refresh: {node: i-1, wait: false}\n- collect:")
 
     assert started.outcome.summary(set()) == "started"

@@ -65,7 +65,7 @@ def test_immediate_transitions_do_not_advance_the_clock() -> None:
     assert seconds_taken("immediately", Publish(node="i-1", count=20, concurrent=True)) == 0
 
 
-def test_only_advance_moves_the_clock_when_no_call_is_waiting() -> None:
+def test_only_an_advance_step_moves_the_clock_when_no_call_is_waiting() -> None:
     assert_passes(
         """
         - detach: {instance: i-2, disk: vol-3, wait: false}

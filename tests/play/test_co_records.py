@@ -45,7 +45,7 @@ def test_failed_publish_is_recorded_until_unpublish() -> None:
     )
 
 
-def test_volumes_are_recorded_per_node() -> None:
+def test_co_records_published_volumes_per_node() -> None:
     assert_passes(
         """
         - publish: {node: i-1, volume: vol-x}
@@ -58,7 +58,7 @@ def test_volumes_are_recorded_per_node() -> None:
     )
 
 
-def test_failed_unpublish_keeps_the_record() -> None:
+def test_failed_unpublish_keeps_the_volume_in_the_co_records() -> None:
     assert_passes(
         """
         - set_quota: {detach: {burst: 0, per_second: 0}}
@@ -94,7 +94,7 @@ def test_unpublish_from_all_nodes_removes_all_records() -> None:
     )
 
 
-def test_out_of_band_detach_keeps_the_record() -> None:
+def test_out_of_band_detach_keeps_the_volume_in_the_co_records() -> None:
     assert_passes(
         """
         - detach: {instance: i-1, disk: vol-1}
@@ -106,7 +106,7 @@ def test_out_of_band_detach_keeps_the_record() -> None:
     )
 
 
-def test_records_survive_a_driver_restart_unless_state_is_lost() -> None:
+def test_co_records_survive_a_driver_restart_unless_state_is_lost() -> None:
     assert_passes(
         """
         - publish: {node: i-2, volume: vol-x}

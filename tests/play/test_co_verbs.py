@@ -26,7 +26,7 @@ def test_register_combines_node_and_controller_responses() -> None:
     """)
 
 
-def test_register_uses_the_node_side_flow_without_the_capability() -> None:
+def test_register_uses_the_node_side_flow_without_controller_get_node_info() -> None:
     assert_passes(
         """
         - attach: {instance: i-1, count: 1}
@@ -65,7 +65,7 @@ def test_register_retries_until_the_rate_limit_allows_a_call() -> None:
     )
 
 
-def test_node_info_does_not_retry() -> None:
+def test_node_info_step_does_not_retry_a_failed_call() -> None:
     assert_passes(
         """
         - refresh: {node: i-1}
@@ -273,7 +273,7 @@ def test_call_invokes_any_rpc_and_resolves_created_resources_by_name() -> None:
     """)
 
 
-def test_call_is_sent_to_the_given_node() -> None:
+def test_call_step_is_sent_to_the_given_node() -> None:
     assert_passes("""
         - create_volume: {name: data}
         - publish: {node: i-1, volume: data}

@@ -50,7 +50,7 @@ def test_restoring_a_snapshot_reloads_the_co_records() -> None:
     )
 
 
-def test_attach_and_detach_take_a_count() -> None:
+def test_attach_and_detach_steps_accept_a_disk_count() -> None:
     assert_passes(
         """
         - attach: {instance: i-2, count: 2}

@@ -1,4 +1,4 @@
-"""No assertion passes silently without evidence, on a private or a remote server."""
+"""A story assertion that has no calls to check fails or warns, on private and remote servers."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ LOWER_BOUNDS = [
 
 
 @pytest.mark.parametrize("event", EVENTS)
-def test_assertions_about_a_call_before_an_event(verdicts, event):
+def test_assertions_do_not_pass_wrongly_after_the_journal_loses_a_call(verdicts, event):
     starts_window = event not in ("overflow", "restart")
     expected = {
         **{item % f"{MATCH}, after: start": "fails" for item in UPPER_BOUNDS},
@@ -107,7 +107,7 @@ def test_assertions_about_a_call_before_an_event(verdicts, event):
         ("note: unchanged_retry", 'did you mean "unchanged-retry"?'),
     ],
 )
-def test_misspelled_name_in_a_filter(verdicts, condition, expected):
+def test_misspelled_name_in_a_filter_warns_or_fails(verdicts, condition, expected):
     results = verdicts([CREATE], [item % condition for item in UPPER_BOUNDS + LOWER_BOUNDS])
 
     upper, lower = results[: len(UPPER_BOUNDS)], results[len(UPPER_BOUNDS) :]
@@ -115,14 +115,14 @@ def test_misspelled_name_in_a_filter(verdicts, condition, expected):
     assert {result for result, _ in lower} == {"fails"}
 
 
-def test_blank_value_in_a_filter(verdicts):
+def test_blank_value_in_a_filter_warns(verdicts):
     assertions = [item % f"rpc: {blank} " for item in LOWER_BOUNDS for blank in ("", "null", '""')]
 
     assert {result for result, _ in verdicts([CREATE], assertions)} == {"warns"}
 
 
 @pytest.mark.parametrize("key", [*Expect.model_fields, "OK"])
-def test_blank_expectation(verdicts, key):
+def test_blank_expectation_warns_or_fails(verdicts, key):
     [(result, _)] = verdicts([], [f"{{register: {{node: i-1}}, expect: {{{key}: }}}}"])
 
     assert result == ("fails" if key == "effective_limit" else "warns")
@@ -185,14 +185,14 @@ NO_DISKS = "add_fault: {rpc: CreateVolume, code: INTERNAL}"
         ),
     ],
 )
-def test_step_with_little_or_no_evidence(verdicts, steps, expected, text):
+def test_step_that_checks_little_or_nothing_gets_the_right_verdict(verdicts, steps, expected, text):
     [(result, message)] = verdicts(steps[:-1], steps[-1:])
 
     assert result == expected, message
     assert text in message
 
 
-def test_matrix_covers_every_rpc_that_returns_a_verdict():
+def test_every_assertion_rpc_is_tested_with_missing_calls():
     verbs = {verb for verb, rpc in RPCS.items() if "met" in rpc.output_type.fields_by_name}
 
     assert verbs == {"expect_calls", "verify_rules", "expect_no_leaks"}

@@ -132,7 +132,7 @@ def test_background_call_interrupted_by_a_restart_is_unavailable(
     assert failures(server, story) == []
 
 
-def test_node_without_a_socket_is_reached_through_another_socket() -> None:
+def test_node_without_a_socket_is_reached_through_the_socket_of_another_node() -> None:
     story = load_story(
         """
         - register: {node: i-1}

@@ -82,7 +82,7 @@ def results(story, *, strict):
 
 
 @pytest.mark.parametrize("name", STORIES)
-def test_story_passes_in_strict_mode(name):
+def test_story_that_uses_names_in_place_of_ids_passes_in_strict_mode(name):
     steps = results(STORIES[name], strict=True)
 
     assert {item.step.line: item.mismatches for item in steps if not item.passed} == {}
