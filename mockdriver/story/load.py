@@ -16,7 +16,7 @@ from mockdriver.validation.errors import Diagnostic, ScenarioErrors
 class PlayableScenario(LoadedScenario):
     story: tuple[Step, ...]
     fault_origins: tuple[Diagnostic, ...] = ()
-    """The place of each of the scenario's faults in the file."""
+    """The position of each of the scenario's faults in the file."""
 
 
 def load(file_or_name: str, *, story: bool = True) -> PlayableScenario:

@@ -86,7 +86,10 @@ class _Parsed(NamedTuple):
 
 
 def with_all_requests(step: Step) -> Step:
-    """Expand the counts in a step, which is worthwhile only once the whole file is valid."""
+    """Return the step with its `count` arguments expanded into requests.
+
+    Large counts are slow to expand, so call this only after the whole file has been validated.
+    """
     if step.verb not in MULTIPLIERS:
         return step
     arguments = {key: as_text(value) for key, value in step.raw_arguments.items()}
@@ -114,7 +117,7 @@ class StoryReader:
                 self._names["zone"] = dict.fromkeys(zone.name for zone in store.zones)
 
     def steps(self) -> tuple[Step, ...]:
-        """Return the steps, whose counts `with_all_requests` still has to expand."""
+        """Return the steps. Pass each one to `with_all_requests` to expand its counts."""
         story: list[Any] = []
         with self._report.catching(("story",)):
             story = validate(list[Any] | None, self._report.document.section("story")) or []
@@ -125,7 +128,7 @@ class StoryReader:
         return self.read(story)
 
     def read(self, story: list[Any], *, skip_aliases: bool = False) -> tuple[Step, ...]:
-        """Validate steps. Repeating a step adds no error, unless it is a background step."""
+        """Validate steps. A repeated step causes no new error, unless it is a background step."""
         steps, skipped = [], set[int]()
         for index, data in enumerate(story):
             if id(data) not in skipped:
@@ -267,7 +270,7 @@ class StoryReader:
             self._report.warn(path, warning)
 
     def _track_background(self, verb: str, arguments: Any, path: Path) -> tuple[str, str | None]:
-        """Return the background step's name, if any, and the verb whose result this step has."""
+        """Return the background step's name, if any, and the verb that `expect` applies to."""
         if isinstance(arguments, Collect):
             if not self._background:
                 text = 'there is no background step to collect; start one with "wait: false"'

@@ -44,7 +44,8 @@ def expand(verb: str, arguments: _Arguments) -> _Calls:
 def with_small_counts(verb: str, arguments: _Arguments) -> _Arguments:
     """Return the arguments with each count that multiplies the work reduced to at most 1.
 
-    They are valid if the original ones are. Raises InvalidInput for an invalid count.
+    This makes validation cheap: the reduced arguments are valid if the original arguments are.
+    Raises InvalidInput for an invalid count.
     """
     return arguments | {
         key: str(min(validate(_Count, arguments[key], key), 1))
