@@ -19,7 +19,7 @@ os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
 
 
 class _Entry(NamedTuple):
-    """`module` defines the command, as a function named after it.
+    """A lazily imported command. `module` defines a function with the command's name.
 
     `summary` repeats the first line of the command's help, so that `--help` imports no command.
     tests/cli/test_program.py compares the two. A command without a summary is hidden.

@@ -16,7 +16,7 @@ _NUMBERS = {
 
 
 def _check_numbers(ctx: click.Context, parameter: click.Parameter, values: Sequence[str]) -> None:
-    """Accept only the numbers that CSI assigned, for which the flag has no effect."""
+    """Reject capability numbers other than those that CSI assigned. The flag has no effect."""
     assigned = [f"{name}={number}" for name, number in _NUMBERS.items()]
     reason = f"CSI 1.14.0 assigned {' and '.join(assigned)}"
     for value in values:

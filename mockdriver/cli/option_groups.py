@@ -11,7 +11,10 @@ _OTHER = "Other options"
 
 
 class GroupedCommand(click.Command):
-    """`groups` maps each heading to its flags, in order. The remaining options come last."""
+    """A command whose help lists options under headings.
+
+    `groups` maps each heading to its flags, in order. The remaining options come last.
+    """
 
     def __init__(
         self, *arguments: Any, groups: Mapping[str, Sequence[str]], **settings: Any

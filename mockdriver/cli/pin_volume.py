@@ -1,6 +1,6 @@
 """``mockdriver pin-volume``, which keeps the controller on the node that has its state file.
 
-The volume's nodeAffinity does that while the driver is installed. Uninstalling deletes the volume,
+While the driver is installed, the volume's nodeAffinity pins the pod. Uninstalling deletes the PV,
 so the node is also recorded on a Lease that the manifests do not contain. Unlike a ConfigMap, a
 Lease can be created with PUT, which lets RBAC restrict the permission to one name.
 """
@@ -180,7 +180,7 @@ class _Placement:
         return click.ClickException(message)
 
     def _emit_event(self, message: str) -> None:
-        with suppress(KubeApiError):  # The message is in the log too.
+        with suppress(KubeApiError):  # The Event is optional: the message is also logged.
             pod = self.api.request("GET", self._pod_path)["metadata"]
             now = f"{datetime.fromtimestamp(WallRuntime().epoch_seconds, UTC):%Y-%m-%dT%H:%M:%SZ}"
             event = {

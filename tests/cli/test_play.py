@@ -285,7 +285,7 @@ def test_file_without_a_story_fails_in_strict_mode(directory: Path) -> None:
     assert json.loads(record)["mismatches"] == ["empty.yaml: the scenario has no story"]
 
 
-def test_directory_is_searched_recursively_in_order(directory: Path) -> None:
+def test_play_searches_a_directory_recursively_in_path_order(directory: Path) -> None:
     for name in ("sub/more.yml", ".hidden/skipped.yaml", "sub/notes.txt"):
         (directory / name).parent.mkdir(exist_ok=True)
         (directory / name).write_text(STORY)

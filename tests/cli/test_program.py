@@ -51,13 +51,13 @@ def test_help_lists_all_commands(arguments: tuple[str, ...]) -> None:
 
 
 @pytest.mark.parametrize("name", [name for name in COMMANDS if name != "pin-volume"])
-def test_summary_is_the_first_line_of_the_help(name: str) -> None:
+def test_command_summary_matches_the_first_line_of_its_help(name: str) -> None:
     command = main.get_command(click.Context(main), name)
 
     assert COMMANDS[name].summary == command.help.partition("\n")[0]
 
 
-def test_help_imports_no_command() -> None:
+def test_top_level_help_imports_no_command_module() -> None:
     script = (
         "import sys; from mockdriver.cli import main; main(['--help'], standalone_mode=False); "
         "print([name for name in sys.modules if name.startswith(('mockdriver.cli.', 'grpc'))])"

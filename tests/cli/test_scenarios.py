@@ -99,7 +99,9 @@ def test_printing_an_unknown_scenario_suggests_a_name() -> None:
         (b"scenario: mine\n", "csi-sanity"),
     ],
 )
-def test_only_a_scenario_file_hides_a_built_in_scenario(tmp_path, monkeypatch, content, file):
+def test_only_a_scenario_file_takes_precedence_over_a_built_in_of_the_same_name(
+    tmp_path, monkeypatch, content, file
+):
     monkeypatch.chdir(tmp_path)
     path = tmp_path / "csi-sanity"
     if content is None:

@@ -120,7 +120,7 @@ def test_wait_survives_server_replacement(directory: Path) -> None:
         second.stop(0)
 
 
-def test_missing_health_service_fails_immediately(directory: Path) -> None:
+def test_wait_fails_immediately_without_a_health_service(directory: Path) -> None:
     with ThreadPoolExecutor(1) as pool:
         other = grpc.server(pool)
         other.add_insecure_port(grpc_target(directory / "s"))
@@ -137,7 +137,7 @@ def test_missing_health_service_fails_immediately(directory: Path) -> None:
     ("path_exists", "problem"),
     [(False, "the socket does not exist"), (True, "the server does not respond")],
 )
-def test_timeout_reports_why_the_server_is_not_ready(
+def test_wait_timeout_reports_why_the_server_is_not_ready(
     directory: Path, path_exists: bool, problem: str
 ) -> None:
     if path_exists:
@@ -163,7 +163,7 @@ def test_invalid_option_error_states_the_expected_format(arguments: list[str], r
     assert reason in result.stderr
 
 
-def test_endpoint_is_read_from_csi_endpoint_variable(directory: Path) -> None:
+def test_wait_reads_the_endpoint_from_the_csi_endpoint_variable(directory: Path) -> None:
     runner = CliRunner(env={"CSI_ENDPOINT": f"unix://{directory}/s", "MOCKDRIVER_TIMEOUT": "1ms"})
 
     assert f"unix://{directory}/s" in runner.invoke(main, ["wait"]).stderr
