@@ -31,7 +31,7 @@ PROTO_FILES = sorted(
 )
 # The inputs of the editable install.
 PROJECT_FILES = ("pyproject.toml", "hatch_build.py", "tools/client_generator.py", *PROTO_FILES)
-# The outputs of the editable install. It is repeated if any is missing.
+# The outputs of the editable install. The install is repeated if any output is missing.
 PROJECT_OUTPUTS = (
     *(
         file.replace(".proto", ending)

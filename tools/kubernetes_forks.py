@@ -23,7 +23,7 @@ STAGING = Path("staging") / "src" / "k8s.io"
 
 @dataclass(frozen=True)
 class Forks:
-    """Local source directories by module path. Usually, there are none."""
+    """Local source directories that replace pinned modules, by module path. Usually empty."""
 
     directories: dict[str, Path]
 

@@ -41,7 +41,7 @@ _SUITE_SUBSTITUTES = {
     "agnhost": _AGNHOST,
     "busybox": _BASH,
     "glibc-dns-testing": _BASH,
-    "nginx": _BASH,  # it is used for its shell
+    "nginx": _BASH,  # the tests use only this image's shell
 }
 """Local substitutes for the images that Kubernetes' storage suite uses."""
 
@@ -100,7 +100,7 @@ def main(command_of: Callable[[str], list[str]] = lambda name: [str(BINARIES / n
         }
         with tempfile.TemporaryDirectory() as release:
             if extract_first_release(Path(release)):
-                # The image does not use this file, but a difference would repeat the pip layers.
+                # The image does not use dev.lock, but an older copy would rebuild the pip layers.
                 shutil.copy(ROOT / "requirements/dev.lock", Path(release, "requirements"))
                 file = Path(release, "Dockerfile").read_text(encoding="utf-8")
                 built[FIRST_RELEASE_DRIVER] = _build(FIRST_RELEASE_DRIVER, Path(release), file)
@@ -196,7 +196,7 @@ def _unpack(built: dict[str, str], aliases: dict[str, str]) -> None:
             # Unlike an OCI layout, this format does not compress the layers.
             _buildah("push", "--quiet", image, f"docker-archive:{archives}/{number}.tar:{image}")
         _write_stamp(UNPACKED, "")
-        if not previous:  # also after an interrupted import
+        if not previous:  # the first import, or the last one was interrupted
             shutil.rmtree(UNPACKED, ignore_errors=True)
         unshare = ("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
         names = [argument for name, image in aliases.items() for argument in (image, name)]
