@@ -73,12 +73,13 @@ class CloudCore:
         for zone in disk.zones:
             used_gib = previous.size_gib if previous and zone in previous.zones else 0
             type_used_gib = used_gib if previous and previous.type == disk.type else 0
-            for free_bytes, needed_gib in (
-                (self.store.available_bytes(zone), disk.size_gib - used_gib),
-                (self.store.type_available_bytes(zone, disk.type), disk.size_gib - type_used_gib),
-            ):
-                if free_bytes is not None and needed_gib > to_gib(free_bytes):
-                    raise ZoneFull(zone, needed_gib, to_gib(free_bytes))
+            free_gib = to_gib(self.store.available_bytes(zone))
+            if disk.size_gib - used_gib > free_gib:
+                raise ZoneFull(zone, disk.size_gib - used_gib, free_gib)
+            type_free_bytes = self.store.type_available_bytes(zone, disk.type)
+            needed_gib = disk.size_gib - type_used_gib
+            if disk.type and type_free_bytes is not None and needed_gib > to_gib(type_free_bytes):
+                raise ZoneFull.for_disk_type(disk.type, zone, needed_gib, to_gib(type_free_bytes))
 
     @contextmanager
     def watching(self, attachment: Attachment, caller: CallContext) -> Iterator[None]:

@@ -227,6 +227,17 @@ class ZoneFull(CloudError):
     available_gib: Gib
     text = "zone {zone} has {available_gib:size} free, but {size_gib:size} is needed"
 
+    @classmethod
+    def for_disk_type(cls, disk_type: str, zone: str, size_gib: Gib, available_gib: Gib) -> Self:
+        """Return the error for a zone that has capacity left, but not for this disk type."""
+        error = cls(zone, size_gib, available_gib)
+        vars(error)["disk_type"] = disk_type
+        error.text = (
+            "zone {zone} has {available_gib:size} free for disk type {disk_type}, "
+            "but {size_gib:size} is needed"
+        )
+        return error
+
 
 class DiskSnapshotNotReady(CloudError):
     id: str

@@ -2,7 +2,7 @@
 
 import pytest
 
-from mockdriver.cloud.errors import DiskTypeInUse, DiskTypeNotFound, InstanceNotRunning
+from mockdriver.cloud.errors import DiskTypeInUse, DiskTypeNotFound, InstanceNotRunning, ZoneFull
 from mockdriver.testing import start
 from tests.driver.scenario_driver import ScenarioDriver
 from tests.driver.small_driver import assert_ok, capability
@@ -103,3 +103,12 @@ def test_features_survive_a_restart_and_an_export(tmp_path, provider):
         assert observable_state(mock) == before
         mock.control.state.LoadScenario(yaml=mock.control.state.ExportScenario().yaml)
         assert observable_state(mock) == before
+
+
+def test_capacity_error_names_the_disk_type_only_if_the_type_is_the_limit():
+    driver = ScenarioDriver(capacity_gib=20, disk_types={"slow": {"capacity_gib": 5}})
+    with pytest.raises(ZoneFull, match="5 GiB free for disk type 'slow', but 6 GiB is") as error:
+        driver.control("AddDisk", id="d", type="slow", size_gib=6, zone="z")
+    assert error.value.zone == "z"  # CreateVolume reads the zone in order to try another.
+    with pytest.raises(ZoneFull, match=r"has 20 GiB free, but 21 GiB is needed"):
+        driver.control("AddDisk", id="d", type="slow", size_gib=21)
