@@ -222,14 +222,13 @@ class CloudService:
         return _with_warning(response, warning)
 
     def _resolve(self, type_name: str | None) -> instance_types.Resolved:
-        """Resolve a real instance type. Raises InstanceTypeNotFound if it needs a definition."""
+        """Resolve an instance type name. Raises InstanceTypeNotFound with a hint if unknown."""
 
         def resolve(store: Store) -> instance_types.Resolved:
             resolved = instance_types.resolve(store, type_name)
             if type_name and not resolved.type and type_name not in store.instance_types:
                 problem = instance_types.unknown_type_error(store, type_name)
-                if isinstance(problem, str):
-                    raise InstanceTypeNotFound.with_message(problem)
+                raise InstanceTypeNotFound.with_message(str(problem))
             return resolved
 
         return self._state.cloud.inspect(resolve)
@@ -319,7 +318,9 @@ class CloudService:
         changes = to_dict(request, "force")
         if "type" in changes:
             changes["type"] = request.type or None
-        new_type, warning = self._resolve(changes.get("type"))
+        # An instance may keep a type that was removed, so only a different type must exist.
+        old_type = self._state.cloud.inspect(lambda store: store.instances[request.id].type)
+        new_type, warning = self._resolve(None if request.type == old_type else changes.get("type"))
         instance = self._operator.change_instance(
             request.id,
             lambda current: apply_changes(current, NewInstance, changes),

@@ -113,3 +113,16 @@ def test_a_story_can_still_define_a_disk_type_that_the_provider_has():
     assert driver.control("AddDiskType", name="pd-extreme", replicas=2).replicas == 2
     with pytest.raises(AlreadyExists):
         driver.control("AddDiskType", name="pd-extreme")
+
+
+@pytest.mark.parametrize(("rpc", "id"), [("AddInstance", "new"), ("ChangeInstance", "i-1")])
+def test_misspelled_instance_type_in_a_control_request_gets_a_suggestion(rpc, id):
+    driver = ScenarioDriver(provider="aws", instances=[{"id": "i-1", "type": "m5.xlarge"}])
+    with pytest.raises(InstanceTypeNotFound, match=r'did you mean "m5\.xlarge"'):
+        driver.control(rpc, id=id, type="m5.xlrge")
+
+
+def test_change_instance_may_repeat_a_type_that_was_removed():
+    driver = ScenarioDriver(instance_types={"old": {}}, instances=[{"id": "i-1", "type": "old"}])
+    driver.control("RemoveInstanceType", name="old", force=True)
+    assert driver.control("ChangeInstance", id="i-1", type="old").type == "old"
