@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 from datetime import UTC
 
+from mockdriver.client.calls import Call
 from mockdriver.client.control_rpcs import Diagnostics
 from mockdriver.control.v1 import diagnostics_pb2
 from mockdriver.message_text import printable
@@ -14,6 +15,8 @@ MAX_RELEVANT = 3
 """How many volumes, and how many nodes, `relevant_timelines` selects."""
 
 _LABELS = {"change": "out-of-band", "fault": "fault"}
+_NAMED = 3
+"""The rank of a resource that the failure names, which is above every severity."""
 _INDENT = " " * 27
 
 
@@ -74,11 +77,11 @@ def relevant_timelines(
         # A node's timeline adds nothing to that of a volume, unless the node itself is the problem.
         about_node = not event.volume_id or event.call.code == "RESOURCE_EXHAUSTED"
         for ranks, name, rank in (
-            (volumes, event.volume_id, severity),
+            (volumes, event.volume_id, _NAMED if words & _aliases(event) else severity),
             (nodes, event.node_id, severity if about_node else 0),
         ):
             if name:
-                current = (3 if name in words else rank, position)
+                current = (_NAMED if name in words else rank, position)
                 ranks[name] = max(ranks.get(name, current), current)
     ranked = [
         (field, name, ranks[name][0])
@@ -99,6 +102,15 @@ def relevant_timelines(
         )
         for field, name, _ in chosen
     ]
+
+
+def _aliases(event: diagnostics_pb2.TimelineEvent) -> set[str]:
+    """Return the CSI name and snapshot ID by which a message may refer to an event's volume."""
+    if event.rpc not in ("CreateVolume", "CreateSnapshot"):
+        return set()
+    call = Call(event.call)
+    snapshot_id = call.response.get("snapshot", {}).get("snapshot_id", "")
+    return {call.request.get("name", ""), snapshot_id} - {""}
 
 
 def _severity(event: diagnostics_pb2.TimelineEvent) -> int:

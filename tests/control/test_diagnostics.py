@@ -10,6 +10,7 @@ from click.testing import CliRunner
 
 from mockdriver.cli.ctl import ctl
 from mockdriver.client import ControlError, CsiError
+from mockdriver.client.timeline import relevant_timelines
 from mockdriver.control.diagnostics import changes
 from tests.control.small_server import SmallServer
 from tests.requests import create, publish
@@ -189,6 +190,16 @@ def test_ctl_accepts_a_volume_or_a_node_and_escapes_text(mockdriver):
     typo = run("pvc1", "--strict")
     assert (typo.exit_code, "pvc-1" in typo.stderr) == (1, True)
     assert run("limit=-1").exit_code == 2
+
+
+def test_failure_message_selects_a_volume_by_its_name_or_snapshot(mockdriver):
+    volume = new_volume(mockdriver, "pvc-1")
+    response = mockdriver.csi.controller.CreateSnapshot(name="s", source_volume_id=volume)
+    new_volume(mockdriver, "pvc-2")
+
+    for name in ("pvc-1", response.snapshot.snapshot_id):
+        [timeline] = relevant_timelines(mockdriver.control.diagnostics, f"'{name}' remains")
+        assert timeline.original.title == f"volume {volume} (pvc-1)"
 
 
 def test_search_and_problem_groups(mockdriver):
