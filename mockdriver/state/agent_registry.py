@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from mockdriver.cloud.errors import quoted
@@ -28,6 +28,13 @@ class DataLocation:
     """The node that published it last."""
     source: str = ""
     """The volume that it is a snapshot or clone of, until it is first published."""
+    deleted: bool = False
+    """A state snapshot restored the volume after its data was deleted. A publish clears this."""
+
+    @property
+    def was_written(self) -> bool:
+        """Whether the volume, or the volume that it was copied from, has been published."""
+        return bool(self.latest or self.source)
 
 
 AGENT, LOCATION = "agent", "data_location"
@@ -72,13 +79,15 @@ class AgentRegistry(Contents):
         """Record a stage or a publish. Return why the volume lacks its data, if it does."""
         with self._lock:
             location = self._locations.get(id, DataLocation())
-            if location.latest == node and not location.source:
+            if location.latest == node and not (location.source or location.deleted):
                 return None if had_data else "this node did not keep the data"
             if not published:
                 if id not in self._locations:
                     self.apply({(LOCATION, id): location})
                 return None
             self.apply({(LOCATION, id): DataLocation(latest=node)})
+        if location.deleted:
+            return "it was deleted after the state snapshot was saved, and a restore omits data"
         if location.source:
             return (
                 f"it is a copy of volume {quoted(location.source)}, and copying data requires a "
@@ -91,6 +100,21 @@ class AgentRegistry(Contents):
             )
         return None
 
+    def locations(self) -> dict[str, DataLocation]:
+        with self._lock:
+            return dict(self._locations)
+
+    def mark_deleted_since(self, saved: Mapping[str, DataLocation]) -> None:
+        """Mark the volumes whose data has been deleted since `locations` returned `saved`."""
+        with self._lock:
+            self.apply(
+                {
+                    (LOCATION, id): replace(location, deleted=True)
+                    for id, location in saved.items()
+                    if location.was_written and id not in self._locations
+                }
+            )
+
     def tracks_blocks(self, id: str) -> bool:
         return id not in self._locations
 
@@ -98,7 +122,7 @@ class AgentRegistry(Contents):
         with self._lock:
             for source, id in copies.items():
                 location = self._locations.get(source, DataLocation())
-                if location.latest or location.source:
+                if location.was_written:
                     self.apply({(LOCATION, id): DataLocation(source=location.source or source)})
 
     def remove(self, id: str) -> None:

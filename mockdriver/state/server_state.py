@@ -24,7 +24,7 @@ from mockdriver.runtime import Runtime
 from mockdriver.scenario.joining import CannotJoin, ensure_instance
 from mockdriver.scenario.model import LoadedScenario
 from mockdriver.state.agent_presence import AgentPresence
-from mockdriver.state.agent_registry import AgentRegistry
+from mockdriver.state.agent_registry import AgentRegistry, DataLocation
 from mockdriver.validation.errors import InvalidInput, unknown_name_error
 
 PARTS = ("cloud", "driver", "faults", "journal", "clock")
@@ -74,6 +74,8 @@ class StateSnapshot:
     cloud: CloudSnapshot
     mounts: MountsState
     faults: FaultsSnapshot
+    data_locations: dict[str, DataLocation]
+    """Used only to warn about volumes that a restore brings back without their data."""
 
 
 class ServerState:
@@ -196,6 +198,7 @@ class ServerState:
             self._require_no_agent_mounts()
             with self._driver_stopped(self.loaded, caller):
                 self.restore_cloud(snapshot.cloud, snapshot.mounts, gone)
+                self.agents.mark_deleted_since(snapshot.data_locations)
                 self.faults.restore(snapshot.faults)
                 self.journal.clear()
             return snapshot
@@ -314,6 +317,7 @@ class ServerState:
             cloud=self.cloud.snapshot(),
             mounts=self.mounts.state(),
             faults=self.faults.snapshot(),
+            data_locations=self.agents.locations(),
         )
 
     @contextmanager

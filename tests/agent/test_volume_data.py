@@ -104,6 +104,30 @@ def test_missing_data_is_reported_after_a_move_a_clone_and_a_wipe(cluster, tmp_p
     wait_until(lambda: "did not keep the data" in cluster.server.log(), "the warning is logged")
 
 
+def test_missing_data_is_reported_after_a_state_snapshot_restores_a_deleted_volume(cluster):
+    cluster.start()
+    node = local_agent(cluster, "a")
+    deleted, kept, unused = (cluster.create(name) for name in ("deleted", "kept", "unused"))
+    for volume in (deleted, kept):
+        write(mounted_file(node, volume), "hello")
+        node.unmount(volume)
+    cluster.control.state.SaveSnapshot(name="before")
+    cluster.delete(deleted)
+    cluster.delete(unused)
+    wait_until(lambda: not (cluster.directory / "a" / deleted).exists(), "the data is removed")
+
+    cluster.control.state.RestoreSnapshot(name="before")
+
+    assert read(mounted_file(node, kept)) == "hello"
+    assert not mounted_file(node, unused).exists()
+    for _ in range(2):  # Only the first mount causes a warning.
+        assert not mounted_file(node, deleted).exists()
+        node.unmount(deleted)
+    (warning,) = cluster.warnings()
+    assert f"volume {deleted!r} came up on node 'a' without its data" in warning
+    assert "deleted after the state snapshot was saved" in warning
+
+
 def test_shared_data_follows_a_move_and_appears_in_a_clone(cluster, tmp_path):
     flags = bind(tmp_path / "shared")
     cluster.start(*flags, scenario=None)
