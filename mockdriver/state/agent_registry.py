@@ -13,6 +13,8 @@ from mockdriver.driver.mounts.ownership import LEGACY
 from mockdriver.runtime import Runtime
 from mockdriver.state.ownership_ledger import CLAIM, SERVER, Claim, OwnershipLedger
 
+_NOT_KEPT = "this node did not keep the data; check the agent's --volumes-dir and --node-mounts"
+
 
 @dataclass(frozen=True, slots=True)
 class AgentRecord:
@@ -80,7 +82,7 @@ class AgentRegistry(Contents):
         with self._lock:
             location = self._locations.get(id, DataLocation())
             if location.latest == node and not (location.source or location.deleted):
-                return None if had_data else "this node did not keep the data"
+                return None if had_data else _NOT_KEPT
             if not published:
                 if id not in self._locations:
                     self.apply({(LOCATION, id): location})

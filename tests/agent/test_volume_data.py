@@ -100,7 +100,7 @@ def test_missing_data_is_reported_after_a_move_a_clone_and_a_wipe(cluster, tmp_p
     moved, cloned, wiped = cluster.warnings()
     assert "it was last used on node 'a'" in moved
     assert f"it is a copy of volume {volume!r}" in cloned
-    assert "did not keep the data" in wiped
+    assert "did not keep the data; check the agent's --volumes-dir" in wiped
     wait_until(lambda: "did not keep the data" in cluster.server.log(), "the warning is logged")
 
 
