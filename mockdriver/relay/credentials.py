@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import hmac
+import logging
 import re
-from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 
@@ -18,6 +18,8 @@ REVIEW_SECONDS = 300
 
 _CACHED_TOKENS = 10_000
 _NODE_CLAIM = "authentication.kubernetes.io/node-name"
+
+_log = logging.getLogger("mockdriver")
 
 
 class Unauthenticated(Exception):
@@ -50,12 +52,18 @@ class TokenFile:
     def __init__(self, path: Path) -> None:
         self._path = path
         self._token = read_token(path)
+        self._has_warned = False
 
     def read(self) -> str:
-        # Keep the previous token while the file is replaced. A pipe can be read only once.
-        with suppress(TokenFileError, OSError):
-            if self._path.is_file():
+        """Reread the token. A rotation is not atomic, so an unusable file keeps the old token."""
+        try:
+            if self._path.is_file() or not self._path.exists():  # A pipe can be read only once.
                 self._token = read_token(self._path)
+                self._has_warned = False
+        except (TokenFileError, OSError) as error:
+            if not self._has_warned:
+                self._has_warned = True
+                _log.warning("%s; keeping the previous token until the file has a new one", error)
         return self._token
 
 

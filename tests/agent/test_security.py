@@ -13,6 +13,7 @@ from mockdriver.driver.mounts.directory_targets import DirectoryTargets
 from mockdriver.driver.mounts.targets import Target
 from mockdriver.endpoint import TcpAddress, parse_host_port
 from mockdriver.relay import relay_pb2 as pb
+from mockdriver.relay.credentials import TokenFile
 from mockdriver.relay.protocol import TARGET
 from mockdriver.runtime import WallRuntime
 from mockdriver.server.agent_port import AgentPort
@@ -60,6 +61,22 @@ def test_rotated_token_replaces_the_old_one_without_a_restart(cluster, token, tm
         assert rpc_error(relay, stale, "NodeGetInfo").code() is Code.UNAUTHENTICATED
         token.unlink()
         assert relay(client, "NodeGetInfo")[0].response
+
+
+@pytest.mark.parametrize(
+    "damage", [lambda path: path.write_text(""), lambda path: path.unlink()], ids=["empty", "gone"]
+)
+def test_unusable_token_file_keeps_the_previous_token_and_warns_once(token, caplog, damage):
+    file = TokenFile(token)
+
+    for warnings, value in enumerate(["correct", "rotated"], start=1):
+        token.write_text(value)
+        assert file.read() == value
+        damage(token)
+        assert [file.read(), file.read()] == [value, value]
+        assert len(caplog.messages) == warnings
+        assert str(token) in caplog.messages[-1]
+        assert "keeping the previous token" in caplog.messages[-1]
 
 
 def test_agent_that_starts_first_still_logs_a_tls_error(cluster, tmp_path):
