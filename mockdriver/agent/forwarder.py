@@ -48,6 +48,10 @@ class Forwarder:
             self._fail(context, error)
 
     def _relay(self, call: pb.Call, context: grpc.ServicerContext, storage: NodeStorage) -> bytes:
+        """Send a call to the controller, and run the file operations that the controller requests.
+
+        `AgentsService._relay` in mockdriver/relay/service.py is the other end of the stream.
+        """
         outgoing: SimpleQueue[pb.AgentMessage | None] = SimpleQueue()
         outgoing.put(pb.AgentMessage(call=call))
         timeout = min(context.time_remaining(), MAX_CALL_SECONDS)

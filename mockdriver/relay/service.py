@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import logging
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from itertools import islice
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 import grpc
 
@@ -45,6 +45,7 @@ _CODES: dict[type[Exception], grpc.StatusCode] = {
     ChangeNotKept: grpc.StatusCode.UNAVAILABLE,
 }
 
+_RelayedHandler = Callable[[bytes, grpc.ServicerContext, RelayedContext], bytes]
 _Message = TypeVar("_Message")
 
 _log = logging.getLogger("mockdriver")
@@ -124,6 +125,7 @@ class AgentsService:
     def _relay(
         self, messages: Iterator[pb.AgentMessage], context: grpc.ServicerContext, send: Send
     ) -> None:
+        """Serve a CSI call from `Forwarder._relay` in mockdriver/agent/forwarder.py."""
         state = self._state
         with self._authenticated(context) as node:
             call = _first(messages).call
@@ -139,13 +141,17 @@ class AgentsService:
             send(pb.ControllerMessage(response=response))
             send(None)
 
-    def _handler(self, node: str, rpc: str) -> Any:
+    def _handler(self, node: str, rpc: str) -> _RelayedHandler:
+        """Return the `RpcPipeline` handler for an RPC of the node's `NodeService` or of Identity.
+
+        See mockdriver/driver/pipeline.py and mockdriver/driver/node.py.
+        """
         if node not in self._state.agents.nodes:
             raise NodeUnavailable(f"node {quoted(node)} has not joined the controller yet")
         self._state.rejoin_if_missed(node)
         for handlers in self._state.driver.handlers(node, Role.NODE).values():
             if rpc in handlers:
-                return handlers[rpc]
+                return cast("_RelayedHandler", handlers[rpc])
         raise PermissionDenied(f"agents can call only Identity and Node RPCs, not {quoted(rpc)}")
 
     @contextmanager

@@ -58,7 +58,13 @@ class Amount(NamedTuple):
 class Targets:
     """Makes volumes appear at paths. This base class touches no files (`--node-mounts none`).
 
-    Operations are idempotent and report failures as a DriverError.
+    Operations are idempotent and report failures as a DriverError. The implementations are:
+
+    * `DirectoryTargets` (directory_targets.py), for `--node-mounts directory`
+    * `BindTargets` (bind_targets.py), for `--node-mounts bind`. A server uses its subclass
+      `OwnedTargets` (mockdriver/state/owned_volumes.py).
+    * `RemoteTargets` (mockdriver/relay/relayed_call.py), which sends each operation to the agent
+      that relayed the call
     """
 
     def stage(self, target: Target) -> None:
