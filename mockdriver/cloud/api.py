@@ -104,7 +104,7 @@ class CloudApi:
             return self.state()
 
     def state(self) -> list[Meter]:
-        """Like `meters`, for a caller that already holds the lock."""
+        """Return a copy of each API's counters. The caller must already hold the lock."""
         return [copy(meter) for meter in self._meters.values()]
 
     def restore(self, state: list[Meter], later_seconds: float) -> None:
@@ -184,7 +184,7 @@ class CloudApi:
     ) -> Page[DiskDescription]:
         """Describe up to `limit` disks after position `after`, in creation order.
 
-        Boot disks are omitted. With `unhealthy`, so are disks without a health condition. This
+        Boot disks are omitted. With `unhealthy`, healthy disks are omitted too. Each page
         counts as a describe_disks call. Pages are cached until a disk or an attachment changes.
         """
         with self._begin_call("describe_disks", caller) as store:
@@ -241,7 +241,7 @@ class CloudApi:
                 if tags and not attachment.tags.keys() & tags.keys():
                     attachment = attaching.adopt(store, attachment, tags, precondition)
             if attachment.pending is not None:
-                caller.reserve()  # If this raises, the attach is rolled back.
+                caller.reserve()  # If the server is overloaded, the attach is rolled back.
             return attachment
 
     def detach(self, disk: str, instance: str, caller: CallContext) -> Attachment | None:
@@ -252,7 +252,7 @@ class CloudApi:
                 attaching.check_idle(store, instance)
             detaching = self._core.detach(disk, instance)
             if detaching is not None:
-                caller.reserve()  # If this raises, the detach is rolled back.
+                caller.reserve()  # If the server is overloaded, the detach is rolled back.
             return detaching
 
     def create_disk(
@@ -360,7 +360,7 @@ class CloudApi:
             ]
 
     def delete_snapshots(self, ids: list[str], caller: CallContext) -> None:
-        """Delete snapshots, all or none; raises DiskSnapshotNotFound."""
+        """Delete snapshots atomically. Raises DiskSnapshotNotFound if any id is unknown."""
         with self._begin_call("delete_snapshot", caller) as store:
             for id in ids:
                 store.snapshots.remove(id)

@@ -80,7 +80,7 @@ def adopt(
     """Take ownership of an out-of-band attachment by adding the caller's tags to it."""
     if precondition is not None:
         # Only the caller's own attachments can conflict. Other out-of-band attachments did not
-        # prevent this one from being created.
+        # prevent the adopted attachment from being created.
         others = _others(store, attachment.disk, attachment.instance)
         precondition(
             store.disks[attachment.disk],

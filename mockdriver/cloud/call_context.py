@@ -18,7 +18,7 @@ class Peer(Protocol):
 
 
 class CallContext:
-    """Lets one call block. The call is canceled when its `peer` disconnects or times out."""
+    """The wait state of one call, which is canceled when its `peer` disconnects or times out."""
 
     def __init__(self, runtime: Runtime, peer: Peer | None = None) -> None:
         self._runtime = runtime
@@ -48,7 +48,7 @@ class CallContext:
             self.cancel()
 
     def reserve(self) -> None:
-        """Reserve permission to block. Raises if the server is overloaded.
+        """Count this call toward the server's limit on blocked calls, or raise at that limit.
 
         Call this before committing a change that will be waited for.
         """
@@ -83,7 +83,7 @@ class CallContext:
     def work_until(
         self, moment_seconds: float, is_needed: Callable[[], bool] = lambda: True
     ) -> None:
-        """Like `sleep_until`, but ignore a peer disconnect for as long as the work `is_needed`.
+        """Sleep until the given time, ignoring a peer disconnect while `is_needed()` is true.
 
         `cancel(reason)` always interrupts. `is_needed` is checked after each wake-up.
         """

@@ -46,7 +46,7 @@ class Cloud:
         quotas: Mapping[str, Quota] | None = None,
         capacity_gib: int = DEFAULT_CAPACITY_GIB,
     ) -> None:
-        """Create an empty region. `Region` documents the arguments. `quotas` is by API name."""
+        """Create an empty region. See `Region` for the arguments. `quotas` is keyed by API name."""
         zone = f"{region}a" if default_zone is None else default_zone
         self.core = CloudCore(
             runtime, Region(region, zone, zones_are_fixed, capacity_gib, transitions)
@@ -98,13 +98,13 @@ class Cloud:
             self._replace_store(restored, snapshot)
 
     def load(self, snapshot: CloudSnapshot) -> None:
-        """Like `restore`, for a snapshot of another cloud, whose records are renumbered."""
+        """Replace all state with a snapshot of another cloud, and renumber its records."""
         with self.core as store:
             self._replace_store(snapshot.store.renumbered_after(store), snapshot)
 
     def _replace_store(self, store: Store, snapshot: CloudSnapshot) -> None:
         previous = self.core.store
-        # Never reuse ids, unless the run must be reproducible and is not persisted.
+        # Only a reproducible run without a state file may allocate the same ids again.
         if self.core.run_id or self.core.persist is not None:
             store.last_id = max(store.last_id, previous.last_id)
         store.now_seconds, self.core.store = previous.now_seconds, store

@@ -58,7 +58,7 @@ class History(ExpiringLog[tuple[int, _Record | None]]):
             return
         changed_at = now_seconds
         if isinstance(previous, Attachment) and previous.pending and previous.pending.due_seconds:
-            # Transitions are settled lazily, possibly long after they ended.
+            # A transition is completed on the next access, possibly long after its due time.
             changed_at = min(now_seconds, previous.pending.due_seconds)
         self.add(changed.instance, (position, previous), now_seconds, changed_at + lag_seconds)
 

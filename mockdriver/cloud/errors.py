@@ -15,7 +15,7 @@ SHOWN_NAMES = 6
 
 
 quoted = partial(message_text.quoted, mark="'")
-"""Errors of the cloud and the driver use single quotes, which JSON output does not escape."""
+"""Quotes a value in a cloud or driver error. Single quotes need no escaping in JSON output."""
 
 
 class _MessageFormatter(Formatter):

@@ -350,7 +350,7 @@ class Operator:
                 force=force,
                 any_zone=any_zone,
             )
-            if existing is not None:  # the forced attach replaced it
+            if existing is not None:  # The forced attach replaced the old attachment.
                 self._core.wake_watchers(existing)
             return attachment
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from mockdriver.cloud.resources import InstanceType
 
 UNTYPED = InstanceType(name="", slots=None)
-"""The default for an instance without a type. It has no slot limit."""
+"""The instance type used for an instance that has no type. It sets no slot limit."""
 
 
 def disks_using_slots(type_: InstanceType, *, disks: int, boot_disks: int) -> int:
@@ -36,7 +36,7 @@ def slot_users(type_: InstanceType, *, disks: int, boot_disks: int, network_inte
 def max_volumes_per_node(type_: InstanceType, network_interfaces: int) -> int:
     """Return the limit that the SP reports: all slots minus the reserved ones.
 
-    KEP-6011, "volume classification": the SP accounts for interfaces, the CO for disks. 0 means
+    In KEP-6011, the SP accounts for interfaces and the CO accounts for disks. In CSI, 0 means
     unspecified, so a full instance reports 1 and never less.
     """
     if type_.slots is None:

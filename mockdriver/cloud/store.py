@@ -1,4 +1,4 @@
-"""The cloud's state. The layers above add the rules, the clock and the lock.
+"""Stores the cloud's resources. `attaching` has the attach rules, and `CloudCore` has the lock.
 
 Every change writes one record in one table, and is O(1) in the size of the state.
 
@@ -89,7 +89,7 @@ class Store:
         self._past_interfaces = History[NetworkInterface](self._now_and_lag_seconds)
         self._past_attachments = History[Attachment](self._now_and_lag_seconds)
         self.new_instances = ExpiringLog[None]()
-        """Has an entry for each instance that the API cannot find yet."""
+        """The new instances that `new_instance_lag` still hides from the API."""
         self.recent_writes = ExpiringLog[tuple[str, Attachment | None]]()
         """Storage for the driver's record of its own writes. The cloud never reads it."""
 
@@ -240,7 +240,7 @@ class Store:
         return max(0, self.region.capacity_gib * GIB - self._disk_totals["bytes", zone])
 
     def type_available_bytes(self, zone: str, name: str | None) -> int | None:
-        """Return what a disk type's own capacity has free in a zone, or None if it has no limit."""
+        """Return the free bytes under a disk type's limit in a zone, or None without a limit."""
         type_ = self.disk_types.get(name or "")
         if type_ is None or type_.capacity_gib is None:
             return None

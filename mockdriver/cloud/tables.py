@@ -112,7 +112,7 @@ class Table(Generic[_Key, _Record]):
         undo: list[Undo],
         *indexes: Index[_Record],
     ) -> None:
-        """`missing` builds the error for an unknown key. Each change is appended to `undo`."""
+        """Create a table. `missing` builds the error for an unknown key. `undo` logs changes."""
         self.type: Any = type_
         self.kind = re.sub("(?<!^)(?=[A-Z])", " ", type_.__name__).lower()
         """The record type in lowercase words, such as "network interface"."""
@@ -163,7 +163,8 @@ class Table(Generic[_Key, _Record]):
     def after(self, position: int) -> Iterator[tuple[int, _Record]]:
         """Lazily yield the (position, record) pairs that follow `position`."""
         positions: Iterable[int] = range(position + 1, self.last_position + 1)
-        if self.last_position - position > 2 * len(self._records):  # mostly deleted
+        # If most records were deleted, sorting the rest is faster than scanning the range.
+        if self.last_position - position > 2 * len(self._records):
             positions = sorted(item for item in self._records if item > position)
         for item in positions:
             if item in self._records:

@@ -81,7 +81,7 @@ def test_prepare_raises_if_the_peer_has_disconnected() -> None:
 # ------------------------------------------------------------------------------------- cancellation
 
 
-def test_cancellation_is_permanent() -> None:
+def test_canceled_call_stays_canceled_in_later_waits() -> None:
     caller = CallContext(VirtualRuntime())
     caller.cancel()
     for _ in range(2):
@@ -110,8 +110,8 @@ def test_cancel_interrupts_a_wait_in_any_interleaving(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_change_after_prepare_is_never_missed(seed: int) -> None:
-    """A change made after the waiter checks the state must end its wait, or this deadlocks."""
+def test_waiter_never_misses_a_change_made_after_prepare(seed: int) -> None:
+    """A change made after the waiter checks the state must wake the waiter, or it deadlocks."""
     runtime = SeededRuntime(seed)
     caller = CallContext(runtime)
     changed = False

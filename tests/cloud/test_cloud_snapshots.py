@@ -84,7 +84,7 @@ def test_restore_reuses_disk_ids_but_not_attachment_numbers(region: SmallRegion)
     assert region.cloud.core.store.disks.last_position > position
 
 
-def test_load_does_not_reuse_attachment_numbers(
+def test_loading_a_cloud_snapshot_does_not_reuse_attachment_numbers(
     region: SmallRegion,
 ) -> None:
     last = max(item.number for item in region.operator.attachments("i-1"))

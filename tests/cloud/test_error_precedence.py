@@ -130,7 +130,7 @@ def test_attach_succeeds_when_no_error_applies() -> None:
 
 
 @pytest.mark.parametrize("error", ORDER, ids=lambda error: error.__name__)
-def test_each_condition_raises_its_own_error(error: ErrorClass) -> None:
+def test_each_invalid_attach_condition_raises_its_own_error(error: ErrorClass) -> None:
     with pytest.raises(error):
         attach_with(SETUPS[error])
 
@@ -140,12 +140,14 @@ def test_each_condition_raises_its_own_error(error: ErrorClass) -> None:
     PAIRS,
     ids=[f"{first.__name__} before {second.__name__}" for first, second in PAIRS],
 )
-def test_earlier_error_wins_when_two_apply(first: ErrorClass, second: ErrorClass) -> None:
+def test_attach_raises_the_higher_priority_of_two_errors(
+    first: ErrorClass, second: ErrorClass
+) -> None:
     with pytest.raises(first):
         attach_with(SETUPS[first].combined_with(SETUPS[second]))
 
 
-def test_earliest_error_wins_when_many_apply() -> None:
+def test_attach_raises_the_highest_priority_of_many_errors() -> None:
     errors = [TransitionUnderWay, AttachedElsewhere, TooManyAttachments, ZoneMismatch]
     setup = SETUPS[SlotsExhausted]
     for error in reversed(errors):

@@ -78,7 +78,9 @@ def test_removing_an_instance_type_in_use_requires_force(region: SmallRegion) ->
         region.api.describe_types(["type-of-i-1"], region.caller)
 
 
-def test_moving_an_instance_away_from_its_disks_requires_force(region: SmallRegion) -> None:
+def test_moving_an_instance_out_of_the_zone_of_its_disks_requires_force(
+    region: SmallRegion,
+) -> None:
     def moved(instance: Instance) -> Instance:
         return replace(instance, zone=OTHER_ZONE)
 
@@ -90,7 +92,7 @@ def test_moving_an_instance_away_from_its_disks_requires_force(region: SmallRegi
     assert_consistent(region.cloud.core.store)
 
 
-def test_force_shared_boot_disk_is_deleted_with_its_last_instance() -> None:
+def test_boot_disk_attached_to_two_instances_is_deleted_with_the_last_instance() -> None:
     region = SmallRegion()
     region.add_instance("i-1", boot_disk="boot")
     region.add_instance("i-2")

@@ -146,7 +146,7 @@ def test_describe_returns_the_state_at_the_end_of_its_delay() -> None:
     assert runtime.now() == 5
 
 
-def test_interrupted_delay_changes_nothing() -> None:
+def test_call_canceled_during_the_api_delay_changes_nothing() -> None:
     runtime = SeededRuntime(seed=1)
     region = SmallRegion(runtime=runtime, quotas={"attach": Quota(delay_seconds=60)})
     region.add_instance()

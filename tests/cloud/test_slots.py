@@ -39,6 +39,6 @@ def test_reported_limit_is_between_one_and_the_slot_count(
 def test_used_slots_and_reported_limit_depend_on_the_instance_type(
     type_: InstanceType, used_slots: int, reported: int
 ) -> None:
-    """Seven disks, one of them the boot disk, and two interfaces."""
+    """The instance has seven disks, including the boot disk, and two network interfaces."""
     assert slots.slot_users(type_, disks=7, boot_disks=1, network_interfaces=2) == used_slots
     assert slots.max_volumes_per_node(type_, 2) == reported

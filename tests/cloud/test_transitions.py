@@ -73,7 +73,7 @@ def test_transition_ends_after_the_configured_number_of_reads(
     assert read(region, resource) == FINAL_STATES[state]
 
 
-def test_disk_and_instance_reads_share_one_counter() -> None:
+def test_describing_the_disk_or_the_instance_both_advance_a_transition() -> None:
     region = region_with("attaching", Transition(after_reads=2))
     assert [read(region, resource) for resource in ("disk", "instance", "disk")] == [
         "attaching", "attaching", "attached",
@@ -134,7 +134,7 @@ def test_release_can_be_filtered_by_instance_and_disk() -> None:
 
 
 @pytest.mark.parametrize("transition", [TWO_SECONDS, Transition(after_reads=2)])
-def test_release_ignores_transitions_that_are_not_held(transition: Transition) -> None:
+def test_releasing_transitions_affects_only_held_transitions(transition: Transition) -> None:
     region = region_with("attaching", transition)
     assert region.operator.release() == 0
     assert region.states() == {"vol": "attaching"}

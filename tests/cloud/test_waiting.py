@@ -74,7 +74,7 @@ def test_wait_ignores_a_newer_attachment_of_the_same_disk() -> None:
     assert setup.run() == ["gone"]
 
 
-def test_wait_does_not_count_as_a_read() -> None:
+def test_waiting_for_an_attachment_does_not_count_as_a_describe_call() -> None:
     setup = Waiters(0, attach=Transition(after_reads=1))
     caller = CallContext(setup.runtime)
     ended: list[str] = []
@@ -133,7 +133,7 @@ def test_wait_continues_when_a_held_detach_replaces_a_held_attach() -> None:
 
 
 @pytest.mark.parametrize("reads", [1, 3])
-def test_last_required_read_wakes_all_waiters(reads: int) -> None:
+def test_describe_call_that_ends_a_transition_wakes_all_waiters(reads: int) -> None:
     for seed in SEEDS:
         setup = Waiters(seed, attach=Transition(after_reads=reads))
         region = setup.region
@@ -185,7 +185,7 @@ def poll_until_settled(region: SmallRegion, attachment: Attachment, caller: Call
 @pytest.mark.slow
 def test_api_poller_is_woken_by_release_and_detach() -> None:
     outcomes: set[str] = set()
-    for seed in range(200):  # not sampled: both outcomes must occur
+    for seed in range(200):  # Run every seed, so that both outcomes occur.
         setup = Waiters(seed, attach=HELD)
         operator = setup.region.operator
         results: list[str] = []
