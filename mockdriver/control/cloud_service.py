@@ -61,7 +61,7 @@ MAX_INTERFACES_PER_REQUEST = 1_000
 DEFAULT_PAGE_SIZE = 1_000
 
 _UNLIMITED = 1_000_000
-"""The default page size for cheap records. In effect, only the response size limit applies."""
+"""The default page size for small records. In practice, the response size limit ends a page."""
 
 _Count = Annotated[int, Field(ge=0, le=MAX_INTERFACES_PER_REQUEST)]
 
@@ -270,7 +270,11 @@ class CloudService:
         return self._describe(lambda _: type_)
 
     def _provider_disk_type(self, name: str) -> DiskType | None:
-        """Return a provider's own type. Stories define types that a later catalog may include."""
+        """Return the provider's definition of a disk type, or None if it has none.
+
+        AddDiskType may replace that definition, so that a story which adds a type keeps working
+        after the provider's catalog gains a type with the same name.
+        """
         profile = provider(self._state.cloud.settings.provider)
         if name not in profile.cloud.disk_types:
             return None

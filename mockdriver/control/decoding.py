@@ -31,7 +31,7 @@ def decode(method: MethodDescriptor, body: bytes) -> Message:
     request.DiscardUnknownFields()
     if request.ByteSize() != size:
         raise _mismatch(method, "it contains unknown fields")
-    # The number of boot_disk used to belong to the repeated field network_interfaces.
+    # Older clients sent the repeated field network_interfaces under boot_disk's field number.
     if method.name == "AddInstance" and _count(body, cloud_pb2.Instance.BOOT_DISK_FIELD_NUMBER) > 1:
         raise _mismatch(method, "it sets boot_disk more than once")
     return request

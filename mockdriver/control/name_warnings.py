@@ -38,7 +38,7 @@ _KINDS_BY_FIELD = {
     "targetsnapshotid": "snapshot",
     "snapshot": "snapshot",
 }
-"""The kind of resource that a field names, by the folded last part of its path."""
+"""The kind of resource that a field names, keyed by the field's normalized name (see `fold`)."""
 
 _TABLES: Mapping[str, Callable[[Store], Any]] = {
     "node": lambda store: store.instances,
@@ -63,7 +63,8 @@ def _problems(rpc: str, request: Any, state: ServerState) -> Iterator[tuple[Path
                 yield (*path, *field), unknown_name_error(kind, name, known)
         if problem := _note_problem(getattr(selector, "note", ""), state):
             yield (*path, "note"), problem
-        # An upper bound fails in this case. Other assertions pass on the calls that remain.
+        # If `after` is outside the journal's retained calls, an assertion with an upper bound
+        # fails. Other assertions check only the retained calls, so they need a warning.
         if rpc in ("ExpectCalls", "WaitForCalls") and (
             reason := state.journal.outside_window(selector.after)
         ):
@@ -128,7 +129,7 @@ def _names_in(value: Any, kind: str, field: str = "") -> Iterator[str]:
 
 
 def _note_problem(note: str, state: ServerState) -> str:
-    """Return a warning if a note filter matches neither a rule name nor a recorded note."""
+    """Return a warning if the `note` filter matches no rule, violation or warning."""
     rules, pattern = [rule.value for rule in Rule], Pattern(f"*{note}*")
     if not note or note.partition(":")[0] in rules or any(map(pattern.matches, rules)):
         return ""

@@ -1,4 +1,4 @@
-"""The Journal RPCs that judge a whole run: spec violations and leaks."""
+"""The Journal RPCs that check a whole test run for spec violations and leaked resources."""
 
 from __future__ import annotations
 
@@ -83,14 +83,14 @@ class VerdictRpcs(JournalService):
         timeout_seconds: float,
         caller: CallContext,
     ) -> tuple[list[Leak], list[int]]:
-        """Poll until nothing remains or the timeout expires.
+        """Poll until no leaked resource remains or the timeout expires.
 
-        Returns the leaks, and the calls in flight that may still create one.
+        Returns the leaks, and the calls in flight that may still leak a resource.
         """
         started = self._runtime.now()
         while True:
             origins = self._state.driver.origins
-            # In this order, a call that ends between the two lookups is in at least one result.
+            # The order matters: a call that ends between these lookups must appear in one of them.
             running = [call for kind, call in origins.in_flight(after, also) if kind not in ignore]
             leaks = [leak for leak in origins.leaks(after, also) if leak.kind not in ignore]
             waited = self._runtime.now() - started

@@ -49,7 +49,7 @@ def test_disk_type_cannot_be_removed_while_in_use():
         driver.control("ChangeDisk", id="d", type="ssd")
 
 
-def test_export_writes_a_provider_fleet_as_one_entry():
+def test_export_merges_identical_provider_instances_into_one_entry():
     driver = ScenarioDriver(provider="aws", instances={"count": 50, "type": "m5.large"})
     exported = driver.control("State.ExportScenario").yaml
     assert exported.count("m5.large") == 1
@@ -77,7 +77,7 @@ def observable_state(mock):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("provider", ["gcp", "azure"])
-def test_features_survive_a_restart_and_an_export(tmp_path, provider):
+def test_provider_and_cloud_settings_survive_a_restart_and_an_export(tmp_path, provider):
     scenario = {
         "scenario": "features",
         "driver": {"size_unit_bytes": 1, "error_mapping": provider},

@@ -268,7 +268,7 @@ def test_list_disks_supports_filters_and_pagination(server: SmallServer) -> None
     assert list(page.disks[2].instances) == ["i-1"]
 
 
-def test_disk_in_use_and_zone_full_errors_can_be_forced(server: SmallServer) -> None:
+def test_force_overrides_disk_in_use_and_zone_full_errors(server: SmallServer) -> None:
     with pytest.raises(DiskInUse):
         server.call("Cloud.RemoveDisk", id="pvc")
     with pytest.raises(DiskInUse):

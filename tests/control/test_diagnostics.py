@@ -38,7 +38,7 @@ def rpcs(timeline):
     return [event.rpc for event in timeline.events]
 
 
-def test_volume_timeline_has_failed_creations_snapshots_and_no_other_volume(mockdriver):
+def test_volume_timeline_shows_its_failed_creates_and_snapshots_but_no_other_volume(mockdriver):
     controller = mockdriver.csi.controller
     mockdriver.fail("CreateVolume", name="flaky", code="UNAVAILABLE", times=1)
     with pytest.raises(CsiError):
@@ -62,7 +62,7 @@ def test_volume_timeline_has_failed_creations_snapshots_and_no_other_volume(mock
     assert mockdriver.timeline(snapshot).events == timeline.events
 
 
-def test_reused_name_does_not_mix_two_volumes(mockdriver):
+def test_volumes_that_reuse_a_name_have_separate_timelines(mockdriver):
     first = new_volume(mockdriver, "pvc")
     mockdriver.csi.controller.DeleteVolume(volume_id=first)
     mockdriver.fail("CreateVolume", when="after", code="UNAVAILABLE", times=1)
@@ -78,7 +78,7 @@ def test_reused_name_does_not_mix_two_volumes(mockdriver):
     assert (codes(first), codes(second)) == (["OK", "OK"], ["UNAVAILABLE"])
 
 
-def test_change_that_filled_a_node_appears_between_the_calls(mockdriver):
+def test_timeline_shows_the_cloud_change_that_filled_a_node_between_csi_calls(mockdriver):
     first, second = new_volume(mockdriver, "a"), new_volume(mockdriver, "b")
     try_publish(mockdriver, first, "i-1")
     mockdriver.cloud.attach("i-1", "manual")
@@ -101,7 +101,7 @@ def test_change_that_filled_a_node_appears_between_the_calls(mockdriver):
     assert (mockdriver.calls().count, mockdriver.mark() - node.events[0].call.sequence) == (4, 1)
 
 
-def test_removal_appears_in_the_timelines_that_it_affects(mockdriver):
+def test_removing_a_resource_appears_in_the_timelines_of_related_resources(mockdriver):
     mockdriver.cloud.attach("i-1", "a")
     mockdriver.cloud.attach("i-1", "b")
     mockdriver.cloud.RemoveDisk(id="a", force=True)
@@ -111,7 +111,7 @@ def test_removal_appears_in_the_timelines_that_it_affects(mockdriver):
     assert rpcs(mockdriver.timeline("b")) == ["Attach", "RemoveInstance"]
 
 
-def test_waiting_attach_is_visible_before_it_returns(mockdriver):
+def test_timeline_shows_an_attach_request_that_is_still_waiting(mockdriver):
     mockdriver.cloud.SetTransitions(attach="held")
     pending = mockdriver.cloud.Attach.begin(instance="i-1", disk="slow", wait=True)
     wait_until(lambda: mockdriver.cloud.ListAttachments().attachments, "the attachment")
@@ -121,7 +121,7 @@ def test_waiting_attach_is_visible_before_it_returns(mockdriver):
     assert rpcs(mockdriver.timeline("slow")) == ["SetTransitions", "Attach", "Release"]
 
 
-def test_fault_for_another_node_is_left_out(mockdriver):
+def test_node_timeline_omits_a_fault_for_another_node(mockdriver):
     mockdriver.control.faults.CreateFault(
         fault={"name": "f", "rpc": "Node*", "node_id": "i-2", "code": "INTERNAL", "optional": True}
     )
@@ -131,7 +131,7 @@ def test_fault_for_another_node_is_left_out(mockdriver):
     assert rpcs(mockdriver.timeline(node_id="i-2")) == ["CreateFault", "DeleteFault"]
 
 
-def test_polling_is_hidden_unless_it_fails(mockdriver):
+def test_timeline_hides_polling_calls_unless_they_fail(mockdriver):
     mockdriver.csi.node.NodeGetCapabilities()
     mockdriver.csi.identity.Probe()
     mockdriver.csi.controller.ListVolumes()
@@ -155,7 +155,7 @@ def test_polling_is_hidden_unless_it_fails(mockdriver):
         ("State.Reset", {"parts": ["cloud"]}, ["StopInstance", "Reset"]),
     ],
 )
-def test_changes_are_cleared_with_the_journal(rpc, fields, remaining):
+def test_clearing_the_journal_also_clears_recorded_control_api_changes(rpc, fields, remaining):
     server = SmallServer()
     server.call("State.SaveSnapshot", name="saved")
     server.call("Cloud.StopInstance", id="i-1")
@@ -164,7 +164,7 @@ def test_changes_are_cleared_with_the_journal(rpc, fields, remaining):
     assert rpcs(server.call("Diagnostics.GetTimeline")) == remaining
 
 
-def test_changes_are_bounded_and_the_loss_is_reported(monkeypatch):
+def test_timeline_reports_when_old_control_api_changes_were_dropped(monkeypatch):
     monkeypatch.setattr(changes, "MAX_CHANGES", 3)
     server = SmallServer()
     for number in range(5):
@@ -176,7 +176,7 @@ def test_changes_are_bounded_and_the_loss_is_reported(monkeypatch):
     assert timeline.incomplete == "2 older changes dropped"
 
 
-def test_ctl_accepts_a_volume_or_a_node_and_escapes_text(mockdriver):
+def test_ctl_timeline_accepts_a_volume_or_a_node_and_escapes_its_output(mockdriver):
     def run(*args):
         return CliRunner().invoke(ctl, ["--endpoint", mockdriver.endpoint, "timeline", *args])
 
@@ -202,7 +202,7 @@ def test_failure_message_selects_a_volume_by_its_name_or_snapshot(mockdriver):
         assert timeline.original.title == f"volume {volume} (pvc-1)"
 
 
-def test_search_and_problem_groups(mockdriver):
+def test_calls_can_be_searched_and_their_problems_are_grouped(mockdriver):
     diagnostics, volume = mockdriver.control.diagnostics, new_volume(mockdriver, "PVC-data")
     for node in ("i-8", "i-9", "i-1"):
         try_publish(mockdriver, volume, node)
@@ -220,7 +220,7 @@ def test_search_and_problem_groups(mockdriver):
         diagnostics.SearchCalls(only="error")
 
 
-def test_instances_are_ranked_by_usage():
+def test_instances_are_ranked_by_slot_usage():
     server = SmallServer()
     server.call("Cloud.AddNetworkInterface", instance="i-2", count=4)
 

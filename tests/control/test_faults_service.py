@@ -222,7 +222,7 @@ def test_list_wait_for_and_release_barriers(seed: int) -> None:
     assert observed == [("gate", 2, [5, 6]), [("gate", 2), ("empty", 0)], 1, 1]
 
 
-def test_wait_for_held_times_out() -> None:
+def test_waiting_for_a_call_to_reach_a_barrier_times_out() -> None:
     api = Api()
     api.create(name="a", rpc=RPC, hold="gate")
 

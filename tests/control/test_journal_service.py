@@ -119,7 +119,7 @@ def test_responses_stay_within_the_grpc_message_limit() -> None:
     ("rpcs", "number", "text"),
     [((), 1, "retained calls: none"), (("Probe", "Probe"), 3, "retained calls: 1 to 2")],
 )
-def test_get_call_error_names_the_retained_range(
+def test_get_call_error_gives_the_range_of_retained_sequence_numbers(
     rpcs: tuple[str, ...], number: int, text: str
 ) -> None:
     service = with_calls(*rpcs)
@@ -146,7 +146,7 @@ EXPECTATIONS: list[tuple[dict[str, Any], bool]] = [
 @pytest.mark.parametrize(
     ("fields", "met"), EXPECTATIONS, ids=[str(item[0]) for item in EXPECTATIONS]
 )
-def test_only_a_failed_expectation_has_a_problem_and_nearest_calls(
+def test_only_a_failed_expectation_reports_a_reason_and_the_closest_calls(
     fields: dict[str, Any], met: bool
 ) -> None:
     response = with_calls("Probe", "DeleteVolume", "Probe").expect(Filter(rpc="Probe"), **fields)
@@ -179,7 +179,7 @@ def test_invalid_expectation_is_rejected_with_a_reason(fields: dict[str, Any], t
 # --------------------------------------------------------------------------------- waits, watches
 
 
-def test_wait_defaults_to_one_call_and_ten_seconds() -> None:
+def test_wait_for_calls_defaults_to_one_call_and_a_ten_second_timeout() -> None:
     service = Service()
     with pytest.raises(CallsNotSeen, match=r"^timed out after 10 s: found 0 of 1 call"):
         service.wait()
@@ -188,7 +188,7 @@ def test_wait_defaults_to_one_call_and_ten_seconds() -> None:
     assert sequences(service.wait().calls) == [1]
 
 
-def test_wait_honors_count_timeout_and_arrived() -> None:
+def test_wait_for_calls_honors_its_count_timeout_and_arrived_fields() -> None:
     service = Service()
     service.recorder.begin()
     assert sequences(service.wait(arrived=True).calls) == [1]
@@ -217,7 +217,7 @@ def test_watch_streams_call_arrivals_and_completions() -> None:
     assert actual == [(1, "OK"), (2, "RUNNING"), (2, "OK")]
 
 
-def test_clear_returns_the_number_of_removed_calls() -> None:
+def test_clearing_the_journal_returns_the_number_of_removed_calls() -> None:
     service = with_calls("Probe", "Probe")
     service.recorder.begin()
     response = service.service.ClearCalls(journal_pb2.ClearCallsRequest(), service.caller)

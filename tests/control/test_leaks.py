@@ -75,7 +75,7 @@ def test_each_member_of_a_group_snapshot_is_a_leak(co):
     assert co.leaks() == [("snapshot", 1, "CreateVolumeGroupSnapshot")] * 2
 
 
-def test_earlier_and_out_of_band_resources_are_not_leaks(co):
+def test_preexisting_and_out_of_band_resources_are_not_leaks(co):
     co.create_volume()
     co.create_volume()
     co.send("ControllerPublishVolume", volume_id="old", node_id="i-1", volume_capability=CAPABILITY)
@@ -86,7 +86,7 @@ def test_earlier_and_out_of_band_resources_are_not_leaks(co):
 
 
 @pytest.mark.parametrize("target", [{"rpc": "CreateVolume"}, {"cloud_api": "create_disk"}])
-def test_lost_response_is_an_unacknowledged_leak_until_a_retry_succeeds(co, target):
+def test_leak_is_marked_unacknowledged_after_a_lost_response_until_a_retry_succeeds(co, target):
     co.control(
         "Faults.CreateFault", fault=target | {"when": "after", "code": "ABORTED", "times": 1}
     )
@@ -113,7 +113,7 @@ def test_leak_survives_journal_overflow_pruning_and_a_driver_restart(monkeypatch
     assert len(co.driver.origins._records) <= 4
 
 
-def test_cloud_reset_that_destroys_a_leak_fails_the_assertion_until_the_journal_is_cleared(co):
+def test_leak_check_fails_after_a_reset_deletes_a_leaked_resource_until_the_journal_is_cleared(co):
     co.create_volume()
     co.control("State.Reset", parts=["cloud"])
 
@@ -125,7 +125,7 @@ def test_cloud_reset_that_destroys_a_leak_fails_the_assertion_until_the_journal_
 
 
 @pytest.mark.parametrize(("after", "reason"), [(1, "was cleared"), (9, "there is no call 9")])
-def test_starting_point_outside_the_window_fails(co, after, reason):
+def test_leak_check_fails_if_its_start_is_outside_the_retained_journal(co, after, reason):
     co.send("ListVolumes")
     co.send("ListVolumes")
     co.control("Journal.ClearCalls")
@@ -135,7 +135,7 @@ def test_starting_point_outside_the_window_fails(co, after, reason):
 
 
 @pytest.mark.parametrize(("timeout", "met"), [("10s", False), ("1m", True)])
-def test_assertion_waits_for_cleanup(co, timeout, met):
+def test_leak_check_waits_for_resources_to_be_cleaned_up(co, timeout, met):
     co.send(
         "ControllerPublishVolume", volume_id="manual", node_id="i-1", volume_capability=CAPABILITY
     )
@@ -146,6 +146,6 @@ def test_assertion_waits_for_cleanup(co, timeout, met):
         assert co.check(timeout=timeout).met is met
 
 
-def test_unknown_kind_is_rejected_with_a_suggestion(co):
+def test_leak_check_rejects_an_unknown_resource_kind_with_a_suggestion(co):
     with pytest.raises(InvalidInput, match='did you mean "volume"'):
         co.check(ignore=["volumes"])

@@ -25,7 +25,7 @@ LONG = "x" * 200
 RPCS: list[tuple[str, str]] = sorted(
     (item for item in UNARY if item[1] != "ExportScenario"), key=lambda item: "Re" in item[1]
 )
-"""RPCs that remove or restore state come last. An export is never truncated, so it has no bound."""
+"""RPCs that remove or restore state run last. ExportScenario is exempt: it is never truncated."""
 
 
 @pytest.fixture(scope="module")

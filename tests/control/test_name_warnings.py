@@ -51,7 +51,7 @@ def test_misspelled_name_in_a_filter_gets_a_suggestion(driver, rpc, fields, filt
         {"note": "teardown-order"},
     ],
 )
-def test_known_name_gets_no_warning(driver, filter):
+def test_filter_with_a_known_name_gets_no_warning(driver, filter):
     assert driver.control("Journal.ExpectCalls", filter=filter, never=True).warnings == []
 
 
@@ -70,7 +70,7 @@ def test_mount_filter_on_an_unknown_volume_gets_a_warning(driver):
 
 
 @pytest.mark.parametrize("with_state", [False, True])
-def test_upper_bound_fails_with_a_sequence_number_from_before_a_restart(
+def test_maximum_call_count_assertion_fails_with_a_sequence_number_from_before_a_restart(
     mockdriver_factory, tmp_path, with_state
 ):
     driver = mockdriver_factory(serve_options=[f"--state={tmp_path}/state.db"] * with_state)

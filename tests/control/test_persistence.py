@@ -83,7 +83,9 @@ def test_state_is_restored_after_every_kind_of_change(server: PersistedServer) -
         )
 
 
-def test_mount_tables_are_restored(server: PersistedServer, tmp_path: Path) -> None:
+def test_mount_tables_are_restored_from_the_state_file(
+    server: PersistedServer, tmp_path: Path
+) -> None:
     table, target = server.server.state.mounts.of_node("i-1"), str(tmp_path / "target")
     table.staged["pvc", "/staging"] = ACCESS
     table.published[target] = Published("pvc", ACCESS, None)
@@ -138,7 +140,7 @@ def test_reset_state_discards_a_damaged_file(server: PersistedServer) -> None:
 # ---------------------------------------------------------------------------------- unusable files
 
 
-def test_damaged_file_yields_an_earlier_state_or_is_rejected(server: PersistedServer) -> None:
+def test_damaged_state_file_yields_an_earlier_state_or_is_rejected(server: PersistedServer) -> None:
     history = [server.contents()]
     additions = [("Cloud.AddDisk", {"id": f"disk-{number}"}) for number in range(400)]
     for rpc, fields in (*STEPS, *additions):
@@ -191,7 +193,7 @@ def _newer_format(path: Path) -> None:
         (lambda path: path.mkdir(), "is not a regular file"),
     ],
 )
-def test_foreign_or_newer_file_is_rejected(
+def test_state_file_of_another_program_or_a_newer_version_is_rejected(
     tmp_path: Path, create_file: Callable[[Path], object], message: str
 ) -> None:
     create_file(tmp_path / "file")
@@ -210,7 +212,7 @@ def _foreign_database_in_its_log(path):
     "create_file",
     [_foreign_database, _foreign_database_in_its_log, lambda path: path.write_text("hi")],
 )
-def test_reset_leaves_foreign_files_unchanged(tmp_path, create_file):
+def test_reset_state_does_not_overwrite_files_of_other_programs(tmp_path, create_file):
     create_file(tmp_path / "file")
     before = {path: path.read_bytes() for path in tmp_path.iterdir()}
     with pytest.raises(StateFileError, match="is not a mockdriver state file"):
@@ -219,13 +221,13 @@ def test_reset_leaves_foreign_files_unchanged(tmp_path, create_file):
 
 
 @pytest.mark.parametrize("reset", [False, True])
-def test_database_without_tables_counts_as_new(server, tmp_path, reset):
+def test_database_without_tables_is_treated_as_a_new_state_file(server, tmp_path, reset):
     with closing(sqlite3.connect(tmp_path / "file")) as database:
         database.execute("pragma journal_mode = wal")
     assert PersistedServer(tmp_path / "file", reset=reset).contents() == server.contents()
 
 
-def test_file_is_complete_without_its_log(server):
+def test_state_file_is_complete_without_its_write_ahead_log(server):
     for rpc, fields in STEPS:
         server.call(rpc, **fields)
         copy = server.crash()
@@ -247,21 +249,23 @@ def test_interrupted_checkpoint_recovers_from_the_log_or_is_rejected(server):
             PersistedServer(without_log)
 
 
-def test_record_with_an_unknown_field_is_rejected(server):
+def test_state_file_record_with_an_unknown_field_is_rejected(server):
     server.state._file.write({("zone", 1): '{"name":"zone-a","future":1}'})
     with pytest.raises(StateFileError, match=r"(?s)cannot read.*future"):
         PersistedServer(server.crash())
 
 
 @pytest.mark.parametrize("reset", [False, True])
-def test_file_in_use_is_rejected(server: PersistedServer, reset: bool) -> None:
+def test_state_file_in_use_by_another_server_is_rejected(
+    server: PersistedServer, reset: bool
+) -> None:
     # SQLite's locks also exclude a second connection from the same process.
     with pytest.raises(StateFileError, match="is in use by another process"):
         PersistedServer(server.path, reset=reset)
     server.call("Cloud.AddZone", name="zone-c")
 
 
-def test_failed_write_rolls_back_the_change(
+def test_failed_state_file_write_rolls_back_the_change(
     server: PersistedServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def fail_to_write(*_: object) -> None:

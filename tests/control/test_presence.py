@@ -1,4 +1,4 @@
-"""Without presence, a request that sets a field to 0 or false looks like one that omits it."""
+"""Changeable proto fields must be `optional`, or a value of 0 or false would look omitted."""
 
 import pytest
 
@@ -26,11 +26,11 @@ def scalars_without_presence(message):
 
 
 @pytest.mark.parametrize("method", UPDATES, ids=lambda method: method.name)
-def test_changeable_numbers_and_booleans_are_optional(method):
+def test_changeable_number_and_boolean_proto_fields_are_declared_optional(method):
     assert list(scalars_without_presence(method.input_type)) == []
 
 
-def test_a_boolean_can_be_changed_to_false(tmp_path):
+def test_change_request_can_set_a_boolean_field_to_false(tmp_path):
     with run_live_server(tmp_path) as live:
         live.call("Cloud.AddDisk", id="d", boot=True)
         assert live.call("Cloud.ChangeDisk", id="d", size_gib=20).boot

@@ -239,7 +239,7 @@ def test_reset_removes_mounts_and_target_directories(
     assert target.is_dir()
 
 
-def test_restore_removes_new_targets_and_recreates_old_ones(
+def test_restore_removes_new_target_paths_and_recreates_saved_target_paths(
     unstaged_server: LiveServer, tmp_path: Path
 ) -> None:
     old, new = tmp_path / "old", tmp_path / "new"
@@ -254,7 +254,7 @@ def test_restore_removes_new_targets_and_recreates_old_ones(
     assert not old.exists()
 
 
-def test_removing_an_instance_removes_its_targets(
+def test_removing_an_instance_removes_its_target_paths(
     unstaged_server: LiveServer, tmp_path: Path
 ) -> None:
     mount(unstaged_server, tmp_path / "target")

@@ -1,4 +1,4 @@
-"""Works out which node and volumes each call in the journal is about."""
+"""Finds the node and the volumes that each call in the journal refers to."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class IndexedCall(NamedTuple):
     entry: Entry
     references: References
     volumes: list[str]
-    """The call's own volume, then its sources. A volume that never had an ID appears by name."""
+    """The call's volume, then its source volumes. A volume without an ID is listed by name."""
 
     @property
     def node(self) -> str:
@@ -118,15 +118,16 @@ class Indexer:
 
 
 def _existing(store: Store) -> tuple[dict[str, str], dict[str, list[str]]]:
-    """Return the names and sources in the cloud, which cover calls whose response was lost."""
+    """Read volume names and snapshot sources from the cloud, in case a response was lost."""
     names = {disk.id: disk.tags[NAME_TAG] for disk in store.disks if NAME_TAG in disk.tags}
     return names, {snapshot.id: [snapshot.disk] for snapshot in store.snapshots}
 
 
 def _assign_creations(calls: Iterable[IndexedCall], existing: dict[str, str]) -> None:
-    """Give each CreateVolume call its volume, although a name can be reused after a deletion.
+    """Match each CreateVolume call to a volume. A name can be reused after a deletion.
 
-    A failed call belongs to the volume that has its name at that time, or else to the next one.
+    A failed call belongs to the volume that had the requested name at that time, or else to the
+    next volume created with that name.
     """
     ids: dict[str, str] = {}
     deleted: set[str] = set()
@@ -175,7 +176,7 @@ def _decode(entry: Entry) -> References:
 
 
 def _values(message: Any, *paths: str) -> tuple[str, ...]:
-    """Return the non-empty strings at those field paths that the message has."""
+    """Return the non-empty strings at the given field paths, skipping paths the message lacks."""
     values: list[str] = []
     for path in paths:
         if message is not None and path.partition(".")[0] in message.DESCRIPTOR.fields_by_name:

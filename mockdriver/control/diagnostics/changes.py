@@ -98,7 +98,7 @@ class ChangeLog:
         return response
 
     def _record_blocking(self, change: Change, request: Any, invoke: Callable[[], Any]) -> Any:
-        """Record a change before its RPC returns, because it takes effect before the wait."""
+        """Record a change early: an RPC that waits has already applied its change."""
         pending = replace(change, summary=_summary(to_dict(request)))
         self._append(pending)
         try:
@@ -112,7 +112,7 @@ class ChangeLog:
         return response
 
     def _begin(self, rpc: str, request: Any) -> Change:
-        """Find what a request refers to, before the RPC removes it."""
+        """Look up the resources that a request refers to, before the RPC can remove them."""
         state = self._state
         change = Change(rpc, state.journal.sequence, state.runtime.now())
         if rpc in ("EnableFault", "DeleteFault"):

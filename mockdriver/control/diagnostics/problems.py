@@ -16,7 +16,7 @@ _KINDS = ("violation", "warning", "error")
 def group_problems(
     calls: Iterable[IndexedCall], tallies: Iterable[Violations]
 ) -> list[pb.ProblemGroup]:
-    """Return the groups in order of severity. `tallies` also cover calls that were dropped."""
+    """Return problem groups by severity. `tallies` also count calls that the journal dropped."""
     counts = Counter[tuple[str, str, str]]()
     latest: dict[tuple[str, str, str], tuple[IndexedCall, str]] = {}
     for call in calls:

@@ -117,7 +117,7 @@ class DiagnosticsService(JournalService):
 
     def _instances(self, ids: Iterable[str], caller: CallContext) -> Iterator[cloud_pb2.Instance]:
         for id in ids:
-            with suppress(InstanceNotFound):  # It was removed after the ranking.
+            with suppress(InstanceNotFound):  # The instance was removed after it was ranked.
                 yield self._cloud.GetInstance(cloud_pb2.GetInstanceRequest(id=id), caller)
 
     def _type_of(self, node: str) -> str | None:
