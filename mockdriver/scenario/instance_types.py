@@ -14,7 +14,7 @@ from mockdriver.validation.errors import UnknownName, unknown_name_error
 
 
 class Resolved(NamedTuple):
-    """A type to add to the cloud, if any. `warning` is set if its limit is only a default."""
+    """An instance type to add to the cloud, if any, and a warning if no rule gave its limit."""
 
     type: InstanceType | None = None
     warning: str = ""

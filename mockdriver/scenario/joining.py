@@ -22,7 +22,7 @@ _MAX_PREFIX_BYTES = 100
 
 
 class CannotJoin(ValueError):
-    """A node cannot be given an instance."""
+    """The cloud cannot create an instance for a node that wants to join."""
 
 
 def ensure_instance(cloud: Cloud, template: InstanceTemplate | None, node: str) -> None:
@@ -49,7 +49,7 @@ def ensure_instance(cloud: Cloud, template: InstanceTemplate | None, node: str) 
 
 
 def check_template(template: InstanceTemplate, cloud: Cloud, report: Report) -> None:
-    """Report at load time what would otherwise fail when the first node joins."""
+    """Validate `instance_template` at load time, so that errors appear before a node joins."""
     path, store = ("cloud", "instance_template"), cloud.core.store
     new_type, warning = instance_types.resolve(store, template.type)
     if warning:

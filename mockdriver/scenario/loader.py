@@ -18,7 +18,7 @@ from mockdriver.scenario.shipped import resolve
 from mockdriver.validation.errors import Problem, ScenarioErrors
 
 _LARGE_CLOUD = 2_000
-"""A cloud with more resources is slow to build, so other errors are reported without it."""
+"""Above this many resources, building is slow, so errors found earlier are reported first."""
 
 
 def load(file_or_name: str) -> LoadedScenario:
@@ -84,7 +84,7 @@ def read_scenario(
 
 def _check_faults(report: Report, faults: Sequence[FaultModel]) -> None:
     names = set[str]()
-    problems: dict[str, list[Problem]] = {}  # an alias is compiled only once
+    problems: dict[str, list[Problem]] = {}  # A fault repeated by a YAML alias is compiled once.
     for index, fault in enumerate(faults):
         if (key := repr(fault)) not in problems:
             problems[key] = compile_fault(fault)[1]

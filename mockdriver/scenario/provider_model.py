@@ -92,7 +92,7 @@ class Provider(Model):
     def instance_type(
         self, name: str, overrides: InstanceTypeModel | None = None
     ) -> InstanceTypeModel:
-        """Return a type with a scenario's overrides. Rules skip the types that a scenario adds."""
+        """Return an instance type with overrides. Naming rules do not apply to added types."""
         base = self.cloud.instance_types.get(name)
         uses_rules = overrides is None if base is None else "slots" not in base.model_fields_set
         by_rule = self.type_by_rule(name) if uses_rules else None

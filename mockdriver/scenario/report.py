@@ -80,7 +80,7 @@ class Report:
             for path, position, text in self.document.warnings
         }
         others = (self.located(*problem) for problem in chain(self._warnings, unknown))
-        # Misread YAML is the cause of any other warning about the same value.
+        # A YAML pitfall explains other warnings about the same value, so those are omitted.
         return (*pitfalls.values(), *(item for item in others if item.path not in pitfalls))
 
     def located(self, path: Path, text: str | UnknownName) -> Diagnostic:

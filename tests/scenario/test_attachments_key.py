@@ -1,6 +1,6 @@
 """The keys `attachments`, `tags`, `boot`, `count_from`, `zones_are_fixed` and `default_zone`.
 
-They describe state that the disk lists of an instance cannot.
+These keys describe state that an instance's disk lists cannot express.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ def states(cloud: Cloud, instance: str = "i-1") -> dict[str, str]:
 
 
 @pytest.mark.parametrize("state", ["attaching", "detaching", "busy"])
-def test_transitional_state_is_held_by_default(state: str) -> None:
+def test_declared_attachment_stays_in_a_transitional_state_by_default(state: str) -> None:
     cloud = cloud_of(ONE_INSTANCE, f"attachments: [{{disk: a, instance: i-1, state: {state}}}]")
     cloud.core.runtime.advance(1e6)
     assert states(cloud) == {"a": state}
@@ -41,7 +41,7 @@ def test_transitional_state_is_held_by_default(state: str) -> None:
     assert states(cloud) == ({} if state == "detaching" else {"a": "attached"})
 
 
-def test_transition_finishes_after_waits_for() -> None:
+def test_waits_for_key_sets_when_a_declared_attachment_finishes() -> None:
     cloud = cloud_of(
         ONE_INSTANCE, "attachments: [{disk: a, instance: i-1, state: detaching, waits_for: 1.5s}]"
     )
@@ -97,7 +97,7 @@ def test_count_from_sets_the_first_instance_number() -> None:
     assert "count_from requires count" in line
 
 
-def test_zones_are_fixed_overrides_its_default() -> None:
+def test_explicit_zones_are_fixed_overrides_the_default_implied_by_zones() -> None:
     lines = ("zones: [a, b]", "zones_are_fixed: false", "instances: [{id: i-1, zone: c}]")
     cloud = cloud_of(*lines)
     assert cloud.zones() == ["a", "b", "c"]

@@ -11,7 +11,7 @@ def boot_disks(driver):
 
 @pytest.mark.parametrize("provider", ["generic", "aws"])
 @pytest.mark.parametrize("value", [False, "False", "no", "off", True, "yes", "unset"])
-def test_boot_disk_is_the_same_wherever_an_instance_is_created(provider, value):
+def test_boot_disk_key_means_the_same_in_instances_templates_and_add_instance(provider, value):
     key = {} if value == "unset" else {"boot_disk": value}
     driver = ScenarioDriver(provider=provider, instances={"id": "a", **key}, instance_template=key)
     driver.control("AddInstance", id="b", **{name: str(value) for name in key})

@@ -26,7 +26,7 @@ def warnings_of(cloud: str) -> list[str]:
     return [str(line) for line in loads(f"scenario: x\ncloud: {cloud}", "f").warnings]
 
 
-def test_the_worked_example_has_ten_disks_and_two_interfaces_in_25_slots() -> None:
+def test_kep_example_has_ten_disks_and_two_interfaces_in_25_slots() -> None:
     cloud = cloud_of(WORKED_EXAMPLE)
     assert cloud.zones() == ["region-1a"]
     assert cloud.core.store.instance_types["shared-25"] == InstanceType(
@@ -80,7 +80,7 @@ def test_the_same_scenario_gives_the_same_cloud_under_any_runtime() -> None:
     assert first.attachments("i-worker-1") == second.attachments("i-worker-1")
 
 
-def test_an_instance_can_be_added_later() -> None:
+def test_instance_can_be_added_after_the_scenario_is_loaded() -> None:
     cloud = cloud_of(EVERY_VERB)
     new = NewInstance(
         id="i-c", type="small", boot_disk="new-boot", attached=("vol-free",), published=1
@@ -106,7 +106,7 @@ def test_published_tags_match_those_that_the_driver_sets() -> None:
 # --------------------------------------------------------------------------------------- shorthands
 
 
-def test_device_counts_generate_ids() -> None:
+def test_disks_and_interfaces_given_as_counts_get_generated_ids() -> None:
     store = cloud_of("{instances: [{id: a/b, attached: 1, published: 2}, {}]}").core.store
     assert [item.disk for item in store.attachments_on("a/b")] == [
         *("a/b-attached-1", "a/b-published-1", "a/b-published-2")
@@ -114,7 +114,7 @@ def test_device_counts_generate_ids() -> None:
     assert [item.id for item in store.interfaces_on("a/b")] == ["a/b-eni-1"]
 
 
-def test_a_default_id_is_the_position_among_all_instances() -> None:
+def test_default_instance_id_uses_the_position_in_the_instance_list() -> None:
     store = cloud_of("{instances: [{}, {id: a}, {count: 2}, {}]}").core.store
     assert [item.id for item in store.instances] == ["i-1", "a", "i-3", "i-4", "i-5"]
 

@@ -103,7 +103,7 @@ def test_similar_instances_are_merged_into_one_entry() -> None:
     assert_round_trips(cloud)
 
 
-def test_interrupted_instance_range_resumes_with_count_from() -> None:
+def test_export_uses_count_from_after_a_gap_in_instance_numbers() -> None:
     cloud = cloud_of("instances: {count: 10, id: 'i-{n}'}")
     cloud.operator.add_network_interfaces("i-4")
     assert lines_of(cloud)[1:] == [
@@ -153,7 +153,7 @@ def test_multi_attached_disk_is_exported_under_attachments() -> None:
     assert_round_trips(cloud)
 
 
-def test_pending_transitions_keep_their_remaining_wait() -> None:
+def test_export_keeps_the_remaining_wait_of_pending_transitions() -> None:
     cloud = cloud_of("instances: [{id: i-1, attached: [a, b, c, d]}]")
     for disk, transition in (
         ("a", Transition(held=True)),
@@ -194,7 +194,7 @@ def test_attachments_over_the_slot_limit_are_exported_with_force() -> None:
     assert_round_trips(cloud)
 
 
-def test_export_notes_types_and_zones_removed_while_in_use() -> None:
+def test_export_mentions_types_and_zones_that_were_removed_while_in_use() -> None:
     cloud = cloud_of("zones: [a, b]\n  instance_types: {t: {}}\n  instances: [{id: i-1, type: t}]")
     cloud.operator.remove_zone("a", force=True)
     cloud.operator.remove_instance_type("t", force=True)

@@ -47,7 +47,7 @@ def error_of(text: str) -> str:
         ('\t{"a"\n:"\\ud83d\\ude80\\/"}', {"a": "\U0001f680/"}),
     ],
 )
-def test_scalars_keep_their_text_and_structure_is_resolved(text, data):
+def test_yaml_reader_keeps_scalars_as_strings_and_builds_collections(text, data):
     assert data_of(text) == data
 
 
@@ -67,7 +67,7 @@ def test_ambiguous_strings_are_written_in_quotes(text):
     assert data_of(written) == yaml.safe_load(written) == {text: text}
 
 
-def test_paths_are_located():
+def test_key_path_resolves_to_its_line_and_column():
     document = read_document("a:\n  bC: [x, {c: y}]\nd: &x {e: f}\ng: {<<: *x}\n", "f")
     assert document.locate(("a", "b_c", 1, "c")) == (("a", "bC", 1, "c"), (2, 12))
     assert document.locate(("d", "missing")) == (("d", "missing"), (3, 1))
@@ -101,7 +101,7 @@ def test_paths_are_located():
         ("a: &b [*b]\n", '1:8: a[0]: undefined alias "*b"'),
     ],
 )
-def test_an_error_names_its_cause_and_position(text, line):
+def test_yaml_error_names_its_cause_and_position(text, line):
     assert error_of(text).startswith(line)
 
 
@@ -126,7 +126,9 @@ def test_keys_count_toward_the_value_limit(low_value_limit: str) -> None:
     assert error_of("{" + ",".join(f"k{n}: v" for n in range(1000))).endswith(low_value_limit)
 
 
-def test_alias_counts_as_its_expanded_values(low_value_limit: str) -> None:
+def test_yaml_alias_counts_toward_the_value_limit_at_its_expanded_size(
+    low_value_limit: str,
+) -> None:
     lines = ["a: &a [x,x,x,x,x,x,x,x,x]"]
     lines += [f"{b}: &{b} [{','.join([f'*{a}'] * 9)}]" for a, b in pairwise("abcdefghi")]
     line = error_of("\n".join(lines))
@@ -157,6 +159,6 @@ def test_aliases_of_a_long_string_count_toward_the_size_limit():
     assert error_of(f"[&a {'x' * 2**20}{', *a' * 40}]").endswith("the limit of 32 MiB")
 
 
-def test_the_writer_stops_at_the_limit(low_value_limit):
+def test_yaml_writer_rejects_a_document_over_the_limit(low_value_limit):
     with pytest.raises(InvalidInput, match=low_value_limit):
         format_yaml({"a": [1] * 900})

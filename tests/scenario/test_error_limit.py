@@ -33,7 +33,7 @@ def calls_while_refusing(text, monkeypatch, module, function):
     ],
     ids=["aliases", "merges", "mapping"],
 )
-def test_validation_stops_at_the_limit(cloud, monkeypatch):
+def test_validation_stops_at_the_maximum_number_of_errors(cloud, monkeypatch):
     calls, errors = calls_while_refusing(f"cloud: {{{cloud}}}", monkeypatch, models, "respell")
 
     assert len(errors) == MAX_ERRORS
@@ -58,7 +58,7 @@ def test_large_cloud_is_not_built_for_an_invalid_file(error, monkeypatch):
     assert (calls, len(errors)) == ([], 1)
 
 
-def test_error_after_many_aliased_steps_is_found_without_reading_them(monkeypatch):
+def test_invalid_step_is_found_without_expanding_earlier_yaml_aliases(monkeypatch):
     story = f"story: [&a {{advance: 1s}}{', *a' * 2000}, {{fly: }}]"
 
     calls, errors = calls_while_refusing(story, monkeypatch, reader, "weak_points")
@@ -79,7 +79,7 @@ def test_long_list_of_invalid_scalars_is_not_validated_to_its_end():
     assert MAX_ERRORS <= raised.value.error_count() <= 2 * MAX_ERRORS
 
 
-def test_long_list_keeps_its_items_and_its_late_errors():
+def test_long_list_is_loaded_in_full_and_errors_near_its_end_are_reported():
     zones = [f"zone-{n}" for n in range(20_000)]
 
     assert models.validate(CloudModel, {"zones": zones}).zones == tuple(zones)

@@ -50,7 +50,7 @@ def test_quoted_text_is_printable_and_short(text: str, in_quotes: str) -> None:
     assert quoted(text) == in_quotes
 
 
-def test_values_are_described_in_yaml_terms() -> None:
+def test_error_messages_describe_values_in_yaml_terms() -> None:
     values = [None, True, False, "x", 5, 1.5, [1], {"a": 1}]
     assert [describe_value(value) for value in values] == [
         "null", "true", "false", '"x"', "5", "1.5", "a list", "a mapping",
@@ -65,7 +65,7 @@ def test_values_are_described_in_yaml_terms() -> None:
         ("get_node_info", ["GET_NODE_INFO", "GET_VOLUME"], "GET_NODE_INFO"),
         ("xyz", ["register", "refresh"], None),
         ("a", [], None),
-        ("a" * 49, ["a" * 49], None),  # comparing takes quadratic time
+        ("a" * 49, ["a" * 49], None),  # Long names are too slow to compare.
         ("i-x", [*(f"j{n}" for n in range(200)), "i-x-"], None),
     ],
 )

@@ -32,7 +32,7 @@ def fault_errors(*lines: str) -> list[str]:
 # ------------------------------------------------------------------------------------------ parsing
 
 
-def test_every_key_is_read() -> None:
+def test_every_fault_key_is_parsed_from_a_scenario() -> None:
     (fault,) = faults_of(
         "{name: a, rpc: CreateVolume, request: {capacity_range.limit_bytes: 5, "
         'volume_capabilities.0.mount.fs_type: "ext?"}, calls: 2-3, times: 1, probability: 0.5, '
@@ -148,7 +148,7 @@ def validated_fault(data: dict[str, Any]) -> FaultModel:
 
 @settings(max_examples=examples(100))
 @given(_data)
-def test_arbitrary_data_round_trips_or_gives_readable_errors(data: dict[str, Any]) -> None:
+def test_arbitrary_fault_data_round_trips_or_gives_readable_errors(data: dict[str, Any]) -> None:
     try:
         fault = validated_fault(data)
     except InvalidInput as error:

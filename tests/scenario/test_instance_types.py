@@ -47,7 +47,7 @@ def test_real_types_get_the_real_limit_without_a_warning(provider, type_, expect
     ("provider", "type_", "slots"),
     [("aws", "q9.large", 28), ("gcp", "q9-standard-2", 127), ("azure", "Standard_Q9", 16)],
 )
-def test_an_unknown_family_gets_the_default_and_a_warning(provider, type_, slots):
+def test_unknown_instance_family_gets_the_default_limit_and_a_warning(provider, type_, slots):
     hint = f"instance_types: {{{type_}: {{slots: {slots}}}}}"
     for cloud in (
         {"instances": {"count": 3, "type": type_}},
@@ -60,7 +60,7 @@ def test_an_unknown_family_gets_the_default_and_a_warning(provider, type_, slots
     assert hint in instance.warnings[0]
 
 
-def test_alibaba_has_no_default_and_shows_how_to_define_the_type():
+def test_unknown_alibaba_instance_type_error_shows_how_to_define_the_type():
     hint = "instance_types: {ecs.c7.large: {slots: <limit>}}"
     with pytest.raises(ScenarioErrors, match=hint):
         ScenarioDriver(provider="alibaba", instances={"type": "ecs.c7.large"})
@@ -81,7 +81,7 @@ def test_types_resolve_in_templates_and_the_control_api():
     assert limit(driver) == 32
 
 
-def test_a_failed_request_adds_no_type():
+def test_failed_control_request_does_not_add_an_instance_type():
     driver = ScenarioDriver(provider="aws", instances={"id": "i-1"})
     with pytest.raises(AlreadyExists):
         driver.control("AddInstance", id="i-1", type="m5.xlarge")
@@ -93,7 +93,9 @@ def test_a_failed_request_adds_no_type():
     ("definition", "expected"),
     [({"slots": 28}, 27), ({"slots": None}, 0), ({"topology": {"rack": "a"}}, 0), (None, 26)],
 )
-def test_defined_type_ignores_the_rules_and_survives_export(definition, expected):
+def test_user_defined_instance_type_ignores_provider_rules_and_survives_export(
+    definition, expected
+):
     types = {} if definition is None else {"c5d.large": definition}
     instance = {"id": "i-1", "type": "c5d.large"}
     driver = ScenarioDriver(provider="aws", instance_types=types, instances=instance)
@@ -101,7 +103,7 @@ def test_defined_type_ignores_the_rules_and_survives_export(definition, expected
     assert (limit(driver), limit(exported)) == (expected, expected)
 
 
-def test_a_count_group_is_spread_over_its_zones():
+def test_instances_created_with_count_are_spread_over_the_listed_zones():
     driver = ScenarioDriver(instances={"count": 5, "count_from": 4, "zones": ["a", "b", "c"]})
     assert [item.zone for item in driver.control("ListInstances").instances] == list("abcab")
     with pytest.raises(ScenarioErrors, match=r"instances\[0\].zones: unknown zone"):

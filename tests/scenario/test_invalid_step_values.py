@@ -41,7 +41,9 @@ def names_of(verb: str) -> list[str]:
 
 
 @pytest.mark.parametrize("value", UNEXPECTED_VALUES, ids=repr)
-def test_unexpected_value_causes_no_traceback(value: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unexpected_value_in_a_story_step_causes_no_traceback(
+    value: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(report, "MAX_ERRORS", 10**6)
     steps: list[dict[str, Any]] = []
     for verb in VERBS:

@@ -29,7 +29,7 @@ from mockdriver.validation.errors import ScenarioErrors
         ("about: two\n  lines\nfaults:\nstory:\n- release:", ""),
     ],
 )
-def test_warning(text, expected):
+def test_only_easily_misread_yaml_gets_a_warning(text, expected):
     warnings = [str(item) for item in loads(f"scenario: s\n{text}").warnings]
 
     assert expected in warnings[0] if expected else warnings == []

@@ -44,18 +44,18 @@ def test_schema_is_valid_and_declares_its_dialect() -> None:
     assert json.loads(json.dumps(SCHEMA)) == SCHEMA
 
 
-def test_every_key_is_described() -> None:
+def test_every_scenario_key_has_a_description_in_the_json_schema() -> None:
     for definition in (SCHEMA, *SCHEMA["$defs"].values()):
         for name, part in definition.get("properties", {}).items():
             assert len(part.get("description", "")) > 3 or "$ref" in part, name
 
 
-def test_references_match_definitions() -> None:
+def test_json_schema_references_match_its_definitions() -> None:
     names = set(re.findall(r'"#/\$defs/([A-Za-z]+)"', json.dumps(SCHEMA)))
     assert names == set(SCHEMA["$defs"])
 
 
-def test_every_verb_is_an_alternative_of_a_step() -> None:
+def test_json_schema_allows_every_story_verb_as_a_step() -> None:
     step = SCHEMA["$defs"]["Step"]
     assert [part["required"] for part in step["oneOf"]] == [[verb] for verb in VERBS]
     assert set(step["properties"]) == {*VERBS, "name", "expect"}

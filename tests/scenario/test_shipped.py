@@ -12,11 +12,11 @@ from mockdriver.validation.errors import ScenarioErrors
 CHECKOUT = Path(__file__).parents[2]
 
 
-def test_a_checkout_has_its_scenarios_beside_the_package() -> None:
+def test_built_in_scenarios_are_found_next_to_the_package_in_a_checkout() -> None:
     assert shipped.directory() == CHECKOUT / "scenarios"
 
 
-def test_an_installed_package_has_its_scenarios_inside(
+def test_built_in_scenarios_are_found_inside_an_installed_package(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     inside = tmp_path / "mockdriver" / "scenarios"

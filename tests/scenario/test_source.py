@@ -37,7 +37,7 @@ def test_a_byte_order_mark_selects_the_encoding(tmp_path, encoding):
     assert load(str(write_file(tmp_path, content))).name == "småll"
 
 
-def test_the_size_limit_is_exact(tmp_path):
+def test_scenario_file_size_limit_is_enforced_to_the_byte(tmp_path):
     content = b"scenario: x\n#".ljust(MAX_BYTES, b"-")
     assert load(str(write_file(tmp_path, content))).name == "x"
     assert error_of(write_file(tmp_path, content + b"-")) == TOO_LARGE
@@ -49,7 +49,7 @@ def test_endless_input_is_rejected():
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("argument", "name"), [("-", "<stdin>"), ("/dev/stdin", "/dev/stdin")])
-def test_a_pipe_is_read(argument, name):
+def test_scenario_can_be_read_from_a_pipe(argument, name):
     command = [sys.executable, "-m", "mockdriver", "check", argument]
     output = subprocess.check_output(command, input="scenario: x", text=True)
     assert output == f"{name}: ok, 0 steps\n"

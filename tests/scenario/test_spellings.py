@@ -72,12 +72,12 @@ def test_step_spelling_is_equivalent_to_canonical_form(step, canonical):
         ("faults: [{rpc: /csi.v1.Node/Probe, delay: 5s}]", "unknown RPC"),
     ],
 )
-def test_ambiguous_input_is_an_error(text, error):
+def test_ambiguous_key_or_value_in_a_scenario_is_an_error(text, error):
     (line,) = errors_of(f"scenario: x\n{text}")
     assert error in line
 
 
-def test_matchers_compare_by_field_type():
+def test_request_matchers_compare_values_according_to_the_field_type():
     assert not failures(f"""
 x-match: &match
   rpc: /csi.v1.Controller/*
@@ -125,7 +125,7 @@ def test_a_fault_with_probability_zero_never_triggers():
         "story: [{register: {node: i-1}, expect: {node_id: NODE}}]",
     ],
 )
-def test_an_unknown_node_is_a_warning(text):
+def test_unknown_node_in_a_scenario_causes_a_warning(text):
     assert loads(HEAD + text.replace("NODE", "i-1")).warnings == ()
     (warning,) = loads(HEAD + text.replace("NODE", "i-2")).warnings
     assert 'unknown node "i-2' in str(warning)

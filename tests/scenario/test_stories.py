@@ -25,7 +25,7 @@ def steps_of(*lines: str) -> tuple[Step, ...]:
     return loads(CLOUD + "".join(f"  - {line}\n" for line in lines)).story
 
 
-def test_the_worked_example_becomes_steps_with_their_positions() -> None:
+def test_kep_example_is_parsed_into_steps_with_source_positions() -> None:
     story = loads(WORKED_EXAMPLE).story
     assert [(step.verb, step.line, step.column) for step in story] == [
         ("register", 28, 5),
@@ -40,7 +40,7 @@ def test_the_worked_example_becomes_steps_with_their_positions() -> None:
     assert story[1].arguments.access_mode == "SINGLE_NODE_WRITER"
 
 
-def test_every_unary_control_rpc_is_a_verb() -> None:
+def test_every_unary_control_rpc_can_be_used_as_a_story_step() -> None:
     names = {method.name for service in DESCRIPTORS.values() for method in service.methods}
     assert {method.name for method in RPCS.values()} == names - {"WatchCalls"}
     assert set(RPCS) <= set(VERBS)
@@ -148,7 +148,7 @@ def test_expect_accepts_every_status_code_spelling(code: str) -> None:
     assert step.expect.code == "RESOURCE_EXHAUSTED"
 
 
-def test_null_is_an_assertion_only_for_effective_limit() -> None:
+def test_null_in_expect_is_checked_only_for_effective_limit() -> None:
     (step,) = steps_of("{refresh: {node: i}, expect: {effective_limit: , node_id: , OK: }}")
     assert step.expect.data() == {"effective_limit": None}
 
@@ -163,7 +163,7 @@ def test_null_is_an_assertion_only_for_effective_limit() -> None:
         ('"> 5"', Comparison(">", 5), [6], [4, 5]),
     ],
 )
-def test_counts_are_compared(
+def test_expected_call_counts_accept_comparison_operators(
     text: str, comparison: Comparison, holds: list[int], fails: list[int]
 ) -> None:
     (step,) = steps_of(f"{{refresh: {{node: i}}, expect: {{cloud_calls: {{attach: {text}}}}}}}")
@@ -172,5 +172,5 @@ def test_counts_are_compared(
     assert not any(comparison.holds(number) for number in fails)
 
 
-def test_the_sample_has_every_verb_of_the_format() -> None:
+def test_sample_story_uses_every_story_verb() -> None:
     assert len({step.verb for step in loads(EVERY_VERB).story}) == 24

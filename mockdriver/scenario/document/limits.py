@@ -6,7 +6,7 @@ from mockdriver.validation.errors import InvalidInput
 
 MAX_BYTES = 32 * 1024 * 1024
 MAX_VALUES = 2_000_000
-"""Keys, scalars and collections. An alias counts as the values that it refers to."""
+"""The limit on keys, scalars and collections. An alias counts as all the values it expands to."""
 MAX_DEPTH = 40
 
 _STRING_OR_COMMENT = re.compile(r"""#.*|"(?:[^"\\\n]++|\\.?)*+"?|'[^'\n]*+'?""")
@@ -20,7 +20,7 @@ def check_text(text: str) -> None:
 
 
 def _estimate_values(text: str) -> int:
-    """Return a lower bound, assuming one value for each key, comma or list marker."""
+    """Estimate the minimum number of values, counting each key, comma and list marker as one."""
     keys = max(text.count(": ") + text.count(":\n"), text.count('":'))
     return keys + max(keys, text.count(","), text.count("- "))
 

@@ -20,10 +20,10 @@ from mockdriver.validation.keys import by_fold, fold
 from mockdriver.validation.scalars import JSON_LITERAL, Unquoted
 
 _PROSE = ["about"]
-"""The path at which typographic characters are expected."""
+"""The path of the free-text description, where curly quotes and dashes cause no warning."""
 
 _BARE_PLACEHOLDERS = ({"n": None}, {"node": None})
-"""What YAML makes of an unquoted `{n}` or `{node}`."""
+"""The mappings that YAML parses an unquoted `{n}` or `{node}` into."""
 
 
 class _Mapping(dict[str, Any]):
@@ -52,7 +52,7 @@ class Document(NamedTuple):
         return None if key is None else self.data[key]
 
     def locate(self, path: Path) -> tuple[Path, Position]:
-        """Return a model path as the file spells it, and its position.
+        """Return a path with its keys spelled as in the file, and the path's position.
 
         A missing key gets the position of its parent. Levels that the file omits are skipped, such
         as the index of a single mapping that stands for a list.

@@ -12,7 +12,7 @@ from mockdriver.validation.errors import InvalidInput, Position, ScenarioErrors,
 STDIN = "-"
 SUFFIXES = (".yaml", ".yml", ".json")
 
-# UTF-32 comes first, because its little-endian mark starts with that of UTF-16.
+# UTF-32 comes first, because its little-endian mark starts with the UTF-16 mark.
 _BYTE_ORDER_MARKS = {
     "UTF-32": (codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE),
     "UTF-16": (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE),
@@ -29,7 +29,7 @@ def is_path(argument: str) -> bool:
     path = Path(argument)
     try:
         return not _is_program(argument) if path.is_file() else path.exists() and not path.is_dir()
-    except (OSError, ValueError):  # too long, or with a NUL byte
+    except (OSError, ValueError):  # The name is too long or contains a NUL byte.
         return False
 
 

@@ -28,7 +28,7 @@ _CAUSES = {
     "~~~": "found a Markdown code fence; remove the ~~~ lines",
     "{{": UNRENDERED_TEMPLATE,
 }
-"""Likely causes of a syntax error, by how a nearby line starts."""
+"""Hints for a syntax error, each selected by the first characters of a nearby line."""
 
 _PLACEHOLDER_VALUE = re.compile(r"[\w./-]{0,256}(?:\{(?:n|node)\}[\w./-]{0,256})+")
 
