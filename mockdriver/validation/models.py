@@ -36,7 +36,7 @@ class _Progress:
     def __init__(self) -> None:
         self.errors = 0
         self.lists: list[list[Any]] = []
-        """Copies of the input lists that pydantic is iterating over. Emptying them stops it."""
+        """Copies of the lists that pydantic is iterating over. Emptying them stops validation."""
 
 
 _progress: ContextVar[_Progress] = ContextVar("progress")
@@ -72,7 +72,8 @@ class Model(BaseModel):
         if errors >= MAX_ERRORS:
             for items in progress.lists:
                 items.clear()
-            if data:  # an error in a default factory would replace all the others
+            # Default factories validate empty data. An error there would hide all other errors.
+            if data:
                 raise PydanticCustomError(_SKIPPED, "validation stopped")
         try:
             data = cls._normalize_keys(data, progress)
@@ -95,8 +96,8 @@ class Model(BaseModel):
         result: dict[str, Any] = {}
         for key, value in respell(data, spellings).items():
             if fold(key) not in spellings:
-                # pydantic's error has the rejected value but not the model's keys, so the
-                # value carries the suggestions.
+                # pydantic's error includes the rejected value but not the valid keys. Replace the
+                # value with an object that lists them, so that the message can suggest a key.
                 known = tuple(dict.fromkeys(spellings.values()))
                 result[key] = UnknownName("unknown key", key, known)
                 if len(result) > len(known) + MAX_ERRORS:

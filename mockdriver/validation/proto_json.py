@@ -98,10 +98,11 @@ def _nested_json(descriptor: Any, value: object) -> Any:
             return f"{validate(Seconds, value):.9f}s"
         case "google.protobuf.BoolValue":
             return validate(bool, value)
-        case "google.protobuf.Int64Value":  # CSI uses it only for volume sizes
+        case "google.protobuf.Int64Value":  # CSI uses this type only for volume sizes.
             return validate(Bytes, value)
     if isinstance(value, str) and len(descriptor.fields) == 1:
-        value = {descriptor.fields[0].name: value}  # such as a published volume, given by its ID
+        # A string is shorthand for a message with one field, such as a published volume's ID.
+        value = {descriptor.fields[0].name: value}
     return message_json(descriptor, value)
 
 

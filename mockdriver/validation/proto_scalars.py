@@ -19,7 +19,7 @@ _BOOLEANS = {
 
 
 def is_size(field: Any) -> bool:
-    """Return whether a field accepts quantities. The end of its name gives the unit."""
+    """Return whether a field accepts quantities. The suffix of the field's name is the unit."""
     return bool(
         field.cpp_type == field.CPPTYPE_INT64 and field.name.endswith(("_gib", *_BYTE_SUFFIXES))
     )

@@ -1,6 +1,6 @@
 """Scalars stay strings until they are validated against a field's type.
 
-This is how `0755` and `1.10` survive in a string field, and why `"28"` works in an integer field.
+As a result, a string field keeps `0755` and `1.10` unchanged, and an integer field accepts `"28"`.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ class Unquoted(str):
 
 
 def as_json(value: Any) -> Any:
-    """Turn unquoted scalars into numbers and booleans wherever `as_text` can undo that."""
+    """Convert unquoted scalars to numbers and booleans, if `as_text` can restore their text."""
     if isinstance(value, dict):
         return {key: as_json(item) for key, item in value.items()}
     if isinstance(value, list):
