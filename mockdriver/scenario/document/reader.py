@@ -20,7 +20,7 @@ from mockdriver.validation.keys import by_fold, fold
 from mockdriver.validation.scalars import JSON_LITERAL, Unquoted
 
 _PROSE = ["about"]
-"""The path of the free-text description, where curly quotes and dashes cause no warning."""
+"""The path of the free-text description, which may contain typographic characters."""
 
 _BARE_PLACEHOLDERS = ({"n": None}, {"node": None})
 """The mappings that YAML parses an unquoted `{n}` or `{node}` into."""
