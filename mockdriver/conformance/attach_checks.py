@@ -31,6 +31,8 @@ class AttachChecks:
         self._idle = idle
         self._report = report
         self._show = show
+        self._published: set[str] = set()
+        """The IDs of the test volumes that fill the node."""
 
     def run(self, fill: int | None) -> None:
         try:
@@ -65,7 +67,7 @@ class AttachChecks:
         if (info := self._checks.lookup()) is None:
             report.skip(("same-volume-id", "listed", "limit-is-total"), "a lookup failed")
             return frozenset()
-        self._check_limit_is_total(info)
+        self._check_rest_is_unchanged(info)
         published = f"published {show.text(volume.id)}"
         if new := info.volumes - self._idle.volumes:
             observed = f"{published}, new entries {show.items(new)}"
@@ -76,7 +78,15 @@ class AttachChecks:
         report.skip(("same-volume-id", "listed"), "published_volumes has no new entry")
         return new
 
-    def _check_limit_is_total(self, info: NodeInfo) -> None:
+    def _check_listed(self, info: NodeInfo, attached: frozenset[str]) -> None:
+        if info.volumes and (missing := attached - info.volumes):
+            self._report.check("listed", False, f"the list lacks {self._show.items(missing)}")
+
+    def _check_rest_is_unchanged(self, info: NodeInfo) -> None:
+        """Check that publishing has changed neither the topology, the other disks nor the limit."""
+        if info.topology != self._idle.topology:
+            self._report.check("idempotent", False, "the topology changed after a publish")
+        self._check_listed(info, self._idle.volumes)
         before = self._idle.limit
         if before > 0:
             observed = f"{before} before, {info.limit} after"
@@ -87,7 +97,8 @@ class AttachChecks:
         report, limit, listed = self._report, self._idle.limit, len(self._idle.volumes)
         count, refusal = self._publish_until_refused(first, maximum)
         if (info := self._checks.lookup()) is not None:
-            self._check_limit_is_total(info)
+            self._check_rest_is_unchanged(info)
+            self._check_listed(info, frozenset(self._published))
         free = limit - listed
         observed = f"limit {limit}, {listed} listed, {count} published"
         observed += f", then {refusal}" if refusal else ""
@@ -118,4 +129,5 @@ class AttachChecks:
                 self._volumes.publish(volume)
             except CallError as error:
                 return count, error
+            self._published.add(volume.id)
         return maximum, None

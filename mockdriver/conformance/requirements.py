@@ -79,7 +79,7 @@ ATTACH = {
     ),
     "same-volume-id": Requirement("fail", "A volume is listed by its published ID", _LOOKUP),
     "listed": Requirement(
-        "warn", "A non-empty list includes a published volume", f"implied by {_LOOKUP}"
+        "warn", "A non-empty list includes every attached volume", f"implied by {_LOOKUP}"
     ),
     "limit-is-total": Requirement("fail", "Publishing a volume does not lower the limit", _LOOKUP),
     "unlisted": Requirement("fail", "Lookups right after an unpublish omit the volume", _LOOKUP),

@@ -24,6 +24,7 @@ from tests.conformance.stub_driver import (
 )
 
 RPCS = [name for name in vars(StubDriver) if name[0].isupper()]
+MOVED = TOPOLOGY | {"example.com/zone": "b"}
 DETAILS = status_pb2.Status(details=[{"type_url": "example.com/Info"}]).SerializeToString()
 
 
@@ -76,6 +77,16 @@ def unknown(call):
     return call.request.node_id not in {"", "n"}
 
 
+def omits(index, when):
+    """Leave one of the attached volumes out of the list."""
+
+    def respond(call):
+        others = [name for at, name in enumerate(call.driver.attached) if at != index]
+        return reply(when, published_volumes=volumes(*others))(call)
+
+    return respond
+
+
 def lags(call):
     """Only the third lookup after the unpublish lists the volume."""
     return reply(lambda call: call.number == 8, published_volumes=volumes(*call.driver.disks))(call)
@@ -95,6 +106,7 @@ BROKEN = [
     ("lookup", "fail", lookup(refuse("INTERNAL", published))),
     ("idempotent", "fail", lookup(refuse("ALREADY_EXISTS", lambda call: call.number == 2))),
     ("idempotent", "fail", lookup(reply(lambda call: call.number == 2, max_volumes_per_node=5))),
+    ("idempotent", "fail", lookup(reply(published, accessible_topology={"segments": MOVED}))),
     ("limit-sign", "fail", lookup(reply(max_volumes_per_node=-1))),
     ("limit-sign", "fail", {"NodeGetInfo": reply(unflagged, max_volumes_per_node=-1)}),
     ("limit-range", "warn", lookup(reply(max_volumes_per_node=2**31))),
@@ -118,7 +130,7 @@ BROKEN = [
     ("one-prefix", "warn", topology({"a.com/zone": "a", "b.com/zone": "a"})),
     ("same-keys", "fail", topology({"example.com/zone": "a"})),
     ("same-keys", "fail", topology({})),
-    ("same-values", "warn", topology(TOPOLOGY | {"example.com/zone": "b"})),
+    ("same-values", "warn", topology(MOVED)),
     ("volume-ids", "fail", lookup(reply(published_volumes=volumes("")))),
     ("volume-ids", "fail", lookup(reply(published_volumes=volumes("v" * 129)))),
     ("no-duplicates", "warn", lookup(reply(published, published_volumes=volumes("a", "a")))),
@@ -133,6 +145,8 @@ BROKEN = [
     ("test-volumes", "fail", {"ControllerPublishVolume": refuse("INTERNAL")}),
     ("same-volume-id", "fail", lookup(reply(published, published_volumes=volumes("alias")))),
     ("listed", "warn", lookup(reply(published_volumes=volumes("boot")))),
+    ("listed", "warn", lookup(omits(0, published))),
+    ("listed", "warn", lookup(omits(3, full))),
     ("limit-is-total", "fail", lookup(reply(published, max_volumes_per_node=3))),
     ("unlisted", "fail", lookup(lags)),
     ("limit-fits", "fail", lookup(reply(published_volumes=[]))),
