@@ -87,9 +87,15 @@ class Explorer:
     def _injections(self, baseline: Run) -> Sequence[Injection]:
         if not self._runner.count(baseline.after):
             raise ExploreError("the command made no CSI call; it must connect to $CSI_ENDPOINT")
+        counts = self._runner.call_counts(baseline)
+        for pattern in () if self._plan.only else self._plan.rpcs:
+            if not any(count and fnmatchcase(rpc, pattern) for rpc, count in counts.items()):
+                raise ExploreError(
+                    f"the command made no call that the selected faults apply to: {pattern}"
+                )
         injections = self._plan.only or [
             Injection(rpc, position, kind)
-            for rpc, count in self._runner.call_counts(baseline).items()
+            for rpc, count in counts.items()
             if any(fnmatchcase(rpc, pattern) for pattern in self._plan.rpcs)
             for position in range(1, count + 1)
             for kind in self._plan.kinds

@@ -139,7 +139,7 @@ def test_orchestrator_that_retries_through_an_outage_does_not_hang(explore):
         ("", ["sh", "-c", "echo broken; exit 3"], "the command exited with 3\nbroken"),
         ("", ["true"], "the command made no CSI call"),
         ("", ["./missing"], "No such file or directory"),
-        ("--rpc CreateSnapshot", "correct", "no call that the selected faults apply to"),
+        ("--rpc Node* --rpc CreateSnapshot", "correct", "faults apply to: CreateSnapshot"),
         ("--rpc CreateVolum", "correct", 'did you mean "CreateVolume"?'),
         ("--ignore teardown", "correct", 'did you mean "teardown-order"?'),
         ("--only CreateVolume:0:lost", "correct", "expected RPC:POSITION:KIND"),
