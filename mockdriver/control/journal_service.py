@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime
 from functools import lru_cache
-from typing import Any
+from typing import Annotated, Any
 
 from mockdriver.cloud import CallContext
 from mockdriver.control.errors import CallNotFound
@@ -16,12 +16,15 @@ from mockdriver.journal import Journal
 from mockdriver.journal.entry import Entry
 from mockdriver.journal.expectations import Verdict, check_count, in_this_order
 from mockdriver.journal.filters import CallFilter
+from mockdriver.journal.journal import BEFORE_FIRST_CALL
 from mockdriver.journal.records import record
 from mockdriver.journal.waiting import wait_for_calls, watch_calls
 from mockdriver.runtime import Runtime
 from mockdriver.validation.errors import InvalidInput
-from mockdriver.validation.field_types import Count, Seconds
+from mockdriver.validation.field_types import INT64_MAX, Count, Integer, Seconds
 from mockdriver.validation.models import validate
+
+Mark = Annotated[int, Integer(BEFORE_FIRST_CALL, INT64_MAX)]
 
 DEFAULT_LIMIT = 1_000
 """The number of calls that ListCalls returns if the request sets no limit."""
@@ -69,7 +72,7 @@ class JournalService:
         return pb.CountCallsResponse(
             count=len(call_filter.matching(self._journal.calls())),
             incomplete=self._journal.gap(call_filter.after),
-            last_sequence=self._journal.sequence,
+            last_sequence=self._journal.sequence or BEFORE_FIRST_CALL,
         )
 
     def ExpectCalls(

@@ -10,9 +10,13 @@ import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
+from mockdriver.cloud import Disk, DiskSnapshot
 from mockdriver.cloud.store import Store
 from mockdriver.control.selectors import selectors
+from mockdriver.driver import new_volumes, snapshots
+from mockdriver.faults.matching import has_node
 from mockdriver.faults.pattern import Pattern
+from mockdriver.faults.targets import rpc_matcher, rpcs
 from mockdriver.journal import Entry
 from mockdriver.journal.violations import Hazard, Rule
 from mockdriver.message_text import quoted
@@ -61,6 +65,8 @@ def _problems(rpc: str, request: Any, state: ServerState) -> Iterator[tuple[Path
         for field, kind, name in _references(selector):
             if (known := _known_names_if_unmatched(kind, name, state)) is not None:
                 yield (*path, *field), unknown_name_error(kind, name, known)
+        if path != ("fault",):  # A fault may name a volume that the CO has yet to create.
+            yield from _filter_problems(selector, path, state)
         if problem := _note_problem(getattr(selector, "note", ""), state):
             yield (*path, "note"), problem
         # If `after` is outside the journal's retained calls, an assertion with an upper bound
@@ -69,6 +75,29 @@ def _problems(rpc: str, request: Any, state: ServerState) -> Iterator[tuple[Path
             reason := state.journal.outside_window(selector.after)
         ):
             yield (*path, "after"), reason
+
+
+def _filter_problems(
+    selector: Any, path: Path, state: ServerState
+) -> Iterator[tuple[Path, object]]:
+    """Yield the problems that only a call filter can have."""
+    rpc = getattr(selector, "rpc", "")
+    if selector.node_id and rpc and not any(map(has_node, filter(rpc_matcher(rpc), rpcs()))):
+        yield (*path, "node_id"), f"{rpc} calls have no node, so nothing can match; remove node_id"
+    if name := getattr(selector, "request", {}).get("name"):
+        requests = (
+            entry.fields("request") for entry in state.journal.entries() if "Create" in entry.rpc
+        )
+        known = [request["name"] for request in requests if request and "name" in request]
+        known += state.cloud.inspect(_csi_names)
+        if name.strip("*") and not any(map(Pattern(name).matches, known)):
+            yield (*path, "request", "name"), unknown_name_error("name", name, dict.fromkeys(known))
+
+
+def _csi_names(store: Store) -> list[str]:
+    tags = (new_volumes.NAME_TAG, snapshots.NAME_TAG, snapshots.GROUP_NAME_TAG)
+    resources: list[Disk | DiskSnapshot] = [*store.disks, *store.snapshots]
+    return [item.tags[tag] for item in resources for tag in tags if tag in item.tags]
 
 
 def _references(selector: Any) -> Iterator[tuple[Path, str, str]]:

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from mockdriver.cloud import CallContext
-from mockdriver.control.journal_service import JournalService
+from mockdriver.control.journal_service import JournalService, Mark
 from mockdriver.control.v1 import journal_pb2 as pb
 from mockdriver.driver.origins import KINDS, Leak
 from mockdriver.journal.violations import PRESETS, Hazard, Rule, Violations, merge
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import InvalidInput, plural, unknown_name_error
-from mockdriver.validation.field_types import Count, Seconds
+from mockdriver.validation.field_types import Seconds
 from mockdriver.validation.models import validate
 
 MAX_LISTED_LEAKS = 1_000
@@ -49,7 +49,7 @@ class VerdictRpcs(JournalService):
         for index, kind in enumerate(request.ignore):
             if kind not in KINDS:
                 raise InvalidInput(("ignore", index), unknown_name_error("kind", kind, KINDS))
-        after = validate(Count, request.after, "after") or self._journal.window_start
+        after = validate(Mark, request.after, "after") or self._journal.window_start
         timeout_seconds = validate(Seconds, request.timeout or "0s", "timeout")
         also = frozenset() if request.after else self._journal.carried_over
         leaks, running = self._wait_for_cleanup(
@@ -62,6 +62,8 @@ class VerdictRpcs(JournalService):
         if reason := self._missing_evidence(after):
             lines.append(f"leaks cannot be ruled out: {reason}")
         warnings = [] if self._journal.violations()[1] else ["no calls were checked for leaks"]
+        if {*KINDS} <= {*request.ignore}:
+            warnings.append("every kind of resource is ignored, so no leak can be found")
         if running:
             warnings.append(f"call {min(running)} is still in flight and may create a resource")
         return pb.ExpectNoLeaksResponse(
@@ -101,7 +103,7 @@ class VerdictRpcs(JournalService):
             caller.sleep_until(min(next_check, started + timeout_seconds))
 
     def _missing_evidence(self, after: int) -> str:
-        if (discarded := self._state.driver.origins.newest_discarded) > after:
+        if (discarded := self._state.driver.origins.newest_discarded) > max(after, 0):
             return f"the cloud was replaced while a resource from call {discarded} still existed"
         return self._journal.outside_window(after)
 

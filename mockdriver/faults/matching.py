@@ -194,7 +194,7 @@ def _requirements(
     """
     requests = {name: item.input_type for name, item in targets.items()} if fault.rpc else targets
     if fault.node_id:
-        supported = [name for name in targets if _has_node(name)]
+        supported = [name for name in targets if has_node(name)]
         node = Pattern(fault.node_id)
         conditions.append(
             Condition("node_id", node.text, node.matches, lambda call: [call.node_id or None])
@@ -219,7 +219,7 @@ def _requirements(
         )
 
 
-def _has_node(name: str) -> bool:
+def has_node(name: str) -> bool:
     if name in CLOUD_FIELDS:
         return "instance" in CLOUD_FIELDS[name]
     method = rpcs()[name]

@@ -10,6 +10,7 @@ from mockdriver.faults.matching import Condition, parse_conditions, size_problem
 from mockdriver.faults.pattern import Pattern
 from mockdriver.faults.targets import rpc_matcher
 from mockdriver.journal.entry import RUNNING, Entry, parse_message
+from mockdriver.journal.journal import BEFORE_FIRST_CALL
 from mockdriver.message_text import quoted
 from mockdriver.validation.errors import not_allowed, raise_if_any, unknown_code
 from mockdriver.validation.status_codes import STATUS_CODES, code_name
@@ -53,8 +54,8 @@ class CallFilter:
         problems += size_problems(
             node_id=node_id, code=code, fault=fault, message=message, note=note
         )
-        if after < 0:
-            problems.append((("after",), not_allowed(after, "0 or more")))
+        if after < BEFORE_FIRST_CALL:
+            problems.append((("after",), not_allowed(after, "a sequence number or a mark")))
         bare_code = self.code.removeprefix("!")
         if Pattern(bare_code).is_exact and bare_code not in ("", *STATUS_CODES, RUNNING):
             problems.append((("code",), unknown_code(bare_code, RUNNING)))
@@ -88,7 +89,7 @@ class CallFilter:
         """Describe the filter as a suffix for "calls": ` with code="OK" after call 17`."""
         conditions = ", ".join(f"{item.name}={quoted(item.expected)}" for item in self.conditions)
         suffix = f" with {conditions}" if conditions else ""
-        return f"{suffix} after call {self.after}" if self.after else suffix
+        return f"{suffix} after call {self.after}" if self.after > 0 else suffix
 
     def nearest(
         self, calls: Iterable[Entry], without: Iterable[Entry] = ()

@@ -24,6 +24,9 @@ MAX_BYTES = 256 * 1024 * 1024
 """The limit on the total size of retained messages. The newest call is always retained."""
 
 
+BEFORE_FIRST_CALL = -1
+"""The value of `after` for a point before the first call. 0 would mean that `after` is unset."""
+
 RESTART_STRIDE = 1_000_000
 """How far sequence numbers skip ahead for each restart of the process."""
 
@@ -171,14 +174,15 @@ class Journal:
         """Explain why `after` is not a position in the current journal, or return "" if it is."""
         if after > self.sequence:
             return f"there is no call {after} yet, so the server may have restarted since"
-        if 0 < after < self.window_start:
-            return f"the journal was cleared or the server restarted after call {after}"
+        if after and max(after, 0) < self.window_start:
+            point = f"call {after}" if after > 0 else "the starting point"
+            return f"the journal was cleared or the server restarted after {point}"
         return ""
 
     def gap(self, after: int) -> str:
         """Explain why some calls since `after` are missing, or return an empty string."""
         with self._lock:
-            if self._newest_dropped > after:
+            if self._newest_dropped > max(after, 0):
                 dropped = plural(self._dropped, "older call")
                 return f"the journal dropped {dropped}; raise --journal-size"
             return self.outside_window(after)

@@ -109,7 +109,7 @@ class StorySession:
         return ""
 
     def _last_sequence(self) -> int:
-        return int(self.control("count_calls").last_sequence)
+        return max(0, int(self.control("count_calls").last_sequence))
 
     # ------------------------------------------------------------------------------------ CSI calls
 

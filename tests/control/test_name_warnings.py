@@ -3,7 +3,16 @@
 import pytest
 
 from csi_spec import csi_pb2
+from mockdriver.testing import start
 from tests.driver.scenario_driver import ScenarioDriver
+from tests.requests import create
+
+
+@pytest.fixture
+def new_driver():
+    """A process that has had no call yet, unlike the pooled drivers of the other fixtures."""
+    with start() as driver:
+        yield driver
 
 
 @pytest.fixture
@@ -95,3 +104,40 @@ def test_server_that_resumes_a_state_file_reuses_no_sequence_number(mockdriver_f
         driver.stop()
 
     assert sequences == [1, 1_000_001, 2_000_001]
+
+
+def test_node_filter_on_an_rpc_without_a_node_gets_a_warning(driver):
+    filter = {"rpc": "DeleteVolume", "node_id": "i-worker-1"}
+
+    [warning] = driver.control("Journal.ExpectCalls", filter=filter, never=True).warnings
+
+    assert "DeleteVolume calls have no node" in warning
+
+
+@pytest.mark.parametrize(("name", "suggested"), [("datta", True), ("data", False)])
+def test_misspelled_csi_name_in_a_filter_gets_a_suggestion(driver, name, suggested):
+    driver.call("CreateVolume", create("data"))
+    driver.control("Journal.ClearCalls")
+
+    response = driver.control("Journal.CountCalls", filter={"request": {"name": name}})
+
+    assert [text.endswith('did you mean "data"?') for text in response.warnings] == [
+        True
+    ] * suggested
+
+
+@pytest.mark.parametrize("lose_calls", ["reset", "restart"])
+def test_mark_before_the_first_call_detects_lost_calls(new_driver, lose_calls):
+    driver = new_driver
+    mark = driver.mark()
+    driver.csi.controller.CreateVolume(create("data"))
+    driver.calls("CreateVolume", after=mark).expect(exactly=1)
+    with pytest.raises(AssertionError, match="named 'data'"):
+        driver.expect_no_leaks(after=mark)
+
+    driver.reset("journal") if lose_calls == "reset" else driver.restart()
+
+    with pytest.raises(AssertionError, match="cleared or the server restarted"):
+        driver.calls("CreateVolume", after=mark).expect(never=True)
+    with pytest.raises(AssertionError, match="cleared or the server restarted"):
+        driver.expect_no_leaks(after=mark)

@@ -113,7 +113,7 @@ INVALID_FILTERS: list[tuple[dict[str, Any], str]] = [
     ({"service": "node"}, 'service: unknown service "node", did you mean "Node"\\?'),
     ({"code": "OKAY"}, 'code: "OKAY" is not a status code, did you mean "OK"\\?'),
     ({"code": "!17"}, 'code: "17" is not a status code; expected one of: OK, '),
-    ({"after": -1}, "after: -1 is not allowed; expected 0 or more"),
+    ({"after": -2}, "after: -2 is not allowed; expected a sequence number or a mark"),
     (
         {"rpc": "DeleteVolume", "request": {"volume_idd": "x"}},
         r'request\.volume_idd: unknown DeleteVolumeRequest field "volume_idd", did you mean',

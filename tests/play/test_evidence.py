@@ -83,9 +83,11 @@ LOWER_BOUNDS = [
 @pytest.mark.parametrize("event", EVENTS)
 def test_assertions_do_not_pass_wrongly_after_the_journal_loses_a_call(verdicts, event):
     starts_window = event not in ("overflow", "restart")
+    # The other events also remove the volume, so its name in the filter is unknown.
+    in_new_window = "passes" if event == "clear" else "warns"
     expected = {
         **{item % f"{MATCH}, after: start": "fails" for item in UPPER_BOUNDS},
-        **{item % MATCH: "passes" if starts_window else "fails" for item in UPPER_BOUNDS},
+        **{item % MATCH: in_new_window if starts_window else "fails" for item in UPPER_BOUNDS},
         **{item % MATCH: "passes" if event == "restart" else "fails" for item in LOWER_BOUNDS},
         "expect_no_leaks: {after: start}": "fails",
         "expect_no_leaks:": "warns" if starts_window else "fails",

@@ -18,7 +18,7 @@ from mockdriver.control.diagnostics.changes import FAULT_RPCS, Change, ChangeLog
 from mockdriver.control.diagnostics.instances import rank_instances
 from mockdriver.control.diagnostics.problems import group_problems
 from mockdriver.control.diagnostics.timeline import Event, Selection
-from mockdriver.control.journal_service import DEFAULT_LIMIT, JournalService
+from mockdriver.control.journal_service import DEFAULT_LIMIT, JournalService, Mark
 from mockdriver.control.paging import MAX_PAGE_SIZE
 from mockdriver.control.truncation import MAX_RESPONSE_BYTES
 from mockdriver.control.v1 import cloud_pb2, journal_pb2
@@ -56,7 +56,7 @@ class DiagnosticsService(JournalService):
         self._indexer = Indexer(state)
 
     def GetTimeline(self, request: pb.GetTimelineRequest, caller: CallContext) -> pb.Timeline:
-        after = validate(Count, request.after, "after")
+        after = max(0, validate(Mark, request.after, "after"))
         limit = validate(Count, request.limit, "limit") or DEFAULT_LIMIT
         changes, changes_gap = self._changes.view(after)
         index = self._indexer.index(changes)
