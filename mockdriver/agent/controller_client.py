@@ -42,7 +42,7 @@ class ControllerClient:
         token_file: Path | None = None,
         tls_ca: Path | None = None,
     ) -> None:
-        """Load the credentials; the first call connects. Raises OptionError."""
+        """Load the credentials without connecting yet. Raises OptionError."""
         self.address = address
         self._node = node.encode(errors="replace")
         with option_errors("--token-file", TokenFileError):
@@ -54,7 +54,8 @@ class ControllerClient:
         try:
             return self._stub.Join(request, _JOIN_TIMEOUT_SECONDS, self._metadata())
         except grpc.RpcError as error:
-            # gRPC backs off for up to two minutes after a failed lookup, and has no option for it.
+            # After a failed DNS lookup, gRPC backs off for up to two minutes. No option shortens
+            # that delay.
             if _LOOKUP_FAILED.match(error.details() or ""):
                 previous = self._channel
                 self._connect()

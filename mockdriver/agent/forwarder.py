@@ -17,7 +17,7 @@ from mockdriver.relay.protocol import CSI_STATUS_KEY
 from mockdriver.server.router import Method
 
 MAX_CALL_SECONDS = 3_600
-"""The deadline for a call that has none, or a longer one."""
+"""The maximum timeout of a relayed call. It also applies to calls without a deadline."""
 
 
 class Forwarder:

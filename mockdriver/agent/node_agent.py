@@ -82,7 +82,10 @@ class NodeAgent:
             registration.open()
 
     def run(self) -> None:
-        """Stay joined and remove deleted volumes, until AgentStopped or AgentError is raised."""
+        """Call Join periodically, and remove the data of the volumes that it lists as deleted.
+
+        Ends only by raising AgentStopped or AgentError.
+        """
         completed: list[pb.Deletion] = []
         logged = ""
         while True:
@@ -134,7 +137,7 @@ class NodeAgent:
         return RegistrationSocket(self._server, registration)
 
     def _join(self, request: pb.JoinRequest) -> pb.JoinResponse:
-        """Retry until the controller accepts. A rejection is fatal only at startup."""
+        """Call Join until it succeeds. A rejection is fatal only at startup."""
         request.shared_volumes = self._config.shared_volumes
         request.process_id = self._process_id
         address, logged = self._config.controller, set[str]()

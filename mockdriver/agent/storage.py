@@ -43,12 +43,16 @@ class NodeStorage:
         mounts: VolumeMounts | None = None,
         volumes: VolumesDirectory | None = None,
     ) -> None:
-        """`mounts` is set in bind mode, and `volumes` too unless the directory is shared."""
+        """`mounts` is set only in bind mode.
+
+        `volumes` is set only in bind mode with a directory that the controller does not share.
+        """
         self._targets = targets
         self._mounts = mounts
         self._volumes = volumes
         self._logged_problems: set[str] = set()
-        # The controller serializes a node's changes, but an operation can outlive its call.
+        # The controller sends one change at a time, but an operation can still be running after its
+        # call was cancelled, so the agent needs its own lock.
         self._changing = runtime.lock()
 
     def perform(
@@ -98,7 +102,7 @@ class NodeStorage:
                 )
 
     def _is_data_of_a_server(self, directory: Path) -> bool:
-        """Return whether `serve --state` of a release without tokens wrote the directory."""
+        """Return whether `serve --state` wrote the directory before ownership tokens existed."""
         return (
             self._volumes is not None
             and ownership.stored_token(directory) is None
@@ -141,7 +145,8 @@ class NodeStorage:
             return
         with self._changing:
             self._mounts.release_unmounted_devices()
-            # Other nodes can hold the loop devices of a shared volume, and they report that.
+            # In a shared directory, check only this node's mounts. Other nodes may hold the
+            # volume's loop devices, but each node reports its own use.
             is_in_use = self._mounts.is_in_use if self._volumes else self._mounts.mounts_of
             if is_in_use(directory):
                 raise NotUsable(f"volume {quoted(id)} is still mounted")
@@ -149,7 +154,7 @@ class NodeStorage:
             ownership.release(directory, token)
 
     def abandon(self) -> None:
-        """Undo the claim to a volumes directory that was never used."""
+        """Release the volumes directory after a failed start, if it was never used."""
         if self._volumes is not None:
             self._volumes.abandon()
 

@@ -28,7 +28,7 @@ def store_after_joining(template, *nodes):
     return cloud.core.store
 
 
-def test_zone_depends_only_on_the_node_name():
+def test_zone_of_a_joining_node_depends_only_on_its_name():
     names = [f"node-{n}" for n in range(20)]
     first, second = (
         {item.id: item.zone for item in store_after_joining("{zones: [y, z]}", *order).instances}
@@ -49,7 +49,7 @@ def test_longest_kubernetes_node_name_gets_valid_disk_ids():
 @pytest.mark.parametrize(
     ("nodes", "message"), [("aabc", "max_instances"), ([""], "node: "), (["a\nb"], "node: ")]
 )
-def test_join_is_rejected(nodes, message):
+def test_node_that_cannot_get_an_instance_is_refused_at_join(nodes, message):
     with pytest.raises(CannotJoin, match=message):
         store_after_joining("{max_instances: 2}", *nodes)
 
@@ -113,7 +113,7 @@ def test_serve_accepts_any_node_and_the_flags_of_csi_manifests(serve, verbosity)
         assert control.state.GetServer().driver_name == "other.example.com"
 
 
-def test_removed_node_does_not_displace_a_live_one_after_a_reset(cluster):
+def test_removed_node_does_not_displace_a_running_node_after_a_reset(cluster):
     cluster.start(scenario="{scenario: s, cloud: {instance_template: {max_instances: 1}}}")
     kill(cluster.agent("gone").server)
     cluster.control.cloud.RemoveInstance(id="gone")

@@ -70,14 +70,14 @@ def api(tmp_path, monkeypatch):
         (VALID, "b", PermissionDenied),
     ],
 )
-def test_token_is_rejected(api, status, node, error):
+def test_invalid_service_account_token_is_rejected(api, status, node, error):
     api.objects[REVIEWS] = {"status": status}
 
     with pytest.raises(error):
         ServiceAccountTokens(kube_api.KubeApi(), VirtualRuntime(), "ns/agent").check("jwt", node)
 
 
-def test_successful_review_is_cached_for_a_limited_time(api):
+def test_successful_token_review_is_cached_for_a_limited_time(api):
     clock = VirtualRuntime()
     tokens = ServiceAccountTokens(kube_api.KubeApi(), clock, "ns/agent")
     api.objects[REVIEWS] = {"status": VALID}
@@ -92,7 +92,7 @@ def test_successful_review_is_cached_for_a_limited_time(api):
         tokens.check("jwt", "a")
 
 
-def test_volume_is_pinned_once_to_the_hostname_label(api):
+def test_state_volume_is_pinned_once_to_the_node_hostname_label(api):
     spec = {"hostPath": {"path": "/state"}}
     api.objects = {
         "/api/v1/namespaces/ns/persistentvolumeclaims/state": {"spec": {"volumeName": "pv"}},

@@ -116,7 +116,7 @@ def test_controller_that_lost_its_state_leaves_shared_data_alone(cluster, tmp_pa
     assert read(tmp_path / "shared" / volume / "files/file") == "hello"
 
 
-def test_record_of_a_deleted_disk_blocks_a_reset_only_while_it_is_mounted(cluster):
+def test_deleted_disk_blocks_a_reset_only_while_an_agent_has_it_mounted(cluster):
     cluster.start()
     node, staged, published = local_agent(cluster, "a"), cluster.create("1"), cluster.create("2")
     node.stage(staged)
@@ -132,7 +132,7 @@ def test_record_of_a_deleted_disk_blocks_a_reset_only_while_it_is_mounted(cluste
     assert not cluster.control.state.ListMounts().mounts
 
 
-def test_cleared_records_allow_a_reset_and_the_data_stays(cluster):
+def test_clear_mounts_allows_a_reset_without_deleting_mounted_data(cluster):
     cluster.start()
     node, volume, state = local_agent(cluster, "a"), cluster.create(), cluster.control.state
     file = mounted_file(node, volume)
@@ -148,7 +148,7 @@ def test_cleared_records_allow_a_reset_and_the_data_stays(cluster):
     assert not file.parent.exists()
 
 
-def test_failed_start_creates_no_instance(cluster, tmp_path):
+def test_failed_agent_start_creates_no_instance(cluster, tmp_path):
     cluster.start()
     (tmp_path / "data").mkdir()
     (tmp_path / "data/file").touch()
@@ -158,7 +158,7 @@ def test_failed_start_creates_no_instance(cluster, tmp_path):
     assert cluster.instances() == []
 
 
-def test_agent_that_ignores_tokens_gets_only_proven_and_unmounted_volumes():
+def test_legacy_agent_cannot_use_foreign_data_or_delete_mounted_data():
     ledger = OwnershipLedger(VirtualRuntime())
     guard = DataGuard(ledger, None, "a", checks_tokens=False)
     with pytest.raises(NotUsable, match="holds the data of another volume"):

@@ -92,7 +92,9 @@ def cluster(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("stale_state", [False, True])
-def test_pod_on_the_wrong_node_is_replaced(cluster, tmp_path, stale_state):
+def test_controller_pod_on_a_node_without_its_state_file_is_replaced(
+    cluster, tmp_path, stale_state
+):
     if stale_state:
         (tmp_path / "b").touch()
 
@@ -105,7 +107,7 @@ def test_pod_on_the_wrong_node_is_replaced(cluster, tmp_path, stale_state):
     assert cluster.events == []
 
 
-def test_missing_node_stops_the_controller_until_the_record_is_removed(cluster):
+def test_controller_cannot_start_while_pinned_to_a_deleted_node(cluster):
     del cluster.objects["/api/v1/nodes/a"]
 
     result = cluster.start("b")
@@ -119,7 +121,7 @@ def test_missing_node_stops_the_controller_until_the_record_is_removed(cluster):
     assert cluster.record == {"pv": "b/uid-b"}
 
 
-def test_node_that_registered_again_must_still_have_the_file(cluster, tmp_path):
+def test_controller_starts_on_a_recreated_node_only_if_the_state_file_exists(cluster, tmp_path):
     cluster.add_node("a", uid="same-disk")
     assert cluster.start("a").started
 
@@ -140,7 +142,7 @@ def test_deleted_state_file_is_reported(cluster, tmp_path):
 
 
 @pytest.mark.parametrize(("provisioner", "warnings"), [("mock", 1), ("other", 0)])
-def test_volumes_without_a_record_cause_a_warning(cluster, provisioner, warnings):
+def test_pin_volume_warns_if_volumes_exist_but_no_node_is_recorded(cluster, provisioner, warnings):
     del cluster.objects[LEASE]
     annotations = {"pv.kubernetes.io/provisioned-by": provisioner}
     cluster.objects["/api/v1/persistentvolumes/kept"] = {"metadata": {"annotations": annotations}}
@@ -149,7 +151,7 @@ def test_volumes_without_a_record_cause_a_warning(cluster, provisioner, warnings
     assert sum("lease mockdriver-state pv=NODE" in text for text in cluster.events) == warnings
 
 
-def test_record_written_by_hand_needs_only_the_node_name(cluster):
+def test_manually_written_pin_record_needs_only_the_node_name(cluster):
     cluster.record.update(pv="a", other="b/uid-b")
 
     assert not cluster.start("b").started
@@ -157,7 +159,7 @@ def test_record_written_by_hand_needs_only_the_node_name(cluster):
     assert cluster.record == {"pv": "a/uid-a", "other": "b/uid-b"}
 
 
-def test_own_node_affinity_wins_only_if_that_node_has_a_state_file(cluster, tmp_path):
+def test_existing_node_affinity_is_accepted_only_if_its_node_has_a_state_file(cluster, tmp_path):
     cluster.objects[VOLUME]["spec"]["nodeAffinity"] = {"required": {"nodeSelectorTerms": []}}
     assert 'nodeAffinity selected node "b"' in cluster.start("b").output
 
@@ -167,7 +169,7 @@ def test_own_node_affinity_wins_only_if_that_node_has_a_state_file(cluster, tmp_
     assert cluster.record == {"pv": "b/uid-b"}
 
 
-def test_volume_of_another_type_is_left_alone(cluster):
+def test_pin_volume_ignores_a_csi_persistent_volume(cluster):
     cluster.objects[VOLUME]["spec"] = {"csi": {}}
 
     assert cluster.start("b").started

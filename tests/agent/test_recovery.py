@@ -51,7 +51,7 @@ def test_calls_resume_after_the_controller_is_killed(cluster, tmp_path):
 
 
 @pytest.mark.slow
-def test_kills_under_load_leave_no_mounts_behind(cluster, tmp_path):
+def test_killing_processes_under_load_leaves_no_mount_records(cluster, tmp_path):
     cluster.start("--state", tmp_path / "state.db")
     node, cycles, stop = cluster.agent("a"), [], Event()
 

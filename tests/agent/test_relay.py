@@ -27,7 +27,7 @@ def test_agent_creates_and_removes_the_target(cluster):
     assert not target.exists()
 
 
-def test_fault_applies_to_one_node_and_keeps_its_details(cluster):
+def test_relayed_fault_affects_only_its_node_and_keeps_its_error_details(cluster):
     cluster.start()
     a, b = cluster.agent("a"), cluster.agent("b")
     details = [{"@type": "type.googleapis.com/google.rpc.ErrorInfo", "reason": "ON_PURPOSE"}]
@@ -77,7 +77,7 @@ def test_exit_fault_ends_the_agent_but_not_the_controller(cluster):
     assert cluster.control.calls("NodeGetInfo").count == 1
 
 
-def test_agent_serves_identity_but_not_controller(cluster):
+def test_agent_serves_the_identity_service_but_not_the_controller_service(cluster):
     cluster.start("--driver-name", "other.example.com")
     csi = cluster.agent("a").csi
 

@@ -79,7 +79,7 @@ def test_unusable_token_file_keeps_the_previous_token_and_warns_once(token, capl
         assert "keeping the previous token" in caplog.messages[-1]
 
 
-def test_agent_that_starts_first_still_logs_a_tls_error(cluster, tmp_path):
+def test_agent_started_before_the_controller_still_logs_a_tls_error(cluster, tmp_path):
     certificate, key = self_signed(tmp_path / "server")
     other, _ = self_signed(tmp_path / "other")
     agent = cluster.agent("a", "--tls-ca", other, ready=False).server
@@ -111,7 +111,7 @@ def test_token_authorizes_only_identity_and_node_rpcs(cluster, token):
 
 
 @pytest.mark.parametrize("host", ["0.0.0.0", "::"])
-def test_port_beyond_loopback_requires_authentication(host):
+def test_agent_port_on_a_non_loopback_address_requires_authentication(host):
     config = SimpleNamespace(agent_token_file=None, agent_service_account=None)
 
     with pytest.raises(OptionError, match="requires --agent-token-file"):

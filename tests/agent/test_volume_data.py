@@ -85,7 +85,7 @@ def test_agent_rejoins_and_keeps_its_data_when_the_controller_loses_its_state(cl
     assert read(file) == "hello"
 
 
-def test_missing_data_is_reported_after_a_move_a_clone_and_a_wipe(cluster, tmp_path):
+def test_missing_data_is_reported_for_moved_cloned_and_erased_volumes(cluster, tmp_path):
     cluster.start()
     a, b, volume = local_agent(cluster, "a"), local_agent(cluster, "b"), cluster.create()
     write(mounted_file(a, volume), "hello")
@@ -128,7 +128,7 @@ def test_missing_data_is_reported_after_a_state_snapshot_restores_a_deleted_volu
     assert "deleted after the state snapshot was saved" in warning
 
 
-def test_shared_data_follows_a_move_and_appears_in_a_clone(cluster, tmp_path):
+def test_shared_directory_keeps_data_when_a_volume_is_moved_or_cloned(cluster, tmp_path):
     flags = bind(tmp_path / "shared")
     cluster.start(*flags, scenario=None)
     a, b = (cluster.agent(name, *flags, "--shared-volumes", variables=NOT_FORKED) for name in "ab")
