@@ -47,7 +47,10 @@ def read_token(path: Path) -> str:
 
 
 class TokenFile:
-    """A token that can be rotated without a restart. The constructor raises TokenFileError."""
+    """A token file that can be rotated without a restart.
+
+    The constructor raises TokenFileError if the file is unusable.
+    """
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -105,7 +108,7 @@ class ServiceAccountTokens(Authenticator):
             raise PermissionDenied(f"the token is not valid for node {quoted(node)}")
 
     def _review(self, token: str, period: float) -> str | None:
-        """Return the token's node. Tokens have none before Kubernetes 1.30."""
+        """Return the node that the token is bound to, or None before Kubernetes 1.30."""
         review = {
             "apiVersion": "authentication.k8s.io/v1",
             "kind": "TokenReview",

@@ -1,4 +1,7 @@
-"""Applies the ownership ledger to one node's agent, which may be of a release without tokens."""
+"""Decides which volume data one node's agent may use or delete, based on the ownership ledger.
+
+Agents from older releases do not check ownership tokens, so the controller checks for them.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,7 @@ class DataGuard:
         *,
         checks_tokens: bool,
     ) -> None:
-        """`shared` is the controller's directory if the agents use it."""
+        """`shared` is the controller's volumes directory if agents share it, or else None."""
         self.ledger = ledger
         self.is_shared = shared is not None
         self.node = node
@@ -52,7 +55,8 @@ class DataGuard:
             return {id: tokens[id] for id in tokens.keys() & mounted if self._checks_tokens}
         if self._checks_tokens:
             return tokens
-        # An earlier agent unmounts and deletes whatever it is told to.
+        # An agent from an older release unmounts and deletes every listed volume without checking,
+        # so list only unmounted volumes that have no token.
         return {id: LEGACY for id, token in tokens.items() if token == LEGACY and id not in mounted}
 
     def confirm(self, tokens: Mapping[str, str]) -> None:

@@ -113,7 +113,10 @@ class RelayedContext(RpcContext):
         return RESULTS[name].validate_json(result.value)
 
     def _publish(self, target: Target, token: str) -> pb.Result:
-        """Record the mount first, because it may succeed even if the result never arrives."""
+        """Record the mount, then run the publish operation on the agent.
+
+        The record comes first because the agent may mount the volume even if its result is lost.
+        """
         ledger = self._guard.ledger
         previous = ledger.set_mount(self._node, target.path, target.volume_id)
         try:
@@ -129,7 +132,8 @@ class RelayedContext(RpcContext):
         )
         if result.error:
             kind = _ERRORS.get(result.error, RuntimeError)
-            # The constructors differ, and the message is already complete.
+            # Bypass __init__: each error class takes different arguments, and the agent has already
+            # formatted the message.
             error = kind.__new__(kind, result.message)
             vars(error).update(json.loads(result.value))
             raise error

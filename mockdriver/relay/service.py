@@ -94,12 +94,13 @@ class AgentsService:
             return response
 
     def _sync(self, node: str, request: pb.JoinRequest, response: pb.JoinResponse) -> None:
-        """Take an agent's confirmations, and list the deletions that remain."""
+        """Record the deletions that an agent has completed, and respond with those that remain."""
         presence = self._state.presence
         found_duplicate = presence.record(node, request.process_id, starting=request.starting)
         self._state.rejoin_if_missed(node)
         if presence.is_duplicate(node):
-            # The agent without the data would confirm a deletion, and the other would keep it.
+            # Send no deletions. The agent that lacks the data would confirm a deletion, and the
+            # other agent would then keep the data forever.
             response.warning = (
                 f"two agents use the node name {quoted(node)}; stop one, or change its --node"
             )
