@@ -29,7 +29,8 @@ class AgentPresence:
         """Record a Join. Return True if it reveals that two agents use the node's name."""
         now, previous = self._clock.now(), self._contacts.get(node)
         self._contacts[node] = _Contact(now, process_id)
-        # A restart changes the process only once, with `starting`.
+        # A restarted agent sets `starting` when it first sends its new process ID. Any other change
+        # of the ID means that a second agent is running.
         if starting or previous is None or previous.process_id == process_id:
             return False
         is_new = not self.is_duplicate(node)
@@ -40,7 +41,10 @@ class AgentPresence:
         return self._clock.now() < self._duplicate_until.get(node, 0)
 
     def responding(self, nodes: Collection[str]) -> set[str]:
-        """Wait for the next Join of each node, unless it is overdue. Return the nodes that came."""
+        """Return the nodes whose agents are still running.
+
+        Waits for each agent's next Join call, unless that call is already overdue.
+        """
         start = self._clock.now()
 
         def came() -> set[str]:
@@ -50,11 +54,11 @@ class AgentPresence:
         return came()
 
     def wait(self, nodes: Collection[str], is_done: Callable[[], bool]) -> None:
-        """Wait until `is_done`, but no longer than the next Join of these nodes can take."""
+        """Wait until `is_done` returns True, or until these nodes' next Join calls are overdue."""
         deadline = max(map(self._last_seconds, nodes), default=0) + _OVERDUE_SECONDS
         while nodes and not is_done() and (now := self._clock.now()) < deadline:
             self._clock.wait(self._clock.event(), now + _POLL_SECONDS)
 
     def _last_seconds(self, node: str) -> float:
-        """Return the time of the last Join, or else the start of this process."""
+        """Return the time of the node's last Join, or this process's start time if it has none."""
         return self._contacts.get(node, _Contact(0, "")).seconds

@@ -19,17 +19,17 @@ _NOT_KEPT = "this node did not keep the data; check the agent's --volumes-dir an
 @dataclass(frozen=True, slots=True)
 class AgentRecord:
     deleted: tuple[str, ...] = ()
-    """Deleted volumes that still had data. Only releases without ownership tokens wrote this."""
+    """Deleted volumes that still had data. Only in state files that predate ownership tokens."""
 
 
 @dataclass(frozen=True, slots=True)
 class DataLocation:
     nodes: tuple[str, ...] = ()
-    """The nodes that had its data. Only releases without ownership tokens wrote this."""
+    """The nodes that had the volume's data. Only in state files that predate ownership tokens."""
     latest: str = ""
-    """The node that published it last."""
+    """The node that last published the volume."""
     source: str = ""
-    """The volume that it is a snapshot or clone of, until it is first published."""
+    """The source volume of a snapshot or clone. The first publish clears this field."""
     deleted: bool = False
     """A state snapshot restored the volume after its data was deleted. A publish clears this."""
 
@@ -47,9 +47,9 @@ Changes = dict[tuple[str, str], AgentRecord | DataLocation | None]
 
 
 class AgentRegistry(Contents):
-    """Stands in for volume contents when they are stored on the nodes.
+    """Tracks volume data that is stored on the agents' nodes rather than by the controller.
 
-    `ledger` says which data the cloud owns. The rest serves to warn of data that a node lacks.
+    `ledger` records which data the cloud owns. The location records detect missing data.
     """
 
     def __init__(self, runtime: Runtime) -> None:
@@ -65,7 +65,7 @@ class AgentRegistry(Contents):
                 self.apply({(AGENT, node): AgentRecord()})
 
     def adopt_earlier_data(self, ids: Collection[str], mounts: MountsState) -> None:
-        """Claim the data that a state file from a release without ownership tokens lists."""
+        """Add ledger records for the volumes in a state file that predates ownership tokens."""
         owned = [(SERVER, id) for id in ids]
         owned += [(node, id) for id, location in self._locations.items() for node in location.nodes]
         self.ledger.apply({(CLAIM, node, id): Claim(LEGACY) for node, id in owned})
@@ -78,7 +78,7 @@ class AgentRegistry(Contents):
                     self.ledger.set_mount(node, path, entry.volume_id)
 
     def record_mount(self, id: str, node: str, *, had_data: bool, published: bool) -> str | None:
-        """Record a stage or a publish. Return why the volume lacks its data, if it does."""
+        """Record a stage or a publish. Return the reason if the volume's data is missing."""
         with self._lock:
             location = self._locations.get(id, DataLocation())
             if location.latest == node and not (location.source or location.deleted):

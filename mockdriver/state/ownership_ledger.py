@@ -12,15 +12,15 @@ from mockdriver.runtime import Runtime
 from mockdriver.runtime.tokens import unique_token
 
 SERVER = ""
-"""Stands for the server's own volumes directory where a node name is expected."""
+"""The node name under which the ledger records the server's own volumes directory."""
 
 AGENT_PREFIX = "agent-"
-"""Starts the tokens in agents' directories, so that a starting server leaves their data alone."""
+"""The prefix of tokens issued for agents. A starting server never removes data with this prefix."""
 
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """The right to a volume's data in one volumes directory."""
+    """Records that the cloud owns a volume's data in one volumes directory."""
 
     token: str
     deleted: bool = False
@@ -56,7 +56,11 @@ class OwnershipLedger:
         return None if claim is None or claim.deleted else claim.token
 
     def claim(self, node: str, id: str, token: str | None = None) -> str:
-        """Return a volume's token, which is `token` or random if new. Raises NodeUnavailable."""
+        """Return a volume's token on a node, creating a claim if the volume has none.
+
+        A new claim uses `token`, or a random token by default. Raises NodeUnavailable if the data
+        of a deleted volume with the same ID has not been removed yet.
+        """
         with self._lock:
             claim = self._claims.get(node, {}).get(id)
             if claim is None:
@@ -99,7 +103,7 @@ class OwnershipLedger:
             self.apply(self._unmounted(node, self._still_deleted(SERVER, tokens)))
 
     def set_mount(self, node: str, path: str, id: str | None) -> str | None:
-        """Record the volume at a target path, or None. Return the previous one."""
+        """Record the volume ID at a target path (None if unmounted). Return the previous ID."""
         with self._lock:
             mount = self._mounts.get(node, {}).get(path)
             previous = None if mount is None else mount.volume_id
@@ -149,7 +153,10 @@ class OwnershipLedger:
         )
 
     def _still_deleted(self, node: str, tokens: Mapping[str, str]) -> set[str]:
-        """Ignore a repeated confirmation, which may arrive after the ID was reused."""
+        """Return the IDs in `tokens` whose deletion is still pending under the same token.
+
+        Comparing tokens filters out a repeated confirmation that arrives after an ID was reused.
+        """
         claims = self._claims.get(node, {})
         return {id for id, token in tokens.items() if claims.get(id) == Claim(token, deleted=True)}
 

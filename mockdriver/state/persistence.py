@@ -27,7 +27,7 @@ _STARTS: Key = ("process", "starts")
 """The record that counts how many processes have used the file."""
 
 _HAS_LEDGER: Key = ("process", "has_ledger")
-"""The record that files from releases without ownership tokens lack."""
+"""Marks a file that has an ownership ledger. Files from older releases lack this record."""
 
 # Unknown fields come from a newer version, and would be lost if they were ignored.
 _JSON = ConfigDict(
@@ -37,7 +37,7 @@ _JSON = ConfigDict(
 
 @dataclass(frozen=True)
 class _Head:
-    """State that belongs to no record: the clock at the last change, and the ID counters."""
+    """The state file's header: the clock at the last change, and the ID counters."""
 
     now_seconds: float
     epoch_seconds: float

@@ -117,7 +117,7 @@ class ServerState:
         self._switch_callbacks.append(switch)
 
     def join(self, node: str, *, has_agent: bool = False) -> None:
-        """Give a node an instance, now and whenever the cloud is replaced. Raises CannotJoin."""
+        """Ensure that a node has an instance, also after a reset or load. Raises CannotJoin."""
         with self._joining:
             ensure_instance(self.cloud, self.loaded.instance_template, node)
             if has_agent:
@@ -127,7 +127,7 @@ class ServerState:
                 self._local_nodes.append(node)
 
     def rejoin_if_missed(self, node: str) -> None:
-        """Recreate the instance of a node whose agent was away when the cloud was replaced."""
+        """Recreate the instance of a node whose agent was offline when the cloud was replaced."""
         if node in self._missed_nodes:
             with self._joining:
                 self._missed_nodes.discard(node)
@@ -167,7 +167,7 @@ class ServerState:
         with self._changing, ExitStack() as stack:
             if "driver" in selected:
                 stack.enter_context(self._driver_stopped(self.loaded, caller))
-            if "cloud" in selected:  # First, because writing the state file can fail.
+            if "cloud" in selected:  # This comes first, because writing the state file can fail.
                 self.restore_cloud(self._initial.cloud, self._initial.mounts, gone)
                 self.driver.contents.keep_only(())
             if "faults" in selected:
@@ -273,9 +273,9 @@ class ServerState:
             _log.warning("%s", error)
 
     def _require_no_agent_mounts(self) -> None:
-        """Raise VolumesMounted unless all records on agents' nodes are leftovers."""
+        """Raise VolumesMounted if a volume may still be staged or published on an agent's node."""
         in_use, deleted = self._agent_mounts()
-        if deleted and not in_use:  # The agents report at their next Join what is unmounted.
+        if deleted and not in_use:  # Wait for the agents' next Join to report unmounts.
             nodes = {record.node_id for record in deleted}
             self.presence.wait(nodes, lambda: not self._agent_mounts()[1])
             in_use, deleted = self._agent_mounts()
@@ -294,7 +294,10 @@ class ServerState:
             )
 
     def _agent_mounts(self) -> tuple[list[MountRecord], list[MountRecord]]:
-        """Return the records of existing volumes, and of deleted ones that may be mounted."""
+        """Return two lists of the mount records on agents' nodes.
+
+        The first is for existing volumes. The second is for deleted volumes that may be mounted.
+        """
         records = [item for item in self.mounts.records() if item.node_id in self.agents.nodes]
         ids = set(self.content_ids()) if records else set()
         in_use, deleted = [], []

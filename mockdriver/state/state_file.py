@@ -22,7 +22,10 @@ from mockdriver.cloud.errors import ChangeNotKept
 from mockdriver.runtime import Lock
 
 FORMAT = 2
-"""Changes when existing files would be misread. A new field with a default does not change it."""
+"""The file format version. Increase it if existing files would otherwise be misread.
+
+Adding a field with a default does not require a new version.
+"""
 
 _APPLICATION_ID = 0x6D6F636B
 _SQLITE_MAGIC = b"SQLite format 3\0"
@@ -47,7 +50,7 @@ class StateFileError(ValueError):
 
 
 class StateFile:
-    """Stores strings by key, for one process at a time. `head` describes the whole state."""
+    """Stores string records by key, plus a header (`head`). Only one process can open the file."""
 
     def __init__(self, path: Path, lock: Lock, *, reset: bool = False) -> None:
         """Read the file, if it exists, without modifying it. Raises StateFileError.
@@ -90,7 +93,7 @@ class StateFile:
             head = run("select text from records where kind = ? and key = ?", _HEAD).fetchone()
             if head != (
                 _with_checksum(self.head, self._checksum),
-            ):  # It changed after it was read.
+            ):  # The file changed after it was read.
                 raise self._error(_IN_USE)
             run("commit")
             run("pragma wal_checkpoint")
@@ -166,13 +169,14 @@ class StateFile:
         with self.path.open("rb") as file:
             header = file.read(_APPLICATION_ID_BYTES.stop)
         is_ours = int.from_bytes(header[_APPLICATION_ID_BYTES]) == _APPLICATION_ID
-        # Until the first checkpoint, the file has one page and the ID is only in the log.
+        # Until the first checkpoint, the file has one page, and its application ID is only in the
+        # write-ahead log.
         if not is_ours and (size > _PAGE_BYTES or not header.startswith(_SQLITE_MAGIC)):
             raise self._error(_FOREIGN)
         try:
             with self._reading() as database:
                 (application_id,) = database.execute("pragma application_id").fetchone()
-                if application_id == 0 and _is_empty(database):  # A first start was killed.
+                if application_id == 0 and _is_empty(database):  # Killed while creating the file.
                     return False
                 if application_id != _APPLICATION_ID:
                     raise self._error(_FOREIGN)
@@ -201,7 +205,7 @@ class StateFile:
 
     @contextmanager
     def _reading(self) -> Iterator[sqlite3.Connection]:
-        """Connect read-only, and remove the side files that SQLite creates even for that."""
+        """Connect read-only. Afterwards, remove the side files that SQLite created for reading."""
         with ExitStack() as stack:
             for path in map(self._path_with_suffix, ("-wal", "-shm")):
                 if not path.exists():

@@ -18,7 +18,7 @@ from mockdriver.state.ownership_ledger import AGENT_PREFIX, SERVER, OwnershipLed
 from mockdriver.validation.errors import plural
 
 TEMPORARY = "temporary"
-"""The owner of volumes whose cloud ends with the process."""
+"""The owner recorded by a server without a state file, whose cloud is lost when it exits."""
 
 _log = logging.getLogger("mockdriver")
 
@@ -65,7 +65,10 @@ class VolumeClaim:
         raise ForeignVolumes(f"{self.directory.path} {problem}")
 
     def acquire(self) -> None:
-        """Become the owner. In a directory that the user chose, only --reset-state deletes."""
+        """Record this server as the owner of the directory.
+
+        If the user chose the directory, existing volumes are deleted only with --reset-state.
+        """
         self.directory.remove_partial_copies()
         lost_its_state = self._lost_its_state(self._previous_owner())
         if self.resets:
@@ -92,9 +95,9 @@ class VolumeClaim:
         self.directory.set_owner(self.owner)
 
     def _lost_its_state(self, previous: str) -> bool:
-        """Return whether a cluster's controller starts afresh next to its earlier volumes.
+        """Return whether a controller with agents has lost its state file but not its volumes.
 
-        It must start, because nobody can pass --reset-state to a pod for just one run.
+        Such a controller may start, because a pod cannot be given --reset-state for just one run.
         """
         return self.has_agents and previous == self.owner != TEMPORARY and not self.resumes
 
@@ -106,12 +109,12 @@ class VolumeClaim:
                 self.ledger.claim(SERVER, id, stored_token(path) or LEGACY)
 
     def _others(self, ids: Collection[str]) -> list[Path]:
-        """Return the volume directories of all other IDs, except those that an agent wrote."""
+        """Return the directories of volumes not in `ids`, except those that an agent wrote."""
         paths = self.directory.others(ids)
         return [path for path in paths if not (stored_token(path) or "").startswith(AGENT_PREFIX)]
 
     def _disposable(self, ids: Collection[str]) -> list[Path]:
-        """Also leave out the volumes that the pods of agents are still using."""
+        """Return the result of `_others`, without the volumes that agents still have mounted."""
         is_in_use = self.directory.mounts.is_in_use
         return [path for path in self._others(ids) if not (self.has_agents and is_in_use(path))]
 
@@ -121,7 +124,8 @@ class VolumeClaim:
 
     def _previous_owner(self) -> str:
         previous = self.directory.owner()
-        # FILE.volumes still belongs to FILE after both have been moved.
+        # The default directory, <state file>.volumes, still belongs to the state file after both
+        # have been moved.
         if self.is_default and (not previous or self.owner != TEMPORARY):
             return self.owner
         return previous

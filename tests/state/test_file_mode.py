@@ -15,13 +15,13 @@ def modes_while_open(path):
     return modes
 
 
-def test_new_file_and_its_side_files_are_private(tmp_path, caplog):
+def test_new_state_file_and_its_sqlite_side_files_are_private(tmp_path, caplog):
     for _ in range(2):
         assert modes_while_open(tmp_path / "s.db") == {"s.db": 0o600, "s.db-wal": 0o600}
     assert caplog.messages == []
 
 
-def test_existing_file_keeps_its_mode_and_causes_a_warning(tmp_path, caplog):
+def test_state_file_readable_by_others_keeps_its_mode_and_causes_a_warning(tmp_path, caplog):
     modes_while_open(tmp_path / "s.db")
     (tmp_path / "s.db").chmod(0o640)
 

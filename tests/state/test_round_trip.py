@@ -24,7 +24,7 @@ STORED_TYPES = [
 
 
 @pytest.mark.parametrize("kind", STORED_TYPES)
-def test_record_keeps_its_values_and_their_types(kind):
+def test_stored_record_keeps_its_values_and_their_types(kind):
     for seed in seeds(50):
         record = value_of(kind, Random(seed))
         assert repr(persistence._deserialize(kind, persistence._serialize(record))) == repr(record)
