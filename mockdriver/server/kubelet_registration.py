@@ -38,7 +38,7 @@ DIRECTORY_OPTION = "--kubelet-registration-dir"
 SOCKET_OPTION = "--kubelet-csi-socket"
 
 NODE, INDEX = "{node}", "{index}"
-"""Placeholders in both options, for the node's ID and its position among the served nodes."""
+"""Placeholders in the --kubelet options for a node's ID and its index among the served nodes."""
 
 SERVICE = pluginregistration_pb2.DESCRIPTOR.services_by_name["Registration"]
 
@@ -81,7 +81,7 @@ def plan_registrations(
 ) -> tuple[Registration, ...]:
     """Return the registrations for the two --kubelet options. Raises EndpointError.
 
-    With --node-socket-dir, each of its nodes is registered. Otherwise, the endpoint's node is.
+    Registers every node in --node-socket-dir or, without that option, the main endpoint's node.
     """
     registrations = tuple(
         Registration(
@@ -174,8 +174,8 @@ def _advertised_endpoint(path: Path, csi_socket: str | None, node_id: str, index
 class _RetryTimer:
     """Decides when a failed registration needs a new socket.
 
-    A kubelet before 1.36 tries each socket only once. A later one retries, and is not
-    interrupted while it does.
+    A kubelet before 1.36 tries each socket only once. Newer kubelets retry, so the socket
+    is not replaced while a retry may be in progress.
     """
 
     def __init__(self, runtime: Runtime) -> None:

@@ -166,7 +166,7 @@ class Listening:
     def open(self) -> None:
         """Open all sockets. Raises EndpointError.
 
-        The health status and the announcements come last, so a client that sees either can connect.
+        The health status and the announcements come last, so clients never connect too early.
         """
         plan, server = self._plan, self._server
         server.state.endpoints = Endpoints(

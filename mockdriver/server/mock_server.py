@@ -76,7 +76,7 @@ class MockServer(PluginServer):
         self.open(path, router)
 
     def _finish_calls(self) -> None:
-        self.state.stop_driver()  # Slow cloud calls outlive their callers.
+        self.state.stop_driver()  # End slow cloud calls, which can outlive their RPCs.
         super()._finish_calls()
 
     def _switch_driver(self, driver: Driver, loaded: LoadedScenario) -> None:

@@ -40,7 +40,7 @@ class PluginServer:
         self.add(TcpServer(address, router))
 
     def add(self, listener: GrpcServer) -> None:
-        """Stop this listener together with the others."""
+        """Register a listener, so that `stop` also stops it."""
         if not self._sockets:
             self.threads.start()
         self._sockets.append(listener)

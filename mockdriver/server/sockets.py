@@ -22,7 +22,7 @@ from mockdriver.server.router import Router
 from mockdriver.server.runtime_files import RuntimeFile
 
 MAX_RECEIVE_BYTES = 64 * 1024 * 1024
-"""Large enough that the driver's validation, which names the field, rejects oversized requests."""
+"""Set high so that oversized requests reach the driver, whose error names the offending field."""
 
 MAX_PENDING_CALLS = 1_000_000
 MAX_QUEUED_SECONDS = 2**31 - 1

@@ -19,7 +19,7 @@ _log = logging.getLogger("mockdriver")
 
 
 class Storage:
-    """The data that outlives a server. Both steps raise OptionError."""
+    """The state file and the volumes directory. The constructor and `open` raise OptionError."""
 
     def __init__(self, config: ServerConfig, state: ServerState, on_failure: ExitStack) -> None:
         """Load the stored cloud into `state`, and check that the volumes belong to it."""

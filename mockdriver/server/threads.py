@@ -23,10 +23,10 @@ MAX_CALLS = 100_000
 """The maximum number of running and queued RPCs per pool."""
 
 MAX_IDLE_THREADS = 32
-"""Per pool. Further threads exit when their RPC ends."""
+"""The number of idle threads that each pool keeps. Extra threads exit when their RPC ends."""
 
 _STARTUP_THREADS = 32
-"""More than an idle server uses, even on a machine with many cores."""
+"""The threads required at startup. An idle server uses fewer, even with many cores."""
 
 _log = logging.getLogger("mockdriver")
 
@@ -42,7 +42,7 @@ class ThreadPool(ThreadPoolExecutor):
         self.calls = 0
         """The number of running and queued calls."""
         self.running = runtime.event()
-        """New threads take no calls while this is cleared."""
+        """While this event is cleared, new threads wait instead of running calls."""
         self.running.set()
         self._runtime = runtime
         self._name = name
@@ -137,12 +137,12 @@ class ServerThreads:
     def __init__(self, runtime: Runtime) -> None:
         self.csi = ThreadPool(runtime, "csi", CSI_THREADS, MAX_CALLS)
         self.lookups = ThreadPool(runtime, "lookup", CSI_THREADS, MAX_CALLS)
-        """For ControllerGetNodeInfo, which can fill a whole pool while it waits for a batch."""
+        """Runs ControllerGetNodeInfo calls, which can fill a pool while waiting for a batch."""
         self.identity = ThreadPool(runtime, "identity", CSI_THREADS, MAX_CALLS)
         self.agents = ThreadPool(runtime, "agents", CSI_THREADS, MAX_CALLS)
         self.control = ThreadPool(runtime, "control", CONTROL_THREADS, MAX_CALLS)
         self.health = ThreadPool(runtime, "health", 100, MAX_CALLS)
-        """Also serves kubelet registration, which times out after one second."""
+        """Runs health checks and kubelet registration calls, which time out after one second."""
         self.reflection = ThreadPool(runtime, "reflection", 100)
         self.rejections = ThreadPool(runtime, "rejection", 1)
         """gRPC's default pool. It runs handlers without a route, which must not block."""
@@ -152,7 +152,8 @@ class ServerThreads:
         """Start one thread per pool, in case none can be started later."""
         for pool in self._pools:
             pool.start_thread()
-        # A thread stays busy briefly after its response, so back-to-back calls need a second one.
+        # A thread stays busy briefly after its response, so back-to-back calls need a second
+        # thread.
         for pool in (self.control, self.identity, self.health):
             pool.start_thread()
 

@@ -36,7 +36,7 @@ def stage(server, path, volume="v"):
     return fields
 
 
-def test_rejection_of_a_long_id_names_the_setting(server):
+def test_error_for_a_long_volume_id_names_max_volume_id_bytes(server):
     load(server)
     for attempt in (
         lambda: attach(server, LONG_ID),
@@ -47,14 +47,14 @@ def test_rejection_of_a_long_id_names_the_setting(server):
 
 
 @pytest.mark.parametrize("cloud", ["disks: [{id: ID}]", "instances: [{id: ID, published: 1}]"])
-def test_scenario_with_a_long_id_loads_with_a_warning(cloud):
+def test_scenario_with_a_long_volume_id_loads_with_a_warning(cloud):
     scenario = loads(f"scenario: ae3c9b1\ncloud:\n  {cloud.replace('ID', 'a' * 200)}")
     (warning,) = scenario.warnings
     assert "exceeds 128 bytes" in str(warning)
     assert "driver.max_volume_id_bytes" in str(warning)
 
 
-def test_long_id_works_with_the_setting(server, tmp_path):
+def test_long_volume_id_works_when_max_volume_id_bytes_is_raised(server, tmp_path):
     load(server, max_volume_id_bytes=1024)
     server.cloud.AddDisk(id=LONG_ID)
     attach(server, LONG_ID)

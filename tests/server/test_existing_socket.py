@@ -172,7 +172,7 @@ def test_error_names_the_unusable_directory(directory: Path) -> None:
         prepare_socket_path(directory / "csi.sock")
 
 
-def test_shutdown_preserves_a_replacement_socket(serve: Serve) -> None:
+def test_shutdown_keeps_a_socket_that_another_process_replaced(serve: Serve) -> None:
     server = serve()
     server.path.unlink()
     with another_listener(server.path):

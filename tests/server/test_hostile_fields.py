@@ -222,7 +222,7 @@ def request_fields(rpc: Rpc) -> list[Any]:
 
 
 @pytest.mark.parametrize("rpc", RPC_NAMES)
-def test_baseline_request_succeeds(rpc: str, target: Target) -> None:
+def test_request_without_hostile_values_succeeds(rpc: str, target: Target) -> None:
     request = target.valid_request(rpc)
     assert target.send(rpc, request).code == "OK"
     target.undo(rpc, request)

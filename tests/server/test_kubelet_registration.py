@@ -243,7 +243,7 @@ def test_deleted_registration_socket_is_recreated(
     assert names_in(directory) == []
 
 
-def test_replacement_socket_is_preserved_and_logged_once(
+def test_registration_socket_replaced_by_another_process_is_kept_and_logged_once(
     registration_socket: RegistrationSocket, directory: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     (directory / NAME).unlink()
@@ -287,7 +287,7 @@ class Spy:
         self._record("close")
 
 
-def test_announcements_open_and_close_while_the_csi_socket_serves(
+def test_registration_starts_after_and_stops_before_the_csi_socket(
     directory: Path,
 ) -> None:
     spy = Spy(directory / "csi.sock")

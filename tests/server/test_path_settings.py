@@ -18,7 +18,7 @@ def scenario(**driver):
 @pytest.mark.parametrize(
     ("setting", "parent"), [("follow_symlinks", "link"), ("create_missing_directories", "new/dir")]
 )
-def test_error_names_the_setting_that_allows_the_path(setting, parent, tmp_path):
+def test_rejected_path_error_names_the_setting_that_would_allow_it(setting, parent, tmp_path):
     for name in ("staging", "pods"):
         (tmp_path / name).mkdir()
     (tmp_path / "link").symlink_to(tmp_path)

@@ -113,7 +113,7 @@ def test_stale_ready_file_is_removed_at_startup(tmp_path: Path) -> None:
     assert not path.exists()
 
 
-def test_symlink_at_the_temporary_path_is_not_followed(tmp_path: Path) -> None:
+def test_symlink_at_the_temporary_ready_file_path_is_not_followed(tmp_path: Path) -> None:
     victim = tmp_path / "victim"
     victim.write_text("precious", encoding="utf-8")
     (tmp_path / f".ready.json.{os.getpid()}").symlink_to(victim)
@@ -124,7 +124,7 @@ def test_symlink_at_the_temporary_path_is_not_followed(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("content", ["precious", "{}", "[1]", '{"pid": 1}', "x" * 2_000_000])
-def test_unrelated_file_is_not_overwritten(content: str, tmp_path: Path) -> None:
+def test_ready_file_does_not_overwrite_an_unrelated_file(content: str, tmp_path: Path) -> None:
     path = tmp_path / "thesis.txt"
     path.write_text(content, encoding="utf-8")
 

@@ -87,7 +87,7 @@ def test_volume_data_survives_a_killed_server(kind: str, tmp_path: Path) -> None
         ("a.db", "--state a.db --reset-state", True, False),
     ],
 )
-def test_start_deletes_volumes_only_on_request(tmp_path, owner, flags, starts, keeps):
+def test_startup_deletes_volume_data_only_on_request(tmp_path, owner, flags, starts, keeps):
     def resolved(argument):
         return str(tmp_path / argument) if argument.endswith(".db") else argument
 
@@ -109,7 +109,7 @@ def test_start_deletes_volumes_only_on_request(tmp_path, owner, flags, starts, k
 
 
 @pytest.mark.parametrize("state", [(), ("--state", "new.db")])
-def test_volumes_of_a_server_without_state_are_set_aside(tmp_path, state):
+def test_volumes_of_a_server_without_a_state_file_move_to_an_orphaned_directory(tmp_path, state):
     flags = ("--node-mounts", "bind", "--volumes-dir", tmp_path)
     with serving(*flags):
         for name in ("vol-1/files", "vol-manual/files"):

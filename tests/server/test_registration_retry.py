@@ -43,7 +43,7 @@ def node():
         node.server.stop(0)
 
 
-def test_backoff_doubles_up_to_a_minute_and_a_success_resets_it(node):
+def test_registration_backoff_doubles_up_to_a_minute_and_resets_on_success(node):
     for backoffs in ([2, 4, 8, 16, 32, 60, 60], [2]):
         for seconds in backoffs:
             node.register(succeeds=False)
@@ -53,7 +53,7 @@ def test_backoff_doubles_up_to_a_minute_and_a_success_resets_it(node):
         assert not node.has_new_socket_after(3600)
 
 
-def test_one_failure_causes_one_new_socket(node):
+def test_failed_registration_recreates_the_socket_once(node):
     node.register(succeeds=False)
 
     assert node.has_new_socket_after(2)
@@ -61,14 +61,14 @@ def test_one_failure_causes_one_new_socket(node):
     assert responds(node.socket.path)
 
 
-def test_socket_stays_if_the_kubelet_retries_successfully(node):
+def test_registration_socket_is_kept_if_the_kubelet_retries_successfully(node):
     node.register(succeeds=False)
     node.register(succeeds=True)
 
     assert not node.has_new_socket_after(3600)
 
 
-def test_retry_in_progress_is_not_interrupted_until_it_must_have_timed_out(node):
+def test_registration_socket_is_kept_until_a_kubelet_retry_times_out(node):
     node.register(succeeds=False)
     assert responds(node.socket.path)
 
