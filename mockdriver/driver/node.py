@@ -268,7 +268,10 @@ class NodeService:
     def _resolve_publish_request(
         self, request: csi_pb2.NodePublishVolumeRequest
     ) -> tuple[Disk, VolumeAccess]:
-        """Return the disk to publish and the requested access. A cloud disk is never inline."""
+        """Return the disk to publish and the requested access.
+
+        A volume ID that names a cloud disk is never treated as an inline volume.
+        """
         try:
             disk, inline = self._disk(request.volume_id), False
         except DiskNotFound:
@@ -288,7 +291,7 @@ class NodeService:
         return disk, use._replace(readonly=request.readonly, ephemeral=inline)
 
     def _volume_at_path(self, request: Any, caller: RpcContext) -> tuple[Disk, str, VolumeAccess]:
-        """Return the disk, the validated volume_path and the access there. Raises NotAtPath."""
+        """Return the disk, the validated volume_path and its VolumeAccess. Raises NotAtPath."""
         path = request.volume_path
         # csi-sanity expects NOT_FOUND, not INVALID_ARGUMENT, for a relative path.
         if path.startswith("/"):
@@ -342,7 +345,10 @@ class NodeService:
         return self._metadata.disk(volume_id)
 
     def _disk_or_inline(self, volume_id: str) -> Disk:
-        """Also accept the ID of an inline volume that is gone: the kubelet retries on NOT_FOUND."""
+        """Return the disk for a volume ID, or a placeholder disk for an inline volume.
+
+        A deleted inline volume is accepted too, because the kubelet would keep retrying NOT_FOUND.
+        """
         try:
             return self._disk(volume_id)
         except DiskNotFound:
@@ -380,7 +386,10 @@ class NodeService:
 
 
 def _staged_capability(use: VolumeAccess) -> csi_pb2.VolumeCapability:
-    """Drop the group, because a restarted kubelet stages again with any current pod's fsGroup."""
+    """Return the capability without its mount group, for comparing repeated stage requests.
+
+    A restarted kubelet stages the volume again, and may send the fsGroup of a different pod.
+    """
     capability = csi_pb2.VolumeCapability.FromString(use.capability)
     if use.mount_group:
         capability.mount.ClearField("volume_mount_group")
@@ -390,7 +399,10 @@ def _staged_capability(use: VolumeAccess) -> csi_pb2.VolumeCapability:
 def _require_compatible_repeat(
     existing: Published, path: str, volume_id: str, use: VolumeAccess
 ) -> None:
-    """Reject an incompatible repeat. Contexts and secrets may differ, since tokens are renewed."""
+    """Reject a repeated request that is incompatible with the original request.
+
+    Contexts and secrets may differ, because the tokens in them are renewed.
+    """
     for field, same in (
         ("volume_id", existing.volume_id == volume_id),
         ("volume_capability", existing.use.capability == use.capability),

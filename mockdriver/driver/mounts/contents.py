@@ -17,7 +17,7 @@ class Contents:
     def check(
         self, capabilities: Iterable[csi_pb2.VolumeCapability], id: str | None = None
     ) -> None:
-        """Raise InvalidField unless the data of `id`, or a new volume, supports them all."""
+        """Raise InvalidField unless volume `id`, or a new volume, supports every capability."""
 
     def tracks_blocks(self, id: str) -> bool:
         """Return False if the ID has data that is not stored in an image."""
@@ -30,7 +30,7 @@ class Contents:
         """Remove the data of a disk or snapshot, if it has any."""
 
     def keep_only(self, ids: Collection[str]) -> None:
-        """Remove the data of all other disks and snapshots."""
+        """Remove the data of every disk and snapshot that is not in `ids`."""
 
     def image(self, id: str) -> Path | None:
         """Return the image file of a block volume or file system, if there is one."""

@@ -14,7 +14,7 @@ _ATTEMPTS = 3
 
 
 def copy_all(copies: Mapping[Path, Path], tokens: Mapping[Path, str] | None = None) -> None:
-    """Copy each source directory (key) to its destination, unless that exists. Raises OSError.
+    """Copy each source directory (key) to its destination, skipping existing ones. Raises OSError.
 
     `tokens` has the ownership token of each destination.
     """

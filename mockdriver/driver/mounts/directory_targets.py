@@ -79,7 +79,7 @@ class DirectoryTargets(Targets):
             fd = _create(entry, access.block)
             try:
                 marked = _mark(fd, volume_id)
-                if not access.writable:  # After marking, which requires write permission.
+                if not access.writable:  # Do this last, because marking requires write permission.
                     os.fchmod(fd, 0o440 if access.block else 0o550)
                 if access.mount_group and not access.block:
                     _grant_group_access(fd, access.mount_group, readonly=not access.writable)
@@ -167,7 +167,7 @@ def _has_expected_type(status: os.stat_result, block: bool) -> bool:
 
 
 def _remove_if_empty(field: str, entry: PathEntry, status: os.stat_result, block: bool) -> None:
-    """Remove an existing empty target of the expected type. Raises PathInTheWay for any other.
+    """Remove an existing empty target of the expected type. Otherwise raise PathInTheWay.
 
     The target is recreated rather than reused. This detects paths that NodeUnpublishVolume could
     not remove later, such as a mount point or a file in /proc.

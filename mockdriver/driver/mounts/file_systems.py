@@ -102,7 +102,7 @@ def opened(mount: int) -> AbstractContextManager[int]:
 
 @contextmanager
 def frozen(image: Path) -> Iterator[None]:
-    """Block writes to a mounted image. If the CO has already frozen it, it stays frozen."""
+    """Block writes to a mounted image. An image that the CO froze stays frozen afterwards."""
     marker = image.with_name(_FROZEN_MARKER)
     with mounted(image) as mount, opened(mount) as root, ExitStack() as undo:
         marker.touch()

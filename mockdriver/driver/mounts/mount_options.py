@@ -51,7 +51,7 @@ _OPTION = re.compile(r'(?:[^,"]|"[^"]*")+')
 def parse(mount_flags: Iterable[str], *, directory: bool) -> tuple[int, list[str]]:
     """Return the mount attributes, and the unquoted options to pass to the file system.
 
-    The bind mount of a `directory` has no superblock of its own, so options for one are dropped.
+    The bind mount of a `directory` has no superblock of its own, so superblock options are dropped.
     """
     attributes, options = 0, []
     for flag in mount_flags:

@@ -40,7 +40,7 @@ class MountRecord(NamedTuple):
 _Key = TypeVar("_Key")
 _Entry = TypeVar("_Entry")
 _Index = Callable[[Any, Any, Any], None]
-"""Takes a key, its old entry and its new entry."""
+"""A callback that updates an index. It takes a key, the old entry and the new entry."""
 
 
 class _Entries(dict[_Key, _Entry]):

@@ -1,4 +1,4 @@
-"""Proves that a volume's directory belongs to a volume, which its ID alone cannot do.
+"""Checks which volume owns a data directory. Volume IDs are reused, so an ID is not enough.
 
 The controller issues a random token for each volume and volumes directory. `serve` and `agent`
 store it in the volume's directory, and use or delete the data only for the same token.
@@ -16,7 +16,7 @@ from mockdriver.driver.mounts.volume_data import discard, remove
 TOKEN_FILE = "owner"  # noqa: S105
 
 LEGACY = ""
-"""The token of volumes from releases that had no tokens. It matches a directory without one."""
+"""The token for volumes that predate ownership tokens. It matches a directory that has no token."""
 
 
 def stored_token(directory: Path) -> str | None:
@@ -30,7 +30,7 @@ def store_token(directory: Path, token: str) -> None:
     with (directory / TOKEN_FILE).open("w", encoding="ascii") as file:
         file.write(token)
         file.flush()
-        os.fsync(file.fileno())  # Data that outlived its token in a power failure would be lost.
+        os.fsync(file.fileno())  # If a power failure lost the token, the data would be unusable.
 
 
 def is_foreign(directory: Path, token: str | None) -> bool:
@@ -61,7 +61,10 @@ def acquire(directory: Path, id: str, token: str) -> None:
 
 
 def release(directory: Path, token: str) -> None:
-    """Remove a directory unless it is foreign. The token goes last, so a retry can finish."""
+    """Remove a volume's directory, unless another volume owns it.
+
+    The token file is removed last, so that an interrupted removal can be retried.
+    """
     if not is_foreign(directory, token):
         for path in _data_in(directory):
             discard(path)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 BYTES_PER_INODE = 16 * 1024
-"""The default ratio of ext4."""
+"""The number of bytes per inode that mkfs.ext4 uses by default."""
 
 _MIN_INODES = 256
 

@@ -65,7 +65,10 @@ class VolumeData:
         return None if self.kind in {None, FILES} else self.directory / str(self.kind)
 
     def kind_for(self, capability: csi_pb2.VolumeCapability) -> str:
-        """Return the kind that serves a capability. Raises NotUsable if that would lose data."""
+        """Return the storage kind (FILES, BLOCK or a file system type) for a capability.
+
+        Raises NotUsable if using that kind would destroy the existing data.
+        """
         stored = self.kind
         if capability.HasField("block"):
             requested = BLOCK

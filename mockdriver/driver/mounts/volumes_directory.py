@@ -73,7 +73,7 @@ class VolumesDirectory(Contents):
         return self.mounts.data(id).kind != FILES
 
     def copy(self, copies: Mapping[str, str], tokens: Mapping[str, str] | None = None) -> None:
-        """`tokens` has the ownership token of each new ID."""
+        """Copy each source ID (key) to a new ID. `tokens` maps new IDs to ownership tokens."""
         with reporting_errors(", ".join(copies)):
             copy_all(
                 {
@@ -95,7 +95,7 @@ class VolumesDirectory(Contents):
             self.discard(directory)
 
     def others(self, ids: Collection[str]) -> list[Path]:
-        """Return the volume directories of all other IDs. A user's own directories are ignored."""
+        """Return the directories of volumes not in `ids`, ignoring those that a user created."""
         names = set(map(directory_name, ids))
         paths = volume_directories(self.path)
         return [path for path in paths if path.name not in names and _is_volume(path)]
@@ -121,7 +121,7 @@ class VolumesDirectory(Contents):
             (self.path / _CLAIM).write_bytes(os.fsencode(owner))
 
     def abandon(self) -> None:
-        """Undo the claim to a directory that was never used."""
+        """Release the directory after a failed start, if it was never used."""
         if not self.owner() and len(_entries(self.path)) == 1:
             (self.path / _CLAIM).unlink()
 
@@ -138,7 +138,10 @@ class VolumesDirectory(Contents):
         return self.path / directory_name(id)
 
     def _remove(self, directory: Path) -> None:
-        """Unmount a volume, then remove its data, without which its mounts cannot be identified."""
+        """Unmount a volume, then remove its data.
+
+        The order matters, because the volume's mounts cannot be identified once the data is gone.
+        """
         self.mounts.unmount_all(directory)
         remove(directory)
 

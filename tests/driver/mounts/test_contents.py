@@ -229,7 +229,7 @@ def test_removing_a_mounted_volume_unmounts_it(kind: str, node: BoundNode) -> No
     assert list(node.pods.iterdir()) == []
 
 
-def test_keep_only_removes_other_volumes_and_partial_copies(node: BoundNode) -> None:
+def test_cleanup_removes_unlisted_volumes_and_partial_copies(node: BoundNode) -> None:
     for volume in ("vol-1", "vol-2"):
         write(mount_volume(node, "directory", volume), "hello")
     (node.directory / "volumes" / ".vol-3").mkdir()  # An interrupted copy.

@@ -98,7 +98,7 @@ def test_group_snapshot_fails_under_constant_writes(node, kind, monkeypatch):
 
 
 @pytest.mark.parametrize("kind", ["ext4", "xfs"])
-def test_file_system_can_be_restored_as_a_device_and_back(node, kind):
+def test_snapshot_can_be_restored_from_file_system_to_block_and_back(node, kind):
     write(mount_volume(node, kind), "hello")
     device = publish_copy(node, "block", snapshot={"snapshot_id": snapshot(node, "s")})
     assert device.is_block_device()

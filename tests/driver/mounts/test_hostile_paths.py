@@ -103,7 +103,7 @@ def test_publish_changes_only_its_target(template: str, volume: str, node: Small
 @example(template="{}/canaries/bird")
 @example(template="{}")
 @given(template=PATHS)
-def test_other_node_rpcs_change_no_files(template: str, node: SmallNode) -> None:
+def test_node_rpcs_other_than_publish_change_no_files(template: str, node: SmallNode) -> None:
     path = template.replace("{}", str(node.directory))
     assume(is_inside(path, node))
     before = state_of(node.directory)

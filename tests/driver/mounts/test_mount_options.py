@@ -17,13 +17,13 @@ def test_selinux_context_is_one_unquoted_option(selinux, directory, expected, mo
 
 
 @pytest.mark.parametrize("name", ["atime", "diratime", "strictatime", "symfollow", "exec", "dev"])
-def test_later_option_overrides_its_opposite(name):
+def test_later_mount_option_overrides_its_opposite(name):
     for flags in ([name, f"no{name}"], [f"no{name}", name]):
         assert mount_options.parse(flags, directory=True) == mount_options.parse(
             flags[1:], directory=True
         )
 
 
-def test_unmatched_quote_is_rejected():
+def test_unmatched_quote_in_mount_flags_is_rejected():
     with pytest.raises(InvalidField, match="unmatched double quote"):
         mount_options.parse(['context="a,b'], directory=False)

@@ -28,7 +28,7 @@ READ_ONLY = "Read-only file system|Operation not permitted"
 
 @every_kind
 @pytest.mark.parametrize("mode", [Mode.SINGLE_NODE_READER_ONLY, Mode.MULTI_NODE_READER_ONLY])
-def test_reader_modes_reject_writes(node, kind, mode):
+def test_reader_only_access_modes_reject_writes(node, kind, mode):
     volume, capability = node.attach_shared(), capability_for(kind, "rw", mode=mode)
     assert_ok(node.stage(volume, volume_capability=capability))
     assert_ok(node.publish(volume, volume_capability=capability))
@@ -42,7 +42,7 @@ def test_readonly_attachment_rejects_writes(node):
         write(mount_volume(node, "directory"), "hello")
 
 
-def test_readonly_device_sees_new_data_with_direct_io_or_at_a_new_target(node):
+def test_readonly_block_target_sees_new_data_with_direct_io_or_at_a_new_path(node):
     capability, reader = (
         capability_for("block", mode=Mode.SINGLE_NODE_MULTI_WRITER),
         node.pods / "reader",
@@ -125,7 +125,7 @@ def test_inline_data_survives_a_restart_and_is_deleted_by_unpublish(tmp_path, ki
 
 @pytest.mark.parametrize("kind", ["ext4", "xfs", "block"])
 @pytest.mark.parametrize("size", [1, 2**30 + 1, 10**10])
-def test_any_size_can_be_mounted_below_a_symlink(node, kind, size):
+def test_volume_of_any_size_can_be_published_below_a_symlink(node, kind, size):
     (node.directory / "link").symlink_to(node.pods)
     access = VolumeAccess(capability_for(kind).SerializeToString(), 1, block=kind == "block")
     target = Target(f"{node.directory}/link/target", "v", access, size, follow_symlinks=True)

@@ -72,7 +72,9 @@ def test_directory_replaced_by_a_symlink_is_not_followed(
     assert state_of(protected) == before
 
 
-def test_nested_mount_is_not_emptied(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_recursive_removal_does_not_empty_a_nested_mount(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     inner = tmp_path / "a" / "mounted"
     inner.mkdir(parents=True)
     (inner / "bird").write_text("sings")

@@ -108,7 +108,9 @@ def test_two_servers_cannot_share_a_volumes_directory(tmp_path: Path) -> None:
     node.close()
 
 
-def test_foreign_non_empty_directory_is_rejected_unchanged(tmp_path: Path) -> None:
+def test_volumes_directory_with_unrelated_files_is_rejected_and_left_unchanged(
+    tmp_path: Path,
+) -> None:
     (tmp_path / "bird").touch()
     message = claim_error(tmp_path)
     assert (
@@ -118,7 +120,7 @@ def test_foreign_non_empty_directory_is_rejected_unchanged(tmp_path: Path) -> No
     assert [path.name for path in tmp_path.iterdir()] == ["bird"]
 
 
-def test_directory_with_only_lost_and_found_is_accepted(tmp_path: Path) -> None:
+def test_volumes_directory_with_only_lost_and_found_is_accepted(tmp_path: Path) -> None:
     (tmp_path / "volumes" / "lost+found").mkdir(parents=True)
     node = BoundNode(tmp_path)
     node.contents.keep_only(())

@@ -225,7 +225,9 @@ def test_unpublish_leaves_a_directory_that_replaced_the_target(node: SmallNode) 
 # ------------------------------------------------------------------------------- after a restart
 
 
-def test_restarted_driver_removes_an_earlier_target(xattr_node: SmallNode) -> None:
+def test_restarted_driver_unpublishes_a_target_created_before_the_restart(
+    xattr_node: SmallNode,
+) -> None:
     before = state_of(xattr_node.directory)
     assert_ok(xattr_node.publish())
     (xattr_node.target / "data").touch()
@@ -233,7 +235,7 @@ def test_restarted_driver_removes_an_earlier_target(xattr_node: SmallNode) -> No
     assert state_of(xattr_node.directory) == before
 
 
-def test_restarted_driver_leaves_an_earlier_target_without_xattrs(
+def test_restarted_driver_keeps_a_target_that_it_cannot_identify_without_xattrs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     xattrs.disable(monkeypatch)
@@ -246,7 +248,7 @@ def test_restarted_driver_leaves_an_earlier_target_without_xattrs(
 # --------------------------------------------------------------------------------- volume ID xattrs
 
 
-def test_volume_id_mark_takes_precedence_over_the_inode(
+def test_target_is_identified_by_its_volume_id_xattr_rather_than_its_inode(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     xattrs.enable(monkeypatch, tmp_path)
