@@ -1,0 +1,116 @@
+"""Run workloads on real orchestrators under `mockdriver explore`. This is `make explore`.
+
+Options after `--` go to `mockdriver explore`, such as `-- --only=CreateVolume:1:timeout`. The exit
+code is the highest of the explorations.
+"""
+
+# ruff: noqa: S603, T201 - a command-line program that runs other programs
+
+from __future__ import annotations
+
+import argparse
+import subprocess
+import sys
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+from e2e.cluster.cluster import Cluster, running_cluster
+from e2e.cluster.driver_environment import DriverEnvironment
+from e2e.cluster.processes import UnexpectedExit
+from e2e.cluster.programs import ProgramNotFound, Programs
+from e2e.cluster.run_directory import run_directory
+from e2e.cluster.signals import handle_termination_signals
+from e2e.cluster.waiting import WaitTimeout
+from e2e.explore import nomad
+from e2e.explore.kubernetes_setup import EXPLORATIONS, explore_command, prepare
+from e2e.explore.nomad import CANNOT_EXPLORE
+from tools.bootstrap import CACHE
+from tools.real_node import unavailable_reason
+
+NOMAD = "nomad"
+INTERRUPTED = 130
+
+
+def main(arguments: list[str]) -> int:
+    split = arguments.index("--") if "--" in arguments else len(arguments)
+    options, explore_options = _parse(arguments[:split]), arguments[split + 1 :]
+    handle_termination_signals()
+    codes = []
+    try:
+        if names := [name for name in options.names if name != NOMAD]:
+            codes += _explore_kubernetes(names, options.findings, explore_options)
+        if NOMAD in options.names:
+            findings = f"--findings={options.findings / NOMAD}"
+            codes.append(nomad.explore([findings, *explore_options]))
+    except (UnexpectedExit, WaitTimeout, ProgramNotFound) as error:
+        print(f"explore: {error}", file=sys.stderr)
+        return CANNOT_EXPLORE
+    except KeyboardInterrupt:
+        return INTERRUPTED
+    return max(code if code >= 0 else CANNOT_EXPLORE for code in codes)
+
+
+def _parse(arguments: Sequence[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="python -m e2e.explore", description=__doc__)
+    allowed = ", ".join([*EXPLORATIONS, NOMAD])
+    parser.add_argument(
+        "names", nargs="*", metavar="NAME", help=f"one of {allowed} (default: all except nomad)"
+    )
+    parser.add_argument(
+        "--findings",
+        type=Path,
+        default=CACHE / "findings",
+        metavar="DIRECTORY",
+        help="save reports and findings here (default: .cache/findings)",
+    )
+    options = parser.parse_args(arguments)
+    options.names = list(dict.fromkeys(options.names or EXPLORATIONS))
+    for name in options.names:
+        if name != NOMAD and name not in EXPLORATIONS:
+            parser.error(f"NAME is {name!r}; it must be one of {allowed}")
+        if name != NOMAD and EXPLORATIONS[name].nodes and (reason := unavailable_reason()):
+            parser.error(f"{name} needs real nodes: {reason}")
+    return options
+
+
+def _explore_kubernetes(names: Sequence[str], findings: Path, options: Sequence[str]) -> list[int]:
+    """Explore in parallel, with one driver each. The workloads spend most of their time waiting."""
+    with (
+        run_directory() as directory,
+        running_cluster(directory, Programs.from_environment()) as cluster,
+        ExitStack() as stack,
+    ):
+        # Starting nodes is CPU-intensive, and would make running workloads give up.
+        environments = [stack.enter_context(cluster.driver_environment(name)) for name in names]
+        for environment in environments:
+            prepare(cluster, environment, environment.name)
+        processes = {
+            name: stack.enter_context(_exploring(cluster, environment, findings / name, options))
+            for name, environment in zip(names, environments, strict=True)
+        }
+        for name, process in processes.items():
+            process.wait()
+            report = (findings / name / "report.txt").read_text(encoding="utf-8")
+            print(f"\n{name}:\n{report}", end="", flush=True)
+        return [process.returncode for process in processes.values()]
+
+
+@contextmanager
+def _exploring(
+    cluster: Cluster, environment: DriverEnvironment, findings: Path, options: Sequence[str]
+) -> Iterator[subprocess.Popen[bytes]]:
+    findings.mkdir(parents=True, exist_ok=True)
+    name, report = environment.name, findings / "report.txt"
+    with report.open("wb") as output:
+        command = explore_command(cluster, environment, name, [f"--findings={findings}", *options])
+        print(f"{name}: writing progress to {report}", flush=True)
+        with subprocess.Popen(command, stdout=output, stderr=output) as process:
+            try:
+                yield process
+            finally:
+                process.terminate()
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
