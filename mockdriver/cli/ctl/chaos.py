@@ -47,10 +47,10 @@ _LINES = {
     help="How often to attach or remove a disk out of band; 0 for never.",
 )
 def chaos(session: Session, args: Args, seed: int, **options: Any) -> None:
-    """Inject random errors, lost responses, delays and out-of-band attachments.
+    """Inject random faults while a workload runs.
 
-    Run a workload meanwhile, and then `ctl verify` and `ctl leaks`. The faults and disks are
-    removed at the end, also after Ctrl-C.
+    The faults are errors, lost responses, delays and out-of-band attachments. They are removed at
+    the end, also after Ctrl-C. Then run `ctl verify` and `ctl leaks`.
     """
     from mockdriver.client import ControlClient  # noqa: PLC0415 - keeps --help fast
     from mockdriver.explore.chaos import Chaos  # noqa: PLC0415 - keeps --help fast

@@ -206,7 +206,7 @@ def calls(session: Session, args: Args, follow: bool, count: bool) -> None:
 
 
 @subcommand(
-    "[VOLUME|NODE] [FIELD=VALUE]...",
+    "[VOLUME_OR_NODE] [FIELD=VALUE]...",
     "ctl timeline pvc-1",
     "ctl timeline i-worker-1 after=42 polling",
     "ctl timeline volume_id=vol-1 node_id=i-worker-1",
