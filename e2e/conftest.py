@@ -41,7 +41,7 @@ def pytest_configure() -> None:
     handle_termination_signals()
     if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
         # Under nohup, children would inherit the ignored SIGHUP, but some tests send it to them.
-        # A handler is not inherited.
+        # Installing a handler prevents that, because children do not inherit handlers.
         signal.signal(signal.SIGHUP, lambda *_: None)
 
 

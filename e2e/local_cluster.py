@@ -142,7 +142,7 @@ def _wait_for_registration(environment: DriverEnvironment) -> None:
         environment.restart_exited()
         return all(node.registered(environment.driver_name) for node in environment.nodes)
 
-    with suppress(WaitTimeout):  # a fault or a stopped instance can prevent it intentionally
+    with suppress(WaitTimeout):  # a fault or a stopped instance can prevent registration
         wait_until(all_registered, "all nodes are registered", _REGISTRATION_SECONDS)
 
 

@@ -51,9 +51,8 @@ class Run:
     def __init__(
         self, work_directory: Path, command: tuple[str, ...], programs: Path, cache: Path
     ) -> None:
-        self._temporary = (
-            work_directory / "t"
-        )  # a longer name would leave too few bytes for sockets
+        # The name is short because the paths of Unix sockets below it have a length limit.
+        self._temporary = work_directory / "t"
         self._temporary.mkdir(exist_ok=True)
         variables = {
             **os.environ,
@@ -140,7 +139,7 @@ class Run:
 
 
 def _loop_devices() -> set[Path]:
-    """Return the loop devices backed by any run's volumes. They cannot be traced to one run."""
+    """Return the loop devices of all runs, because a device cannot be traced to a specific run."""
     files = Path("/sys/block").glob("loop*/loop/backing_file")
     ours = re.compile(r"/cloud\.db\.volumes/|\.csi\.example\.com/volumes/")
     found = set()

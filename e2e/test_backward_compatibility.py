@@ -59,7 +59,7 @@ def run_pod_lifecycle(driver: MockDriver, worker: Node, namespace: Namespace) ->
         pytest.param(
             WITHOUT_KEP, marks=pytest.mark.scenario(SCENARIO, *WITHOUT_KEP), id="without-the-kep"
         ),
-        # The misleading response is only for requests that set controller_get_node_info.
+        # The driver misleads only callers that set controller_get_node_info; old kubelets do not.
         pytest.param(
             MISLEADING, marks=pytest.mark.scenario(SCENARIO, *MISLEADING), id="misleading"
         ),

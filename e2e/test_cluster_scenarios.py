@@ -22,7 +22,7 @@ def start_cluster(start, tmp_path):
     return start_cluster
 
 
-def test_large_cloud_with_long_instance_ids(start_cluster):
+def test_cluster_starts_with_a_large_cloud_and_long_instance_ids(start_cluster):
     run = start_cluster("""
 cloud:
   provider: gcp

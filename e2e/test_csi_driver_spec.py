@@ -138,5 +138,5 @@ def test_pod_is_not_scheduled_while_the_driver_is_missing(shared):
     wait_until_unschedulable(namespace, "early", "CSI driver is not installed on the node")
 
     shared.driver.start()
-    shared.start_sidecar("csi-attacher")  # The previous one exits after losing the driver.
+    shared.start_sidecar("csi-attacher")  # The old attacher exits when it loses the driver.
     assert wait_until(lambda: namespace.node_of("early"), "the pod is scheduled") == node.name

@@ -20,7 +20,9 @@ DOCUMENTS = sorted({block.document for block in CLUSTER_BLOCKS})
 
 
 @pytest.mark.parametrize("document", DOCUMENTS)
-def test_commands_print_what_the_document_shows(start: Starter, document: str) -> None:
+def test_documented_cluster_commands_print_the_documented_output(
+    start: Starter, document: str
+) -> None:
     blocks = [block for block in CLUSTER_BLOCKS if block.document == document]
     (scenario,) = {block.attributes["cluster"] for block in blocks}
     run = start(cluster_command(scenario))
@@ -35,7 +37,9 @@ def test_commands_print_what_the_document_shows(start: Starter, document: str) -
     assert run.stop(signal.SIGINT) == 0
 
 
-def test_printed_instructions_work_when_pasted(start: Starter, tmp_path: Path) -> None:
+def test_instructions_printed_by_make_cluster_work_when_pasted(
+    start: Starter, tmp_path: Path
+) -> None:
     run = start(cluster_command("three-zones"))
     run.wait_for_output("Ctrl-C here")
     program("grpcurl")

@@ -27,7 +27,7 @@ def remove(name: str) -> None:
     for hierarchy in _hierarchies():
         while (hierarchy / name).exists() and time.monotonic() < deadline:
             for directory, _, _ in os.walk(hierarchy / name, topdown=False):
-                with suppress(OSError):  # a process in it is still exiting
+                with suppress(OSError):  # a process in the cgroup is still exiting
                     Path(directory).rmdir()
 
 

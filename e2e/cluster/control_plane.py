@@ -95,7 +95,7 @@ class ControlPlane:
             "--advertise-address=192.0.2.1",
             "--v=2",
         )
-        # The certificate file is empty at first. The key is written once it is complete.
+        # The certificate file is empty at first, and is complete once the key has been written.
         self._wait(key.exists, "the API server's certificate")
         self.api_access.write_kubeconfig(self.kubeconfig)
         self.api = Api(self.api_access.server, self.api_access.token, self.api_access.ca_file)

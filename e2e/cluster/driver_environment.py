@@ -106,7 +106,7 @@ class DriverEnvironment:
         return self._driver
 
     def start_node_info(self, flags: Sequence[str] = (), *, proxy: bool = True) -> Sidecar:
-        """Start the caller of ControllerGetNodeInfo: our sidecar, or the user's own attacher."""
+        """Start node-info-sidecar, or the user's own attacher, to call ControllerGetNodeInfo."""
         if self._programs.attacher is not None:
             return self.start_sidecar("csi-attacher", flags)
         if proxy:
@@ -115,7 +115,7 @@ class DriverEnvironment:
         return self.start_sidecar(NODE_INFO_SIDECAR, flags)
 
     def start_sidecar(self, name: str, flags: Sequence[str] = ()) -> Sidecar:
-        """Start a sidecar with additional flags. It replaces a running one of the same name."""
+        """Start a sidecar with additional flags. It replaces a running sidecar of that name."""
         for previous in [sidecar for sidecar in self.sidecars if sidecar.name == name]:
             previous.stop()
             self.sidecars.remove(previous)

@@ -27,7 +27,7 @@ _Connect = Callable[[socket.socket], socket.socket]
 
 
 class Gateway:
-    """A context manager that proxies traffic to and from nodes. `port` is the API server's."""
+    """A context manager that proxies traffic to and from nodes. The API server is at `port`."""
 
     def __init__(self, directory: Path, port: int) -> None:
         self._port = port

@@ -122,7 +122,7 @@ class Installation:
     def customize(self, checkout: Path = ROOT, **additions: list[Any]) -> None:
         """Write the overlay for a checkout's manifests. `additions` extend its lists."""
         components, scenario = self._components, self._scenario
-        deploy = os.path.relpath(checkout / "deploy", self.directory)  # it must be relative
+        deploy = os.path.relpath(checkout / "deploy", self.directory)  # Kustomize requires this
         address = {"name": "MOCKDRIVER_CONTROLLER", "value": f"{self.address}:{AGENT_PORT}"}
         patches = [
             _patch(SERVICE.manifest(CONTROLLER, spec={"clusterIP": self.address})),

@@ -47,7 +47,7 @@ class MockDriver:
     def control(self) -> ControlClient:
         """A control API client for the current process.
 
-        Its journal covers only that process. `calls` also covers earlier ones.
+        Its journal covers only that process. `calls` also covers earlier processes.
         """
         if self._control is None:
             self._control = ControlClient(self.socket)

@@ -55,7 +55,7 @@ class Programs:
         )
 
     def command(self, name: str, *flags: str) -> list[str]:
-        """Return the command line of a program; raises NoSuchProgram."""
+        """Return the command line of a program. Raises ProgramNotFound if the binary is missing."""
         if name == "csi-attacher" and self.attacher is not None:
             return [str(self.attacher), *gate_flags(self.gate), *flags, *self._extra_flags(name)]
         return [str(self._find(name)), *flags, *self._extra_flags(name)]

@@ -195,7 +195,7 @@ def _write(file: Path, content: Json) -> None:
 
 
 def _copy_images(root: Path) -> None:
-    """Give a new containerd all images. Only its databases change, so the rest is hard-linked."""
+    """Preload a node's images. containerd changes only databases, so other files are hard links."""
     if root.exists():
         return
     copy = ["cp", "--archive", str(UNPACKED), str(root)]
@@ -254,7 +254,7 @@ def _kubelet(directory: Path, cgroup: str) -> Json:
         "resolvConf": "",
         "clusterDomain": "cluster.local",
         "clusterDNS": ["10.0.0.10"],  # no DNS server runs at this address
-        "nodeStatusUpdateFrequency": "1s",  # attaching and detaching wait for it
+        "nodeStatusUpdateFrequency": "1s",  # attach and detach wait for status updates
         "volumeStatsAggPeriod": "10s",
         "serializeImagePulls": False,
     }

@@ -108,7 +108,7 @@ SIDECAR_RULES: dict[str, list[Json]] = {
         _rule("storage.k8s.io", "volumeattributesclasses", "get"),
         _rule(_SNAPSHOTS, "volumesnapshots", "get list watch update"),
         _rule(_SNAPSHOTS, "volumesnapshotcontents", "get list"),
-        # For --enable-capacity.
+        # The provisioner needs these rules for --enable-capacity.
         _rule("storage.k8s.io", "csistoragecapacities", _ALL),
     ],
     "csi-resizer": [
@@ -118,7 +118,7 @@ SIDECAR_RULES: dict[str, list[Json]] = {
         _rule("", "events", "list watch create update patch"),
         _rule("storage.k8s.io", "volumeattributesclasses"),
     ],
-    # One instance serves all drivers.
+    # A single snapshot controller serves all drivers.
     "snapshot-controller": [
         _rule("", "persistentvolumes"),
         _rule("", "persistentvolumeclaims", "get list watch update"),

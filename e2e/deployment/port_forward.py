@@ -1,4 +1,4 @@
-"""Reaches a port of the controller's pod."""
+"""Forwards a local port to the controller's pod with `kubectl port-forward`."""
 
 import re
 import subprocess

@@ -40,7 +40,7 @@ def other_node(environment, controller_node):
 
 @pytest.fixture(scope="module")
 def workloads(cluster, environment, other_node):
-    """Starts with the pod `bystander`, which must keep its volume through every failure."""
+    """Start the pod `bystander`, whose volume must stay writable through every injected failure."""
     workloads = Workloads(cluster, environment.namespace)
     workloads.create("bystander", other_node)
     workloads.assert_writable("bystander")
@@ -145,7 +145,7 @@ def test_data_stays_on_its_node_until_the_volume_is_deleted(
     wait_until(lambda: not any(item.exists() for item in directories), "the space is reclaimed")
 
 
-def test_partitioned_node_delays_no_other_and_recovers(
+def test_partitioned_node_does_not_block_other_nodes_and_recovers(
     environment, workloads, control, controller_node, other_node
 ):
     hold_publish(control, workloads, "cut-off", other_node)
@@ -165,7 +165,7 @@ def test_partitioned_node_delays_no_other_and_recovers(
 
 
 @pytest.mark.parametrize("victim", ["agent", "kubelet", "controller"])
-def test_publish_completes_after_a_kill(
+def test_publish_completes_after_agent_kubelet_or_controller_is_killed(
     environment, base, workloads, control, controller_node, other_node, victim
 ):
     hold_publish(control, workloads, victim, other_node)
@@ -185,7 +185,9 @@ def test_publish_completes_after_a_kill(
     workloads.assert_writable("bystander")
 
 
-def test_new_controller_pod_returns_to_its_state(environment, base, workloads, controller_node):
+def test_replacement_controller_pod_restores_the_saved_state(
+    environment, base, workloads, controller_node
+):
     affinity = environment.namespace.get(VOLUME, "mockdriver-state")["spec"]["nodeAffinity"]
     (term,) = affinity["required"]["nodeSelectorTerms"]
     assert term["matchExpressions"][0]["values"] == [controller_node.name]
@@ -210,7 +212,7 @@ def test_second_driver_has_its_own_cloud(cluster, environment, base, workloads, 
 def test_overlays_pass_strict_server_side_validation(cluster, base):
     create_snapshot_crds(cluster.api)
     for overlay in sorted((ROOT / "deploy/overlays").iterdir()):
-        if overlay.name != "second-driver":  # Its own test applies it with strict validation.
+        if overlay.name != "second-driver":  # A separate test validates second-driver.
             flags = ("--server-side", "--force-conflicts", "--dry-run=server", "--validate=strict")
             assert f"deployment.apps/{CONTROLLER}" in cluster.kubectl(
                 "apply", *flags, "-k", overlay

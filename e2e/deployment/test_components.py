@@ -1,4 +1,4 @@
-"""The components for other people's clusters, together on one node."""
+"""Tests the optional Kustomize components in deploy/, installed together on one node."""
 
 import json
 from contextlib import closing
@@ -82,7 +82,7 @@ def test_storage_class_can_name_secrets(cluster, environment, installation):
 
 
 def test_controller_restarts_with_its_state_on_an_ext4_claim(cluster, environment, installation):
-    """The first driver provides the claim for the second one."""
+    """The first driver provisions the volume on which a second driver stores its state."""
     ext4 = storage_class("ext4", driver=DRIVER_NAME)
     ext4["metadata"]["annotations"] = {"storageclass.kubernetes.io/is-default-class": "true"}
     environment.namespace.create(ext4 | {"parameters": {"csi.storage.k8s.io/fstype": "ext4"}})

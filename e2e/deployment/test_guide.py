@@ -13,7 +13,7 @@ from tests.docs.blocks import ROOT, blocks_of
 pytestmark = pytest.mark.gate_off
 
 
-def test_guide_from_install_to_uninstall(cluster, environment):
+def test_deployment_guide_commands_work_from_install_to_uninstall(cluster, environment):
     install, exhaust, recover, *uninstall, reapply = (
         block.text for block in blocks_of("docs/deploy.md") if "tested-by" in block.attributes
     )

@@ -1,4 +1,4 @@
-"""One installation through an upgrade, a reinstall and the loss of its node, in that order."""
+"""Upgrades and reinstalls the driver. The tests share one installation and run in order."""
 
 import json
 
@@ -65,7 +65,7 @@ def test_upgrade_keeps_running_pods_and_their_data(cluster, environment, install
     assert_data(*files)
     assert namespace.get(POD, "running")["status"]["containerStatuses"][0]["restartCount"] == 0
 
-    # The new agents must unmount, mount again and finally delete what the old ones created.
+    # The new agents must unmount, mount again and finally delete the old agents' volumes.
     cluster.kubectl("-n", namespace.name, "delete", "pods", "--all")
     wait_until(lambda: not namespace.attachments(), "the volumes are detached")
     for name in files:
@@ -82,13 +82,15 @@ def test_upgrade_keeps_running_pods_and_their_data(cluster, environment, install
     wait_until(lambda: not any(item.exists() for item in directories), "the space is reclaimed")
 
 
-def test_reinstall_on_another_node_returns_to_the_state(cluster, environment, installation):
+def test_reinstalled_controller_moves_to_the_node_with_its_state_file(
+    cluster, environment, installation
+):
     installation.apply()
     home = installation.controller_node()
     assert installation.ctl("attach", home.name, "by-hand").returncode == 0
     installation.delete()
 
-    # The taint makes the scheduler choose the wrong node first.
+    # The taint makes the scheduler first choose the node that lacks the state file.
     cluster.kubectl("taint", "node", home.name, "avoid:PreferNoSchedule")
     installation.apply()
 
@@ -99,6 +101,7 @@ def test_reinstall_on_another_node_returns_to_the_state(cluster, environment, in
 
 
 def test_reinstall_without_the_node_says_how_to_start_afresh(cluster, environment, installation):
+    """If the node with the state file is gone, an Event explains how to start with empty state."""
     installation.apply()
     home = installation.controller_node()
     assert installation.ctl("attach", home.name, "lost").returncode == 0

@@ -9,7 +9,7 @@ from e2e.objects.volumes import claim_of_class
 
 
 class Workloads:
-    """Pods that each have a claim of the same name."""
+    """Manages test pods. Each pod uses one claim, which is named after the pod."""
 
     def __init__(self, cluster: Cluster, namespace: Namespace) -> None:
         self.cluster, self.namespace = cluster, namespace

@@ -39,12 +39,15 @@ class Setup:
         return self.driver.control.calls("ControllerGetNodeInfo", **conditions)
 
     def enable_refresh(self, seconds=10_000_000):
-        """By default, the period is so long that only RESOURCE_EXHAUSTED causes a refresh."""
+        """Enable volume limit refreshes by setting the CSIDriver's update period.
+
+        The default period is so long that only RESOURCE_EXHAUSTED causes a refresh.
+        """
         spec = {"nodeAllocatableUpdatePeriodSeconds": seconds}
         self.environment.namespace.create(csi_driver(self.name, **spec))
 
     def start_sidecars(self, *attacher_flags):
-        """Start both halves of the attacher, and return the one that does the lookups."""
+        """Start the sidecars, and return the sidecar that calls ControllerGetNodeInfo."""
         self.environment.start_node_info()
         self.environment.start_sidecar("csi-attacher", attacher_flags)
         return self.environment.sidecars[0]
@@ -64,7 +67,7 @@ class Setup:
         )
 
     def fill(self):
-        """Use the three free slots of i-1 out of band."""
+        """Fill the three free slots of instance i-1 out of band."""
         for number in range(3):
             self.cloud.attach("i-1", f"manual-{number}")
 

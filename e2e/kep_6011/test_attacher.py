@@ -46,7 +46,7 @@ def test_volume_attached_and_detached_during_a_lookup_is_csi_managed(kep, enviro
     node.wait_for_count(kep.name, 2)  # 1 if vol-1 were counted as a non-CSI volume
 
 
-def test_resource_exhausted_causes_no_refresh_without_a_period(kep, namespace):
+def test_resource_exhausted_does_not_refresh_the_limit_without_an_update_period(kep, namespace):
     kep.start_sidecars()
     node = kep.node()
     kep.fill()
@@ -103,7 +103,9 @@ def test_missing_controller_capability_is_reported(kep, environment, capability)
         ({"max_volumes_per_node": 2**32 + 5}, 2**31 - 1),
     ],
 )
-def test_unusual_response_gives_the_right_count(kep, environment, reply, count):
+def test_csinode_count_handles_zero_limit_huge_limit_and_duplicate_volumes(
+    kep, environment, reply, count
+):
     kep.faults.add(LOOKUP, reply=reply)
     environment.start_node_info()
 
@@ -111,7 +113,9 @@ def test_unusual_response_gives_the_right_count(kep, environment, reply, count):
 
 
 @pytest.mark.parametrize("victim", ["node-info", "attacher", "kubelet", "driver"])
-def test_registration_survives_a_kill_during_the_lookup(kep, environment, namespace, victim):
+def test_node_registers_after_a_component_is_killed_during_controller_get_node_info(
+    kep, environment, namespace, victim
+):
     sidecar = kep.start_sidecars()
     lookup = kep.faults.hold(LOOKUP, times=1)
     node = kep.pending_node()
@@ -156,7 +160,9 @@ def test_new_kubelet_stays_pending_until_the_attacher_is_upgraded(set_up, cluste
         assert node.allocatable_count(kep.name) == 3
 
 
-def test_works_with_the_mock_driver_from_kubernetes(set_up, environment, cluster, namespace):
+def test_attacher_works_with_the_mock_driver_from_kubernetes(
+    set_up, environment, cluster, namespace
+):
     name = environment.driver_name
     namespace.create(csi_driver(name, nodeAllocatableUpdatePeriodSeconds=10_000_000))
     (node,) = environment.start_nodes(["i-1"], registered=False)
@@ -168,7 +174,7 @@ def test_works_with_the_mock_driver_from_kubernetes(set_up, environment, cluster
     node.wait_for_count(name, 2)
     assert node.labels()["io.kubernetes.storage.mock/node"] == "some-mock-node"
 
-    # That driver starts with the volumes 1, 2 and 3.
+    # The Kubernetes mock driver starts with the volumes 1, 2 and 3.
     namespace.attach("1", node.name)
     namespace.wait_for_attachment("1")
     with grpc.insecure_channel(f"unix://{environment.socket}") as channel:

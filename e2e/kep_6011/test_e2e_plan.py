@@ -1,4 +1,4 @@
-"""The "e2e tests" of KEP-6011's test plan, and its first user story. They hold for any attacher."""
+"""The "e2e tests" and first user story of KEP-6011. Any KEP-6011 attacher must pass them."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The "Integration tests" of KEP-6011's test plan. They hold for any attacher."""
+"""The "Integration tests" of KEP-6011's test plan. Any KEP-6011 attacher must pass them."""
 
 import pytest
 
@@ -26,7 +26,9 @@ def test_node_registers_through_the_controller(set_up, environment):
     assert kep.wait_for_event(node, "CSINodeInfoUpdated", "CSINodeRegistered")["type"] == "Normal"
 
 
-def test_flow_transitions_preserve_the_entry_without_a_lookup(kep, environment):
+def test_toggling_the_kubelet_gate_keeps_the_csinode_entry_without_a_controller_call(
+    kep, environment
+):
     environment.start_node_info()
     environment.gate = False
     node = kep.node()
@@ -60,7 +62,7 @@ def test_changed_node_id_is_rejected_and_succeeds_on_retry(kep, environment, gat
         assert node.wait_until_registered(kep.name)["nodeID"] == "i-new"
 
 
-def test_startup_processes_pending_registrations_only(kep, environment):
+def test_attacher_startup_processes_only_pending_node_registrations(kep, environment):
     sidecar = environment.start_node_info()
     completed = kep.node()
     sidecar.kill()
@@ -75,7 +77,7 @@ def test_startup_processes_pending_registrations_only(kep, environment):
     assert kep.lookups(node_id="i-1").count == lookups
 
 
-def test_unregistration_during_a_lookup_discards_the_result(kep, environment):
+def test_node_info_is_discarded_if_the_driver_unregisters_during_the_call(kep, environment):
     environment.start_node_info(["--timeout=2m"])
     with kep.faults.hold(LOOKUP, when="after") as lookup:
         node = kep.pending_node()
@@ -89,7 +91,7 @@ def test_unregistration_during_a_lookup_discards_the_result(kep, environment):
     assert node.registered(kep.name) is None
 
 
-def test_rollback_during_a_lookup_discards_the_result(kep, environment):
+def test_node_info_is_discarded_if_the_kubelet_rolls_back_during_the_call(kep, environment):
     environment.start_node_info(["--timeout=2m"])
     with kep.faults.hold(LOOKUP, when="after") as lookup:
         node = kep.pending_node()
@@ -103,7 +105,7 @@ def test_rollback_during_a_lookup_discards_the_result(kep, environment):
     assert node.allocatable_count(kep.name) == 2
 
 
-def test_failed_node_patch_prevents_publication(kep, environment):
+def test_failed_node_label_patch_keeps_the_driver_out_of_csinode(kep, environment):
     environment.start_node_info()
     topology = {"segments": {kep.zone_key: "not a label value"}}
     with kep.faults.add(LOOKUP, reply={"accessible_topology": topology}):
@@ -114,7 +116,7 @@ def test_failed_node_patch_prevents_publication(kep, environment):
     node.wait_for_count(kep.name, 3)
 
 
-def test_label_collision_prevents_publication(kep, environment, cluster):
+def test_topology_label_collision_keeps_the_driver_out_of_csinode(kep, environment, cluster):
     node = kep.pending_node()
     cluster.api.patch(NODE, node.name, {"metadata": {"labels": {kep.zone_key: "elsewhere"}}})
 
@@ -139,7 +141,7 @@ def test_node_get_info_failure_blocks_registration(kep, environment, fault):
     node.wait_for_count(kep.name, 3)
 
 
-def test_count_is_updated_before_resource_exhausted_is_reported(kep, namespace):
+def test_csinode_count_is_updated_before_resource_exhausted_is_reported(kep, namespace):
     kep.enable_refresh()
     kep.start_sidecars()
     node = kep.node()

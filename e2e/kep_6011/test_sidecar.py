@@ -28,7 +28,7 @@ def environment(cluster):
     ("resource", "verb"),
     [("volumeattachments", "watch"), ("persistentvolumes", "list"), ("nodes", "patch")],
 )
-def test_missing_permission_is_reported_and_publishes_no_count(
+def test_sidecar_reports_missing_permission_and_writes_no_volume_limit(
     kep, environment, cluster, resource, verb
 ):
     rules = [
@@ -95,7 +95,7 @@ def test_expired_watch_is_recovered_with_the_changes_that_it_missed(environment,
     assert "too old resource version" in asyncio.run(watch())
 
 
-def test_invalid_response_is_reported_and_publishes_no_count(kep, environment):
+def test_sidecar_reports_invalid_node_info_and_writes_no_volume_limit(kep, environment):
     node = kep.pending_node()
     for reply, message in (
         ({"max_volumes_per_node": -1}, "max_volumes_per_node -1"),
@@ -108,7 +108,7 @@ def test_invalid_response_is_reported_and_publishes_no_count(kep, environment):
         assert node.registered(kep.name) is None
 
 
-def test_without_the_proxy_the_attach_error_triggers_the_refresh(kep, environment, namespace):
+def test_attach_error_refreshes_the_volume_limit_without_the_csi_proxy(kep, environment, namespace):
     kep.enable_refresh()
     environment.start_node_info(proxy=False)
     environment.start_sidecar("csi-attacher")

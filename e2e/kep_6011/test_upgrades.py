@@ -17,7 +17,9 @@ def cluster():
         yield cluster
 
 
-def test_upgrade_rollback_and_upgrade_again(kep, environment, cluster, namespace):
+def test_kep_6011_feature_gate_can_be_enabled_disabled_and_enabled_again(
+    kep, environment, cluster, namespace
+):
     kep.enable_refresh(10)
     cluster.restart_api_server(gate=False)
     environment.gate = False
@@ -46,7 +48,7 @@ def test_upgrade_rollback_and_upgrade_again(kep, environment, cluster, namespace
     assert namespace.attachment_of("vol-1")["status"]["attached"]
 
 
-def test_dropped_registration_input_blocks_registration(kep, environment, cluster):
+def test_node_does_not_register_while_the_api_server_gate_is_off(kep, environment, cluster):
     cluster.restart_api_server(gate=False)
     sidecar = environment.start_node_info()
 
