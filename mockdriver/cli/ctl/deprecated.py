@@ -152,7 +152,7 @@ _UNCHANGED_OPTIONS = {"--endpoint": "--endpoint=", "--output": "--output=", "-o"
 
 
 def translate(args: Sequence[str], current: Collection[str]) -> list[list[str]]:
-    """Return the commands that replace `args`, or none if `args` is not a deprecated command.
+    """Return the commands that replace `args`, or no commands if `args` is not deprecated.
 
     `current` are the names of the current commands. Raises UsageError.
     """

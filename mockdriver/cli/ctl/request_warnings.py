@@ -1,4 +1,4 @@
-"""Finds reasons to doubt the result of a command, in its arguments and in the response."""
+"""Builds the warnings that `ctl` prints for ineffective arguments and incomplete results."""
 
 from __future__ import annotations
 

@@ -228,7 +228,7 @@ def complete(
         fields = (name if _is_boolean(request, name) else f"{name}=" for name in fields_of(request))
         completions += [field for field in fields if field.startswith(last)]
         if len(completions) == 1 and completions[0].endswith("="):
-            # A shell appends a space to a unique completion, so offer more than one.
+            # A shell would append a space to a lone `field=`, so also offer `field=value`.
             values = _candidates(session, method, completions[0][:-1], "") or ["..."]
             completions += [completions[0] + value for value in values]
         return completions

@@ -45,7 +45,7 @@ def test_instance_list_shows_slot_usage(fake: FakeControl) -> None:
     ]
 
 
-def test_single_instance_shows_all_fields(fake: FakeControl) -> None:
+def test_instance_detail_view_shows_all_fields(fake: FakeControl) -> None:
     fake.responses["GetInstance"] = WORKER
 
     lines = ctl("instances", "i-worker-1", at=fake).lines
@@ -59,7 +59,7 @@ def test_single_instance_shows_all_fields(fake: FakeControl) -> None:
     ("slots", "users", "shown"),
     [(2, 4, "[NN]NN"), (0, 1, "[]N"), (3, 1, "[N..]")],
 )
-def test_devices_over_the_limit_follow_the_slot_map(
+def test_devices_over_the_limit_are_printed_after_the_slot_map(
     fake: FakeControl, slots: int, users: int, shown: str
 ) -> None:
     instance = cloud_pb2.Instance(id="i", slots=slots, slot_users=users)
@@ -196,7 +196,7 @@ def test_call_list_prints_one_line_per_call(fake: FakeControl) -> None:
     ]
 
 
-def test_single_call_shows_all_fields(fake: FakeControl) -> None:
+def test_call_detail_view_shows_all_fields(fake: FakeControl) -> None:
     fake.responses["GetCall"] = publish_call()
 
     lines = ctl("call", "7", at=fake).lines

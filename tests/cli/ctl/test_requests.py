@@ -152,7 +152,9 @@ def test_invalid_arguments_are_usage_errors_and_send_no_request(
     assert problem in result.stderr
 
 
-def test_program_does_not_hide_a_built_in_scenario(fake, tmp_path, monkeypatch):
+def test_load_prefers_a_built_in_scenario_to_an_executable_of_the_same_name(
+    fake, tmp_path, monkeypatch
+):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "csi-sanity").write_bytes(b"\x7fELF\x02\x01\x01\0")
     (tmp_path / "csi-sanity").chmod(0o755)
