@@ -121,7 +121,7 @@ class Calls:
     def count(self) -> int:
         """The number of matching calls, including calls in flight.
 
-        If the journal has lost calls, this warns, and `==`, `<`, `<=` and `not` raise
+        If the journal has lost calls, reading the count warns, and `==`, `<`, `<=` and `not` raise
         EvidenceMissing where they would be true.
         """
         response = self._count()
@@ -131,8 +131,8 @@ class Calls:
     def list(self, limit: int = 0) -> _Calls:
         """Return the newest `limit` calls, or all calls if `limit` is 0, oldest first.
 
-        If the journal has lost calls, this warns, and EvidenceMissing is raised by a true `==`
-        and by `len` or `bool` of an empty result.
+        If the journal has lost calls, this method warns. The result then raises EvidenceMissing
+        from an `==` that would be true and, if the result is empty, from `len` and `bool`.
         """
         calls, reason = self._fetch(limit)
         problem = "" if 0 < limit == len(calls) else self._warn_if_incomplete(reason)
@@ -153,11 +153,12 @@ class Calls:
         return calls[-limit:], response.incomplete
 
     def _warn_if_incomplete(self, reason: str) -> str:
-        """Report why calls may be missing. Return the problem if comparisons must fail too."""
+        """Warn that calls may be missing. Return the warning if comparisons must also raise."""
         if not reason:
             return ""
         self._warnings.report([self._problem(reason)])
-        # These two queries describe the journal itself: what it retains and what is in flight.
+        # A query for calls in flight, or without a filter, asks what the journal holds now,
+        # so comparisons on its result remain valid.
         if self._filter.code == "RUNNING" or not self._filter.ListFields():
             return ""
         return self._problem(reason)

@@ -272,7 +272,7 @@ CALLS = {
 
 
 def with_journal_methods(method: _Function) -> _Function:
-    """Give the method `ControlClient.calls` the attributes it had when it was an object."""
+    """Add the deprecated methods, such as `control.calls.expect`, to `ControlClient.calls`."""
     bound = with_attributes(CALLS)(type("calls", (partial,), {}))
 
     class Descriptor:

@@ -163,6 +163,6 @@ def fault_message(target: str, fields: Mapping[str, object]) -> faults_pb2.Fault
     return fault
 
 
-# The names in earlier releases.
+# These aliases keep the names from earlier releases importable.
 texts = as_strings
 whole_and_sorted = normalize_struct

@@ -61,7 +61,8 @@ class Faults(control_rpcs.Faults):
             handle.remove()
             raise
         if not fault.name:
-            # Generated names start over after a reset or a restart.
+            # The server reuses generated names after a reset or a restart, so an older handle
+            # with this name must not act on the new fault.
             if earlier := self._handles.get(handle.name):
                 earlier._is_stale = True
             self._handles[handle.name] = handle

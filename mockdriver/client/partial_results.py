@@ -17,7 +17,7 @@ _Item = TypeVar("_Item")
 class EvidenceMissing(CallsNotAsExpected, TypeError):
     """The journal lacks calls that could change the result.
 
-    It is also a TypeError, which `list(calls)` tolerates when it asks for the length.
+    This is also a TypeError so that `list(calls)` works: `list` ignores a TypeError from `len`.
     """
 
 

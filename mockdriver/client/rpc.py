@@ -50,7 +50,7 @@ def open_channel(path: Address) -> grpc.Channel:
             ("grpc.use_local_subchannel_pool", 1),
             ("grpc.max_receive_message_length", -1),
             ("grpc.initial_reconnect_backoff_ms", 100),
-            # This is also the connect timeout, which must allow for a busy server.
+            # The reconnect backoff is also the connect timeout, which must allow for a busy server.
             ("grpc.min_reconnect_backoff_ms", 10_000),
             ("grpc.max_reconnect_backoff_ms", 500),
             # HTTP proxy variables in the environment are not meant for the driver's endpoint.
@@ -261,6 +261,6 @@ def _extra_seconds(request: Any) -> float:
     return parse_duration(timeout) or _TIMEOUT_SECONDS
 
 
-# The names in earlier releases.
+# These aliases keep the names from earlier releases importable.
 Asked = RpcCallable
 Answers = ResponseStream

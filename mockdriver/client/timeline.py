@@ -67,7 +67,7 @@ def relevant_timelines(
     """Return the timelines that are most likely to explain a failure.
 
     Volumes and nodes that the `failure` message names come first, then those with a violation, a
-    warning, an error or a fault. If there are none, the most recently used ones are selected.
+    warning, an error or a fault. If none qualifies, the most recently used are selected.
     """
     words = {word.rstrip(".") for word in re.split(r"""[\s'",:;()\[\]{}<>=]+""", failure)}
     volumes: dict[str, tuple[int, int]] = {}

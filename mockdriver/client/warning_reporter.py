@@ -1,4 +1,4 @@
-"""Reports reasons to doubt a result, such as a name that matches nothing.
+"""Reports warnings about a request or its result, such as a name that matches nothing.
 
 Python's `warnings` module is not used, because `-W error` would turn these into failures outside
 strict mode.
@@ -80,7 +80,10 @@ def _strict_from_environment() -> bool:
 
 
 def response_warnings(response: Any) -> list[str]:
-    """Return a response's warnings about its request. Those of a Call describe a CSI call."""
+    """Return the server's warnings about a control API request.
+
+    `Call.warnings` is skipped, because that field describes the journaled CSI call instead.
+    """
     return [] if response.DESCRIPTOR.name == "Call" else [*getattr(response, "warnings", ())]
 
 

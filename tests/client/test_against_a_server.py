@@ -67,7 +67,7 @@ def test_disks_are_attached_and_detached(control: ControlClient) -> None:
     assert cloud.detach("i-2", "vol-2", force=True, wait=True) is None
 
 
-def test_cloud_error_is_named_and_force_bypasses_it(control: ControlClient) -> None:
+def test_invalid_cloud_change_raises_a_named_error_unless_forced(control: ControlClient) -> None:
     for n in range(4):
         control.cloud.attach("i-1", f"vol-{n}-full")
 
@@ -94,7 +94,7 @@ def test_first_enabled_matching_fault_applies(driver: Driver) -> None:
     assert driver.csi.node.NodeGetInfo().max_volumes_per_node == 7
 
 
-def test_times_limits_how_many_calls_fail(driver: Driver) -> None:
+def test_fault_times_field_limits_how_many_calls_fail(driver: Driver) -> None:
     with driver.fail("NodeGetInfo", code="UNAVAILABLE", times=2) as fault:
         codes = [node_get_info_code(driver) for _ in range(3)]
         assert (fault.matched, fault.acted) == (3, 2)

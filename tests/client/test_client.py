@@ -88,7 +88,9 @@ def test_invalid_request_field_error_lists_the_valid_fields(
     assert fake.requests == []
 
 
-def test_all_fetches_and_merges_every_page(client: ControlClient, fake: FakeControl) -> None:
+def test_rpc_all_method_fetches_and_merges_every_page(
+    client: ControlClient, fake: FakeControl
+) -> None:
     def page(request: cloud_pb2.ListInstancesRequest) -> cloud_pb2.ListInstancesResponse:
         number = int(request.page_token or "0")
         return cloud_pb2.ListInstancesResponse(
