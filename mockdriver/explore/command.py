@@ -15,7 +15,10 @@ _GRACE_SECONDS = 2.0
 
 
 class Exit(NamedTuple):
-    """`code` is None if the command timed out. `output` is the end of its stdout and stderr."""
+    """The result of a command.
+
+    `code` is None if the command timed out. `output` is the end of its stdout and stderr.
+    """
 
     code: int | None
     output: str

@@ -36,7 +36,10 @@ class Plan:
 
 @dataclass
 class Group:
-    """Runs in which a fault on the same RPC caused the same problems. None means no fault."""
+    """Runs in which a fault on the same RPC caused the same problems.
+
+    In `injections`, None stands for the run without faults.
+    """
 
     injections: list[Injection | None]
     details: list[str]
@@ -71,7 +74,10 @@ class Explorer:
         """The results so far, which remain available if `explore` is interrupted."""
 
     def explore(self) -> None:
-        """Run everything. Raises ExploreError if the first run fails or has no suitable call."""
+        """Run the command once without faults, and then once for each planned injection.
+
+        Raises ExploreError if the first run fails or makes no call that can get a fault.
+        """
         plan = self._plan
         timeout = plan.timeout_seconds or FIRST_RUN_TIMEOUT_SECONDS
         baseline = self._runner.run(None, timeout)

@@ -1,4 +1,4 @@
-"""The ways in which a call can fail, as faults."""
+"""Defines the kinds of failure to inject, and builds the faults for each kind."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class Kind(NamedTuple):
     first: Action
     second: Action | None = None
     persists: bool = False
-    """Whether `second` applies to all later calls. On a teardown RPC it applies to only one,
+    """Whether `second` applies to all later calls. On a teardown RPC, only the next call fails,
     because no CO can clean up while every attempt fails."""
 
 
@@ -55,7 +55,8 @@ class Injection(NamedTuple):
         kind = KINDS[self.kind]
         faults = [Fault(name=name, rpc=self.rpc, calls=str(self.position), **kind.first)]
         if kind.second is not None:
-            # The second fault does not count the call on which the first one fired.
+            # The second fault never sees the call that triggered the first fault, so the same
+            # position selects the next call.
             persists = kind.persists and self.rpc in SETUP_RPCS
             calls = f"from {self.position}" if persists else str(self.position)
             faults.append(Fault(name=f"{name}-later", rpc=self.rpc, calls=calls, **kind.second))
@@ -73,7 +74,7 @@ def installed(control: ControlClient, faults: Sequence[Fault]) -> Iterator[None]
     existing = control.faults.ListFaults().faults
     with ExitStack() as stack:
         for fault in faults:
-            fault.optional = True  # The caller reports which faults have fired.
+            fault.optional = True  # The caller reports unfired faults, so the server need not.
             stack.callback(remove, fault.name)
             control.faults.CreateFault(fault=fault, before=existing[0].name if existing else "")
         yield

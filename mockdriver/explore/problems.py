@@ -1,4 +1,4 @@
-"""Compares a run with the run without faults, and names what went wrong."""
+"""Finds the leaks, violations, warnings and hangs that a run has beyond the fault-free run."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _ALWAYS_FINDINGS = (Category.LEAK, Category.VIOLATION, Category.HANG)
 
 
 class Problem(NamedTuple):
-    """A problem without its IDs and paths, so that equal problems of two runs compare equal."""
+    """A problem in a run. It omits IDs and paths, so that it can be compared across runs."""
 
     category: Category
     subject: str

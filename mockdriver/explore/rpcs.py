@@ -1,4 +1,4 @@
-"""The RPCs that get faults. `ctl --help` imports this module, so it must not need gRPC."""
+"""The RPCs to inject faults into. `ctl --help` imports this module, so do not import gRPC here."""
 
 SETUP_RPCS = (
     "NodeGetInfo",

@@ -28,7 +28,11 @@ class ExploreError(Exception):
 
 @dataclass(frozen=True)
 class Settings:
-    """`ignore` holds rules, warnings and kinds of leak. A shared driver is never reset."""
+    """The settings that apply to every run of the command.
+
+    `ignore` lists the rules, warnings and kinds of leak to tolerate. If `is_shared` is set, the
+    driver may have other users, so it is not reset between runs.
+    """
 
     command: Sequence[str]
     variables: Mapping[str, str]
@@ -57,7 +61,7 @@ class Runner:
         self._control = control
         self._settings = settings
         self._clock = WallRuntime()
-        # Unique, so that a shared driver can have several explorations or their expiring faults.
+        # A shared driver may still have faults from other explorations, so the name must be unique.
         self._fault_name = f"explore-{self._clock.id}" if settings.is_shared else "explore"
 
     def run(self, injection: Injection | None, timeout_seconds: float) -> Run:
@@ -70,7 +74,7 @@ class Runner:
         with ExitStack() as command, ExitStack() as faults:
             if injection is not None:
                 expiring = injection.faults(self._fault_name)
-                # A CO may retry without limit, so a persistent fault ends before the timeout does.
+                # A CO may retry without limit, so a persistent fault must end before the timeout.
                 lifetime = timeout_seconds / (2 if KINDS[injection.kind].persists else 1)
                 for fault in expiring:
                     fault.lifetime = format_duration(round(lifetime, 3))

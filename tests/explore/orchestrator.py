@@ -55,7 +55,7 @@ def main(directory, cleanup):
         ("NodeStageVolume", "NodeUnstageVolume", staging, {}),
         ("NodePublishVolume", "NodeUnpublishVolume", {"target_path": f"{directory}/t"}, staging),
     ]:
-        # A call that fails may still have taken effect, so its undo is registered first.
+        # A call that fails may still have taken effect, so register its cleanup first.
         forgets = (BUG, rpc) == ("forgets-failed-attach", "ControllerPublishVolume")
         if not forgets:
             cleanup.callback(undo, undo_rpc, volume | fields)

@@ -45,7 +45,7 @@ def lookup_codes(driver, seed):
     return [call.code for call in driver.calls(after=start)], fired
 
 
-def test_seed_selects_the_failing_calls_and_the_report_counts_them(mockdriver):
+def test_chaos_seed_selects_the_failing_calls_and_the_report_counts_them(mockdriver):
     codes, fired = lookup_codes(mockdriver, seed=1)
 
     assert fired.pop("delay") > 0
@@ -59,7 +59,7 @@ def test_seed_selects_the_failing_calls_and_the_report_counts_them(mockdriver):
 
 
 @pytest.mark.parametrize(("duration", "exit_code"), [("500ms", 0), ("1h", 130)])
-def test_own_faults_and_disks_are_removed_at_the_end_and_after_ctrl_c(
+def test_chaos_removes_its_faults_and_disks_on_exit_and_after_ctrl_c(
     mockdriver, duration, exit_code
 ):
     mockdriver.fail("Probe", name="existing", delay="1ms")
@@ -77,7 +77,7 @@ def test_own_faults_and_disks_are_removed_at_the_end_and_after_ctrl_c(
     assert mockdriver.cloud.ListDisks().disks == disks
 
 
-def test_faults_expire_after_the_command_is_killed(mockdriver):
+def test_chaos_faults_expire_after_the_chaos_command_is_killed(mockdriver):
     with chaos(mockdriver, "--duration 10m --attach-interval 0"):
         pass
     assert fault_names(mockdriver)
@@ -87,7 +87,7 @@ def test_faults_expire_after_the_command_is_killed(mockdriver):
     wait_until(lambda: not fault_names(mockdriver), "the expiry")
 
 
-def test_random_faults_leave_no_never_fired_warning(mockdriver):
+def test_chaos_faults_cause_no_warning_about_unfired_faults(mockdriver):
     with chaos(mockdriver, "--duration 1ms") as process:
         process.wait(TIMEOUT_SECONDS)
 

@@ -29,7 +29,7 @@ def explore(directory, *options):
     return result.returncode, json.loads(result.stdout)
 
 
-def test_repeated_errors_and_timeouts_leave_nothing_behind(tmp_path):
+def test_conformance_check_leaks_nothing_after_repeated_errors_and_timeouts(tmp_path):
     options = ["--strict", "--rpc=*Volume", "--kind=twice", "--kind=timeout"]
 
     exit_code, report = explore(tmp_path, *options)
@@ -39,7 +39,7 @@ def test_repeated_errors_and_timeouts_leave_nothing_behind(tmp_path):
     assert "not-reached" not in {run["outcome"] for run in report["runs"]}
 
 
-def test_volume_that_cannot_be_deleted_is_named(tmp_path):
+def test_conformance_check_prints_the_name_of_a_volume_it_could_not_delete(tmp_path):
     _, report = explore(tmp_path, "--only=CreateVolume:1:timeout-then-refused")
 
     [group] = report["suspicious"]

@@ -1,4 +1,4 @@
-"""`mockdriver explore` finds planted orchestrator bugs, and accuses no correct orchestrator."""
+"""`mockdriver explore` finds planted orchestrator bugs, and passes a correct orchestrator."""
 
 import json
 import shlex
@@ -41,7 +41,7 @@ def faults_with(outcome, report):
     return [run["fault"] for run in report["runs"] if run["outcome"] == outcome]
 
 
-def test_correct_orchestrator_raises_no_alarm(explore):
+def test_explore_reports_no_findings_for_a_correct_orchestrator(explore):
     result = explore("-o json", "correct")
 
     report = json.loads(result.stdout)
@@ -111,7 +111,9 @@ def test_saved_scenario_reproduces_the_finding(explore, mockdriver_factory, tmp_
 @pytest.mark.parametrize(
     ("options", "exit_code"), [("", 0), ("--strict", 1), ("--strict --ignore volume", 0)]
 )
-def test_unreturned_id_is_a_finding_only_in_strict_mode(explore, options, exit_code):
+def test_leaked_volume_whose_id_the_co_never_received_fails_only_in_strict_mode(
+    explore, options, exit_code
+):
     assert explore(f"--only CreateVolume:1:outage {options}", "correct").returncode == exit_code
 
 
@@ -152,7 +154,7 @@ def test_exploration_that_cannot_start_exits_with_2(explore, options, command, e
     assert error in result.stderr
 
 
-def test_running_driver_keeps_its_volumes_faults_and_violations(explore, mockdriver):
+def test_explore_preserves_a_shared_drivers_volumes_faults_and_violations(explore, mockdriver):
     mockdriver.csi.controller.CreateVolume(name="earlier", volume_capabilities=[CAPABILITY])
     mockdriver.csi.controller.ControllerUnpublishVolume(volume_id="vol-manual")
     mockdriver.fail("CreateVolume", name="slow", delay="1ms")
@@ -166,7 +168,7 @@ def test_running_driver_keeps_its_volumes_faults_and_violations(explore, mockdri
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-def test_interrupt_removes_the_fault_and_stops_the_command(mockdriver, tmp_path, number):
+def test_interrupting_explore_removes_the_fault_and_stops_the_command(mockdriver, tmp_path, number):
     options = ["--endpoint", mockdriver.endpoint, "--only", "CreateVolume:1:hang"]
     with subprocess.Popen([*EXPLORE, *options, *ORCHESTRATOR, "correct"], cwd=tmp_path) as process:
         mockdriver.calls("CreateVolume").wait(2, arrived=True, timeout_seconds=TIMEOUT_SECONDS)
