@@ -4,7 +4,7 @@
 * `mockdriver_factory`: any number of drivers.
 
 Every pytest session loads this plugin, so it defers its imports until a fixture is used.
-PYTEST_DONT_REWRITE: it has no assertions.
+PYTEST_DONT_REWRITE: this module has no assertions for pytest to rewrite.
 """
 
 # ruff: noqa: PLC0415
@@ -226,7 +226,7 @@ def pytest_runtest_makereport(
 
 
 def _used_drivers(item: pytest.Item) -> Iterable[Driver]:
-    """Return the drivers that a test got from this plugin's fixtures or from its own."""
+    """Return the drivers that a test got from any fixture, including user-defined fixtures."""
     from mockdriver.testing.driver import Driver
 
     arguments: Mapping[str, object] = getattr(item, "funcargs", {})

@@ -236,11 +236,11 @@ class Driver(ServerProcess):
 
     def _unfired_faults(self) -> list[str]:
         earlier, self._unfired_before_restart = self._unfired_before_restart, []
-        # A scenario's fault may have fired in the process before a restart.
+        # After a restart, skip the scenario's faults: they may have fired in the previous process.
         return [*earlier, *self._query_unfired(added_only=self._restarted_in_test)]
 
     def _query_unfired(self, *, added_only: bool = False, forget: bool = False) -> list[str]:
-        """Return the server's warnings about faults, or none if it is unreachable."""
+        """Return the warnings about unfired faults, or [] if the server is unreachable."""
         if not self.is_running:
             return []
         # Use a separate connection, because the test may have closed `self.control`.
@@ -251,7 +251,7 @@ class Driver(ServerProcess):
         return []
 
     def _begin_test(self, strict: bool | None) -> None:
-        """Forget the faults of earlier tests, and set the mode for this one."""
+        """Forget the faults of earlier tests, and set strict mode on or off for the new test."""
         self._query_unfired(forget=True)
         self._unfired_before_restart, self._restarted_in_test = [], False
         self._strict = strict

@@ -29,8 +29,9 @@ class StartFailed(RuntimeError):
 
 
 class ServerProcess:
-    """Runs `mockdriver serve` in a temporary directory. Garbage collection removes both.
+    """Runs `mockdriver serve` in a temporary directory.
 
+    Garbage collection of this object stops the server and removes the directory.
     This class does not poll. The first line on stdout signals readiness, and EOF signals exit.
     """
 

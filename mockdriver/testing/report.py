@@ -15,7 +15,7 @@ _DEADLINE_SECONDS = 5.0
 
 
 def sections(driver: Driver, failure: str = "") -> list[tuple[str, str]]:
-    """Return titles and texts. The `failure` message helps to select the timelines."""
+    """Return each section's title and text. `failure` helps to select the timelines to show."""
     timelines = _timelines(driver, failure)
     return [
         *([(f"timelines of {driver!r}", timelines)] if timelines else []),
@@ -25,7 +25,7 @@ def sections(driver: Driver, failure: str = "") -> list[tuple[str, str]]:
 
 
 def _timelines(driver: Driver, failure: str) -> str:
-    """Return an empty string if the driver is unreachable, which the section of calls reports."""
+    """Return the timelines, or "" if the driver is unreachable. The calls section says why."""
     if not driver.is_running:
         return ""
     try:

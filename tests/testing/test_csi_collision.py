@@ -46,7 +46,7 @@ NodeGetInfoResponse = GetMessageClass(DESCRIPTOR.message_types_by_name["NodeGetI
 
 @pytest.mark.parametrize("name", ["csi.proto", "github.com/their/fork/csi.proto"])
 @pytest.mark.parametrize("implementation", ["upb", "python"])
-def test_project_stubs_work_and_driver_csi_explains_the_conflict(
+def test_users_own_csi_stubs_work_and_built_in_stubs_report_the_conflict(
     name: str, implementation: str, tmp_path: Path
 ) -> None:
     (tmp_path / "their_csi_pb2.py").write_text(PROJECT_STUBS.format(name=name))

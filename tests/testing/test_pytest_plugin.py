@@ -188,7 +188,9 @@ def test_factory_returns_a_separate_driver_for_each_call(pytester: Pytester) -> 
     assert_passes(pytester, 2)
 
 
-def test_failure_report_has_the_timeline_of_the_volume_in_the_message(pytester: Pytester) -> None:
+def test_failure_report_shows_the_timeline_of_the_volume_that_the_error_names(
+    pytester: Pytester,
+) -> None:
     pytester.makepyfile("""
         def test_it(mockdriver):
             mockdriver.cloud.attach("i-worker-1", "vol-suspect")

@@ -12,7 +12,7 @@ from mockdriver.scenario.loader import loads
 from mockdriver.testing.options import scenario_source
 
 
-def test_dict_is_converted_to_equivalent_yaml() -> None:
+def test_scenario_dict_is_converted_to_equivalent_yaml() -> None:
     scenario = {
         "scenario": "ä😀",
         "about": "1e5",
@@ -35,6 +35,6 @@ def test_dict_is_converted_to_equivalent_yaml() -> None:
         (None, "invalid scenario None"),
     ],
 )
-def test_unsupported_value_is_named_in_the_error(scenario: Any, problem: str) -> None:
+def test_unsupported_scenario_value_is_named_in_the_error(scenario: Any, problem: str) -> None:
     with pytest.raises(TypeError, match=problem):
         scenario_source(scenario)
