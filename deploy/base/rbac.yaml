@@ -52,7 +52,8 @@ rules:
     verbs: [get, list]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
-    resourceNames: [mockdriver-state]
+    # This must differ from the PersistentVolume's name, or Kustomize renames both together.
+    resourceNames: [mockdriver-placement]
     verbs: [list, create, update, patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

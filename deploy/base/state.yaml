@@ -1,6 +1,6 @@
 # The controller's state is a directory on one node, so no other StorageClass is needed. The init
 # container pin-volume sets this volume's nodeAffinity to the node that first runs the controller.
-# It also records that node on the Lease kube-system/mockdriver-state, which outlives an uninstall.
+# It also records that node on the Lease kube-system/mockdriver-placement, which an uninstall keeps.
 apiVersion: v1
 kind: PersistentVolume
 metadata:

@@ -59,4 +59,4 @@ spec:
 apiVersion: coordination.k8s.io/v1
 kind: Lease
 metadata:
-  name: mockdriver-state
+  name: mockdriver-placement

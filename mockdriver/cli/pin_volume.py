@@ -25,7 +25,7 @@ _HOSTNAME = "kubernetes.io/hostname"
 _PROVISIONED_BY = "pv.kubernetes.io/provisioned-by"
 
 _LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
-_RECORD = "mockdriver-state"
+_RECORD = "mockdriver-placement"
 """The name of the Lease. It has one annotation per installation: VOLUME=NODE/NODE_UID."""
 
 _ANNOTATE = f"kubectl -n kube-system annotate --overwrite lease {_RECORD}"

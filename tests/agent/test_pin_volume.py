@@ -8,9 +8,9 @@ from click.testing import CliRunner
 
 from mockdriver.cli import main, pin_volume
 
-LEASE = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/mockdriver-state"
+LEASE = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/mockdriver-placement"
 VOLUME, POD = "/api/v1/persistentvolumes/pv", "/api/v1/namespaces/ns/pods/controller"
-AFRESH = "kubectl -n kube-system annotate --overwrite lease mockdriver-state pv-"
+AFRESH = "kubectl -n kube-system annotate --overwrite lease mockdriver-placement pv-"
 
 
 def merge(target, patch):
@@ -148,7 +148,7 @@ def test_pin_volume_warns_if_volumes_exist_but_no_node_is_recorded(cluster, prov
     cluster.objects["/api/v1/persistentvolumes/kept"] = {"metadata": {"annotations": annotations}}
 
     assert cluster.start("b").started
-    assert sum("lease mockdriver-state pv=NODE" in text for text in cluster.events) == warnings
+    assert sum("lease mockdriver-placement pv=NODE" in text for text in cluster.events) == warnings
 
 
 def test_manually_written_pin_record_needs_only_the_node_name(cluster):
