@@ -1,6 +1,6 @@
 # Run `make help` for the targets. They are implemented in tools/ and e2e/.
 .DEFAULT_GOAL := help
-.PHONY: help serve check test soak e2e storage-suite cluster kubernetes lock format clean environment-run environment-dev lint go-programs chromium eslint
+.PHONY: help serve check test soak e2e explore storage-suite cluster kubernetes lock format clean environment-run environment-dev lint go-programs chromium eslint
 
 # The dashboard address for `make serve`. Port 0 selects a free port.
 DASHBOARD ?= 127.0.0.1:0
@@ -26,6 +26,7 @@ help:
 	@echo "make test           Run the linters and all tests except e2e, with all seeds."
 	@echo "make soak           Run the soak test. Options: MINUTES=10 SEED=number ATTACKS='names'"
 	@echo "make e2e            Run the tests against a real Kubernetes cluster. Options: ARGS='pytest options' PROGRAMS=dir ATTACHER=file GATE=off"
+	@echo "make explore        Explore faults on real orchestrators. For options, pass ARGS=--help"
 	@echo "make storage-suite  Run the Kubernetes external storage tests. For options, pass ARGS=--help"
 	@echo "make cluster        Start a local Kubernetes cluster. Options: SCENARIO=name|file PROGRAMS=dir HOLLOW=1"
 	@echo "make format         Format the code and apply lint fixes."
@@ -47,6 +48,9 @@ soak: environment-dev
 
 e2e: kubernetes
 	@exec $(programs) $(venv)/pytest e2e $(ARGS)
+
+explore: kubernetes
+	@exec $(programs) $(venv)/python -m e2e.explore $(ARGS)
 
 storage-suite: kubernetes
 	@exec $(programs) $(venv)/python -m e2e.storage_suite $(ARGS)
