@@ -69,7 +69,10 @@ def _running(arguments: str, directory: Path) -> Iterator[int]:
 
 
 async def _join_seconds(address: TcpAddress, token: str) -> float:
-    """Join and relay NodeGetInfo on one connection per agent, concurrently."""
+    """Return the time that AGENTS simulated agents take to join the controller concurrently.
+
+    Each agent opens its own connection, calls Join, and relays one NodeGetInfo call.
+    """
     options = [("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0)]
     message = relay_pb2.AgentMessage(call=relay_pb2.Call(rpc="NodeGetInfo"))
 

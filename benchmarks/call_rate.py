@@ -39,7 +39,7 @@ def cycle() -> None:
 
 
 def faults() -> None:
-    """Lookups while 1,000 faults on the same RPC do not match."""
+    """Lookups with 1,000 ControllerGetNodeInfo faults that all target other nodes."""
     servers = {"no faults": running(scenario={"cloud": FLEET})}
     for name, node_id in ("exact faults", "other-{}"), ("wildcard faults", "other-{}-*"):
         unmatched = [
@@ -96,7 +96,10 @@ def _against_bare(workload: str) -> None:
 def _compare(
     starters: Mapping[str, AbstractContextManager[Server]], workload: str, operations: int
 ) -> list[float]:
-    """Load the servers in turn, print their medians, and return their RPC rates."""
+    """Run the workload ROUNDS times on each server, and print the median measurements.
+
+    Returns each server's RPCs per second, in the order of `starters`.
+    """
     with ExitStack() as stack:
         servers = {name: stack.enter_context(start) for name, start in starters.items()}
         results: dict[str, list[Result]] = {name: [] for name in servers}

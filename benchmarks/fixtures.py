@@ -54,7 +54,10 @@ def reset_seconds(scenario: str | dict[str, Any]) -> list[float]:
 
 
 def reuse_seconds() -> list[float]:
-    """Return the time that each test waits for a pooled server, excluding the first test."""
+    """Return the time that each test waits to get a reused server from the fixture's pool.
+
+    The first test is excluded, because it has to start the server.
+    """
     samples = []
     source, options = scenario_source("kep-6011-example"), ServeOptions()
     with closing(Pool()) as pool:

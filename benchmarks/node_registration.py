@@ -1,4 +1,7 @@
-"""Compare both registration flows on real Kubernetes, and register 1,000 nodes with the sidecar.
+"""Measure node registration on real Kubernetes.
+
+The first part compares the traditional flow (NodeGetInfo) with KEP-6011's controller-side flow
+(ControllerGetNodeInfo). The second part registers 1,000 nodes with node-info-sidecar.
 
 Run `make kubernetes` first. docs/limits.md describes the method.
 """
@@ -27,7 +30,12 @@ _NO_PERIODIC_REFRESH = 10_000_000
 
 
 def measure_flow(cluster: Cluster, *, controller_side: bool) -> None:
-    """Register a node, nearly fill it out of band, then create pods that each need a volume."""
+    """Measure how long a node takes to register, and to correct a stale volume limit.
+
+    After registration, out-of-band disks fill all slots but one, which makes the CSINode's count
+    stale. The benchmark then creates pods that each need a volume, and measures the time from the
+    first RESOURCE_EXHAUSTED error to the corrected count.
+    """
     disks = [f"vol-{number}" for number in range(_PODS)]
     with cluster.driver_environment() as environment:
         environment.gate = controller_side
@@ -73,7 +81,11 @@ def measure_flow(cluster: Cluster, *, controller_side: bool) -> None:
 
 
 def measure_scale(cluster: Cluster, nodes: int) -> None:
-    """Create pending Node and CSINode objects, then start the sidecar."""
+    """Measure how long node-info-sidecar takes to register a backlog of nodes.
+
+    No kubelets run. The benchmark creates the Node and CSINode objects, each with a pending entry
+    in `spec.driverRegistrations`, and then starts the sidecar.
+    """
     with cluster.driver_environment() as environment:
         _start_driver(environment, instances=nodes, disks=[])
         for number in range(1, nodes + 1):

@@ -52,7 +52,10 @@ def peak_mib(pid: int) -> float:
 def running(
     *options: str, scenario: Mapping[str, object] | None = None, bare: bool = False
 ) -> Iterator[Server]:
-    """Run mockdriver or the bare server in a temporary directory, logging to a file there."""
+    """Run mockdriver in a temporary directory, and log to a file there.
+
+    With `bare`, run the baseline server from bare_server.py instead.
+    """
     with tempfile.TemporaryDirectory() as directory, Path(directory, "log").open("wb") as log:
         path = Path(directory, "csi.sock")
         program = [bare_server.__file__] if bare else ["-m", "mockdriver", "serve", "--endpoint"]

@@ -31,7 +31,7 @@ def measure(instances: int) -> str:
     started = time.process_time()
     original = loads(text).start
     loaded = time.process_time()
-    # Like ExportScenario, load the result to verify it.
+    # The ExportScenario RPC verifies its output by loading it, so the export time includes a load.
     copy = loads(format_yaml({"scenario": "copy", "cloud": cloud_data(original, [])})).start
     exported = time.process_time()
     for table in ("instances", "disks", "attachments"):
