@@ -46,7 +46,11 @@ def pytest_configure() -> None:
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Run tests that start a long wait first, and tests that check its result last."""
+    """Run tests marked `early` first, and tests marked `slow` last.
+
+    An `early` test starts something that takes minutes, such as a kubelet timeout, and a `slow`
+    test checks the result. The other tests run in the meantime.
+    """
     items.sort(key=_priority)
 
 

@@ -1,4 +1,7 @@
-"""Build the node images with the sidecars that PROGRAMS and ATTACHER select."""
+"""Build the container images that real nodes preload.
+
+The images contain the user's own sidecar builds if the make variable PROGRAMS or ATTACHER is set.
+"""
 
 from e2e.cluster.programs import Programs
 from tools import node_images

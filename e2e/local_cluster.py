@@ -40,12 +40,15 @@ MAX_NODES = 5
 NAME = "mock"
 """The name of the environment, its namespace and its StorageClass."""
 PERIOD_SECONDS = 10
-"""The refresh period of the allocatable count. The API server allows no less."""
+"""The CSIDriver's nodeAllocatableUpdatePeriodSeconds. This is the API server's minimum."""
 
 _POLL_SECONDS = 1
 _REGISTRATION_SECONDS = 60
 _MAX_CONFIG_MAP_BYTES = 250_000
-"""`kubectl apply` copies the ConfigMap into an annotation, which is limited to 256 KiB."""
+"""The size limit for a scenario that is installed as a ConfigMap.
+
+`kubectl apply` copies the ConfigMap into an annotation, which is limited to 256 KiB.
+"""
 
 
 def main(arguments: list[str]) -> int:
@@ -129,7 +132,8 @@ def node_names(instances: Sequence[str]) -> dict[str, str]:
 
 
 def _fits_manifests(scenario: LoadedScenario) -> bool:
-    # The manifests fix the driver's name, and an agent finds its instance by node name.
+    # The manifests in deploy/ hard-code the driver's name and store the scenario in a ConfigMap.
+    # Their agents use the node name as the instance ID, so each ID must be a valid node name.
     return (
         scenario.driver.name == DRIVER_NAME
         and all(map(is_dns_label, scenario.instances[:MAX_NODES]))
@@ -154,7 +158,7 @@ def _start_on_host(environment: DriverEnvironment, scenario: Path, *, hollow: bo
     environment.namespace.create(storage_class(NAME, driver=name))
     if not hollow:
         environment.start_real_nodes(instances)
-    # --node creates the instance if the scenario has only a template.
+    # If the scenario has only an instance_template, --node creates the instance from it.
     environment.start_driver(scenario, ["--seed=0", f"--node={instances[0]}"], registered=False)
     for sidecar in ("csi-attacher", "csi-provisioner", "csi-resizer"):
         environment.start_sidecar(sidecar)

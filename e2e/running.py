@@ -28,7 +28,7 @@ ETCD, API_SERVER, SIDECAR, NODE = "etcd", "kube-apiserver", "csi-attacher", "hol
 """Program names, in the order in which a run starts them."""
 
 CONTAINERD = "containerd"
-"""Runs only on real nodes."""
+"""The container runtime, which a run starts only if it has real nodes."""
 
 TESTS = (sys.executable, "-m", "pytest", "-x", "e2e/test_attaching.py")
 
@@ -139,7 +139,10 @@ class Run:
 
 
 def _loop_devices() -> set[Path]:
-    """Return the loop devices of all runs, because a device cannot be traced to a specific run."""
+    """Return the loop devices that back any mockdriver volume on this host.
+
+    The result includes other runs' devices, because a device cannot be traced to a specific run.
+    """
     files = Path("/sys/block").glob("loop*/loop/backing_file")
     ours = re.compile(r"/cloud\.db\.volumes/|\.csi\.example\.com/volumes/")
     found = set()

@@ -48,7 +48,7 @@ SKIPPED_TESTS = (
     r"\[Feature:(SELinux|snapshotmetadata|Windows)|\[Disruptive\]"
     "|any volume data source"
 )
-"""The reasons are in docs/real-kubernetes.md."""
+"""The default for --skip. docs/real-kubernetes.md explains why these tests are skipped."""
 
 
 @dataclass(frozen=True)

@@ -48,7 +48,8 @@ def run_pod_lifecycle(driver: MockDriver, worker: Node, namespace: Namespace) ->
     namespace.delete_and_wait(POD, "pod")
     namespace.delete(CLAIM, "claim")
     wait_until(lambda: namespace.find(VOLUME, volume) is None, "the volume is gone")
-    assert worker.allocatable_count(driver.name) == 21  # 23 - 2 non-CSI attachments
+    # 21 = 25 slots - 2 network interfaces - 1 boot disk - 1 out-of-band disk
+    assert worker.allocatable_count(driver.name) == 21
     return driver.calls.order(disk, until="DeleteVolume")
 
 
@@ -59,7 +60,8 @@ def run_pod_lifecycle(driver: MockDriver, worker: Node, namespace: Namespace) ->
         pytest.param(
             WITHOUT_KEP, marks=pytest.mark.scenario(SCENARIO, *WITHOUT_KEP), id="without-the-kep"
         ),
-        # The driver misleads only callers that set controller_get_node_info; old kubelets do not.
+        # With this option, NodeGetInfo returns a wrong limit and zone, but only if the request sets
+        # controller_get_node_info. Old kubelets never set it.
         pytest.param(
             MISLEADING, marks=pytest.mark.scenario(SCENARIO, *MISLEADING), id="misleading"
         ),

@@ -89,7 +89,7 @@ class FullNode:
         self.namespace.start_pod("late", claims=["vol-late"])
 
     def attach_error(self) -> Json | None:
-        """Return the attach error of the late pod's disk, if it has one yet."""
+        """Return the attach error of vol-late, the disk that does not fit, if there is one yet."""
         attachment = self.namespace.attachment_of("vol-late") or {}
         error: Json | None = attachment.get("status", {}).get("attachError")
         return error

@@ -16,7 +16,8 @@ def start_cluster(start, tmp_path):
         file = tmp_path / "scenario.yaml"
         file.write_text(f"scenario: test\n{text}")
         run = start(cluster_command(str(file), "--hollow"))
-        run.wait_for_output("Ctrl-C here", seconds=240)  # includes a minute for pending nodes
+        # `make cluster` waits up to a minute for nodes that cannot register.
+        run.wait_for_output("Ctrl-C here", seconds=240)
         return run
 
     return start_cluster

@@ -66,7 +66,7 @@ def test_pod_info_on_mount_adds_pod_to_volume_context(
 
 
 GROUP = 4711 if os.geteuid() == 0 else os.getgid()
-"""A non-root user can assign files only to its own groups."""
+"""The fsGroup for the test pods. A non-root user can assign files only to its own groups."""
 
 
 @pytest.mark.scenario(SCENARIO)

@@ -1,7 +1,8 @@
-"""CSIDriverSpec fields on one shared real node.
+"""Tests for CSIDriverSpec fields. They share one real node.
 
-test_csi_driver_object.py covers attachRequired, podInfoOnMount and fsGroupPolicy. seLinuxMount
-needs an SELinux host, so tests/driver/mounts/test_publishing.py sends the kubelet's request.
+test_csi_driver_object.py covers attachRequired, podInfoOnMount and fsGroupPolicy. A kubelet acts on
+seLinuxMount only on an SELinux host, so tests/driver/mounts/test_publishing.py covers that field by
+sending the request that such a kubelet would send.
 """
 
 import pytest

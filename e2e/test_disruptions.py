@@ -120,7 +120,9 @@ def test_volume_in_use_is_torn_down_after_driver_restart(
     driver.kill()
     driver.start()
     namespace.delete(POD, "pod")
-    attacher.restart_after_exit()  # the attacher exits on its next call, the unpublish
+    # The attacher notices the lost connection, and exits, only when it sends its next call,
+    # ControllerUnpublishVolume.
+    attacher.restart_after_exit()
 
     namespace.wait_until_nothing_is_attached()
     for rpc in ("NodeUnpublishVolume", "NodeUnstageVolume", "ControllerUnpublishVolume"):

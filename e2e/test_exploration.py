@@ -14,7 +14,11 @@ from e2e.cluster.waiting import TIMEOUT_SECONDS
 from e2e.explore.kubernetes_setup import explore_command, prepare
 
 FAULTS = ("CreateVolume:1:lost", "CreateVolume:1:timeout", "DeleteVolume:1:twice")
-"""Listed explicitly, because csi-provisioner sometimes repeats a call that succeeded."""
+"""The faults to inject, as RPC:POSITION:KIND.
+
+By default, `explore` derives the faults from the calls of a run without faults. That list would
+vary, because csi-provisioner sometimes repeats a call that succeeded.
+"""
 
 
 def test_provisioner_recovers_from_transient_faults(

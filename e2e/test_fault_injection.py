@@ -39,10 +39,11 @@ def disks(driver: MockDriver) -> list[str]:
 
 
 def total_attachments(driver: MockDriver) -> int:
-    """Return how many attachments the cloud has ever created. This creates one more.
+    """Return how many attachments the cloud had ever created before this call.
 
-    The cloud numbers attachments sequentially. Counting attach API calls would not work, because
-    the driver may repeat them and they are idempotent.
+    The cloud numbers attachments sequentially, so this attaches an extra disk and reads its number.
+    Counting attach API calls would not work, because the driver may repeat them and they are
+    idempotent.
     """
     return driver.control.cloud.attach("i-1", "vol-to-count").number - 1
 

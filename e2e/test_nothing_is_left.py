@@ -1,4 +1,8 @@
-"""A run's processes always exit with it. Its files are removed on exit, or by the next run."""
+"""`make cluster` and the e2e tests leave nothing behind, however they are stopped.
+
+A run's child processes always exit with it. Its files are removed when it exits or, if it was
+killed, by the next run.
+"""
 
 from __future__ import annotations
 

@@ -132,7 +132,9 @@ def test_containers_survive_kubelet_and_containerd_restarts(
     namespace.start_pod("writer", claims=["vol-1"], script=COUNT)
     namespace.wait_until_ready("writer")
 
-    for program in ("kubelet", "containerd") * 3:  # no kubelet starts until containerd is ready
+    # A restarted kubelet keeps exiting until containerd is ready, and the node must keep restarting
+    # it.
+    for program in ("kubelet", "containerd") * 3:
         environment.real.kill_service(environment.nodes[0], program)
 
     namespace.start_pod("reader", claims=["vol-1"], script=KEEPS_COUNTING)

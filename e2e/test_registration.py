@@ -55,7 +55,7 @@ def test_each_node_registers_its_own_id_limit_and_zone(
     assert [worker.allocatable_count(driver.name) for worker in workers] == [
         4,
         22,  # 25 slots - 2 network interfaces - 1 boot disk
-        None,  # no type, no limit
+        None,  # an instance without a type has no volume limit
     ]
     zones = [worker.labels()[f"topology.{driver.name}/zone"] for worker in workers]
     assert zones == ["eu-1a", "eu-1b", "eu-1c"]

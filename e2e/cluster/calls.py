@@ -67,9 +67,10 @@ class Calls:
         return wait_until(poll, f"{rpc} with {code}, more than {more_than} times")
 
     def order(self, volume_id: str, *, until: str) -> list[str]:
-        """Wait until the RPC `until` succeeds for a volume, and return its successful RPCs.
+        """Return the names of the RPCs that succeeded for a volume, in order.
 
-        Sidecars and the kubelet may repeat any RPC, so only the first success of each is listed.
+        First waits until the RPC named by `until` has succeeded for the volume. Sidecars and the
+        kubelet may repeat any RPC, so only the first success of each is listed.
         """
 
         def poll() -> list[str] | None:

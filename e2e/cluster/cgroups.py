@@ -1,7 +1,7 @@
-"""Create and remove cgroups.
+"""Create and remove the cgroups of real nodes.
 
-A cgroup outlives the process that created it. It is named after the run directory, so that a later
-run can find and remove it.
+A cgroup outlives the process that created it, so a test run that is killed leaks its cgroups. They
+are named after the run's temporary directory, so that a later run can find and remove them.
 """
 
 from __future__ import annotations

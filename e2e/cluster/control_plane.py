@@ -78,7 +78,7 @@ class ControlPlane:
             f"--etcd-servers={self._etcd}",
             f"--bind-address={LOOPBACK}",
             f"--secure-port={self._port}",
-            "--permit-port-sharing=true",  # see reserved_port.py
+            "--permit-port-sharing=true",  # reserved_port() keeps the port bound
             f"--cert-dir={self._certificates}",
             f"--token-auth-file={tokens}",
             "--authorization-mode=Node,RBAC",
@@ -143,7 +143,11 @@ class ControlPlane:
 def control_plane(
     directory: Path, programs: Programs, processes: Processes
 ) -> Iterator[ControlPlane]:
-    """Reserve a port and run the gateway during the block. The caller starts the components."""
+    """Yield a ControlPlane whose components the caller must start.
+
+    During the block, the API server's port is reserved, and the gateway proxies traffic between the
+    API server and real nodes.
+    """
     with reserved_port() as port:
         plane = ControlPlane(directory, programs, processes, port)
         with plane.gateway:

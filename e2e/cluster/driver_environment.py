@@ -24,7 +24,7 @@ from mockdriver.server.kubelet_registration import INDEX, NODE, path_component
 DOMAIN = "csi.example.com"
 
 _MAX_RESTARTS = 100
-"""The total number of automatic restarts, after which an exit is treated as a failure."""
+"""The most restarts that `restart_exited` performs per environment. A later exit is a failure."""
 
 
 class DriverEnvironment:
@@ -62,7 +62,10 @@ class DriverEnvironment:
         self.socket = self.directory / "csi.sock"
         """The controller socket that sidecars connect to."""
         self.node_names: dict[str, str] = {}
-        """Node names by instance id, in scenario order. If set, the driver serves only these."""
+        """Node names by instance ID, in scenario order.
+
+        If this is not empty, the driver serves node plugins for these instances only.
+        """
         self.gate = programs.gate
         """Whether new kubelets get the CSIControllerGetNodeInfo feature gate."""
 
@@ -85,9 +88,10 @@ class DriverEnvironment:
         node_info: bool = True,
         registered: bool = True,
     ) -> MockDriver:
-        """Start mockdriver with a scenario file or name, and wait until nodes are `registered`.
+        """Start mockdriver with a scenario file or the name of a built-in scenario.
 
-        With the feature gate on, this also calls `start_node_info` unless `node_info` is false.
+        If `node_info` is true and the KEP-6011 feature gate is on, also call `start_node_info`. If
+        `registered` is true, wait until the driver is registered on the nodes started so far.
         """
         flags = [*(f"--nodes={id}" for id in self.node_names), *flags]
         self._driver = MockDriver(
@@ -106,7 +110,11 @@ class DriverEnvironment:
         return self._driver
 
     def start_node_info(self, flags: Sequence[str] = (), *, proxy: bool = True) -> Sidecar:
-        """Start node-info-sidecar, or the user's own attacher, to call ControllerGetNodeInfo."""
+        """Start the sidecar that calls ControllerGetNodeInfo.
+
+        This is the csi-attacher that ATTACHER names, or else node-info-sidecar. With `proxy`, a
+        csi-attacher that is started later reaches the driver through node-info-sidecar's proxy.
+        """
         if self._programs.attacher is not None:
             return self.start_sidecar("csi-attacher", flags)
         if proxy:
@@ -129,7 +137,10 @@ class DriverEnvironment:
         return self.sidecars[-1]
 
     def start_nodes(self, instances: Sequence[str], *, registered: bool = True) -> list[Node]:
-        """Start a hollow node for each instance, and wait until all are Ready and `registered`."""
+        """Start a hollow node, which runs no containers, for each instance.
+
+        Waits until all are Ready and, if `registered` is true, until the driver is registered.
+        """
         nodes = self._start({id: self.node_name(id) for id in instances}, self._hollow)
         for node in nodes if registered else ():
             node.wait_until_registered(self.driver_name)
@@ -143,12 +154,20 @@ class DriverEnvironment:
     def start_standard_nodes(
         self, names: Sequence[str], kubelet_directory: str = KUBELET_DIRECTORY
     ) -> list[Node]:
-        """Start real nodes for an `Installation`. Their names are also their instance ids."""
+        """Start real nodes for a driver that runs in pods; see `Installation`.
+
+        The manifests need every kubelet to use the same root directory, `kubelet_directory`, and
+        each node's name to be its instance ID.
+        """
         self.real.kubelet_directory = kubelet_directory
         return self._start({name: name for name in names}, self.real)
 
     def node_name(self, instance: str) -> str:
-        """Return a name that differs from the instance id, so that tests catch a mix-up."""
+        """Return the Kubernetes node name for an instance.
+
+        Unless `node_names` sets it, the name differs from the instance ID, so that tests catch code
+        that confuses the two.
+        """
         letters = "".join(c if c.isalnum() and c.isascii() else "-" for c in instance.lower())
         return self.node_names.get(instance) or f"{self.name}-on-{letters[-40:]}".rstrip("-")
 

@@ -27,7 +27,10 @@ _Connect = Callable[[socket.socket], socket.socket]
 
 
 class Gateway:
-    """A context manager that proxies traffic to and from nodes. The API server is at `port`."""
+    """A context manager that proxies traffic to and from nodes.
+
+    `port` is the API server's port on the host's loopback interface.
+    """
 
     def __init__(self, directory: Path, port: int) -> None:
         self._port = port
@@ -51,7 +54,10 @@ class Gateway:
         return f"10.244.{next(self._numbers)}.1"
 
     def add_node(self, address: str, process: int) -> None:
-        """Wait until `process` has a network namespace, then proxy traffic for its node."""
+        """Proxy traffic between the API server and the node with this IP address.
+
+        `process` is the PID of the node's sandbox. This waits until it has a network namespace.
+        """
         wait_until(lambda: has_own_network(process), "the node has a network namespace")
         self._nodes[address] = process
         with network_of(process):
@@ -59,7 +65,11 @@ class Gateway:
         self._serve(listener, lambda _: socket.create_connection((LOOPBACK, self._port)))
 
     def add_service(self, router: int, address: str, port: int, pod: Callable[[], str]) -> None:
-        """Forward a Service address to `pod()`, in the network namespace of process `router`."""
+        """Forward connections from a Service's address and port to a pod, as kube-proxy would.
+
+        `router` is the PID of the process whose network namespace connects the nodes. `pod` returns
+        the pod's current IP address, and is called for each connection.
+        """
 
         def connect(_: socket.socket) -> socket.socket:
             target = pod()

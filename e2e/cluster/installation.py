@@ -27,7 +27,10 @@ _START_SECONDS = 300
 
 
 class Installation:
-    """deploy/base plus `components`, on the nodes of `DriverEnvironment.start_standard_nodes`."""
+    """A driver that is installed from deploy/base and the Kustomize `components`.
+
+    Start its nodes with `DriverEnvironment.start_standard_nodes`.
+    """
 
     def __init__(
         self,
@@ -38,7 +41,11 @@ class Installation:
         *,
         control_on_socket: bool = False,
     ) -> None:
-        """With `control_on_socket`, the control API listens on `socket` instead of its port."""
+        """Write the Kustomize overlay. Nothing is installed until `apply` is called.
+
+        With `control_on_socket`, the controller serves the control API on its CSI socket instead of
+        a TCP port.
+        """
         self._control_on_socket = control_on_socket
         second = "second-driver" in components
         self.namespace = "mockdriver-2" if second else "mockdriver"
@@ -55,7 +62,10 @@ class Installation:
         environment.real.serve_service(self.address, AGENT_PORT, self._endpoint)
 
     def apply(self, *, registered: bool = True) -> None:
-        """Install the driver, and wait until it is Ready and `registered` on all nodes."""
+        """Install the driver, and wait until its pods are Ready.
+
+        If `registered` is true, also wait until the driver is registered on all nodes.
+        """
         self.kubectl("apply", "--validate=strict", "-k", str(self.directory))
         self.wait_until_ready(registered=registered)
 
@@ -94,7 +104,10 @@ class Installation:
         ]
 
     def link_socket(self) -> None:
-        """Point `socket` at the current controller pod. The real path is too long for a socket."""
+        """Point the symlink `socket` at the CSI socket of the current controller pod.
+
+        Clients need the symlink because the real path exceeds the length limit for Unix sockets.
+        """
         for pod in self.pods(CONTROLLER):
             relative = f"pods/{pod['metadata']['uid']}/volumes/kubernetes.io~empty-dir/sockets"
             for node in self._environment.nodes:
@@ -120,9 +133,14 @@ class Installation:
         raise ConnectionRefusedError(f"the Service {CONTROLLER} has no endpoints")
 
     def customize(self, checkout: Path = ROOT, **additions: list[Any]) -> None:
-        """Write the overlay for a checkout's manifests. `additions` extend its lists."""
+        """Write a Kustomize overlay for the manifests of the source tree at `checkout`.
+
+        Each keyword in `additions` names a list in kustomization.yaml, such as `patches`, and gives
+        the items to append to it.
+        """
         components, scenario = self._components, self._scenario
-        deploy = os.path.relpath(checkout / "deploy", self.directory)  # Kustomize requires this
+        # Kustomize rejects absolute paths to bases and components.
+        deploy = os.path.relpath(checkout / "deploy", self.directory)
         address = {"name": "MOCKDRIVER_CONTROLLER", "value": f"{self.address}:{AGENT_PORT}"}
         patches = [
             _patch(SERVICE.manifest(CONTROLLER, spec={"clusterIP": self.address})),

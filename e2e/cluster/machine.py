@@ -22,23 +22,31 @@ from pathlib import Path
 from e2e.cluster import cgroups, linux
 
 API_ADDRESS = "10.0.0.1"
-"""The first Service address, which belongs to the API server. It works without kube-proxy."""
+"""The cluster IP of the `kubernetes` Service.
+
+Each node has this address on its loopback interface, where gateway.py forwards connections to the
+API server. No kube-proxy is needed.
+"""
 
 
 BRIDGE = "pods"
 """The interface that pods are connected to. Its address is the node's."""
 
 _MAX_EXITS = 10
-"""A service is not restarted after this many consecutive exits, which take a few seconds."""
+"""The sandbox stops after a service has exited this many times in a row without being killed.
+
+Reaching this limit takes a few seconds.
+"""
 
 
 @dataclass(frozen=True)
 class Machine:
     """The configuration of a sandbox.
 
-    `directories` are host directories that are bind-mounted at the same paths. So are those in
-    `shared`, which also receive the mounts that are made below them. `bind_mounts` maps paths in
-    the sandbox to host directories. `services` maps names to the commands to keep running.
+    `directories` and `shared` list host directories that are bind-mounted at the same paths in the
+    sandbox. For those in `shared`, mounts below the directory are visible in the sandbox too.
+    `bind_mounts` maps other paths in the sandbox to host directories. `services` maps names to the
+    commands to keep running.
     """
 
     name: str

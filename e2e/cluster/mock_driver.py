@@ -47,7 +47,8 @@ class MockDriver:
     def control(self) -> ControlClient:
         """A control API client for the current process.
 
-        Its journal covers only that process. `calls` also covers earlier processes.
+        The control API lists only the CSI calls that this process received. To include calls from
+        before a restart, use the attribute `calls`, which reads the journal file.
         """
         if self._control is None:
             self._control = ControlClient(self.socket)
@@ -96,6 +97,6 @@ class MockDriver:
             *("--state", str(self._directory / "cloud.db")),
             *("--ready-file", str(self._ready)),
             *("--journal", str(self.calls.journal)),
-            *("--grace-seconds", "1"),  # calls that a test holds would not finish anyway
+            *("--grace-seconds", "1"),  # calls blocked by a `hold` fault would never finish
             *self._flags,
         ]

@@ -27,11 +27,18 @@ from e2e.objects.pods import pod
 from e2e.objects.volumes import claim_of_volume, persistent_volume, volume_attachment
 
 ENVIRONMENT_LABEL = "e2e.mockdriver.example.com/environment"
-"""The node label that names the node's environment. A test's pods select nodes by it."""
+"""The node label whose value is the name of the DriverEnvironment that started the node.
+
+A test's pods select this label, so that they run only on that test's nodes.
+"""
 
 
 class Namespace:
-    """A test's namespace. Its cluster-scoped objects are identified by `driver` or `name`."""
+    """A test's namespace, with helpers for the objects that the test creates.
+
+    Cluster-scoped objects belong to the test if they refer to the driver named `driver`. Nodes
+    belong to it if their ENVIRONMENT_LABEL is `name`.
+    """
 
     def __init__(self, api: Api, name: str, driver: str) -> None:
         self.api = api
@@ -87,7 +94,7 @@ class Namespace:
         return str(created["metadata"]["name"])
 
     def wait_for_attachment(self, disk: str, field: str = "attached") -> Json:
-        """Return the disk's VolumeAttachment as soon as this field of its status is set."""
+        """Return the disk's VolumeAttachment, after waiting until its `status.<field>` is set."""
 
         def poll() -> Json | None:
             attachment = self.attachment_of(disk)

@@ -1,4 +1,7 @@
-"""Locate the Kubernetes binaries. The user's own builds take precedence over the pinned ones."""
+"""Locate the Kubernetes binaries.
+
+The user's own builds take precedence over the pinned versions that `make kubernetes` builds.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,11 @@ GATE_VARIABLE = "MOCKDRIVER_E2E_GATE"
 
 
 def gate_flags(enabled: bool) -> list[str]:
-    """Return the flags for the KEP-6011 gate. Older Kubernetes versions reject even `=false`."""
+    """Return the flags that set the KEP-6011 feature gate.
+
+    A disabled gate gets no flag, because older Kubernetes versions do not know the gate and reject
+    it even with the value `false`.
+    """
     return ["--feature-gates=CSIControllerGetNodeInfo=true"] if enabled else []
 
 

@@ -17,8 +17,9 @@ def create_published_volumes(
 ) -> None:
     """Create a PersistentVolume and a VolumeAttachment for each published disk.
 
-    Without them, the disks would count as non-CSI attachments. `node_names` maps instance ids to
-    node names. The attachments start out as attached, so they trigger no faults.
+    Without them, the disks would count as non-CSI attachments. `node_names` maps instance IDs to
+    node names. Each VolumeAttachment is marked as attached, so that csi-attacher does not call
+    ControllerPublishVolume for it, which could trigger the scenario's faults.
     """
     for instance, node in node_names.items():
         for attachment in control.cloud.GetInstance(id=instance).attachments:

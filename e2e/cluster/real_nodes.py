@@ -74,7 +74,11 @@ class RealNodes:
         self._addresses: dict[str, str] = {}
         self._processes = processes
         self.kubelet_directory: str | None = None
-        """The --root-dir of all kubelets. By default, each has a path that the host can see too."""
+        """If set, the --root-dir that every kubelet uses inside its sandbox.
+
+        If None, each kubelet uses `Node.directory`, which has the same path on the host, so that a
+        driver on the host can use the paths in the kubelet's requests.
+        """
 
     @property
     def started(self) -> bool:
@@ -195,7 +199,11 @@ def _write(file: Path, content: Json) -> None:
 
 
 def _copy_images(root: Path) -> None:
-    """Preload a node's images. containerd changes only databases, so other files are hard links."""
+    """Preload a node's images by copying a prepared containerd root directory to `root`.
+
+    The files are hard-linked where possible. Only the databases get real copies, because they are
+    the only files that containerd modifies.
+    """
     if root.exists():
         return
     copy = ["cp", "--archive", str(UNPACKED), str(root)]
@@ -240,7 +248,8 @@ def _kubelet(directory: Path, cgroup: str) -> Json:
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "kind": "KubeletConfiguration",
         "containerRuntimeEndpoint": f"unix://{directory}/containerd.sock",
-        # Only pods, and the API server through our gateway, can reach the kubelet.
+        # Authentication is off, because only pods and the API server (through gateway.py) can reach
+        # the kubelet.
         "authentication": {"anonymous": {"enabled": True}, "webhook": {"enabled": False}},
         "authorization": {"mode": "AlwaysAllow"},
         "cgroupRoot": f"/{cgroup}",

@@ -31,7 +31,7 @@ class Router:
             Path("/proc/sys/net/ipv4/ip_forward").write_text("1", encoding="ascii")
 
     def add_node(self, address: str, pid: int) -> None:
-        """Link the network namespace of process `pid`, whose node has this address."""
+        """Connect a node to the router, given its IP address and the PID of its sandbox."""
         routes = Path(f"/proc/{pid}/net/route")
         wait_until(lambda: BRIDGE in routes.read_text(encoding="ascii"), "the node has an address")
         _ip(self.pid, f"link add {address} type veth peer name uplink netns {pid}")
@@ -39,7 +39,8 @@ class Router:
         via_router = f"via {_ROUTER_ADDRESS} dev uplink onlink src {address}"
         _ip(
             pid,
-            # ARP requests would otherwise come from the API address, which the router owns too.
+            # Give the uplink the node's address. Otherwise, the node would send ARP requests from
+            # the API server's Service address, which the router considers its own.
             f"address add {address}/32 dev uplink",
             "link set uplink up",
             f"route add {_POD_NETWORK} {via_router}",

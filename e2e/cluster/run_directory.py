@@ -1,7 +1,8 @@
-"""The temporary directory of one run. Its path is short enough for Unix sockets.
+"""The temporary directory of one run, such as a pytest session or `make cluster`.
 
-A killed run cannot remove its directory, so the next run does. Each run holds a file lock, which
-the kernel releases on exit, so a free lock identifies an abandoned directory.
+Its path is short enough for Unix sockets. A killed run cannot remove its directory, so the next run
+does. Each run holds a file lock, which the kernel releases on exit, so a free lock identifies an
+abandoned directory.
 """
 
 from __future__ import annotations

@@ -15,8 +15,8 @@ def handle_termination_signals() -> None:
     """Raise KeyboardInterrupt on the first termination signal, and ignore later ones.
 
     Cleanup takes several seconds, and a second signal must not interrupt it. If SIGHUP is already
-    ignored, it stays ignored, to respect `nohup`. SIGINT is always handled, because a shell script
-    ignores it in every background job.
+    ignored, it stays ignored, to respect `nohup`. SIGINT is handled even if it was ignored, because
+    shell scripts start every background job with SIGINT ignored.
     """
     for number in TERMINATION_SIGNALS:
         if number is not signal.SIGHUP or signal.getsignal(number) is not signal.SIG_IGN:

@@ -94,7 +94,8 @@ SIDECAR_RULES: dict[str, list[Json]] = {
         _rule("storage.k8s.io", "csinodes", "get list watch patch"),
         _rule("storage.k8s.io", "volumeattachments", "get list watch patch"),
         _rule("storage.k8s.io", "volumeattachments/status", "patch"),
-        # An attacher that implements KEP-6011 needs these rules, and `patch` on CSINodes.
+        # An attacher that implements KEP-6011 needs the next three rules, and the `patch` verb on
+        # CSINodes above.
         _rule("", "nodes", "get list watch patch"),
         _rule("", "events", "create patch"),
         _rule("storage.k8s.io", "csidrivers", "list watch"),

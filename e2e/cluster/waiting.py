@@ -7,7 +7,10 @@ from collections.abc import Callable
 from typing import TypeVar
 
 TIMEOUT_SECONDS = 120.0
-"""Allows for a busy machine and a few sidecar retries. Most waits take under two seconds."""
+"""The default timeout.
+
+Most waits take under two seconds, but this allows for a busy machine and a few sidecar retries.
+"""
 
 _FIRST_POLL_SECONDS = 0.05
 _MAX_POLL_SECONDS = 0.5

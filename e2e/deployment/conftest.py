@@ -19,7 +19,8 @@ def cluster(request, run):
     if request.node.get_closest_marker("gate_off"):
         programs = replace(programs, gate=False)
     with run_directory() as directory:
-        directory.logs = run.logs / request.path.stem  # Kept with the session's logs on failure.
+        # Log below the session's log directory, which is saved if a test fails.
+        directory.logs = run.logs / request.path.stem
         directory.logs.mkdir()
         with running_cluster(directory, programs) as cluster:
             yield cluster

@@ -212,7 +212,8 @@ def test_second_driver_has_its_own_cloud(cluster, environment, base, workloads, 
 def test_overlays_pass_strict_server_side_validation(cluster, base):
     create_snapshot_crds(cluster.api)
     for overlay in sorted((ROOT / "deploy/overlays").iterdir()):
-        if overlay.name != "second-driver":  # A separate test validates second-driver.
+        # test_second_driver_has_its_own_cloud validates the second-driver manifests.
+        if overlay.name != "second-driver":
             flags = ("--server-side", "--force-conflicts", "--dry-run=server", "--validate=strict")
             assert f"deployment.apps/{CONTROLLER}" in cluster.kubectl(
                 "apply", *flags, "-k", overlay

@@ -1,7 +1,8 @@
 """Run workloads on real orchestrators under `mockdriver explore`. This is `make explore`.
 
-Options after `--` go to `mockdriver explore`, such as `-- --only=CreateVolume:1:timeout`. The exit
-code is the highest of the explorations.
+Options after `--` go to `mockdriver explore`, such as `-- --only=CreateVolume:1:timeout`. Each
+workload gets its own `mockdriver explore` process, and this program exits with the highest of their
+exit codes.
 """
 
 # ruff: noqa: S603, T201 - a command-line program that runs other programs
@@ -81,7 +82,8 @@ def _explore_kubernetes(names: Sequence[str], findings: Path, options: Sequence[
         running_cluster(directory, Programs.from_environment()) as cluster,
         ExitStack() as stack,
     ):
-        # Starting nodes is CPU-intensive, and would make running workloads give up.
+        # Prepare every environment before starting any workload. Starting nodes is CPU-intensive,
+        # and would make running workloads time out.
         environments = [stack.enter_context(cluster.driver_environment(name)) for name in names]
         for environment in environments:
             prepare(cluster, environment, environment.name)

@@ -25,7 +25,12 @@ cloud:
 
 
 class Exploration(NamedTuple):
-    """What a workload needs, and the RPCs that get faults unless the user selects others."""
+    """The setup for one workload in kubernetes_workloads.py.
+
+    `rpcs` are patterns for the RPCs that get faults, unless the user passes --rpc. `nodes` are the
+    instances that need real nodes. `sidecars` run in addition to csi-provisioner and, with real
+    nodes, csi-attacher. `snapshots` starts the snapshot controller and csi-snapshotter.
+    """
 
     rpcs: Sequence[str]
     nodes: Sequence[str] = ()
@@ -51,7 +56,10 @@ _RETRY_FLAGS = ("--retry-interval-max=2s",)
 
 
 def prepare(cluster: Cluster, environment: DriverEnvironment, name: str) -> None:
-    """Start the driver, real nodes and sidecars that a workload needs, and create its classes."""
+    """Start the driver, nodes and sidecars that the workload `name` needs.
+
+    Also creates its CSIDriver, its StorageClass and, if needed, its VolumeSnapshotClass.
+    """
     exploration, driver = EXPLORATIONS[name], environment.driver_name
     environment.namespace.create(csi_driver(driver))
     environment.namespace.create(storage_class(environment.name, driver=driver, wait=False))

@@ -1,7 +1,8 @@
 """Ordinary Kubernetes workloads: `python -m e2e.explore.kubernetes_workloads NAME NAMESPACE`.
 
-They know nothing of the faults. Each uses fresh names, gives up after a bounded wait, and deletes
-its objects. NAMESPACE is also the name of the storage and snapshot classes and labels the nodes.
+The workloads are unaware of the injected faults. Each creates objects with unique names, waits a
+limited time for each step, and deletes its objects. NAMESPACE is also the name of the StorageClass
+and the VolumeSnapshotClass, and the value of the label that selects the workload's nodes.
 """
 
 from __future__ import annotations
@@ -49,7 +50,10 @@ class Objects(ExitStack):
         return name
 
     def running_pod(self, claim: str, node: int = 0, *, block: bool = False) -> str:
-        """Run a pod with the claim on the node with this index."""
+        """Start a pod that uses the claim, wait until it is running, and return its name.
+
+        `node` is an index into `nodes()`.
+        """
         selector = {_HOSTNAME_LABEL: self.nodes()[node]}
         # With a grace period of 0, the API server would not wait for the kubelet's cleanup.
         manifest = pod(

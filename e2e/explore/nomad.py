@@ -1,7 +1,7 @@
-"""Explore Nomad, in private network, mount and PID namespaces.
+"""Run `mockdriver explore` against Nomad, in private network, mount and PID namespaces.
 
-By default, Nomad contacts cloud metadata addresses. Its configuration here disables that, and its
-network has only a loopback interface.
+By default, Nomad contacts cloud metadata addresses. nomad_agent.hcl disables that, and the network
+namespace has only a loopback interface.
 """
 
 # ruff: noqa: S603, S607, T201 - a command-line program that runs other programs
@@ -64,14 +64,15 @@ def _explore_in_namespaces(directory: Path, options: Sequence[str]) -> int:
         print("nomad: not in private namespaces; run `python -m e2e.explore`", file=sys.stderr)
         return CANNOT_EXPLORE
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    directory.chmod(0o755)  # Tasks run as nobody.
+    directory.chmod(0o755)  # Nomad runs tasks as the user `nobody`.
     check = directory / "root/bin/check"
     check.parent.mkdir(parents=True)
     subprocess.run(["cc", "-static", "-o", check, _HERE / "nomad_check.c"], check=True)
     _start_nomad(directory)
     command = [
         *(sys.executable, "-m", "mockdriver", "explore", f"--endpoint={directory}/control.sock"),
-        "--ignore=empty-topology",  # Nomad breaks this rule in every CreateVolume.
+        # Nomad sends an empty topology requirement in every CreateVolume request.
+        "--ignore=empty-topology",
         *("--strict", "--settle=10s", "--timeout=3m", *options),
         *("--", sys.executable, "-m", nomad_workload.__name__),
     ]

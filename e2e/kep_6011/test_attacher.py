@@ -1,4 +1,7 @@
-"""KEP-6011's "external-attacher Changes" and "Race Condition Mitigation", for any attacher."""
+"""Tests for KEP-6011's sections "external-attacher Changes" and "Race Condition Mitigation".
+
+Any attacher that implements the KEP must pass them.
+"""
 
 from dataclasses import replace
 
@@ -43,7 +46,9 @@ def test_volume_attached_and_detached_during_a_lookup_is_csi_managed(kep, enviro
     namespace.delete_and_wait(VOLUME, namespace.volume_name("vol-1"))
     lookup.release()
 
-    node.wait_for_count(kep.name, 2)  # 1 if vol-1 were counted as a non-CSI volume
+    # 4 slots - 2 non-CSI volumes (boot-1 and manual). The count would be 1 if vol-1 were also
+    # treated as a non-CSI volume.
+    node.wait_for_count(kep.name, 2)
 
 
 def test_resource_exhausted_does_not_refresh_the_limit_without_an_update_period(kep, namespace):

@@ -117,5 +117,7 @@ def test_node_without_credentials_overcommits_in_the_traditional_flow(set_up, en
     kep = set_up(environment, scenario=ONE_NODE)
     environment.gate = False
 
-    assert kep.node().allocatable_count(kep.name) == 4  # only 2 slots are free
+    # Only 2 slots are free, but without cloud credentials the node cannot see the 2 out-of-band
+    # disks.
+    assert kep.node().allocatable_count(kep.name) == 4
     assert sum(api.calls for api in kep.cloud.ListApis().apis) == 0

@@ -41,7 +41,9 @@ def test_toggling_the_kubelet_gate_keeps_the_csinode_entry_without_a_controller_
         assert node.registered(kep.name) == entry
 
     environment.gate = True
-    kep.node("i-2")  # proves that the attacher has seen the earlier changes
+    # Once a second node has registered, the attacher has also seen the earlier changes to the first
+    # node's CSINode.
+    kep.node("i-2")
     assert kep.lookups(node_id="i-1").count == 0
 
 

@@ -1,4 +1,7 @@
-"""Behavior of `mockdriver node-info-sidecar` beyond the KEP. These tests ignore ATTACHER."""
+"""Behavior of `mockdriver node-info-sidecar` that KEP-6011 does not specify.
+
+These tests always run that sidecar, even if the make variable ATTACHER names a replacement.
+"""
 
 import asyncio
 import re
