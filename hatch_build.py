@@ -44,11 +44,17 @@ class Protos(NamedTuple):
     use_bare_names: bool = False
     """Whether to compile each file under its bare name, without the package directory."""
     rpcs: str | None = None
-    """Where to generate the typed client classes."""
+    """The path of the module to generate with typed client classes for these services, if any."""
     rpc_names: str | None = None
-    """Where to generate the RPC names, for code that must not import the messages."""
+    """The path of the module to generate with only the RPC names, if any.
+
+    It serves code that needs the names but must not import the protobuf messages.
+    """
     renamed_messages: tuple[str, ...] = ()
-    """The files whose former message names are listed in mockdriver/deprecated.py."""
+    """The .proto files with renamed messages.
+
+    Their generated modules also resolve the former names, which mockdriver/deprecated.py lists.
+    """
 
     def generated(self) -> list[str]:
         """Return the paths of the generated files."""
@@ -90,7 +96,8 @@ class Protos(NamedTuple):
             )
 
     def _import_from_package(self, directory: Path, name: str) -> None:
-        # protoc assumes that the module is on sys.path, but it is inside a package.
+        # The generated gRPC module imports NAME_pb2 as a top-level module. Rewrite that import,
+        # because the module is inside a package.
         escaped = name.replace("_", "__")
         for ending, alias in ((".py", f"{escaped}__pb2"), (".pyi", f"_{name}_pb2")):
             _replace_once(
