@@ -54,8 +54,9 @@ class ControllerClient:
         try:
             return self._stub.Join(request, _JOIN_TIMEOUT_SECONDS, self._metadata())
         except grpc.RpcError as error:
-            # After a failed DNS lookup, gRPC backs off for up to two minutes. No option shortens
-            # that delay.
+            # After a failed DNS lookup, gRPC backs off for up to two minutes, and no option
+            # shortens that delay. Replace the channel, so that the next attempt looks the name up
+            # at once.
             if _LOOKUP_FAILED.match(error.details() or ""):
                 previous = self._channel
                 self._connect()
@@ -64,7 +65,9 @@ class ControllerClient:
 
     def relay(self, messages: Iterator[pb.AgentMessage], timeout_seconds: float) -> Any:
         """Return the stream of the controller's messages, which is also a grpc.Call."""
-        with suppress(ValueError):  # `join` has just replaced the channel.
+        # gRPC raises ValueError if `join` has just closed the channel in another thread. In that
+        # case, retry on the new channel.
+        with suppress(ValueError):
             return self._stub.Relay(messages, timeout_seconds, self._metadata())
         return self._stub.Relay(messages, timeout_seconds, self._metadata())
 

@@ -23,7 +23,7 @@ MAX_CALL_SECONDS = 3_600
 class Forwarder:
     def __init__(self, controller: ControllerClient, end_process: EndProcess) -> None:
         self.storage: NodeStorage | None = None
-        """None until the agent has joined."""
+        """Performs the file operations on this node. None until the agent has joined."""
         self._controller = controller
         self._end_process = end_process
 
@@ -34,7 +34,9 @@ class Forwarder:
         }
 
     def _handle(self, rpc: str, request: bytes, context: grpc.ServicerContext) -> bytes:
-        if rpc == "Probe":  # A controller outage must not make a liveness probe restart the agent.
+        # Probe is not relayed, so that a controller outage cannot make a liveness probe restart the
+        # agent.
+        if rpc == "Probe":
             probe = csi_pb2.ProbeResponse()
             probe.ready.value = self.storage is not None
             return probe.SerializeToString()
@@ -72,9 +74,10 @@ class Forwarder:
         raise AssertionError("the controller ended the call without a response or an error")
 
     def _fail(self, context: grpc.ServicerContext, error: Any) -> NoReturn:
-        """Forward the driver's status, and report a failure of the relay itself as UNAVAILABLE.
+        """Fail the CSI call with the driver's status, or with UNAVAILABLE if relaying failed.
 
-        A kubelet would take most other codes as proof that the operation had no effect.
+        After a relay failure, the operation may or may not have run. A kubelet would take most
+        other codes as proof that the operation had no effect.
         """
         trailers = dict(error.trailing_metadata() or ())
         if trailers.pop(CSI_STATUS_KEY, None) or error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:

@@ -1,4 +1,8 @@
-"""The lifecycle of an agent: listen, join, register with the kubelet, and stay joined."""
+"""The lifecycle of an agent.
+
+The agent listens on its CSI socket, announces its node to the controller with the Join RPC, and
+registers with the kubelet. It then repeats Join every few seconds.
+"""
 
 from __future__ import annotations
 
@@ -65,9 +69,13 @@ class NodeAgent:
         self._process_id = unique_token()
 
     def start(self) -> None:
-        """Return when the node has joined. Until then, CSI calls fail with UNAVAILABLE."""
+        """Listen, join the controller, and open the kubelet registration socket.
+
+        Blocks until the controller accepts the node. Until then, CSI calls fail with UNAVAILABLE.
+        """
         self._listen()
-        # Join only after everything is checked, so that a failed start creates no instance.
+        # The first Join is a dry run that only fetches the driver name. The real Join can create
+        # the node's instance, so it comes after every step that can fail.
         self._server.name = self._join(pb.JoinRequest(starting=True, dry_run=True)).driver_name
         self._storage: NodeStorage = open_storage(self._config, self._runtime)
         with ExitStack() as on_failure:
@@ -137,7 +145,11 @@ class NodeAgent:
         return RegistrationSocket(self._server, registration)
 
     def _join(self, request: pb.JoinRequest) -> pb.JoinResponse:
-        """Call Join until it succeeds. A rejection is fatal only at startup."""
+        """Call Join until it succeeds.
+
+        At startup, an error that is not transient, such as a rejected token, raises AgentError.
+        After startup, every error is retried.
+        """
         request.shared_volumes = self._config.shared_volumes
         request.process_id = self._process_id
         address, logged = self._config.controller, set[str]()
@@ -149,7 +161,8 @@ class NodeAgent:
                 problem = f"cannot join the controller at {address}: {code.name}: {error.details()}"
                 if request.starting and code not in _TRANSIENT:
                     raise AgentError(problem) from None
-                # Log each cause once. The numbers in a message, such as addresses, can vary.
+                # Log each distinct error once. Digits are ignored in the comparison, because
+                # addresses and ports can differ between attempts.
                 if (cause := re.sub(r"\d+", "", problem)) not in logged:
                     _log.warning("%s; retrying", problem)
                     logged.add(cause)

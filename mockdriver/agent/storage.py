@@ -43,16 +43,17 @@ class NodeStorage:
         mounts: VolumeMounts | None = None,
         volumes: VolumesDirectory | None = None,
     ) -> None:
-        """`mounts` is set only in bind mode.
+        """`mounts` and `volumes` are None unless the agent runs with `--node-mounts bind`.
 
-        `volumes` is set only in bind mode with a directory that the controller does not share.
+        `volumes` is the agent's own volumes directory. It is also None with --shared-volumes, where
+        the directory belongs to the controller.
         """
         self._targets = targets
         self._mounts = mounts
         self._volumes = volumes
         self._logged_problems: set[str] = set()
-        # The controller sends one change at a time, but an operation can still be running after its
-        # call was cancelled, so the agent needs its own lock.
+        # Serializes the operations that change files or mounts. The controller sends them one at a
+        # time, but an operation can still be running here after its CSI call was cancelled.
         self._changing = runtime.lock()
 
     def perform(
@@ -102,7 +103,12 @@ class NodeStorage:
                 )
 
     def _is_data_of_a_server(self, directory: Path) -> bool:
-        """Return whether `serve --state` wrote the directory before ownership tokens existed."""
+        """Return whether a volume's directory holds data from an older `mockdriver serve --state`.
+
+        Older releases wrote no ownership tokens (see ownership.py), so the data of a server looks
+        like that of an agent. The difference is that only a server with a state file records a
+        permanent owner for the enclosing volumes directory.
+        """
         return (
             self._volumes is not None
             and ownership.stored_token(directory) is None
@@ -145,8 +151,9 @@ class NodeStorage:
             return
         with self._changing:
             self._mounts.release_unmounted_devices()
-            # In a shared directory, check only this node's mounts. Other nodes may hold the
-            # volume's loop devices, but each node reports its own use.
+            # With --shared-volumes, check only this node's mounts and ignore loop devices. The loop
+            # devices may belong to other nodes, and each of those nodes reports separately when it
+            # has stopped using the volume.
             is_in_use = self._mounts.is_in_use if self._volumes else self._mounts.mounts_of
             if is_in_use(directory):
                 raise NotUsable(f"volume {quoted(id)} is still mounted")
@@ -183,7 +190,10 @@ def open_storage(config: AgentConfig, runtime: Runtime) -> NodeStorage:
 
 
 def _require_requested(target: Target, call: pb.Call) -> None:
-    """Allow only the paths in the kubelet's request, because the agent is privileged."""
+    """Raise InvalidField unless the target's path appears in the kubelet's request.
+
+    The agent is privileged, so it must not let the controller choose arbitrary paths on the node.
+    """
     request = getattr(csi_pb2, f"{call.rpc}Request").FromString(call.request)
     paths = [value for field, value in request.ListFields() if field.name.endswith("_path")]
     if _parts(target.path) not in map(_parts, paths):

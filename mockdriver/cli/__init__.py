@@ -71,7 +71,8 @@ class _LazyCommands(click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        # click suggests only commands that are already imported.
+        # Report an unknown command here, because click would suggest similar names only from the
+        # commands that are already imported.
         if args[0] not in COMMANDS and not args[0].startswith("-"):
             ctx.fail(unknown_name("command", args[0], _LISTED))
         return super().resolve_command(ctx, args)

@@ -146,6 +146,6 @@ def _grpcurl(endpoint: Address, rpc: str, request: object) -> str:
     body = shlex.quote(json.dumps(request))
     if isinstance(endpoint, TcpAddress):
         return f"  grpcurl -plaintext -d {body} {shlex.quote(str(endpoint))} csi.v1.{rpc}"
-    # grpcurl parses the socket path as part of a URL.
+    # Percent-encode the socket path, because grpcurl parses it as part of a URL.
     socket = shlex.quote(quote(os.fsencode(endpoint)))
     return f"  grpcurl -plaintext -unix -d {body} {socket} csi.v1.{rpc}"
