@@ -1,4 +1,4 @@
-"""Calls over a Unix socket and their results."""
+"""How the reference CO calls a driver over a Unix socket and reports the result."""
 
 from __future__ import annotations
 

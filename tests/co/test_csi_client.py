@@ -20,7 +20,7 @@ class Controller(csi_pb2_grpc.ControllerServicer):
         self.deadlines = []
 
     def ListVolumes(self, request, context):  # noqa: N802
-        """Return a token of `max_entries` bytes."""
+        """Return a `next_token` of `max_entries` bytes, so that a test can choose the size."""
         self.peers.append(context.peer())
         self.deadlines.append(context.time_remaining())
         return csi_pb2.ListVolumesResponse(next_token="x" * request.max_entries)

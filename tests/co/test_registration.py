@@ -40,7 +40,10 @@ NODE_RPCS, CONTROLLER_RPCS = FLOW[:2], FLOW[2:]
 
 
 def in_background(function, *arguments):
-    """Return a future. The thread is a daemon, because grpc_testing waits without a timeout."""
+    """Run `function` in a new thread, and return a future for its result.
+
+    grpc_testing waits without a timeout, so the thread is a daemon and cannot block the exit.
+    """
     future = Future()
     Thread(target=lambda: future.set_result(function(*arguments)), daemon=True).start()
     return future
@@ -56,7 +59,7 @@ class Co:
         self.backoff = []
 
     def register(self, until=FLOW[0]):
-        """Start a registration, and give the usual responses to the RPCs before `until`."""
+        """Start a registration, and respond from RESPONSES to each RPC that precedes `until`."""
         client, pause = self.client, self.backoff.append
         self._lookup = in_background(register, client, client, self.records, call, pause)
         for name in FLOW[: FLOW.index(until)]:
@@ -69,7 +72,10 @@ class Co:
         self._lookup = in_background(node_side_info, self.client, call)
 
     def respond(self, name, code="OK", **fields):
-        """Finish the pending call of an RPC and return its request."""
+        """Respond to the pending call of the RPC `name`, and return its request.
+
+        `fields` override the default response in RESPONSES.
+        """
         pending = in_background(self.channel.take_unary_unary, METHODS[name])
         _, request, rpc = pending.result(TIMEOUT_SECONDS)
         assert isinstance(request, getattr(csi_pb2, f"{name}Request"))
@@ -78,7 +84,7 @@ class Co:
         return request
 
     def result(self, *remaining):
-        """Give the usual responses to the `remaining` RPCs and return the outcome."""
+        """Respond from RESPONSES to the `remaining` RPCs, and return the CO's result."""
         for name in remaining:
             self.respond(name)
         return self._lookup.result(TIMEOUT_SECONDS)

@@ -61,7 +61,10 @@ def test_attempted_volumes_are_listed_after_published_volumes(
 def test_volumes_recorded_before_or_during_a_lookup_are_managed(
     before: list[Change], during: list[Change], managed: set[str]
 ) -> None:
-    """KEP-6011, "Race Condition Mitigation"."""
+    """A volume is CSI-managed if the CO had it published at any time during the lookup.
+
+    See "Race Condition Mitigation" in KEP-6011.
+    """
     records = VolumeRecords()
     for change in before:
         change(records)
@@ -83,7 +86,7 @@ def test_lookup_keeps_recording_volumes_after_a_concurrent_lookup_ends() -> None
 
 
 class _PublishedWhileRead(dict[str, bool]):
-    """A node's records that simulate a concurrent publish while they are being read."""
+    """A node's volume records. Iterating over them publishes another volume, to simulate a race."""
 
     def __init__(self, records: VolumeRecords) -> None:
         super().__init__({"known": True})
