@@ -45,7 +45,7 @@ ROUTES = [
 ]
 
 Facts = Iterator[tuple[str, str]]
-"""Pairs of a section of surface.json and a line in it."""
+"""(section, entry) pairs, where `section` is a key of surface.json and `entry` is listed there."""
 
 
 class Server:
@@ -64,7 +64,7 @@ class Server:
 def call(
     channel: grpc.Channel, pool: Any, path: str, request: Any, metadata: Any
 ) -> dict[str, Any]:
-    """Return the response, or the status code of an error."""
+    """Call the RPC at `path`. Return the response as a dict, or {"refused": reason} on error."""
     service, name = path.split("/")
     try:
         method = pool.FindServiceByName(service).methods_by_name[name]
@@ -212,7 +212,8 @@ def http_facts(server: Server) -> Facts:
     for method, path, body in ROUTES:
         with http_response(server.ready["dashboard"], method, path, body) as response:
             yield "routes", f"{method} {path} {response.status}"
-    server.call("csi.v1.Node/NodeGetInfo", {})  # so that all metrics have series
+    # Make a call and add a fault first, because some metrics have no series until then.
+    server.call("csi.v1.Node/NodeGetInfo", {})
     fault = {"rpc": "Probe", "hold": "barrier"}
     server.call("mockdriver.control.v1.Faults/CreateFault", {"fault": fault})
     with http_response(server.ready["metrics"], "GET", "/metrics") as response:
@@ -238,7 +239,10 @@ def surface() -> dict[str, list[str]]:
 
 
 def differences(expected: Any, actual: Any, path: str) -> Iterator[str]:
-    """Yield the expected values that are missing or different. New keys are allowed."""
+    """Yield a message for each expected value that `actual` lacks or changes.
+
+    Keys that only `actual` has are allowed.
+    """
     if isinstance(expected, dict) and isinstance(actual, dict):
         if "refused" in actual and "refused" not in expected:
             yield f"{path}: refused, {actual['refused']}"

@@ -1,4 +1,4 @@
-"""The flags and `ctl` commands of release ae3c9b1."""
+"""The flags and `ctl` commands of the release at commit ae3c9b1 still work."""
 
 import json
 import shlex
@@ -19,13 +19,19 @@ SURFACE = json.loads((RELEASE / "surface.json").read_text())
 
 @pytest.fixture
 def new_driver():
-    """Start a new server, because resetting a pooled server does not restart attachment numbers."""
+    """Start a new server instead of reusing one from the fixture pool.
+
+    The recorded output includes attachment numbers, and a reset does not restart their sequence.
+    """
     with start() as driver:
         yield driver
 
 
 def test_ctl_commands_of_an_earlier_release_give_the_recorded_results(new_driver):
-    """The recording omits times, prose and the differences that CHANGELOG.md lists."""
+    """Replay the commands in ctl.jsonl, and compare their output with the recorded output.
+
+    The file omits times, human-readable messages and the changes that CHANGELOG.md lists.
+    """
     new_driver.csi.identity.Probe()
     new_driver.csi.controller.ControllerGetNodeInfo(node_id="i-worker-2")
     changed = []

@@ -1,4 +1,7 @@
-"""Programs written for the Python client of release ae3c9b1. They pass on that release too."""
+"""Programs written for the Python client of the release at commit ae3c9b1 still work.
+
+These tests also pass when they run against that release.
+"""
 
 import pytest
 

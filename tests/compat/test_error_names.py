@@ -1,7 +1,7 @@
 """Exception class names are wire format.
 
 The control API, the journal and the agent protocol send `type(error).__name__`, and scenarios match
-on it. error_names.json lists the names that fbde1f3 could send.
+on it. error_names.json lists the names that release 0.1.0 (commit fbde1f3) could send.
 """
 
 import json

@@ -1,4 +1,8 @@
-"""Former Python names either work with a warning or fail with their replacement."""
+"""Python names from earlier releases.
+
+A name that has moved still works, with a deprecation warning. Importing a name that was removed
+raises an error that names its replacement.
+"""
 
 import json
 import re

@@ -12,7 +12,8 @@ from csi_spec import csi_pb2
 from mockdriver.client import ControlError
 from mockdriver.control.v1 import faults_pb2
 
-UNKNOWN_FIELD = b"\xf8\x3f\x01"  # field 1023 = 1
+# The wire encoding of field number 1023, which no message defines, with the value 1.
+UNKNOWN_FIELD = b"\xf8\x3f\x01"
 
 
 @pytest.fixture(scope="module")
@@ -37,7 +38,8 @@ def send(mockdriver, messages):
         ("AddInstance", "i", {"network_interface_count": 0}),
         ("AddInstance", "i", {"network_interfaces": ["eni-1", "eni-2"]}),
         ("AddInstance", "i", {"boot_disk": "vol-root"}),
-        ("AddInstance", "i", {"boot_disk": "x1"}),  # parses as an Attachment
+        # The bytes of "x1" are also a valid encoding of an Attachment message.
+        ("AddInstance", "i", {"boot_disk": "x1"}),
         ("AddInstance", "i", {"attached": ["vol-a"]}),
         ("AddInstance", "i", {"published": ["vol-p"]}),
         ("ChangeInstance", "i-worker-1", {"type": "", "force": True}),
@@ -45,7 +47,8 @@ def send(mockdriver, messages):
         ("AddDisk", "d", {"force": True}),
         ("ChangeDisk", "vol-boot", {"set_tags": {"a": "b"}}),
         ("ChangeDisk", "vol-boot", {"remove_tags": ["owner"]}),
-        ("ChangeDisk", "vol-boot", {"remove_tags": ["x1"]}),  # parses as a map entry
+        # The bytes of "x1" are also a valid encoding of a map entry.
+        ("ChangeDisk", "vol-boot", {"remove_tags": ["x1"]}),
         ("ChangeDisk", "vol-boot", {"size_gib": 99, "force": True}),
     ],
 )
