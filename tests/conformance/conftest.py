@@ -13,7 +13,7 @@ def _no_backoff(monkeypatch):
 
 @pytest.fixture
 def stub(tmp_path_factory):
-    """Start a `StubDriver`, whose `endpoint` is its socket."""
+    """Yield a function that starts a `StubDriver` and sets its `endpoint` to the socket address."""
     with ExitStack() as stack:
 
         def start(**overrides):

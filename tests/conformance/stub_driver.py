@@ -1,4 +1,7 @@
-"""A correct in-memory driver that tests break one RPC at a time, and a runner for the command."""
+"""A stub CSI driver, and helpers that run `mockdriver conformance` against it.
+
+The stub behaves correctly by default. Tests override its RPCs to break one rule at a time.
+"""
 
 import json
 from collections import Counter
@@ -30,10 +33,12 @@ def volumes(*ids):
 
 
 class StubDriver(grpc.GenericRpcHandler):
-    """One node with four slots and a boot disk.
+    """An in-memory driver for one node, which has four slots and a boot disk.
 
-    `overrides` maps an RPC to a function of the call, which has `request`, `number`, `driver`,
-    `context` and `normal()`. It returns the response as a dict or as bytes, or raises `Refuse`.
+    `overrides` maps an RPC name to a function that handles the RPC instead. The function returns
+    the response as a dict or as bytes, or raises `Refuse`. Its one argument has these attributes:
+    `request`, `number` (1 for the first call to that RPC), `driver`, the gRPC `context`, and
+    `normal()`, which runs the default handler.
     """
 
     def __init__(self, **overrides):
@@ -132,7 +137,7 @@ class StubDriver(grpc.GenericRpcHandler):
 
 
 def invoke(endpoint, *flags):
-    """Run the command in this process. An uncaught exception fails the test."""
+    """Run `mockdriver conformance` in this process. An uncaught exception fails the test."""
     node = [] if "--node-id" in flags else [f"--node-endpoint={endpoint}"]
     arguments = ["conformance", f"--controller-endpoint={endpoint}", *node, *map(str, flags)]
     return CliRunner().invoke(main, arguments, catch_exceptions=False)

@@ -1,4 +1,4 @@
-"""mockdriver passes the check, and the check cleans up after faults and signals."""
+"""mockdriver passes `mockdriver conformance`, which cleans up even after faults and signals."""
 
 import signal
 import subprocess
@@ -41,7 +41,10 @@ def driver(mockdriver_factory):
 
 
 def remaining_names(driver):
-    """Return the names of the test volumes that exist. The other disks must be intact."""
+    """Return the names of the volumes that the conformance run left behind.
+
+    Raises KeyError if the run deleted `boot` or `precious`, which existed before it.
+    """
     disks = {disk.id: disk for disk in driver.cloud.ListDisks().disks}
     del disks["boot"]
     del disks["precious"]
@@ -143,7 +146,7 @@ def test_conformance_reports_leftover_volumes_after_a_driver_crash(serve, tmp_pa
 
 @contextmanager
 def held_run(driver, rpc, **fault):
-    """Yield a running check that is blocked in a call of `rpc`."""
+    """Start `mockdriver conformance`, and yield its process once a fault blocks it in `rpc`."""
     driver.fail(rpc, hold="barrier", **fault)
     flags = [f"--{side}-endpoint={driver.endpoint}" for side in ("controller", "node")]
     command = [

@@ -78,7 +78,10 @@ def unknown(call):
 
 
 def omits(index, when):
-    """Leave one of the attached volumes out of the list."""
+    """Return an override that omits attached volume number `index` from `published_volumes`.
+
+    It applies only to the calls for which `when(call)` is true.
+    """
 
     def respond(call):
         others = [name for at, name in enumerate(call.driver.attached) if at != index]
@@ -88,7 +91,10 @@ def omits(index, when):
 
 
 def lags(call):
-    """Only the third lookup after the unpublish lists the volume."""
+    """Simulate a stale read, in which ControllerGetNodeInfo lists an unpublished volume.
+
+    Only the eighth call is stale. It is the third lookup after the unpublish.
+    """
     return reply(lambda call: call.number == 8, published_volumes=volumes(*call.driver.disks))(call)
 
 
