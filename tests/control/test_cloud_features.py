@@ -109,6 +109,7 @@ def test_capacity_error_names_the_disk_type_only_if_the_type_is_the_limit():
     driver = ScenarioDriver(capacity_gib=20, disk_types={"slow": {"capacity_gib": 5}})
     with pytest.raises(ZoneFull, match="5 GiB free for disk type 'slow', but 6 GiB is") as error:
         driver.control("AddDisk", id="d", type="slow", size_gib=6, zone="z")
-    assert error.value.zone == "z"  # CreateVolume reads the zone in order to try another.
+    # CreateVolume needs to know which zone is full, so that it can try another one.
+    assert error.value.zone == "z"
     with pytest.raises(ZoneFull, match=r"has 20 GiB free, but 21 GiB is needed"):
         driver.control("AddDisk", id="d", type="slow", size_gib=21)

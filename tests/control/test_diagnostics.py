@@ -1,4 +1,4 @@
-"""Timelines, problem groups and searches, through the client and `ctl`."""
+"""Diagnosing failures through the client and `ctl`: timelines, grouped errors and call search."""
 
 from __future__ import annotations
 

@@ -35,7 +35,7 @@ BY_TYPE: dict[int, tuple[Any, ...]] = {
 }
 
 STREAMING = {"Journal.WatchCalls"}
-"""Streams never end, so they are tested separately."""
+"""Streaming RPCs, which never end on their own and are therefore tested separately."""
 
 UNARY = [
     (service, method.name)
@@ -55,7 +55,7 @@ ALLOWED_CODES = {
     "ABORTED",
     "DEADLINE_EXCEEDED",
 }
-"""Excludes INTERNAL, UNKNOWN and UNAVAILABLE, which would indicate a server bug."""
+"""The acceptable status codes. INTERNAL, UNKNOWN or UNAVAILABLE would indicate a server bug."""
 
 SCENARIO = """\
 scenario: hostile
@@ -74,7 +74,10 @@ VALID_VALUES = {
     "barrier": "b",
     "by": "1ms",
 }
-"""Valid values for the other fields, so that validation reaches the field under test."""
+"""Valid values by field name.
+
+They fill the fields that are not under test, so that validation reaches the one that is.
+"""
 
 
 @pytest.fixture(scope="module")

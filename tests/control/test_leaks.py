@@ -1,4 +1,4 @@
-"""ExpectNoLeaks reports the resources that CSI calls created and that remain."""
+"""ExpectNoLeaks reports the resources that CSI calls created and that still exist."""
 
 import pytest
 

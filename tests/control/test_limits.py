@@ -25,7 +25,11 @@ LONG = "x" * 200
 RPCS: list[tuple[str, str]] = sorted(
     (item for item in UNARY if item[1] != "ExportScenario"), key=lambda item: "Re" in item[1]
 )
-"""RPCs that remove or restore state run last. ExportScenario is exempt: it is never truncated."""
+"""The RPCs whose response size is checked.
+
+Those with "Re" in their name, such as Remove and Reset, run last because they discard the test
+data. ExportScenario is left out because its response is never truncated.
+"""
 
 
 @pytest.fixture(scope="module")
@@ -118,5 +122,6 @@ def test_clock_cannot_advance_beyond_100_years(tmp_path: Any) -> None:
         assert code == "INVALID_ARGUMENT"
         assert "at most 100 years since the server started" in message
         assert live.call("Journal.CountCalls").count == 0
-    # A story can still wait past the year 9999.
+    # The limit does not apply to waits in a story, which can take the clock past the year 9999.
+    # Such times are formatted as the last second of that year.
     assert timestamp(1e12) == "9999-12-31T23:59:59.000Z"

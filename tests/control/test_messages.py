@@ -37,7 +37,11 @@ RESOURCES: list[tuple[type, type[Model], type[Message], set[str]]] = [
     (Attachment, AttachmentModel, cloud_pb2.Attachment, {"number", "pending", "boot"}),
     (Quota, QuotaModel, cloud_pb2.Quota, {"delay_seconds"}),
 ]
-"""Each resource's record, model and message, and the record fields that they do not share."""
+"""One row for each kind of resource.
+
+A row has the cloud record class, the scenario model, the proto message, and the names of the record
+fields that the model and the message do not need to have.
+"""
 
 
 @pytest.mark.parametrize(("kind", "model", "proto", "unshared"), RESOURCES)

@@ -10,7 +10,7 @@ from tests.requests import create
 
 @pytest.fixture
 def new_driver():
-    """A process that has had no call yet, unlike the pooled drivers of the other fixtures."""
+    """Start a server that has received no calls. Other fixtures reuse servers between tests."""
     with start() as driver:
         yield driver
 

@@ -42,7 +42,7 @@ class PersistedServer(SmallServer):
         return records, mounts.state()
 
     def crash(self) -> Path:
-        """Return a copy of the open state file and its log, as a killed process leaves them."""
+        """Simulate a crash: copy the open SQLite file and its write-ahead log to a new path."""
         copy_path = self.path.with_name(f"left-{next(self._crashes)}")
         for suffix in ("", "-wal"):
             shutil.copyfile(f"{self.path}{suffix}", f"{copy_path}{suffix}")

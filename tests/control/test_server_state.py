@@ -167,7 +167,8 @@ def test_driver_restart_ends_calls_in_flight_with_unavailable(server: LiveServer
     server.wait_until_in_flight("ControllerPublishVolume", 5)
     server.call("State.RestartDriver")
     assert sorted(code_of(call) for call in calls) == ["NOT_FOUND"] * 5 + ["UNAVAILABLE"] * 5
-    # The cloud continues the attachments, and a retry is not rejected as a concurrent duplicate.
+    # The attaches are still in progress in the cloud. The restart ended the original call, so a
+    # retry waits for its attach instead of being rejected as a concurrent duplicate.
     again = begin_publish(server.csi, "e-0", "i-3")
     server.wait_until_in_flight("ControllerPublishVolume")
     assert server.call("Cloud.Release").released == 5
@@ -290,7 +291,8 @@ def test_volume_data_is_removed_with_its_disk(tmp_path: Path) -> None:
         server.call("State.Reset", parts=["faults"])
         assert files.ids == {"pvc"}
         server.call("State.Reset")
-        assert files.ids == set()  # The scenario's own disks are empty again too.
+        # A full reset also erases the data of the disks that the scenario defines.
+        assert files.ids == set()
 
 
 # ------------------------------------------------------------------------------------ scenarios
