@@ -22,7 +22,7 @@ from google.protobuf.descriptor_pb2 import DescriptorProto, EnumDescriptorProto,
 from google.protobuf.message import Message
 
 FACTS_DIRECTORY = Path(__file__).parent.parent / "facts"
-# As `FieldDescriptorProto.Type` names them, without the prefix: TYPE_INT64 is int64.
+# Maps each protobuf field type to its name in a .proto file: TYPE_INT64 becomes "int64".
 TYPE_NAMES = {
     getattr(FieldDescriptor, name): name.removeprefix("TYPE_").lower()
     for name in dir(FieldDescriptor)
@@ -46,13 +46,13 @@ def differences(published: Facts, compiled: Facts) -> list[str]:
 
 
 def load_document() -> dict[str, Any]:
-    """Return the parsed fact file of CSI 1.14.0."""
+    """Return the published definition of CSI 1.14.0, parsed from its JSON file in tests/facts."""
     text = (FACTS_DIRECTORY / "csi-v1.14.0.json").read_text(encoding="utf-8")
     return json.loads(text)  # type: ignore[no-any-return]
 
 
 def published_facts(document: dict[str, Any]) -> Facts:
-    """Flatten a fact file."""
+    """Convert the published definition, as `load_document` returns it, to facts."""
     return dict(_published(document))
 
 

@@ -19,7 +19,8 @@ def test_invalid_proto_fails_the_build(tmp_path: Path) -> None:
 
 
 def test_missing_generated_import_fails_the_build(tmp_path: Path) -> None:
-    # The gRPC module of a proto without services does not import the messages.
+    # The hook rewrites the import of plain_pb2 in the generated gRPC module. For a proto without
+    # services, protoc generates no such import.
     (tmp_path / "plain.proto").write_text('syntax = "proto3"; message M {}')
 
     with pytest.raises(RuntimeError, match="'import plain_pb2 as plain__pb2' once, found 0"):

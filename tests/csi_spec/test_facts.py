@@ -23,7 +23,8 @@ def test_proto_comparison_covers_every_element_of_the_published_spec() -> None:
     text = json.dumps(load_document())
     facts = published_facts(load_document())
 
-    # A field, an enum value and an extension each have one number; a method has one input.
+    # Count keys in the JSON text to check that flattening dropped nothing. Each field, enum value
+    # and extension has one "number" key, and each method has one "input" key.
     numbered = [path for path in facts if re.search(r"( field| value|^extension \S+) \w+$", path)]
     assert len(numbered) == text.count('"number"') > 0
     methods = [path for path in facts if re.search(r" method \w+$", path)]
@@ -35,8 +36,8 @@ def test_proto_comparison_covers_every_element_of_the_published_spec() -> None:
     assert len(declarations) == 7
 
 
-# Changes to the fact file that the comparison must detect. Each row has a path into the file, the
-# new value, and the element that the report must name.
+# Changes to the published definition that the comparison must detect. Each row has a path into its
+# JSON file, the new value, and the element that the reported difference must name.
 DEVIATIONS: list[tuple[list[str | int], Any, str]] = [
     (["package"], "csi.v2", "package"),
     (["file"], "csi/csi.proto", "file"),
