@@ -56,7 +56,7 @@ class Tab:
         return self.page.locator("li.card").filter(has=button)
 
     def slots(self, id: str) -> Any:
-        """Return an instance's slot diagram, whose label lists the slot users."""
+        """Return an instance's slot diagram. Its ARIA label describes what occupies the slots."""
         return self.card(id).get_by_role("img")
 
     def dialog(self) -> Any:

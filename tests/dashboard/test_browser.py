@@ -60,7 +60,8 @@ def test_instance_cards_show_slot_usage(tab: Tab) -> None:
 
 
 def test_node_info_panel_matches_the_driver_response(tab: Tab) -> None:
-    # The response lists the boot disk, which counts as a non-CSI attachment.
+    # ControllerGetNodeInfo reports a limit of 3 and lists the boot disk, which is a non-CSI
+    # attachment. The card shows "Effective limit 2", directly followed by "3 reported".
     expect(tab.card("i-1").locator(".info")).to_have_text(
         "Effective limit 23 reported \N{MINUS SIGN} 1 non-CSI attachment"
     )
@@ -513,7 +514,7 @@ Promise.allSettled([...tries.map(read), fetch("{url}").then((answer) => answer.t
 
 @pytest.fixture
 def evil_site() -> Iterator[ThreadingHTTPServer]:
-    """Serve a cross-site page. The test sets its HTML."""
+    """Serve a page from another origin than the dashboard's. The test sets the page's HTML."""
 
     class Handler(BaseHTTPRequestHandler):
         text = ""

@@ -224,7 +224,7 @@ def test_blocked_calls_do_not_starve_other_calls(dashboard: Dashboard) -> None:
 
 
 def test_blocked_call_is_cancelled_when_the_client_disconnects(dashboard: Dashboard) -> None:
-    """Otherwise, every closed browser tab would leak a thread."""
+    """If blocked calls outlived their clients, every closed browser tab would leak a thread."""
     wait_request = {"filter": {"rpc": "DeleteVolume"}, "timeout": "8760h"}
     for _ in range(MAX_CONNECTIONS + 1):
         with closing(dashboard.connect()) as connection:
