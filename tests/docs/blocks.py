@@ -18,7 +18,7 @@ class Block:
     """A fenced code block. `line` is the one-based line number of its opening fence.
 
     The first word after the fence is the language. The others are attributes, in the form
-    `name=value` or `name`. The rendered page shows neither.
+    `name=value` or `name`. The rendered page shows neither the language nor the attributes.
     """
 
     document: str

@@ -76,7 +76,8 @@ def test_generated_tables_are_current(document: str) -> None:
 
 
 def test_cli_reference_is_current():
-    # Use a new process, because click caches the help option from a command's first context.
+    # Render in a new process. click caches a command's help option when the command first runs, so
+    # earlier tests in this process could change the output.
     script = "from tools.cli_reference import render; print(render(), end='')"
     rendered = subprocess.check_output([sys.executable, "-c", script], cwd=ROOT, text=True)
 

@@ -18,7 +18,10 @@ LINK = re.compile(
 CODE = re.compile(r"`([^`]+)`")
 PATH = re.compile(r"[\w.-]+(/[\w.-]+)+(::\w+)?|[\w-]+\.(md|toml)")
 NOT_IN_THE_TREE = (".venv", ".cache", "topology.")
-"""Prefixes of generated directories, and of topology keys, which only look like paths."""
+"""Prefixes of code spans that look like paths but are not in the repository.
+
+They are generated directories and topology keys.
+"""
 
 
 def _links(document: str) -> Iterator[tuple[str, str]]:
@@ -46,7 +49,7 @@ def _paths(document: str) -> Iterator[tuple[str, str]]:
 
 
 PROJECT_PATHS = {str(place) for path in files() for place in (path, *path.parents)}
-"""The project's files and their directories. Empty directories do not exist in a clone."""
+"""The project's files and their parent directories. Git does not track empty directories."""
 
 
 def _missing_link(document: str, target: str) -> bool:

@@ -56,8 +56,9 @@ REQUESTS = {
     "metadata": ("SnapshotMetadata", "GetMetadataAllocated", {"snapshot_id": "s"}),
 }
 
-# For each `ctl expect` command: calls that satisfy it, and calls that do not.
 FLAGGED = "NodeGetInfo request.controller_get_node_info=true"
+# Maps the arguments of each `ctl expect` command to two call sequences: one that satisfies it and
+# one that does not. Each word is a key of REQUESTS, or `overfill`, which publishes to a full node.
 EXPECTATIONS = {
     f"{FLAGGED} then ControllerGetNodeInfo": ("flagged lookup", "lookup flagged"),
     f"{FLAGGED} never": ("unflagged", "flagged"),

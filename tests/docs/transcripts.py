@@ -5,8 +5,9 @@ All console blocks of a page run in one shell, so variables, functions and files
 temporary directory, to avoid a conflict with a running `make serve`. The socket path is substituted
 in the commands, and substituted back in their output.
 
-Pages show only what a person would type. The shell functions in `background.sh` do the rest: they
-wait for a server that a command starts with `&`, and keep background output out of the transcript.
+Pages show only what a person would type, so commands that end in `&` run through the shell
+functions in `background.sh`. These wait until a background server is ready, and keep background
+output out of the transcript.
 """
 
 from __future__ import annotations
@@ -70,7 +71,7 @@ def commands_of(block: Block) -> list[Command]:
 
 
 def programs_needed(commands: Sequence[Command]) -> list[str]:
-    """Return the names of the Go programs that a session calls."""
+    """Return the names of the Go programs that these commands run."""
     return [name for name in names() if any(name in command.text for command in commands)]
 
 
@@ -101,7 +102,7 @@ def mismatches(commands: Sequence[Command], *, before: str = "") -> list[str]:
 
 
 def session_of(document: str) -> list[Command]:
-    """Return the commands of a document that need no cluster."""
+    """Return a page's commands, except for those in blocks that require a Kubernetes cluster."""
     blocks = [block for block in blocks_of(document) if block.language == "console"]
     return [
         command
@@ -123,7 +124,7 @@ def run(commands: Sequence[Command], *, before: str = "") -> list[tuple[str, int
     ]
     scenarios = {block.attributes["server"] for block in blocks if "server" in block.attributes}
     assert len(scenarios) <= 1, f"a page can have only one server: {scenarios}"
-    # pytest's tmp_path is too long for the sockets that the commands create.
+    # Sockets under pytest's tmp_path would exceed the length limit for Unix socket paths.
     with (
         tempfile.TemporaryDirectory(prefix="mockdriver-docs-") as name,
         serving("--seed", "0", "--scenario", *scenarios) if scenarios else nullcontext() as server,
