@@ -40,7 +40,7 @@ class Volume:
 
 @dataclass
 class CsiModel:
-    """The expected state of a driver. `staged` and `published` apply to the first node."""
+    """The expected state of a driver. `staged` and `published` track mounts on NODES[0] only."""
 
     volumes: dict[str, Volume] = field(default_factory=dict)
     snapshots: dict[str, csi_pb2.Snapshot] = field(default_factory=dict)

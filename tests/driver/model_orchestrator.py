@@ -1,4 +1,7 @@
-"""A model CO that follows CSI using only responses, under seeded faults and cloud changes."""
+"""A simulated CO that runs random workloads under seeded faults and out-of-band cloud changes.
+
+It follows the CSI spec, and bases its decisions only on the responses that it receives.
+"""
 
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -14,7 +17,7 @@ from tests.driver.small_driver import GIB, Mode, Peer, capability, request_class
 ZONE_KEY = "topology.mock.csi.example.com/zone"
 NODES = ("n1", "n2", "n3")
 SPARE = "spare"
-"""A node that neither the workloads nor the administrator touch."""
+"""A node that the random workloads and cloud changes never use, so tests can rely on its state."""
 
 CLOUD = {
     "zones": ["a", "b"],
@@ -41,13 +44,17 @@ class Volume:
     node: str = "n1"
     publish_context: dict = field(default_factory=dict)
     steps: list = field(default_factory=list)
-    """For the attachment, the staging path and the target in turn: whether it is certain."""
+    """One boolean for each SETUP RPC that has taken effect or may have, in SETUP order.
+
+    True means that the RPC succeeded. False means that the RPC, or the TEARDOWN RPC that undoes it,
+    returned an UNCERTAIN code, so its effect is unknown.
+    """
     target: str = "pod"
     needs_node_expansion: bool = False
 
 
 class Client(ScenarioDriver):
-    """Sends well-formed requests for any step, in whatever order a test asks for."""
+    """A scripted CO that builds valid requests, and sends them in any order that a test chooses."""
 
     def __init__(self, directory, capabilities=None, cloud=CLOUD):
         super().__init__({"capabilities": capabilities or {}}, **cloud)
@@ -88,7 +95,7 @@ class Client(ScenarioDriver):
         return str(path)
 
     def step(self, rpc, volume, **overrides):
-        """Call one of SETUP or TEARDOWN, or NodeExpandVolume, on the volume's node."""
+        """Call an RPC from SETUP or TEARDOWN, or NodeExpandVolume, for the volume and its node."""
         staging = self.staging_path(volume)
         target = staging.removesuffix("staging") + volume.target
         known = {
@@ -133,7 +140,8 @@ def sized(size):
 class ModelOrchestrator(Client):
     """Runs random workloads. Any call can trigger a fault, and `interfere` changes the cloud.
 
-    `latency` adds delays without changing any other random choice.
+    With `latency`, calls also get random delays. These come from a separate random generator, so
+    the same seed produces the same workload with and without them.
     """
 
     def __init__(self, directory, seed, *, latency=False, offline=False, capabilities=None):

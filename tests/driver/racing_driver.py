@@ -44,7 +44,7 @@ class RacingDriver(SmallDriver):
         return results
 
     def run_for_codes(self, *actions: Action) -> list[str]:
-        """Like `run`, but return only the status codes of the actions that are RPCs."""
+        """Like `run`, but return status codes, and skip the actions that return None."""
         return [result.code for result in self.run(*actions) if result is not None]
 
     def later(self, seconds: float, *actions: Action) -> Action:

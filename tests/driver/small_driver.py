@@ -1,4 +1,4 @@
-"""A driver over a small region, called through grpc_testing instead of a socket."""
+"""An in-process driver with a small simulated cloud, called through grpc_testing, not a socket."""
 
 from __future__ import annotations
 
@@ -50,10 +50,11 @@ class Aborted(Exception):
 
 
 class Peer:
-    """A grpc.ServicerContext for the calls that grpc_testing cannot make.
+    """A fake grpc.ServicerContext, for calling a handler directly when grpc_testing is unsuitable.
 
-    grpc_testing runs handlers in its own threads, which a seeded runtime cannot schedule and crash
-    injection cannot reach. It also lacks callback streams, and drops trailing metadata on abort.
+    grpc_testing runs handlers in its own threads, which a seeded runtime cannot schedule and a
+    `sys.setprofile` hook in the test's thread cannot interrupt. It also does not support handlers
+    that stream through a callback, and it drops trailing metadata on abort.
     """
 
     def __init__(self) -> None:
@@ -135,7 +136,7 @@ class SmallDriver:
 
     @contextmanager
     def _collecting_guards(self) -> Iterator[None]:
-        """Collect the in-flight guards that the block creates, for `keys_in_flight`."""
+        """Record each `InFlight` lock table created in the block, for `keys_in_flight` to count."""
 
         def create_guard(runtime: Runtime) -> InFlight:
             self._guards.append(InFlight(runtime))
@@ -182,7 +183,9 @@ class SmallDriver:
     def _call_inline(self, rpc, body, peer, at_node):
         handler = self._handler(rpc, at_node)
         try:
-            if hasattr(handler, "experimental_non_blocking"):  # A streaming RPC: merge its parts.
+            # This is a streaming RPC. Concatenating its serialized messages merges them into one
+            # response.
+            if hasattr(handler, "experimental_non_blocking"):
                 parts: list[bytes | None] = []
                 handler(body, peer, parts.append)
                 response_bytes = b"".join(filter(None, parts))
@@ -306,9 +309,10 @@ def topology(zone: str) -> csi_pb2.Topology:
 
 
 def worked_example() -> SmallDriver:
-    """Return the example of KEP-6011: 25 shared slots, 2 interfaces, boot + manual + 8 volumes.
+    """Return a driver with the example node of KEP-6011.
 
-    The CO published the eight volumes, `csi-1` to `csi-8`.
+    The node has 25 slots, shared by 2 network interfaces, a boot disk, a manually attached disk,
+    and the 8 volumes `csi-1` to `csi-8`, which the CO published.
     """
     region = SmallRegion()
     region.add_instance(slots=25, shared=True, interfaces=2, boot_disk="vol-boot")

@@ -36,7 +36,7 @@ def capacity_range(required: int = 0, limit: int = 0) -> csi_pb2.CapacityRange:
         (7 * GIB, 7 * GIB, 7),
         (7 * GIB, LARGEST, 7),
         (7 * GIB + 1, 8 * GIB, 8),
-        # With only a limit: the default size, capped by the limit.
+        # If only limit_bytes is set, the volume gets the default size, capped at that limit.
         (0, 20 * GIB, DEFAULT_SIZE_GIB),
         (0, DEFAULT_SIZE_GIB * GIB, DEFAULT_SIZE_GIB),
         (0, DEFAULT_SIZE_GIB * GIB - 1, DEFAULT_SIZE_GIB - 1),

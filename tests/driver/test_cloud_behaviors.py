@@ -1,4 +1,4 @@
-"""Cloud behaviors that a scenario or its provider turns on."""
+"""Optional cloud behaviors, such as per-type capacity, that a scenario or its provider enables."""
 
 import pytest
 

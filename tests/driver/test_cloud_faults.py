@@ -137,7 +137,8 @@ def test_transition_that_ends_during_a_slow_poll_is_noticed(
         RacingDriver(seed, attach=HELD, detach=IMMEDIATELY),
         make_fault(cloud_api="describe_disks", when=when, **fault_fields),
     )
-    # The driver polls at 0 s. If it missed the release during that poll, it would wait forever.
+    # The attach completes at 1 s, while the fault still delays the poll that began at 0 s. If the
+    # driver missed that change, it would wait forever.
     codes = driver.run_for_codes(
         lambda: driver.publish("vol"),
         driver.later_without_result(1, driver.operator.release),

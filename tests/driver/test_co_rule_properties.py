@@ -1,4 +1,4 @@
-"""Seeded properties of the CO rules, under random faults and out-of-band changes."""
+"""Property tests of the rules that a CO must follow, under random faults and cloud changes."""
 
 from dataclasses import replace
 
@@ -66,7 +66,8 @@ def new_snapshot(co):
     return until("OK", co.send, "CreateSnapshot", name="s", source_volume_id=source)
 
 
-# Each function below sets up a rule violation, and returns the call that commits it.
+# The functions below prepare a rule violation. Preparing returns a function that makes the
+# offending call, so that a test can first check that nothing has been reported yet.
 
 
 def on_new_volume(steps, rpc, **overrides):
@@ -224,7 +225,8 @@ MISTAKES = [
     ("forced-detach", on_new_volume(3, TEARDOWN[0], reason="NODE_CLEANUP_TIMEOUT")),
     ("unknown-outcome", ignore_unavailable),
 ]
-# After the disk is deleted, these calls break no rule that the driver can detect.
+# The driver can detect these violations only while the disk exists, so the test does not delete the
+# disks before it makes these calls.
 MISTAKES_ON_EXISTING_DISKS = [
     ("directory-exists", missing_directory),
     ("foreign-volume", foreign("ControllerUnpublishVolume")),

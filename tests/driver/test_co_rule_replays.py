@@ -1,4 +1,4 @@
-"""Replays call sequences of real orchestrators, and checks the verdicts."""
+"""Replays call sequences of real orchestrators, and checks which rule violations are reported."""
 
 from dataclasses import replace
 

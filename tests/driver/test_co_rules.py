@@ -1,4 +1,4 @@
-"""Each CO rule is reported when it is broken, and only then."""
+"""A violation of each rule that a CO must follow is reported, and correct calls are not."""
 
 from concurrent.futures import ThreadPoolExecutor
 

@@ -1,4 +1,4 @@
-"""The rules and the leak check while a call is held."""
+"""Rule violations and leaks are still detected while a fault holds a call at a barrier."""
 
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager

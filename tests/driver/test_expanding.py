@@ -78,7 +78,8 @@ def test_expanding_a_published_volume_requires_online_expansion(enabled: bool) -
     driver = driver_with({ONLINE: enabled})
     driver.publish("vol")
     assert expand(driver, size(9)).code == ("OK" if enabled else "FAILED_PRECONDITION")
-    assert expand(driver, size(7)).ok  # already this size
+    # The volume already has this size, so the call succeeds even without online expansion.
+    assert expand(driver, size(7)).ok
     driver.unpublish("vol")
     assert expand(driver, size(9)).ok
 

@@ -32,7 +32,7 @@ def required_fields() -> list[tuple[str, str]]:
 
 
 def complete_request(rpc: str) -> Any:
-    """Return a request that has every field that any RPC requires."""
+    """Return a request for `rpc` in which every field that could be required is set."""
     request: Any = request_class(rpc)()
     names = request.DESCRIPTOR.fields_by_name
     for name, field in names.items():

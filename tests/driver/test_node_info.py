@@ -1,4 +1,4 @@
-"""Volume limits in the controller-side and node-side flows."""
+"""Volume limits from ControllerGetNodeInfo (controller side) and NodeGetInfo (node side)."""
 
 from __future__ import annotations
 

@@ -37,7 +37,11 @@ def codes_of(driver: RacingDriver, *actions: Action) -> list[str]:
 
 
 class OverlappingCalls:
-    """Makes `calls` from inside a method of the node's targets, and records the results."""
+    """Makes `calls` while another Node RPC is in progress, and records their results.
+
+    It patches `method` of the driver's `targets` object, which manages target paths, so the calls
+    run just before that method does.
+    """
 
     def __init__(
         self,

@@ -146,7 +146,7 @@ LEGACY_ALLOWS_MULTIPLE_TARGETS = {
 def publish_twice(
     node: SmallNode, mode: AccessMode, *, same_target: bool, same_arguments: bool
 ) -> str:
-    """Publish a shared volume twice, and return the second code."""
+    """Publish a multi-attach volume twice, and return the status code of the second call."""
     volume = node.attach_shared()
     node.stage_and_publish(volume, mode)
     path = node.target if same_target else node.pods / "other"

@@ -115,7 +115,8 @@ def test_extra_topology_keys_are_reported_and_accepted():
 def test_zones_are_ignored_without_the_topology_capability():
     driver = three_zones({"capabilities": {"plugin": {"VOLUME_ACCESSIBILITY_CONSTRAINTS": False}}})
     driver.control("AddDiskSnapshot", id="s", disk="gone", size_gib=30, zones=["c"])
-    for name in "uvw":  # each one fills a zone
+    # Each 30-GiB volume fills a zone, so the three volumes end up in three different zones.
+    for name in "uvw":
         created = driver.create(name, volume_content_source={"snapshot": {"snapshot_id": "s"}})
         assert_ok(driver.publish(assert_ok(created).volume.volume_id, "b"))
     assert len(driver.listed("b")) == 3

@@ -72,7 +72,7 @@ def find_nothing(*_: object, **__: object) -> list[object]:
 
 
 def remove_in_flight_guard(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Remove the in-flight guard, and slow the cloud so that two calls overlap."""
+    """Disable the per-object locks, and slow snapshot lookups so that two calls overlap."""
 
     def find_slowly(api: CloudApi, tag: str, value: str, caller: CallContext) -> list[DiskSnapshot]:
         found = find(api, tag, value, caller)

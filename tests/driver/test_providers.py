@@ -10,7 +10,9 @@ from mockdriver.validation.errors import ScenarioErrors
 from tests.driver.scenario_driver import ScenarioDriver
 from tests.driver.small_driver import assert_ok
 
-# NodeGetInfo's limit with a boot disk and 1, 2 and 3 network interfaces, or one figure for all.
+# The limit that each provider's real driver reports in NodeGetInfo, by instance type, for a node
+# with a boot disk. A tuple has the limits with 1, 2 and 3 network interfaces. A single number
+# applies to all three cases.
 REAL_LIMITS = {
     "aws": {
         "t3.medium": (26, 25, 24), "t3.2xlarge": (26, 25, 24), "m5.large": (26, 25, 24),

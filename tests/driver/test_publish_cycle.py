@@ -23,7 +23,11 @@ BOOT = "vol-boot"
 
 @dataclass
 class NodeModel:
-    """A node's expected state. `readonly` is keyed by volume; None means attached out of band."""
+    """A node's expected state.
+
+    `readonly` has an entry for each attached volume. The value is the `readonly` field that the CO
+    published it with, or None if the volume was attached out of band.
+    """
 
     slots: int
     interfaces: int
@@ -41,7 +45,11 @@ class NodeModel:
 
 
 class PublishCycle(RuleBasedStateMachine):
-    """A CO and an operator on two nodes: one with shared slots and a boot disk, one without."""
+    """A CO and a cloud administrator act on two nodes.
+
+    `i-1` has a boot disk, and its network interfaces share slots with disks. `i-2` has no boot
+    disk, and its slots are for disks only.
+    """
 
     volumes = Bundle("volumes")
 
@@ -109,7 +117,7 @@ class PublishCycle(RuleBasedStateMachine):
             self.nodes[name].readonly.pop(volume, None)
             self.records.forget(name, volume)
 
-    # ------------------------------------------------------------------------- the operator
+    # -------------------------------------------------------------- the cloud administrator
 
     @rule(volume=volumes, node=st.sampled_from(NODES))
     def attach_out_of_band(self, volume: str, node: str) -> None:
@@ -173,8 +181,9 @@ class PublishCycle(RuleBasedStateMachine):
             managed_count = sum(volume in managed for volume in node.readonly)
             remaining = max(0, limit - managed_count)
             if remaining != max(0, node.free):
-                # The KEP cannot express a limit of zero, so a node that is full without any listed
-                # disk appears to have one free slot.
+                # max_volumes_per_node cannot be 0, which means unspecified. A node that has no
+                # slots left for disks, and no attached disk to subtract, therefore appears to have
+                # one free slot.
                 assert (remaining, len(info.published_volumes)) == (1, 0)
                 assert node.disk_slots <= 0
 

@@ -32,7 +32,7 @@ ALLOWED_CODES = {
 
 
 def out_of_band(change: Callable[[], object]) -> None:
-    """Make an operator change, ignoring any cloud error."""
+    """Make an out-of-band change to the cloud, ignoring any cloud error."""
     try:
         change()
     except CloudError:
@@ -58,7 +58,7 @@ def test_concurrent_publishes_fill_exactly_the_free_slots(seed: int) -> None:
 
 
 def calls_on(driver: RacingDriver, volume: str) -> list[Action]:
-    """Return CSI calls, operator changes and a client disconnect, all for one volume."""
+    """Return CSI calls, out-of-band changes and a client disconnect, all for one volume."""
     operator, peer = driver.operator, Peer()
     return [
         lambda: driver.publish(volume, "i-1"),
@@ -110,7 +110,8 @@ def test_mixed_workload_preserves_attachment_invariants(seed: int) -> None:
     assert set(driver.codes()) <= ALLOWED_CODES
     attached = [disk for node in ("i-1", "i-2") for disk in driver.region.attached(node)]
     assert max(Counter(attached).values(), default=1) == 1
-    # The workload adds an interface to i-1, which may exceed its 3 slots by one.
+    # The workload adds a network interface to i-1 even if it is full, so i-1 may use one slot more
+    # than its 3.
     assert driver.operator.slot_users("i-1") <= 4
     assert driver.operator.slot_users("i-2") <= 3
 
@@ -126,7 +127,7 @@ def test_same_seed_produces_an_identical_journal() -> None:
 
 @pytest.mark.parametrize("seed", seeds(20))
 def test_racing_lookup_never_counts_co_volumes_as_out_of_band(seed: int) -> None:
-    """KEP-6011, "Race Condition Mitigation": attaches and detaches race with lookups."""
+    """Attaches and detaches race with lookups. See "Race Condition Mitigation" in KEP-6011."""
     driver = RacingDriver(
         seed,
         attach=TEN_MILLISECONDS,

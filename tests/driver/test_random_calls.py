@@ -231,7 +231,8 @@ class RandomCalls(RuleBasedStateMachine):
         self.sent += calls
         results = list(self._threads.map(_invoke, self._clients, calls))
         for index, spec in enumerate(calls):
-            # The call conflicted with a concurrent one. That has finished, so a retry can run.
+            # ABORTED means that the call conflicted with a concurrent one. All calls have finished
+            # by now, so retry it.
             if len(calls) > 1 and results[index].code == "ABORTED":
                 results[index] = _invoke(self._clients[index], spec)
         observed = list(zip(calls, results, strict=True))

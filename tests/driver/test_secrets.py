@@ -61,7 +61,7 @@ def fill_secrets(message: Message) -> int:
 
 
 class LoggedDriver:
-    """A driver whose calls are logged in both formats."""
+    """A driver whose calls are logged once in each `LogFormat`."""
 
     def __init__(self) -> None:
         region = SmallRegion()

@@ -20,7 +20,7 @@ from tests.driver.test_layers import ALL_RPCS
 
 PATHS = {"staging_target_path", "target_path", "volume_path", "volume_publish_path"}
 EURO = "€"
-"""Three bytes in UTF-8."""
+"""A character that takes three bytes in UTF-8, to check that limits count bytes."""
 
 
 @dataclass(frozen=True)
@@ -43,7 +43,8 @@ def string_of_size(size: int) -> str:
 
 
 def limit_of(field: FieldDescriptor) -> int:
-    if field.name == "mount_flags" or field.message_type is not None:  # a map
+    # Maps, which protobuf represents as messages, and mount_flags are limited to 4 KiB in total.
+    if field.name == "mount_flags" or field.message_type is not None:
         return 4096
     return 4096 if field.name in PATHS else 256 if field.name == "node_id" else 128
 

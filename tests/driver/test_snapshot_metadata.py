@@ -18,7 +18,7 @@ from tests.faults.calls import make_fault
 from tests.seeds import examples
 
 BLOCKS = 600
-"""Large enough that an image is read in more than one chunk."""
+"""The number of blocks in a test image, enough for the driver to read it in several chunks."""
 
 
 class Images(Contents):
@@ -148,7 +148,11 @@ def test_invalid_delta_request_is_rejected(
 
 
 def stream_delta(driver: SmallDriver, max_results: int) -> list[list[int] | str]:
-    """Call GetMetadataDelta. Return each message's extent starts, then any error code."""
+    """Call GetMetadataDelta, and return one list for each streamed message.
+
+    Each list has the first block number of every extent in that message. If the call fails, its
+    status code follows the lists.
+    """
     request = csi_pb2.GetMetadataDeltaRequest(
         base_snapshot_id="old", target_snapshot_id="new", max_results=max_results
     )

@@ -31,7 +31,10 @@ IDS = [f"{rpc}-{api}" for api, rpc, _ in CALLS]
 
 
 def driver_with(api: str, quota: Quota, slots: int = 3) -> SmallDriver:
-    """Return a driver with a quota on one API. `vol-published` is on `i-1`, and `vol` is not."""
+    """Return a driver with a rate limit on one cloud API.
+
+    The disk `vol-published` is published on `i-1`, and the disk `vol` is unattached.
+    """
     region = SmallRegion()
     region.add_instance(slots=slots)
     driver = SmallDriver(region)
@@ -59,7 +62,8 @@ def test_throttling_beyond_the_retry_timeout_returns_unavailable(
 def test_throttled_call_succeeds_after_the_bucket_refills(
     api: str, call: Callable[[SmallDriver], CallResult]
 ) -> None:
-    # The bucket gains a token every 4 s. The test spends the initial one.
+    # The rate limit's token bucket gains a token every 4 s. The test spends the initial token, so
+    # the call must wait for the next one.
     quota = Quota(burst=1, per_second=0.25)
     driver = driver_with(api, quota)
     assert driver.region.api._meters[api].take(quota, driver.runtime.now())

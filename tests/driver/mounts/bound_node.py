@@ -55,7 +55,7 @@ class BoundNode(SmallNode):
         super().__init__(directory, driver=driver, with_volume=first)
 
     def close(self) -> None:
-        """Close the descriptors that the kernel would close if the process were killed."""
+        """Simulate the death of the driver by closing its lock file and its loop devices."""
         for fd in (self.contents._lock, *self.contents.mounts.open_devices.values()):
             os.close(fd)
 

@@ -1,7 +1,10 @@
-"""Kills a driver at every step: `python -m tests.driver.mounts.crashes DIRECTORY KIND`.
+"""Tests crash recovery by killing a process at each step of publishing and copying a volume.
+
+Usage: `python -m tests.driver.mounts.crashes DIRECTORY KIND`, where KIND is "block", "directory" or
+a file system type.
 
 A step is a system call that changes state. After each kill, a new process must be able to use the
-volume and then clean up completely. Prints the number of steps.
+volume and then clean up completely. The program prints the number of steps.
 """
 
 from __future__ import annotations
@@ -28,7 +31,7 @@ MUTATING_CALLS = {
 
 
 def kill_at(step: int) -> Callable[[FrameType, str, object], None]:
-    """Return a profile function that kills this process at the given step."""
+    """Return a `sys.setprofile` hook that kills this process when it reaches step number `step`."""
     steps = count(1)
 
     def profile(frame: FrameType, event: str, function: object) -> None:

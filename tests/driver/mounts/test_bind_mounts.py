@@ -110,7 +110,8 @@ def test_block_device_has_the_disk_size_and_is_freed_on_unpublish(node: BoundNod
     assert image is not None
     assert len(loop_devices.numbers(image)) == 1
     assert_ok(node.unpublish())
-    # Another process may have the device open briefly.
+    # The kernel frees the loop device on its last close, and another process may briefly have it
+    # open.
     wait_until(lambda: loop_devices.numbers(image) == [], "the device is free")
 
 

@@ -60,9 +60,11 @@ def test_file_system_frozen_by_the_co_stays_frozen(node, kind):
     subprocess.run(["fsfreeze", "--freeze", file.parent], check=True)
     try:
         id = snapshot(node, "s")
-        file_systems.thaw(node.contents.image("vol-1"))  # As a restarted driver does.
+        # A restarted driver calls `thaw`, which must undo only a freeze that the driver made.
+        file_systems.thaw(node.contents.image("vol-1"))
     finally:
-        subprocess.run(["fsfreeze", "--unfreeze", file.parent], check=True)  # Fails if thawed.
+        # This command fails if the file system is no longer frozen.
+        subprocess.run(["fsfreeze", "--unfreeze", file.parent], check=True)
     assert read(publish_copy(node, kind, snapshot={"snapshot_id": id})) == "hello"
 
 
@@ -163,7 +165,9 @@ def test_control_api_adds_no_snapshot_on_a_full_disk(tmp_path):
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "none", tmp_path], check=True)
         with start(serve_options=["--node-mounts=bind", f"--volumes-dir={tmp_path}/v"]) as mock:
             mock.cloud.AddDisk(id="a")
-            clone = mock.csi.controller.CreateVolume(  # A clone has its directory from the start.
+            # Cloning creates the volume's data directory, so the test can write to it without
+            # publishing.
+            clone = mock.csi.controller.CreateVolume(
                 name="clone",
                 volume_capabilities=[capability_for("block")],
                 volume_content_source={"volume": {"volume_id": "a"}},

@@ -1,4 +1,7 @@
-"""For any path in a request, only the target of a successful call changes on disk."""
+"""Whatever path a request names, a failed call changes no files.
+
+A successful call changes only its target path.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ ALLOWED_CODES = {
     "ALREADY_EXISTS",
     "FAILED_PRECONDITION",
 }
-"""The codes in the Node RPCs' error tables, which exclude UNKNOWN and INTERNAL."""
+"""The status codes that a Node RPC may return here. UNKNOWN or INTERNAL would indicate a bug."""
 
 NAMES = st.sampled_from(
     [
@@ -62,7 +65,7 @@ def changed_paths(node: SmallNode, before: object) -> list[str]:
 def is_inside(path: str, node: SmallNode) -> bool:
     """Return whether a path stays inside the node's directory.
 
-    The tests send no other paths, so that a bug in the driver cannot damage the host.
+    The tests send only such paths, so that a bug in the driver cannot damage the host.
     """
     return Path(os.path.normpath("/" + path.lstrip("/"))).is_relative_to(node.directory)
 

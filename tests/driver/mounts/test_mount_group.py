@@ -41,7 +41,7 @@ def group_capability(
 
 
 def publish_with_group(node: SmallNode, group: str | int, **fields: Any) -> os.stat_result:
-    """Publish a volume with a mount group, and return the status of the target."""
+    """Publish a volume with a mount group, and return the `stat` result of the target path."""
     assert_ok(node.stage(volume_capability=group_capability(group)))
     assert_ok(node.publish(volume_capability=group_capability(group), **fields))
     return node.target.stat()

@@ -18,7 +18,12 @@ SIZE = 16 * 1024**2
 
 @contextmanager
 def orphaned(program, operation, directory):
-    """Kill the process in which `operation` starts `program`. The program runs after the block."""
+    """Leave `program` running as an orphan of a killed driver process.
+
+    `operation` is Python code that starts `program`. It runs in a child process, where a wrapper
+    script kills that process and then pauses. The real program runs when the `with` block ends, and
+    must succeed.
+    """
     resume, status = directory / "resume", directory / "status"
     os.mkfifo(resume)
     os.mkfifo(status)

@@ -1,4 +1,4 @@
-"""Older kernels, newer mkfs versions and other kubelet directories."""
+"""Mounting on hosts with an older kernel, a newer mkfs or a different kubelet directory."""
 
 import errno
 import struct

@@ -77,7 +77,9 @@ def test_restart_unmounts_a_target_whose_loop_device_was_reused(tmp_path: Path) 
     foreign = tmp_path / "foreign"
     foreign.write_bytes(b"bird" * 1_024)
     command = ["losetup", f"/dev/loop{number}", str(foreign)]
-    taken = subprocess.run(command, check=False).returncode == 0  # Or another test took it.
+    # Reuse the loop device for another file. If this fails, a concurrent test has already taken the
+    # device, which serves the same purpose.
+    taken = subprocess.run(command, check=False).returncode == 0
     try:
         node = BoundNode(tmp_path, node.driver.region)
         assert node.mounts() == []
