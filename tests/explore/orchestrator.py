@@ -1,4 +1,7 @@
-"""A small CO that uses one volume. Its argument selects a planted bug, or `correct`."""
+"""A small CO program that uses one volume.
+
+Its command-line argument is the name of a bug to exhibit, or `correct` for no bug.
+"""
 
 import os
 import sys

@@ -1,4 +1,7 @@
-"""`mockdriver explore` confirms that the conformance check cleans up, or names what remains."""
+"""Runs `mockdriver conformance` under the faults that `mockdriver explore` injects.
+
+The conformance run must delete its test volumes, or print the names of those that remain.
+"""
 
 import json
 import subprocess
@@ -18,7 +21,9 @@ CHECK = (
 
 def explore(directory, *options):
     command = [*PROGRAM, "explore", "--scenario=three-zones", "-o", "json", *options]
-    command += ["--ignore=required-field", "--ignore=node-id"]  # Two checks send invalid IDs.
+    # The conformance run deliberately sends an empty and an unknown node ID, which break these two
+    # rules.
+    command += ["--ignore=required-field", "--ignore=node-id"]
     result = subprocess.run(
         [*command, "--", "sh", "-c", CHECK, "sh", *PROGRAM],
         cwd=directory,
