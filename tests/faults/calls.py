@@ -19,7 +19,7 @@ RPC = "ControllerPublishVolume"
 
 
 def make_fault(**keys: Any) -> FaultModel:
-    """Return a fault that has not been checked against its RPC or cloud API."""
+    """Return a fault without validating its fields against the RPC or cloud API that it targets."""
     return FaultModel(**keys)
 
 
@@ -62,7 +62,7 @@ def triggered_fault(faults: FaultEngine, call: Call) -> str | None:
 
 
 def counters(faults: FaultEngine) -> dict[str, tuple[int, int]]:
-    """Return each fault's (matched, acted) counters by name."""
+    """Return, by fault name, how many calls the fault matched and how many it triggered on."""
     return {
         state.fault.name or "": (state.matched, state.acted) for state in faults.snapshot().faults
     }

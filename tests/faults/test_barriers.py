@@ -189,7 +189,7 @@ def test_removing_a_fault_releases_calls_that_arrive_concurrently(
     remove_fault: Callable[[FaultEngine], None], seed: int
 ) -> None:
     race = BarrierRace(seed, GATE)
-    # A call that stayed held would raise Deadlock.
+    # If removing the fault left a call blocked at the barrier, `run` would raise Deadlock.
     race.run(*[race.arrive(number) for number in range(4)], lambda: remove_fault(race.faults))
     assert race.outcomes == {"continued": 4}
 
