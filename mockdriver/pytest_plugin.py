@@ -153,7 +153,8 @@ class _WarningCollector(logging.Handler):
     def __init__(self) -> None:
         super().__init__()
         self.pending: dict[str, bool] = {}
-        """The warnings since the last report, each with whether strict mode applies to it."""
+        """The warnings since the last test report. The value says whether strict mode fails the
+        test for the warning. It is False if the client was configured with `strict=False`."""
 
     def emit(self, record: logging.LogRecord) -> None:
         self.pending[record.getMessage()] = not getattr(record, "opted_out", False)
@@ -207,12 +208,12 @@ def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> Non
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Add the warnings to a report and, if it failed, each driver's timelines, calls and log."""
+    """Add pending warnings to a test report. A failed test also gets each driver's diagnostics."""
     report = yield
     _add_warnings(item, report)
     if not report.passed:
         item.stash[_ENDED_EARLY] = True
-    # If this module was never imported, the test cannot have used a driver.
+    # If mockdriver.testing.driver was never imported, the test cannot have used a driver.
     if report.failed and "mockdriver.testing.driver" in sys.modules:
         from mockdriver.testing.report import sections
 
