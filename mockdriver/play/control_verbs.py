@@ -38,7 +38,7 @@ def run(session: StorySession, step: Step) -> Outcome:
         warnings = _name_warnings(session, verb, written, has_start=bool(step.after))
         response = session.control(verb, request)
         _track_changes(session, step, verb, written, response)
-        if verb not in _FAULT_VERBS:  # names in a fault are reported only if it never fires
+        if verb not in _FAULT_VERBS:  # A fault's unknown names are reported if it never fires.
             warnings += _server_warnings(session, verb, written, response)
         if verb == "expect_calls" and step.expect.count is not None:
             count = session.control("count_calls", filter=request.filter)
@@ -67,7 +67,10 @@ def _with_result(outcome: Outcome, verb: str, response: Any) -> Outcome:
 def _track_changes(
     session: StorySession, step: Step, verb: str, written: Any, response: Any
 ) -> None:
-    """Update the session after a call that replaced state, or added an instance or a fault."""
+    """Update the session after a call that replaced state, or added an instance or a fault.
+
+    `written` is the request as it appears in the story, before names were replaced with IDs.
+    """
     replaced: Any = ()
     if verb in ("load_scenario", "reset", "restore_snapshot"):
         replaced = getattr(written, "parts", None) or PARTS
@@ -88,7 +91,10 @@ def _track_changes(
 
 
 def _name_warnings(session: StorySession, verb: str, written: Any, *, has_start: bool) -> list[str]:
-    """Return warnings about names that the server accepts without checking them."""
+    """Warn about unknown or ambiguous volume and snapshot names, which the server does not check.
+
+    `has_start` is true if the step sets `after`, which limits it to the calls since a named step.
+    """
     warnings = []
     for reference in references.in_message(written, verb):
         where = format_path(reference.path)
@@ -97,7 +103,8 @@ def _name_warnings(session: StorySession, verb: str, written: Any, *, has_start:
                 name = quoted(reference.value)
                 warnings.append(f"{where}: only the newest {reference.kind} named {name} matches")
         elif verb not in (*_FAULT_VERBS, *_COUNTING_VERBS, "add_instance"):
-            # Checking a name also remembers it, in case this step removes the resource.
+            # Call `problem` even if its result is unused. It records that the resource exists, so
+            # later steps get no warning about the ID if this step removes the resource.
             problem = session.names.problem(reference)
             if problem and (verb == "release" or verb.startswith("list_")):
                 warnings.append(f"{where}: {problem}")
@@ -134,7 +141,8 @@ def _attach_or_detach(session: StorySession, step: Step) -> Outcome:
             f"{len(disks)} attached out of band"
         )
     should_wait = request.wait
-    # Waiting for a transition that ends only on a release or a read would block forever.
+    # A scenario can keep an attach or detach pending until a step releases it ("held") or until it
+    # has been read a number of times. Waiting for such an operation would block forever.
     request.wait = should_wait and not re.search(
         "held|read", getattr(session.control("get_transitions"), verb)
     )

@@ -29,7 +29,7 @@ class _Fault:
     was_enabled: bool = False
     has_fired: bool = False
     unknown: list[Reference] = field(default_factory=list)
-    """The names that matched nothing when the fault was added."""
+    """The volume and snapshot names in the fault that matched no resource when it was added."""
 
 
 class StoryFaults:
@@ -42,10 +42,14 @@ class StoryFaults:
         self._by_name: dict[str, _Fault] = {}
         self._installed: dict[str, _Fault] = {}
         self._written: dict[tuple[str, Reference], str] = {}
-        """The name that each substituted ID stands for, by fault."""
+        """Maps a fault's name and an ID in that fault to the CSI name that the ID replaced."""
 
     def watch_scenario(self, loaded: PlayableScenario) -> None:
-        """Watch the scenario's faults. A server that kept its state may not have them."""
+        """Start tracking the faults that the scenario file defines.
+
+        A remote server that kept its own state did not load the scenario, so it may lack some of
+        them. Those are later reported as never fired.
+        """
         listed = list(self._control("list_faults").faults) if loaded.faults else []
         for model, origin in zip(loaded.faults, loaded.fault_origins, strict=True):
             for index, fault in enumerate(listed):

@@ -12,13 +12,14 @@ from mockdriver.message_text import COMPARED_NAMES
 from mockdriver.play.references import GROUP, SNAPSHOT, VOLUME, Reference
 from mockdriver.validation.errors import UnknownName, unknown_name_error
 
+# The cloud tags in which the driver stores the CSI name of each kind of resource.
 _NAME_TAGS = {
     VOLUME: "csi-volume-name",
     SNAPSHOT: "csi-snapshot-name",
     GROUP: "csi-group-snapshot-name",
 }
 _GROUP_ID_TAG = "csi-group-snapshot"
-"""The tags in which the driver stores CSI names, and the group of a snapshot."""
+"""The tag in which the driver stores the ID of the group snapshot that a snapshot belongs to."""
 
 
 class Names:
@@ -28,10 +29,11 @@ class Names:
         self._control = control
         self._ids: dict[tuple[str, str], str] = {}
         self._requested: dict[tuple[str, str], bool] = {}
-        """The names that the story has tried to create, and whether their ID is confirmed."""
+        """Each (kind, name) that the story has tried to create. The value is False if its ID still
+        has to be looked up in the cloud."""
         self._reused: set[tuple[str, str]] = set()
         self._seen: set[tuple[str, str]] = set()
-        """IDs that exist or existed."""
+        """The (kind, ID) of each resource that is known to exist now or to have existed earlier."""
 
     def on_request(self, kind: str, name: str) -> None:
         """Record a create call, which may take effect even if its response is lost."""
@@ -46,7 +48,11 @@ class Names:
             self._seen.add((kind, id))
 
     def on_cloud_replaced(self) -> None:
-        """Forget all IDs, but keep the names, whose resources a restored snapshot may contain."""
+        """Forget all IDs after the cloud's state was replaced.
+
+        The names are kept and looked up again, because a restored state may contain their
+        resources.
+        """
         self._ids.clear()
         self._reused.clear()
         self._requested = dict.fromkeys(list(self._requested), False)

@@ -30,7 +30,7 @@ class Outcome:
     error: str | None = None
     """The name of the cloud error that rejected an out-of-band change."""
     cloud_code: str | None = None
-    """For an out-of-band step, which makes no CSI call, the code that its result maps to."""
+    """The control API's status code, for a step that calls that API instead of a CSI RPC."""
     create_errors: Collection[str] = ()
     """The error for each volume that a publish step could not create."""
     problem: str | None = None
@@ -38,9 +38,9 @@ class Outcome:
     note: str | None = None
     """The status of a background step, which has no result yet."""
     counted: str = "matching call"
-    """What the `count` field counts."""
+    """The noun that messages use for the items in `fields["count"]`, such as "mount"."""
     incomplete: str = ""
-    """The reason why the `count` field may be too low."""
+    """The reason why `fields["count"]` may be too low, or an empty string if it is exact."""
     warnings: tuple[str, ...] = ()
     """Reasons to doubt that the step did what its author intended."""
 

@@ -30,8 +30,8 @@ _UNKNOWN_NAME = re.compile(r'unknown [a-z ]+ "(?:[^"\\]|\\.)*"')
 class StepResult:
     """The result of one story step. The step passed if it has no `mismatches`.
 
-    The first step also carries the `warnings` about the rest of the file, and the last step those
-    about faults that never fired.
+    `warnings` holds the step's own warnings. The first step also gets the warnings about parts of
+    the file outside the story, and the last step gets those about faults that never fired.
     """
 
     file: str
@@ -96,7 +96,8 @@ def _subject(warning: Diagnostic) -> str:
 
 def _play_step(session: StorySession, step: Step) -> tuple[Outcome, Mapping[str, int], list[str]]:
     """Return a step's outcome, its cloud API calls and its mismatches."""
-    # Resolve the names in `expect` first, because the step may give a name to a new volume.
+    # Resolve the names in `expect` before the step runs, because the step may reuse one of them for
+    # a new volume. Names that do not exist yet are resolved after the step.
     expect = _with_ids(session, step.expect)
     warnings = _unknown_names(session, step)
     run = _prepare(session, step)
@@ -128,7 +129,9 @@ def _id_fields(model: Any) -> dict[str, Any]:
 
 
 def _unknown_names(session: StorySession, step: Step) -> list[str]:
-    """Return warnings about a CO step's names, because deleting an unknown volume returns OK.
+    """Warn about unknown volume and snapshot names in a step that makes CSI calls.
+
+    A typo could otherwise go unnoticed, because deleting an unknown volume returns OK.
 
     A step that states its expected code may use an unknown ID on purpose, so it gets a warning only
     if the value resembles one of the story's names.
@@ -149,7 +152,11 @@ def _unknown_names(session: StorySession, step: Step) -> list[str]:
 
 
 def _prepare(session: StorySession, step: Step) -> Callable[[], Outcome]:
-    """Run the setup whose cloud calls are not counted, and return a function that runs the step."""
+    """Do a step's setup, and return a function that runs the step itself.
+
+    The two are separate so that the setup's cloud calls, such as creating the volumes for a
+    `publish` step, do not count toward `expect.cloud_calls`.
+    """
     if step.verb == "collect":
         return lambda: session.collect(step.background_name)
     if step.arguments is None:

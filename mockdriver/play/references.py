@@ -37,7 +37,7 @@ _WORD = re.compile(r"[a-z][a-z0-9]*")
 
 
 class Reference(NamedTuple):
-    """A value in a field that holds a volume or snapshot ID."""
+    """The value of a volume or snapshot ID field. A story may put a CSI name there instead."""
 
     path: Path
     kind: str

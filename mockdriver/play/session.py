@@ -43,7 +43,7 @@ class StorySession:
         self.faults = StoryFaults(self.control, self.names)
         self.cloud_resets = 0
         self._marks: dict[str, int] = {}
-        """The sequence number of the newest call at the end of each named step."""
+        """By step name, the journal sequence number of the latest call when that step ended."""
         self._cleared_through = 0
         self._last_volume_number = 0
         self._clients: dict[str | None, CsiClient] = {}
@@ -101,8 +101,9 @@ class StorySession:
     def missing_evidence(self, name: str) -> str:
         """Explain why the calls since a named step are unknown, or return an empty string.
 
-        The server cannot detect a cleared journal for a step that ran before the first call,
-        because that step's sequence number is 0, and `after: 0` means no lower bound.
+        They are unknown if the journal was cleared since. The server cannot always detect that:
+        a step that ran before the first call has the sequence number 0, and the server reads the
+        filter `after: 0` as no lower bound.
         """
         if self._marks[name] < self._cleared_through:
             return f"the calls after step {quoted(name)} are unknown: the journal was cleared"
@@ -202,8 +203,9 @@ class StorySession:
 class _Batch:
     """A group of concurrent calls. Each counts as active work until its result arrives.
 
-    A call that times out stays active until the driver notices the timeout. The driver's handler
-    released the call's unit of work when it started to wait, and reacquires it when it wakes up.
+    A call that times out keeps counting until the driver's handler has noticed the timeout. The
+    handler's wait has already subtracted the call from the runtime's count of active work (see
+    `VirtualRuntime`). Subtracting it again before the handler wakes would make that count too low.
     """
 
     def __init__(self, session: StorySession, size: int) -> None:
@@ -211,7 +213,8 @@ class _Batch:
         self._session = session
         self._remaining = size
         self._lock = session.runtime.lock()
-        # Count all calls before sending the first, so that the clock waits for the last one.
+        # Count all calls as active work before sending any. Otherwise, the virtual clock could
+        # advance while later calls are still unsent.
         self._work_units = [session.runtime.working() for _ in range(size)]
         for work in self._work_units:
             work.__enter__()
@@ -226,7 +229,8 @@ class _Batch:
             self._remaining -= 1
             is_last = self._remaining == 0
         if is_last:
-            # Wake the story before releasing the last call's work, so the clock cannot advance.
+            # Wake the story's thread while this call still counts as active work. In the other
+            # order, nothing would be active for a moment, and the virtual clock could advance.
             self.all_done.set()
         if not timed_out:
             self.end_work(1)

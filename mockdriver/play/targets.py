@@ -27,7 +27,7 @@ from mockdriver.server.runtime_files import REMOVE_ON_EXIT
 from mockdriver.story.control_verbs import RPCS
 
 MAX_CONCURRENT_CALLS = 800
-"""The limit on a story's calls in flight. The driver allows no more calls than this to block."""
+"""The limit on a story's concurrent calls. It matches the driver's limit on blocked calls."""
 
 _DEADLINE_SECONDS = 120.0
 """The deadline for control API calls. It is long so that a busy machine does not fail a story."""
@@ -35,13 +35,14 @@ _DEADLINE_SECONDS = 120.0
 _GRACE_SECONDS = 5.0
 
 _MAX_TEMP_ROOT_BYTES = 64
-"""A Unix socket path is limited to 107 bytes, and this module appends about 33."""
+"""The longest temporary directory path that leaves room for the sockets. A Unix socket path is
+limited to 107 bytes, and this module appends about 33."""
 
 _POLL_INTERVAL_SECONDS = 0.02
 """The interval for polling a remote server's calls in flight."""
 
 _POLL_TIMEOUT_SECONDS = 5.0
-"""The limit for that polling, because other clients can keep calls in flight indefinitely."""
+"""When to stop polling a remote server, on which other clients can keep calls in flight forever."""
 
 
 class MissingEndpoint(Exception):
@@ -120,10 +121,12 @@ class PrivateTarget(_Target):
     def wait_until_in_flight(self, limit: int) -> None:
         """Wait until the driver has noticed timed-out calls, and at most `limit` are in flight.
 
-        Otherwise the next step could overlap with those calls. Its calls would be ABORTED, or
-        the clock, which counts calls as work, would advance too early.
+        Otherwise, the handlers of the timed-out calls could still be running during the next step.
+        The driver could then reject that step's calls with ABORTED, or the virtual clock could
+        advance too early.
         """
-        # Hold an extra unit of work, so that the clock does not advance during this wait.
+        # The wait below subtracts one from the count of active work. This extra `working` block
+        # offsets that, so the virtual clock does not advance during the wait.
         with self.runtime.working():
             while True:
                 self._call_ended.clear()
@@ -182,7 +185,10 @@ class RemoteTarget(_Target):
         return _RoutedNodeClient(parse_address(others[0]), node_id)
 
     def settle(self, in_flight: Callable[[], int]) -> None:
-        """Wait until the story's calls reach the server, which reports no later progress."""
+        """Wait until the calls of background steps have reached the server.
+
+        A remote server does not report whether a call has blocked, so this cannot wait for that.
+        """
         self._poll(lambda: self._running() >= in_flight())
 
     def wait_until_in_flight(self, limit: int) -> None:
