@@ -58,7 +58,11 @@ class TokenFile:
         self._has_warned = False
 
     def read(self) -> str:
-        """Reread the token. A rotation is not atomic, so an unusable file keeps the old token."""
+        """Reread the file and return the token.
+
+        If the file is unusable, as it can be in the middle of a rotation, return the previous
+        token.
+        """
         try:
             if self._path.is_file() or not self._path.exists():  # A pipe can be read only once.
                 self._token = read_token(self._path)
@@ -101,7 +105,8 @@ class ServiceAccountTokens(Authenticator):
     def check(self, token: str, node: str) -> None:
         if not token:
             raise Unauthenticated
-        # The offset keeps the cache entries of all nodes from expiring at the same time.
+        # `period` is part of the cache key, so a cached review expires when the period changes. The
+        # token's hash shifts the periods, so that the reviews of all nodes do not expire at once.
         period = (self._clock.now() + hash(token) % REVIEW_SECONDS) // REVIEW_SECONDS
         own_node = self._cached_review(token, period)
         if own_node not in (None, node):

@@ -1,6 +1,8 @@
 """Decides which volume data one node's agent may use or delete, based on the ownership ledger.
 
-Agents from older releases do not check ownership tokens, so the controller checks for them.
+Volume IDs are reused, so an ownership token identifies the volume that a data directory belongs to
+(see mockdriver/driver/mounts/ownership.py). Agents from older releases do not check these tokens,
+so the controller does the checking on their behalf.
 """
 
 from __future__ import annotations
@@ -13,7 +15,7 @@ from mockdriver.state.owned_volumes import OwnedVolumes
 from mockdriver.state.ownership_ledger import SERVER, OwnershipLedger
 
 NO_CLAIM = "none"
-"""A token that matches no directory."""
+"""The token sent for a volume that owns no data on the node. It matches no data directory."""
 
 
 class DataGuard:
@@ -25,7 +27,10 @@ class DataGuard:
         *,
         checks_tokens: bool,
     ) -> None:
-        """`shared` is the controller's volumes directory if agents share it, or else None."""
+        """`shared` is the controller's volumes directory if agents share it, or else None.
+
+        `checks_tokens` is false for an agent from an older release.
+        """
         self.ledger = ledger
         self.is_shared = shared is not None
         self.node = node
@@ -33,7 +38,11 @@ class DataGuard:
         self._checks_tokens = checks_tokens
 
     def claim(self, id: str, has_data: Callable[[], bool]) -> str:
-        """Return the token for storing a volume's data. `has_data` queries the agent."""
+        """Record that a volume stores data on this node, and return its ownership token.
+
+        `has_data` asks the agent whether it already has data under this volume ID. It is called
+        only for an older agent, which would not notice that the data belongs to another volume.
+        """
         if self._shared is not None:
             return self._shared.acquire(id)
         if self._checks_tokens:
@@ -48,7 +57,7 @@ class DataGuard:
         return NO_CLAIM if token is None else token
 
     def deletions(self) -> dict[str, str]:
-        """Return the tokens, by ID, of the deleted volumes that the agent must confirm."""
+        """Return the deleted volumes that the agent must still clean up, as tokens by volume ID."""
         tokens = self.ledger.deletions(SERVER if self.is_shared else self.node)
         mounted = self.ledger.mounted(self.node)
         if self.is_shared:

@@ -11,7 +11,7 @@ from mockdriver.driver.mounts.targets import Target, Targets
 NODE_KEY = "mockdriver-node-bin"
 
 CSI_STATUS_KEY = "mockdriver-csi-status"
-"""This trailing metadata marks a status that comes from the driver rather than from the relay."""
+"""A trailing metadata key. If present, the error is the CSI call's own, not a relay failure."""
 
 KEEPALIVE = (
     # Both sides notice a lost connection within 15 seconds while a call is in flight.

@@ -29,8 +29,8 @@ _ERRORS = {kind.__name__: kind for kind in errors.DriverError.__subclasses__()}
 class RemoteTargets(Targets):
     """Runs each operation on the agent that relayed the call.
 
-    `NodeStorage.perform` in mockdriver/agent/storage.py receives it. The operation names are part
-    of the wire protocol.
+    On the agent, `NodeStorage.perform` in mockdriver/agent/storage.py handles the operation. The
+    operation names are part of the wire protocol.
     """
 
     def __init__(self, call: RelayedContext) -> None:
@@ -90,7 +90,8 @@ class RelayedContext(RpcContext):
 
     def perform(self, name: str, target: Target) -> Any:
         """Run an operation on the agent, and return its result or raise its error."""
-        # The data of an inline volume is removed when it is unpublished.
+        # An ephemeral inline volume needs no ownership record, because unpublishing removes its
+        # data.
         stores_data = name in ("stage", "publish") and not target.use.ephemeral
         guard, id = self._guard, target.volume_id
         if stores_data:
@@ -102,7 +103,9 @@ class RelayedContext(RpcContext):
         else:
             result = self._run(name, target, token)
         if name == "unpublish" and guard.ledger.mounted_at(self._node, target.path) == id:
-            with suppress(ChangeNotKept):  # A leftover record only delays the removal of data.
+            # Ignore a failure to write the state file. The stale mount record only delays the
+            # removal of the volume's data.
+            with suppress(ChangeNotKept):
                 guard.ledger.set_mount(self._node, target.path, None)
         if stores_data and not guard.is_shared:
             reason = self._registry.record_mount(

@@ -31,7 +31,8 @@ SERVICE = pb.DESCRIPTOR.services_by_name["Agents"].full_name
 
 BUSY_CALLS = 500
 CALLS_PER_NODE_WHEN_BUSY = 8
-"""Each relayed call occupies a thread. These limits keep a stuck node from taking all of them."""
+"""The limit on one node's calls in flight while all nodes together have at least BUSY_CALLS. Each
+relayed call occupies a thread, so a stuck node could otherwise take the whole pool."""
 
 _DELETIONS_PER_RESPONSE = 1_000
 
@@ -99,8 +100,8 @@ class AgentsService:
         found_duplicate = presence.record(node, request.process_id, starting=request.starting)
         self._state.rejoin_if_missed(node)
         if presence.is_duplicate(node):
-            # Send no deletions. The agent that lacks the data would confirm a deletion, and the
-            # other agent would then keep the data forever.
+            # Two agents use this node name, so send no deletions. The agent that lacks a volume's
+            # data would confirm its deletion, and the other agent would then keep the data forever.
             response.warning = (
                 f"two agents use the node name {quoted(node)}; stop one, or change its --node"
             )
@@ -143,7 +144,7 @@ class AgentsService:
             send(None)
 
     def _handler(self, node: str, rpc: str) -> _RelayedHandler:
-        """Return the `RpcPipeline` handler for an RPC of the node's `NodeService` or of Identity.
+        """Return the driver's handler for a Node or Identity RPC on this node.
 
         See mockdriver/driver/pipeline.py and mockdriver/driver/node.py.
         """
