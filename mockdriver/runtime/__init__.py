@@ -1,6 +1,6 @@
 """The only package that uses the system's clock, locks, threads and randomness.
 
-All other code receives a `Runtime` from the composition root:
+All other code receives a `Runtime` from the code that assembles the server:
 
 * `WallRuntime` uses real time. `mockdriver serve` runs on it.
 * `VirtualRuntime` skips ahead to the next deadline when all work is waiting. Stories run on it.

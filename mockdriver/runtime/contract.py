@@ -30,7 +30,7 @@ class Thread(Protocol):
 
 
 class Runtime(Protocol):
-    """Clock, waiting, locks, threads and randomness for all code below the composition root."""
+    """Provides the clock, waiting, locks, threads and randomness, so tests can replace them."""
 
     epoch_seconds: float
     """The Unix time at which `now` returned 0."""

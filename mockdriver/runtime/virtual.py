@@ -43,8 +43,9 @@ class VirtualRuntime:
     Each `working` block increments a counter of active work, and each wait decrements it while it
     blocks. The clock therefore moves only when nothing else can happen.
 
-    Every wait needs a matching `working` block. Otherwise, its decrement would hide unrelated
-    active work. The block can be in another thread, such as the client of a blocked handler.
+    Every wait needs a matching `working` block. Otherwise, the counter could reach zero while
+    other work is still running. The block can be in another thread: for example, a client's block
+    covers the waits of the RPC handler that serves its call.
 
     Moving the clock and waking threads is atomic: two threads with the same deadline both count
     as active before either runs.
@@ -102,7 +103,7 @@ class VirtualRuntime:
     def settle(self) -> None:
         """Block until all other work is waiting or has finished.
 
-        The caller must count as active work, so the clock does not move until it waits or finishes.
+        Call this inside a `working` block. The clock does not skip ahead during the call.
         """
         with self._mutex:
             if self._active_work <= 1:

@@ -43,7 +43,9 @@ class WallRuntime:
         self._start = time.monotonic()
         self._offset = 0.0
         self._stopped_at: float | None = None
-        self._changes = 0  # A seqlock for the two fields above: odd during an update.
+        # Incremented before and after each update of the two fields above, so it is odd during an
+        # update. `now` uses it to detect a concurrent update without locking (a seqlock).
+        self._changes = 0
         self._seed = seed
         self._mutex = threading.Lock()
         self._timed_waiters: set[threading.Event] = set()
