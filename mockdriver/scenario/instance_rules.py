@@ -9,10 +9,16 @@ from mockdriver.scenario.cloud_model import InstanceTypeModel, Slots
 from mockdriver.validation.models import Model
 
 BySize = Slots | dict[int, Slots]
-"""One figure for all sizes, or figures by the largest size that each applies to, in ascending
-order. The last figure also applies to larger sizes."""
+"""A number that can depend on the size in an instance type's name.
+
+It is either one number for all sizes, or a mapping whose keys are upper bounds on the size. For
+example, `{4: 8, 16: 32}` gives 8 for sizes up to 4, and 32 for sizes up to 16. The entry with the
+largest key also applies to all larger sizes.
+"""
 
 
+# A provider's `instance_names` pattern splits an instance type's name into a family, a size and a
+# variant. A rule gives the attachment limits of the types whose family and variant it matches.
 class InstanceRule(Model):
     """The limits of some families. Patterns are case-insensitive regular expressions."""
 

@@ -14,14 +14,18 @@ from mockdriver.validation.errors import UnknownName, unknown_name_error
 
 
 class Resolved(NamedTuple):
-    """An instance type to add to the cloud, if any, and a warning if no rule gave its limit."""
+    """The result of `resolve`.
+
+    `type` is the instance type to add to the cloud, or None if there is nothing to add. `warning`
+    is set if none of the provider's rules covers the name, so the type got the default slot limit.
+    """
 
     type: InstanceType | None = None
     warning: str = ""
 
 
 def resolve(store: Store, name: str | None) -> Resolved:
-    """Return the provider's type for a name that the cloud does not have yet."""
+    """Derive an instance type from its name and the provider's rules, unless the cloud has it."""
     profile = provider(store.region.provider)
     # A catalog type that is missing from the cloud was removed on purpose.
     if name is None or name in store.instance_types or name in profile.cloud.instance_types:
@@ -41,9 +45,10 @@ def resolve(store: Store, name: str | None) -> Resolved:
 
 
 def unknown_type_error(store: Store, name: str) -> str | UnknownName:
-    """Return the error for a name that neither exists nor resolves.
+    """Return the error for an instance type that the cloud lacks and `resolve` cannot derive.
 
-    A well-formed name gets no suggestion, because a similar name can have a very different limit.
+    A name in the provider's format gets no spelling suggestion, because a type with a similar name
+    can have a very different attachment limit.
     """
     profile = provider(store.region.provider)
     if profile.name_parts(name) is None or name in profile.cloud.instance_types:

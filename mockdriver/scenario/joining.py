@@ -18,7 +18,8 @@ from mockdriver.validation.field_types import Id
 from mockdriver.validation.models import validate
 
 _MAX_PREFIX_BYTES = 100
-"""Disk IDs are limited to 128 bytes, so they contain a hash instead of a longer node name."""
+"""The longest node name that is used in generated disk IDs. A longer name is replaced with its
+hash, because disk IDs are limited to 128 bytes."""
 
 
 class CannotJoin(ValueError):

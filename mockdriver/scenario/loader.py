@@ -18,7 +18,8 @@ from mockdriver.scenario.shipped import resolve
 from mockdriver.validation.errors import Problem, ScenarioErrors
 
 _LARGE_CLOUD = 2_000
-"""Above this many resources, building is slow, so errors found earlier are reported first."""
+"""A cloud with more resources than this is slow to build, so it is built only if the rest of the
+file has no errors."""
 
 
 def load(file_or_name: str) -> LoadedScenario:
@@ -36,7 +37,7 @@ def loads(text: str, file: str = "scenario") -> LoadedScenario:
 
 
 def read_source(file_or_name: str) -> tuple[str, str]:
-    """Return a scenario's text and its name in messages. Raises ScenarioErrors."""
+    """Return a scenario's text and the file name to show in messages. Raises ScenarioErrors."""
     path, name = resolve(file_or_name)
     return read_text(path, name), name
 
@@ -46,8 +47,10 @@ def read_scenario(
 ) -> LoadedScenario | None:
     """Validate the report's document. Add its errors and return None if it is invalid.
 
-    Cross-references are checked only once all keys and values are valid. `check_story` runs before
-    a large cloud is built. Raises ScenarioErrors if the file already has errors at that point.
+    Cross-references are checked only once all keys and values are valid.
+
+    A large cloud is slow to build. Before building one, this calls `check_story` to add the story's
+    errors to the report, and raises ScenarioErrors if the report then has any errors.
     """
     model = report.validate(ScenarioModel, report.document.data, ())
     if model is None:

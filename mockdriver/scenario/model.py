@@ -49,8 +49,8 @@ class ScenarioModel(Model):
 class LoadedScenario:
     """A valid scenario.
 
-    `file` is its name in messages, and `text` is its source. `start` is the initial state of the
-    cloud, and `instances` are the instance IDs in that state.
+    `file` is the file name to show in messages, and `text` is the file's content. `start` is the
+    initial state of the cloud, and `instances` are the instance IDs in that state.
     """
 
     file: str

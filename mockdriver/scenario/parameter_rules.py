@@ -13,6 +13,8 @@ ValueRule = ValueKind | tuple[str, ...]
 """A kind of value, or a list of the allowed values."""
 
 
+# Some values of the disk type parameter do not name one type. They make the driver choose among
+# candidate types, each of which is given by another StorageClass parameter.
 class TypeChoice(Model):
     """A disk type name that stands for several types, which other parameters name."""
 
@@ -22,6 +24,8 @@ class TypeChoice(Model):
     """The parameter whose value is the parameter to try first."""
 
 
+# The `parameters` section of a provider file. "Key" means the name of a StorageClass parameter or,
+# in the `mutable` fields, of a VolumeAttributesClass parameter.
 class ParameterRules(Model):
     """Keys are lowercase, except in `mutable`. In `known` and `mutable`, `*` is a wildcard."""
 

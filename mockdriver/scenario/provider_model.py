@@ -92,7 +92,11 @@ class Provider(Model):
     def instance_type(
         self, name: str, overrides: InstanceTypeModel | None = None
     ) -> InstanceTypeModel:
-        """Return an instance type with overrides. Naming rules do not apply to added types."""
+        """Return the provider's instance type with a scenario's `overrides` applied.
+
+        `instance_rules` derive limits from the name if the catalog gives no `slots` for it. They do
+        not apply to a type that is outside the catalog and that the scenario defines itself.
+        """
         base = self.cloud.instance_types.get(name)
         uses_rules = overrides is None if base is None else "slots" not in base.model_fields_set
         by_rule = self.type_by_rule(name) if uses_rules else None
@@ -127,7 +131,7 @@ class Provider(Model):
 
 @cache
 def provider(name: str) -> Provider:
-    """Load a provider. A name without a file, such as `generic`, changes no defaults."""
+    """Load a provider. A name that has no provider file, such as `generic`, gives an empty one."""
     if name not in FILES:
         return Provider.model_construct(source="", date="")
     path = FILES[name]

@@ -28,8 +28,8 @@ _Model = TypeVar("_Model", bound=Model)
 class Report:
     """A parsed file with its errors and warnings.
 
-    `node_references` are compared with `nodes` only at the end, because a fault may name a node
-    that the story adds later.
+    `nodes` holds the known node IDs, and `node_references` the places where the file names a node.
+    They are compared only in `warnings`, because a fault may name a node that the story adds later.
     """
 
     def __init__(self, text: str, file: str) -> None:
@@ -54,7 +54,7 @@ class Report:
 
     @contextmanager
     def catching(self, path: Path) -> Iterator[None]:
-        """Turn an InvalidInput into errors below `path`."""
+        """Catch InvalidInput and add its problems as errors, with paths relative to `path`."""
         try:
             yield
         except InvalidInput as invalid:
@@ -80,7 +80,8 @@ class Report:
             for path, position, text in self.document.warnings
         }
         others = (self.located(*problem) for problem in chain(self._warnings, unknown))
-        # A YAML pitfall explains other warnings about the same value, so those are omitted.
+        # If YAML may have misread a value, report only that. It is the likely cause of any other
+        # warning about the same value.
         return (*pitfalls.values(), *(item for item in others if item.path not in pitfalls))
 
     def located(self, path: Path, text: str | UnknownName) -> Diagnostic:

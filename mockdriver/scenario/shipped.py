@@ -34,12 +34,12 @@ def shipped() -> dict[str, str]:
 
 
 def shipped_file(name: str) -> tuple[str, str]:
-    """Return a built-in scenario's path and its name in messages."""
+    """Return a built-in scenario's path, and the file name to show in messages."""
     return str(directory() / f"{name}.yaml"), f"scenarios/{name}.yaml"
 
 
 def resolve(file_or_name: str) -> tuple[str, str]:
-    """Return the path for a command-line argument, and its name in messages.
+    """Return the path for a command-line argument, and the file name to show in messages.
 
     Raises ScenarioErrors if the argument is neither a path nor a built-in scenario.
     """

@@ -6,7 +6,8 @@ from mockdriver.validation.errors import InvalidInput
 
 MAX_BYTES = 32 * 1024 * 1024
 MAX_VALUES = 2_000_000
-"""The limit on keys, scalars and collections. An alias counts as all the values it expands to."""
+"""The limit on the total number of keys, scalars and collections. A YAML alias counts as all the
+values that it expands to."""
 MAX_DEPTH = 40
 
 _STRING_OR_COMMENT = re.compile(r"""#.*|"(?:[^"\\\n]++|\\.?)*+"?|'[^'\n]*+'?""")

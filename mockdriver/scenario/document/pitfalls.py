@@ -54,7 +54,11 @@ def _id_warning(text: str, path: Sequence[str | int]) -> str | None:
 
 
 def is_misread(text: str, *, in_list: bool) -> bool:
-    """Return whether an unquoted ID looks like a keyword, a variable or several list items."""
+    """Return whether unquoted text was probably not meant as one literal ID.
+
+    Examples are a keyword (`none`), an unexpanded variable (`${ZONE}`), and two list items that
+    lack a comma (`a b`).
+    """
     return bool(
         text.lower() in _KEYWORDS
         or ("$" in text and _VARIABLE.search(text))

@@ -47,15 +47,15 @@ class Document(NamedTuple):
     warnings: tuple[tuple[Path, Position, str], ...] = ()
 
     def section(self, name: str) -> Any:
-        """Return the value of a top-level key in any spelling, or None."""
+        """Return the value of a top-level key, or None. Matching ignores case, `_` and `-`."""
         key = _written_key(self.data, name)
         return None if key is None else self.data[key]
 
     def locate(self, path: Path) -> tuple[Path, Position]:
         """Return a path with its keys spelled as in the file, and the path's position.
 
-        A missing key gets the position of its parent. Levels that the file omits are skipped, such
-        as the index of a single mapping that stands for a list.
+        A missing key gets the position of its parent. Path elements that the file omits are
+        skipped, such as the index 0 when `instances` is written as one mapping instead of a list.
         """
         data, written, position = self.data, list[str | int](), (1, 1)
         for depth, part in enumerate(path, 1):
@@ -87,7 +87,10 @@ def read_document(text: str, file: str) -> Document:
 
 
 class _Anchor(NamedTuple):
-    """An anchored value, and how much each alias of it counts toward the limits."""
+    """A value with a YAML anchor (`&name`).
+
+    Each alias of it adds `values`, `size` and `height` (nesting levels) toward the document limits.
+    """
 
     value: Any
     values: int
@@ -96,7 +99,10 @@ class _Anchor(NamedTuple):
 
 
 class _Reader:
-    """Builds data from parser events. After an InvalidInput, `position` and `path` locate it."""
+    """Builds data from parser events.
+
+    If reading raises InvalidInput, `position` and `path` say where the error is.
+    """
 
     def __init__(self, text: str, file: str) -> None:
         self.position: Position = (1, 1)

@@ -22,7 +22,8 @@ _BYTE_ORDER_MARKS = {
 def is_path(argument: str) -> bool:
     """Return whether a command-line argument is a path, and not a built-in scenario's name.
 
-    A bare name is a path if that file exists, unless it is a directory or a program.
+    An argument without a slash or a scenario suffix is a path only if a file with that name exists
+    and is neither a directory nor a program.
     """
     if argument == STDIN or "/" in argument or argument.endswith(SUFFIXES):
         return True
@@ -39,7 +40,7 @@ def _is_program(path: str) -> bool:
     except ScenarioErrors:
         with Path(path).open("rb") as file:
             return b"\0" in file.read(1024)
-    # Some filesystems mark every file as executable.
+    # Some filesystems mark every file as executable, so the content must also look like a script.
     is_script = os.access(path, os.X_OK) and (text.startswith("#!") or "scenario" not in text)
     return is_script or "\0" in text
 

@@ -44,7 +44,10 @@ def parse(text: str, file: str) -> Iterator[Any]:
 
 
 def lookalike_problem(scalar: str) -> str | None:
-    """Describe characters in an unquoted scalar that only look like YAML syntax."""
+    """Return an error if an unquoted scalar has curly quotes or a misplaced Unicode space.
+
+    Such characters look like YAML syntax, but YAML reads them as part of the value.
+    """
     if scalar.isascii():
         return None
     if match := _MISPLACED_SPACE.search(scalar):
@@ -105,7 +108,8 @@ def _is_json(text: str) -> bool:
 def _json_events(text: str, file: str) -> Iterator[yaml.Event]:
     """Yield events for valid JSON.
 
-    PyYAML rejects some JSON, such as surrogate pairs and long keys, and `json` has no positions.
+    Neither library can do this. PyYAML rejects some valid JSON, such as surrogate pairs and long
+    keys, and the `json` module does not report line and column numbers.
     """
     yield yaml.DocumentStartEvent()
     line = line_start = 0

@@ -23,7 +23,7 @@ _YAML_1_2_NUMBER = re.compile(r"[-+]?[0-9.]+([eE][-+]?[0-9]+)?|0o[0-7]+")
 
 
 def format_yaml(data: Mapping[str, Any], comments: Iterable[str] = ()) -> str:
-    """Return a YAML document below comment lines. Raises InvalidInput if it exceeds a limit."""
+    """Return `data` as YAML, with `comments` as a header. Raises InvalidInput if too large."""
     header = "".join(f"# {printable(comment)}".rstrip() + "\n" for comment in comments)
     body: str = yaml.emit(_stream(data), Dumper=_DUMPER, allow_unicode=True, width=2**30)
     return header + body
