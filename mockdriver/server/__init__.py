@@ -1,1 +1,1 @@
-"""The composition root: assembles the cloud, driver, journal and sockets into a server."""
+"""Assembles the cloud, driver, journal and sockets into a server."""

@@ -53,7 +53,7 @@ _log = logging.getLogger("mockdriver")
 
 @dataclass(frozen=True)
 class RunningServer:
-    """`urls` maps "metrics" and "dashboard" to their addresses, if they are enabled."""
+    """A started server. `urls` maps "metrics" and "dashboard" to their URLs, if enabled."""
 
     server: MockServer
     plan: ListeningPlan
@@ -123,7 +123,7 @@ def running_server(config: ServerConfig) -> Iterator[RunningServer]:
 
 
 def _raise_descriptor_limit() -> None:
-    """Raise the soft limit, which is often 1,024, to allow more connections."""
+    """Raise the soft limit on open files, which is often 1,024, to allow more connections."""
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     with suppress(OSError, ValueError):
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
@@ -165,7 +165,7 @@ def _load_scenario(name: str | None) -> LoadedScenario:
 
 
 def crash(writers: Sequence[LineWriter], fault: str, exit_code: int) -> None:
-    """Exit for a fault without cleaning up, but flush the log and the journal first."""
+    """Simulate a crash for an `exit` fault: flush the log and journal, and skip other cleanup."""
     _log.error("fault %s ends the process with exit code %d", fault, exit_code)
     for writer in writers:
         writer.close()

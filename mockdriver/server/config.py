@@ -15,7 +15,7 @@ BIND, DIRECTORY = "bind", "directory"
 
 @dataclass(frozen=True, kw_only=True)
 class ServerConfig:
-    """One field per option of `mockdriver serve`, which defines the defaults and the help."""
+    """The options of `mockdriver serve`. That command defines their defaults and help texts."""
 
     scenario: str | None
     endpoint: str | None

@@ -17,7 +17,7 @@ EXTRAS = {
     "metrics": ("prometheus_client", "starlette", "uvicorn"),
     "dashboard": ("starlette", "uvicorn"),
 }
-"""The import names of each extra's packages."""
+"""The modules that each pip extra, such as `mockdriver[metrics]`, installs."""
 
 
 def http_servers(
@@ -29,7 +29,7 @@ def http_servers(
     token: str | None = None,
 ) -> dict[str, HttpServer]:
     """Bind the enabled HTTP servers and return them by option name. Raises HttpError."""
-    # Imported lazily, because their dependencies are optional and slow to import.
+    # The servers are imported lazily, because their dependencies are optional and slow to import.
     servers = {}
     if metrics is not None:
         with _require_extra("metrics"):

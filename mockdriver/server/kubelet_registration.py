@@ -50,10 +50,12 @@ MAX_ERROR_CHARACTERS = 1_000
 """The length at which a kubelet's error message is truncated in the log."""
 
 FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS = 2.0, 60.0
-"""The backoff between a failed registration and a new socket. It doubles with each failure."""
+"""The delay after a failed registration before the socket is recreated, which makes the kubelet try
+again. It doubles with each failure."""
 
 ATTEMPT_SECONDS = 150.0
-"""How long a kubelet's own retry may take. Its NodeGetInfo call times out after two minutes."""
+"""How long to keep the socket once a kubelet starts to retry a registration on its own. This
+exceeds the two-minute timeout of the kubelet's NodeGetInfo call."""
 
 _GRACE_SECONDS = 1.0
 """The shutdown grace period for registration calls, which never block."""
@@ -215,7 +217,7 @@ class RegistrationSocket:
     def __init__(
         self, server: PluginServer, registration: Registration, clock: Runtime | None = None
     ) -> None:
-        """Retries use real time by default, because a test can stop the simulation's clock."""
+        """Retries use `clock`, or else real time, because tests can stop the server's clock."""
         self.path = registration.path
         self._registration = registration
         self._server = server

@@ -42,7 +42,8 @@ class ListeningPlan:
     """The main endpoint with its role and node, and any per-node sockets.
 
     `control` is the control API's address: the main endpoint, a separate one, or None if disabled.
-    If `follow` is true, the endpoint serves the first node of whichever scenario is loaded.
+    If `follow` is true, loading another scenario switches the main endpoint's Node service to the
+    first node of that scenario.
     """
 
     endpoint: Address | None
@@ -127,7 +128,7 @@ def choose_nodes(ids: Sequence[str], patterns: Iterable[str]) -> list[str]:
 
 
 class Announcement(Protocol):
-    """Advertises the sockets to clients: a ready file, an index or a kubelet registration.
+    """Tells clients where the sockets are: the ready file, index.json or a kubelet registration.
 
     It is opened after the sockets start serving, and closed before they stop.
     """

@@ -32,7 +32,11 @@ from mockdriver.state.server_state import ServerState
 
 
 class MockServer(PluginServer):
-    """Serves the driver and the control API. The cloud outlives both the driver and the sockets."""
+    """Serves the driver and the control API.
+
+    The simulated cloud is a separate object, so the driver and the sockets can be replaced without
+    discarding it.
+    """
 
     def __init__(self, state: ServerState, on_call: list[Callable[[Entry], None]]) -> None:
         """`on_call` holds the listeners for completed calls. Add to it before serving starts."""
@@ -57,8 +61,9 @@ class MockServer(PluginServer):
     ) -> None:
         """Serve a role's CSI services on a socket. Raises EndpointError.
 
-        `node_id` is the node of the Node service. `control` also serves the control API. `follow`
-        switches to the first node of each scenario that is loaded later.
+        The Node service acts as the node `node_id`. If `control` is true, the socket also serves
+        the control API. If `follow` is true, loading another scenario switches the Node service to
+        the first node of that scenario.
         """
         router = CsiRouter(self.threads, self.state.driver, node_id, role)
         self._csi_routers.append(router)

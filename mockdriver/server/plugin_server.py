@@ -59,9 +59,9 @@ class PluginServer:
         while self._stopping:
             if not self._stopping[-1].has_stopped(_POLL_SECONDS):
                 idle_polls = idle_polls + 1 if self.threads.are_idle() else 0
-                # A peer can keep a connection or stream open forever, so close it once the pools
-                # are idle. Wait for a second idle poll, because the last response may still be in
-                # transit.
+                # A client can keep a connection or stream open forever, so force the listener to
+                # stop once no CSI call is in flight. Require that on two polls in a row, because
+                # the last response may still be in transit.
                 if idle_polls < 2:
                     continue
                 self._stopping[-1].force_stop()

@@ -13,7 +13,7 @@ from google.protobuf.descriptor import FileDescriptor
 from google.protobuf.descriptor_pb2 import DescriptorProto, FileDescriptorProto
 from google.protobuf.descriptor_pool import Default
 
-# Registers the descriptors of error details.
+# Importing these modules lets reflection describe the messages in gRPC error details.
 from google.rpc import error_details_pb2 as _details  # noqa: F401
 from google.rpc import status_pb2 as _status  # noqa: F401
 from grpc_reflection.v1alpha import reflection, reflection_pb2
@@ -22,7 +22,7 @@ SERVICES = ("grpc.reflection.v1.ServerReflection", reflection.SERVICE_NAME)
 
 
 def methods(services: Sequence[str]) -> dict[str, grpc.RpcMethodHandler[Any, Any]]:
-    """Return the methods of either version. The two have the same wire format."""
+    """Return the reflection handlers. They serve v1 and v1alpha, which share a wire format."""
     _register_v1()
 
     def reflect(requests: Iterator[Any], context: grpc.ServicerContext) -> Iterator[Any]:

@@ -14,7 +14,8 @@ from mockdriver.server import reflection
 from mockdriver.server.threads import ServerThreads, ThreadPool
 
 NODE_KEY = "mockdriver-node"
-"""The metadata key that sends a Node RPC to another node. Its value is percent-encoded."""
+"""A request metadata key that runs a Node RPC on a node other than the socket's own. Its value is
+the percent-encoded node ID."""
 
 _NODE = "/csi.v1.Node/"
 
@@ -55,7 +56,7 @@ class Router(grpc.GenericRpcHandler):
 
 
 class CsiRouter(Router):
-    """Also routes the CSI services of a role to the current driver."""
+    """A router that also serves the current driver's CSI services, as selected by `role`."""
 
     def __init__(
         self, threads: ServerThreads, driver: Driver, node_id: str | None, role: Role

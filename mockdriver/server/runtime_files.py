@@ -14,7 +14,8 @@ from mockdriver.cloud.errors import quoted
 from mockdriver.endpoint import EndpointError
 
 MAX_READY_FILE_BYTES = 1024 * 1024
-"""A larger file cannot be a ready file, so it is never read or replaced."""
+"""An existing file at --ready-file that is larger than this is not a ready file. It is never read
+or replaced."""
 
 
 class Removable(Protocol):
@@ -92,7 +93,11 @@ def _identity(path: Path) -> tuple[int, int] | None:
 
 
 class ReadyFile(AnnouncedFile):
-    """The --ready-file. A stale one is removed early, so that a waiting client cannot read it."""
+    """The file at --ready-file, which tells clients that the server is serving.
+
+    A file left by a dead server is removed at startup, so that a waiting client does not mistake it
+    for this server's.
+    """
 
     def __init__(self, path: Path, contents: Mapping[str, Any]) -> None:
         """Check the path and remove a stale ready file. Raises EndpointError."""

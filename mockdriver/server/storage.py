@@ -1,4 +1,8 @@
-"""Opens the state file and the volumes directory in two steps: check, then modify."""
+"""Opens the state file and the volumes directory.
+
+The `Storage` constructor checks them, and `Storage.open` later modifies them. Other startup checks
+run in between, so a failed start leaves the stored data unchanged.
+"""
 
 from __future__ import annotations
 
@@ -50,7 +54,7 @@ class Storage:
                 self._claim.check()
 
     def open(self, stack: ExitStack) -> None:
-        """Apply --reset-state, and store every change until `stack` closes."""
+        """Apply --reset-state, then write every change to the state file until `stack` closes."""
         if self._persister is not None:
             with option_errors("--state", StateFileError):
                 self._persister.open()

@@ -14,10 +14,10 @@ from mockdriver.runtime import Runtime, Thread
 from mockdriver.validation.errors import plural
 
 CSI_THREADS = 1_000
-"""A CSI call occupies a thread while it is held or waits for the cloud."""
+"""The size of each CSI pool. A call keeps its thread while a fault or the cloud blocks it."""
 
 CONTROL_THREADS = 200
-"""Each waiting control RPC and each stream occupies a thread."""
+"""The size of the control API's pool. Each waiting RPC and each stream occupies a thread."""
 
 MAX_CALLS = 100_000
 """The maximum number of running and queued RPCs per pool."""
@@ -26,7 +26,8 @@ MAX_IDLE_THREADS = 32
 """The number of idle threads that each pool keeps. Extra threads exit when their RPC ends."""
 
 _STARTUP_THREADS = 32
-"""The threads required at startup. An idle server uses fewer, even with many cores."""
+"""The server refuses to start unless it can create this many threads. That is more than an idle
+server uses, even on a machine with many cores."""
 
 _log = logging.getLogger("mockdriver")
 
@@ -122,7 +123,10 @@ def _run(future: Future[Any], function: Callable[[], Any]) -> None:
 
 
 def require_threads(runtime: Runtime) -> None:
-    """Raise EndpointError if too few threads are available. gRPC would retry forever."""
+    """Raise EndpointError if the process cannot start enough threads.
+
+    Without this check, gRPC would keep trying to start its own threads forever.
+    """
     with ThreadPool(runtime, "spare", _STARTUP_THREADS) as spare:
         if not all(spare.start_thread() for _ in range(_STARTUP_THREADS)):
             raise EndpointError(
@@ -145,7 +149,8 @@ class ServerThreads:
         """Runs health checks and kubelet registration calls, which time out after one second."""
         self.reflection = ThreadPool(runtime, "reflection", 100)
         self.rejections = ThreadPool(runtime, "rejection", 1)
-        """gRPC's default pool. It runs handlers without a route, which must not block."""
+        """gRPC's default pool, which rejects calls to unknown methods and calls whose own pool is
+        full. It has one thread, so its handlers must not block."""
         self._pools: tuple[ThreadPool, ...] = tuple(vars(self).values())
 
     def start(self) -> None:
@@ -167,7 +172,10 @@ class ServerThreads:
             pool.running.set()
 
     def are_idle(self) -> bool:
-        """Return whether no CSI call is in flight. Shutdown does not wait for watchers."""
+        """Return whether no CSI call is in flight.
+
+        Other calls, such as control API streams, are ignored so that they do not delay shutdown.
+        """
         return self.csi.calls == self.lookups.calls == self.identity.calls == self.agents.calls == 0
 
     def close(self) -> None:
