@@ -181,7 +181,11 @@ async def _create_client(kubeconfig: str | None) -> _Client:
 
 
 def _token_file(auth: Any) -> Path | None:
-    """Return the ServiceAccount's token file or the user's `tokenFile`, which kr8s ignores."""
+    """Return the file that holds the bearer token, or None if there is no such file.
+
+    In a pod, this is the ServiceAccount's token. With a kubeconfig, it is the user's `tokenFile`
+    setting, which kr8s ignores.
+    """
     context = auth.active_context and auth.kubeconfig.get_context(auth.active_context)
     if not context or not context["cluster"]:
         return _SERVICE_ACCOUNT / "token"

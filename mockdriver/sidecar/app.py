@@ -81,7 +81,8 @@ class Controller:
         return task
 
     async def _refresh(self, node_id: str) -> None:
-        # Wait for the first lists, which supply the node's name and the refresh period.
+        # Wait until CSINodes and CSIDrivers have been listed once. They supply the name of the node
+        # with this ID, and the driver's refresh period.
         for informer in self._triggers:
             await informer.listed.wait()
         await asyncio.gather(*map(self._queue.refresh_now, self._queue.names_of(node_id)))

@@ -16,7 +16,8 @@ from mockdriver.sidecar.kubernetes import PERSISTENT_VOLUMES, VOLUME_ATTACHMENTS
 
 _RESOURCE_EXHAUSTED, _ = grpc.StatusCode.RESOURCE_EXHAUSTED.value
 _IN_TREE = ""
-"""A placeholder for the ID of a migrated in-tree volume, which only csi-translation-lib knows."""
+"""A placeholder for the ID of a migrated in-tree volume. Computing the real ID would require the Go
+library csi-translation-lib."""
 
 
 @dataclass(slots=True)
@@ -28,7 +29,11 @@ class _Attachment:
 
 
 class Attachments(Informer):
-    """Tracks the driver's VolumeAttachments, and publishes that the watch has not yet reported."""
+    """Tracks the volumes that Kubernetes manages on each node.
+
+    A volume is managed if it has a VolumeAttachment for this driver. The watch can lag, so the
+    proxy also calls `record` for each ControllerPublishVolume request that it forwards.
+    """
 
     def __init__(self, kubernetes: Kubernetes, driver_name: str, sync_timeout: float) -> None:
         super().__init__(kubernetes, VOLUME_ATTACHMENTS)

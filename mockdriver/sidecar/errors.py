@@ -1,4 +1,4 @@
-"""Errors that end a node lookup."""
+"""The sidecar's errors. A lookup gets a node's info from the driver and updates its CSINode."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ class LookupFailed(Exception):
 
 
 class StaleSnapshot(Exception):
-    """The inputs changed during the lookup, so its result is discarded and it starts again."""
+    """The CSINode changed, or VolumeAttachment events were lost, so the lookup must start again."""
 
 
 class ApiError(LookupFailed):

@@ -1,4 +1,4 @@
-"""Report the result of a lookup in the log and as an Event on the CSINode."""
+"""Report the result of a node info lookup in the log and as an Event on the CSINode."""
 
 from __future__ import annotations
 

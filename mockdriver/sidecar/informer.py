@@ -16,7 +16,8 @@ _FIRST_BACKOFF_SECONDS = 0.5
 _MAX_BACKOFF_SECONDS = 5.0
 
 _STABLE_WATCH_SECONDS = 1.0
-"""A watch that lasts this long has delivered its backlog. Any other watch counts as short."""
+"""A watch that stays open this long is assumed to have delivered all pending events. A watch that
+ends sooner is called short."""
 _SHORT_WATCH_DELAY_SECONDS = 2.0
 _MAX_SHORT_WATCHES = 10
 """After this many consecutive short watches without an event, the informer lists again."""
@@ -38,7 +39,8 @@ class Informer(ABC):
         self.synced = asyncio.Event()
         """Set when the watch opens after a list, and cleared when another list is needed."""
         self.caught_up = asyncio.Event()
-        """Cleared while events may be waiting on the server for the watch to resume."""
+        """Set while the informer is up to date. Cleared from an interruption of the watch until the
+        resumed watch has delivered the events that it missed."""
         self.interruptions = 0
         """The number of times that lost events forced a new list."""
         self.last_error = "the initial list has not finished"
@@ -96,7 +98,8 @@ class Informer(ABC):
             short = loop.time() - started < _STABLE_WATCH_SECONDS
             short_watches = short_watches + 1 if short and self._version == version else 0
             if short:
-                # Lookups that were waiting have been woken. Later lookups wait for the next watch.
+                # No watch is open during the delay, so new lookups must wait for the next one.
+                # Lookups that were already waiting were woken by `_mark_caught_up` above.
                 self.caught_up.clear()
                 await asyncio.sleep(_SHORT_WATCH_DELAY_SECONDS)
         raise ApiError(None, f"{short_watches} watches in a row ended immediately")

@@ -38,7 +38,7 @@ class Resource:
 
 NODES = Resource("v1", "nodes")
 PERSISTENT_VOLUMES = Resource("v1", "persistentvolumes")
-EVENTS = Resource("v1", "events", "default")  # the namespace for cluster-scoped objects
+EVENTS = Resource("v1", "events", "default")  # holds the Events of cluster-scoped objects
 CSI_NODES = Resource("storage.k8s.io/v1", "csinodes")
 CSI_DRIVERS = Resource("storage.k8s.io/v1", "csidrivers")
 VOLUME_ATTACHMENTS = Resource("storage.k8s.io/v1", "volumeattachments")
@@ -47,7 +47,8 @@ VOLUME_ATTACHMENTS = Resource("storage.k8s.io/v1", "volumeattachments")
 class Kubernetes:
     """A client of the API server. Every request raises ApiError if it fails.
 
-    Throttled requests are retried, except for watches: their callers must know about the delay.
+    Throttled requests are retried. A throttled watch raises instead, because its caller must know
+    that it is not receiving events in the meantime.
     """
 
     def __init__(self, api: ApiSession) -> None:

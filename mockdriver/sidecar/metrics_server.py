@@ -41,7 +41,10 @@ class _Server(ThreadingMixIn, WSGIServer):
 
 @contextmanager
 def serve_metrics(address: TcpAddress, registry: CollectorRegistry) -> Iterator[int]:
-    """Yield the port. An empty host means all addresses of every available IP family."""
+    """Serve metrics during the block, and yield the port that was bound.
+
+    An empty host listens on all IPv4 addresses and, if available, all IPv6 addresses.
+    """
     try:
         server = _Server(*address)
     except (OSError, UnicodeError) as error:

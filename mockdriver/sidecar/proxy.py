@@ -95,7 +95,8 @@ class Proxy(grpc.GenericRpcHandler):
         return response
 
     async def _wait_for_refresh(self, node_id: str, time_remaining: float | None) -> None:
-        # Stop waiting before the attacher's deadline, or DEADLINE_EXCEEDED would hide the error.
+        # Stop waiting before the attacher's deadline. Otherwise, the attacher would see
+        # DEADLINE_EXCEEDED instead of RESOURCE_EXHAUSTED.
         timeout = _MAX_REFRESH_WAIT_SECONDS
         if time_remaining is not None:
             timeout = min(timeout, time_remaining / 2)

@@ -12,7 +12,7 @@ from mockdriver.sidecar.events import Events
 from mockdriver.sidecar.kubernetes import CSI_NODES, NODES, Json, Kubernetes
 
 _MAX_COUNT = 2**31 - 1
-"""CSI reports an int64, and `allocatable.count` is an int32."""
+"""The largest `allocatable.count`, an int32. CSI reports an int64, so larger limits are capped."""
 
 _LABEL_ATTEMPTS = 5
 
@@ -32,7 +32,8 @@ class Reconciler:
         self._attachments = attachments
         self._events = events
         self.snapshots: dict[str, Json] = {}
-        """Pending CSINodes from the watch. Each is used once, and a retry gets the object again."""
+        """CSINodes with a pending registration, by node name, as the watch delivered them. Each
+        saves the first attempt a GET request. A retry reads the CSINode from the API server."""
 
     async def reconcile(self, node: str, *, refresh: bool) -> None:
         """Complete a pending registration or, with `refresh`, update a completed one.
