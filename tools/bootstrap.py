@@ -16,7 +16,8 @@ CACHE = Path(os.environ.get("MOCKDRIVER_CACHE") or ROOT / ".cache").resolve()
 def environment() -> dict[str, str]:
     """Return the environment for pip and Go, with a writable HOME and pip's prompts disabled.
 
-    Both keep caches in HOME, which may be unset, empty, missing or read-only.
+    pip and Go keep their caches in HOME. If it is unset, empty, missing or read-only, a directory
+    in CACHE replaces it.
     """
     variables = dict(os.environ)
     home = variables.get("HOME")

@@ -17,7 +17,8 @@ if TYPE_CHECKING:
 def rpc_module(descriptors: FileDescriptorSet, files: list[str], prefix: str) -> str:
     """Return the source of a module with one typed client class per service in `files`.
 
-    `prefix` is the package directory of files that were compiled under their bare names.
+    `prefix` is prepended to the names in `files` to form their import paths. It is their package
+    directory if protoc was given only the file names, without a directory.
     """
     modules = {
         f".{file.package}.{message.name}": (prefix if file.name in files else "")
@@ -72,7 +73,10 @@ KEYWORDS = {"Fault": "FaultFields", "CallFilter": "CallConditions"}
 """The messages whose fields the client accepts as keyword arguments, and their TypedDict names."""
 
 _NO_KEYWORDS = {"rpc", "cloud_api", "matched", "acted", "warnings"}
-"""The RPC or cloud API is a positional argument, and the others are output only."""
+"""Fields of those messages that are not keyword arguments.
+
+`rpc` and `cloud_api` are passed as a positional argument, and only the server sets the others.
+"""
 
 _TYPES = {1: "float", 3: "int", 5: "int", 8: "bool", 9: "str", 11: "Mapping[str, object]"}
 """Python types by field type number in descriptor.proto. The only message fields are maps."""
@@ -100,7 +104,7 @@ def _keywords(file: FileDescriptorProto) -> Iterator[str]:
                     if (message.name, type) == ("CallFilter", "Code"):
                         type = "CodeFilter"
                     yield f"    {field.name}: {type}"
-                    # 4 and 2 are the field numbers of `message_type` and `field`.
+                    # In descriptor.proto, 4 and 2 are the numbers of `message_type` and `field`.
                     if comment := comments.get((4, index, 2, position)):
                         yield f"    {comment!r}"
 
@@ -139,7 +143,7 @@ def _classes(file: FileDescriptorProto, modules: Mapping[str, str]) -> Iterator[
             kind = "StreamRpc" if rpc.server_streaming else "Rpc"
             path = f'"/{file.package}.{service.name}/{rpc.name}"'
             yield f"        self.{rpc.name} = {kind}(connection, {path}, {request}, {response})"
-            # 6 and 2 are the field numbers of `service` and `method`.
+            # In descriptor.proto, 6 and 2 are the numbers of `service` and `method`.
             if comment := comments.get((6, index, 2, position)):
                 yield f"        {comment!r}"
 

@@ -46,7 +46,10 @@ def with_updated_tables(text: str) -> str:
 
 
 def _keys(model: str) -> Iterable[tuple[str, ...]]:
-    """Yield a header and a row per key, except for keys that the document explains separately."""
+    """Yield a header row, and a row for each key of a scenario model.
+
+    Status codes, `wait` and `as` get no row, because the documentation explains them separately.
+    """
     definition = SCHEMA if model == "Scenario" else SCHEMA["$defs"][model]
     yield "Key", "Value", "Description"
     for key, schema in definition["properties"].items():

@@ -29,7 +29,7 @@ PROTO_FILES = sorted(
     for pattern in ("*_spec/**/*.proto", "mockdriver/**/*.proto")
     for file in ROOT.glob(pattern)
 )
-# The inputs of the editable install.
+# The inputs of the editable install. The install is repeated if any of them changes.
 PROJECT_FILES = ("pyproject.toml", "hatch_build.py", "tools/client_generator.py", *PROTO_FILES)
 # The outputs of the editable install. The install is repeated if any output is missing.
 PROJECT_OUTPUTS = (

@@ -56,7 +56,7 @@ class GoProgram:
 
     @property
     def version(self) -> str:
-        """The version of the module that contains `package`, or a digest for local source."""
+        """The pinned version, or a hash of the source for a program in this repository."""
         if self.package == self.module.path:
             return f"v0-{self.digest[:12]}"
         return self.module.module_of(self.package)[1]

@@ -23,7 +23,10 @@ STAGING = Path("staging") / "src" / "k8s.io"
 
 @dataclass(frozen=True)
 class Forks:
-    """Local source directories that replace pinned modules, by module path. Usually empty."""
+    """Local source directories that replace pinned Go modules, keyed by module path.
+
+    There are none unless --replace or --kubernetes is given.
+    """
 
     directories: dict[str, Path]
 

@@ -1,4 +1,4 @@
-"""Build the container images for real nodes: `python -m tools.node_images`.
+"""Build the images for e2e nodes that run real containers: `python -m tools.node_images`.
 
 No registry is required. The images are built from Debian packages, the project's Dockerfile and the
 e2e suite's Go programs. Unchanged images are not rebuilt. Standard library only.
@@ -33,7 +33,10 @@ DRIVER = "docker.io/library/mockdriver:dev"
 
 FIRST_RELEASE = "fbde1f3"
 FIRST_RELEASE_DRIVER = f"localhost/mockdriver:{FIRST_RELEASE}"
-"""The image that the upgrade test starts from. It is built only if git has that commit."""
+"""The driver image of the first release, which the upgrade test starts from.
+
+It is built only if the git history contains the commit FIRST_RELEASE.
+"""
 
 _AGNHOST = "localhost/agnhost:e2e"
 _BASH = "localhost/bash:e2e"
@@ -41,11 +44,13 @@ _SUITE_SUBSTITUTES = {
     "agnhost": _AGNHOST,
     "busybox": _BASH,
     "glibc-dns-testing": _BASH,
-    "nginx": _BASH,  # the tests use only this image's shell
+    # The storage tests run only a shell in the nginx image.
+    "nginx": _BASH,
 }
 """Local substitutes for the images that Kubernetes' storage suite uses."""
 
-_PACKAGES = ("media-types", "python3-venv")  # without media-types, apt installs perl
+# media-types satisfies a dependency of Python for which apt would otherwise install perl.
+_PACKAGES = ("media-types", "python3-venv")
 _EXCLUDED_PATHS = ("/usr/share/doc/*", "/usr/share/locale/*", "/usr/share/man/*")
 _CERTIFICATES = Path("/etc/ssl/certs/ca-certificates.crt")
 _PIP_NETWORK_SETTINGS = {"extra-index-url", "index-url", "proxy", "trusted-host"}
@@ -82,11 +87,14 @@ _BASH_FILE = f"""\
 FROM {DEBIAN}
 RUN ln -sf bash /bin/sh
 """
-"""The suite's scripts use features that Debian's /bin/sh lacks."""
+"""An image whose /bin/sh is bash. The storage suite's scripts do not run in Debian's default sh."""
 
 
 def main(command_of: Callable[[str], list[str]] = lambda name: [str(BINARIES / name)]) -> None:
-    """Build and unpack all images. `command_of` returns the binary and flags of a sidecar."""
+    """Build all images and import them into the containerd root directory UNPACKED.
+
+    `command_of` takes a sidecar's name, and returns the path of its binary followed by its flags.
+    """
     with file_lock("node-images"):
         started = time.monotonic()
         IMAGES.mkdir(parents=True, exist_ok=True)
@@ -100,7 +108,9 @@ def main(command_of: Callable[[str], list[str]] = lambda name: [str(BINARIES / n
         }
         with tempfile.TemporaryDirectory() as release:
             if extract_first_release(Path(release)):
-                # The image does not use dev.lock, but an older copy would rebuild the pip layers.
+                # The Dockerfile copies all of requirements/ before it runs pip, but does not use
+                # dev.lock. Copying the current dev.lock lets this build reuse the cached pip
+                # layers.
                 shutil.copy(ROOT / "requirements/dev.lock", Path(release, "requirements"))
                 file = Path(release, "Dockerfile").read_text(encoding="utf-8")
                 built[FIRST_RELEASE_DRIVER] = _build(FIRST_RELEASE_DRIVER, Path(release), file)
@@ -179,7 +189,9 @@ def _suite_image_aliases() -> dict[str, str]:
     listed = _run(str(BINARIES / "storage.test"), "--list-images").split()
     return {
         name: _SUITE_SUBSTITUTES[short]
-        for name in sorted(listed)  # the order is random, and the result is part of a cache key
+        # Sort the names: the suite lists them in random order, and `_unpack` compares the result
+        # with that of the previous run.
+        for name in sorted(listed)
         if (short := name.rpartition("/")[2].partition(":")[0]) in _SUITE_SUBSTITUTES
     }
 
@@ -193,10 +205,11 @@ def _unpack(built: dict[str, str], aliases: dict[str, str]) -> None:
     changed = [image for image, id in built.items() if id not in previous] or list(built)
     with tempfile.TemporaryDirectory(dir=IMAGES) as archives:
         for number, image in enumerate(changed):
-            # Unlike an OCI layout, this format does not compress the layers.
+            # Export as docker-archive, which unlike an OCI layout does not compress the layers.
             _buildah("push", "--quiet", image, f"docker-archive:{archives}/{number}.tar:{image}")
         _write_stamp(UNPACKED, "")
-        if not previous:  # the first import, or the last one was interrupted
+        # No stamp means a first import or an interrupted one, so start from an empty directory.
+        if not previous:
             shutil.rmtree(UNPACKED, ignore_errors=True)
         unshare = ("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
         names = [argument for name, image in aliases.items() for argument in (image, name)]

@@ -1,7 +1,7 @@
 """Prepare this machine for the tests that make real mounts: `python -m tools.real_mounts`.
 
-Installs the mkfs programs. If the machine does not allow mounts, prints the pytest options that
-deselect those tests instead. Standard library only.
+If the machine allows mounts, this installs the mkfs programs. Otherwise, it prints the pytest
+options that deselect those tests. Standard library only.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
-"""Prepare this machine for nodes that run containers: `python -m tools.real_node`.
+"""Prepare this machine for e2e nodes that run real containers: `python -m tools.real_node`.
 
-As root with apt-get, installs the required Debian packages. If a requirement is still not met,
-prints it and exits with code 1. Standard library only.
+When run as root on a machine with apt-get, this installs the required Debian packages. If a
+requirement is still not met, it prints the requirement and exits with code 1. Standard library
+only.
 """
 
 from __future__ import annotations
