@@ -62,7 +62,8 @@ class ForkedProcess:
 def _run(arguments: Sequence[str], directory: Path, variables: Mapping[str, str]) -> None:
     """Set up the child's working directory, environment and standard streams, and run the CLI."""
     os.chdir(directory)
-    for name in os.environ.keys() - variables.keys() - {"GRPC_VERBOSITY"}:  # set on import
+    # Keep GRPC_VERBOSITY, which mockdriver.cli set when the parent imported it.
+    for name in os.environ.keys() - variables.keys() - {"GRPC_VERBOSITY"}:
         del os.environ[name]
     os.environ.update(variables)
     for target_fd, path, flags in (

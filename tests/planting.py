@@ -1,4 +1,8 @@
-"""Plants bugs in the product, to check that stories and state machines detect them."""
+"""Patches deliberate bugs into mockdriver, to check that the tests detect them.
+
+The tests being checked are stories and Hypothesis state machines. A `Plant` is a function that
+applies one bug with pytest's monkeypatch.
+"""
 
 from __future__ import annotations
 

@@ -73,7 +73,10 @@ class ServerHandle:
         return self.exit_code()
 
     def wait_until_ready(self) -> None:
-        """Wait for the ready line. Fails if the process exits first."""
+        """Wait until the server prints its first line, which says that it is ready.
+
+        Fails if the process exits first.
+        """
         ready = wait_until(
             lambda: "\n" in self.stdout() or self.process.poll() is not None, "the ready line"
         )
@@ -131,7 +134,9 @@ def _process(
     with (directory / "stdout").open("wb") as out, (directory / "stderr").open("wb") as log:
         if stdout is None and "PYTHONIOENCODING" not in variables:
             process = ForkedProcess(arguments, directory, variables)
-        else:  # Python configures its standard streams at startup, so start a new interpreter.
+        else:
+            # A forked process cannot apply `stdout` or PYTHONIOENCODING, because Python configures
+            # its standard streams at startup. Start a new interpreter instead.
             process = subprocess.Popen(
                 [sys.executable, "-m", "mockdriver", *arguments],
                 cwd=directory,

@@ -1,4 +1,4 @@
-"""Checks that the fault state machine detects bugs planted in the engine."""
+"""Checks that the tests in test_state_machine.py detect bugs planted in the fault engine."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def skip_reason_ignoring_times(state: FaultState, number: int) -> str | None:
 
 
 def choose_counting_only_triggers(faults: FaultEngine, call: Any) -> FaultState | None:
-    """Choose a fault, but count the call as matched only if the fault triggers."""
+    """A planted bug: a matching call counts as matched only if the fault also triggers on it."""
     for state in faults._by_target.get(call.rpc, ()):
         if state.mismatch(call) is None and state.skip_reason(state.matched + 1) is None:
             state.matched += 1

@@ -131,8 +131,9 @@ def test_csi_sanity_passes_with_custom_options_and_secrets_stay_out_of_logs(
         assert "hunter2" not in server.log() + server.stdout()
 
 
-# CREATE_DELETE_VOLUME stays on, because csi-sanity creates volumes even without it. It also creates
-# snapshots whenever LIST_SNAPSHOTS or GET_SNAPSHOT is on.
+# Each case lists the capabilities to disable. No case disables CREATE_DELETE_VOLUME, because
+# csi-sanity creates volumes even without it. Likewise, csi-sanity creates snapshots whenever
+# LIST_SNAPSHOTS or GET_SNAPSHOT is on, so both are disabled along with CREATE_DELETE_SNAPSHOT.
 @pytest.mark.parametrize(
     "capabilities",
     [

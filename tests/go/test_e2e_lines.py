@@ -1,7 +1,7 @@
 """Go programs can parse the log lines of `--log-format kubernetes-e2e`.
 
-tools/go/e2e-lines compares each line with encoding/json's output for the same call. It also parses
-the line as Kubernetes' e2e suite does, and decodes it into the CSI types.
+The checker, tools/go/e2e-lines, compares each line with encoding/json's output for the same call.
+It also parses the line as Kubernetes' e2e suite does, and decodes it into the CSI types.
 """
 
 from __future__ import annotations

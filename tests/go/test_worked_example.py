@@ -74,7 +74,7 @@ def test_topology_is_the_same_in_both_flows(client: GoClient) -> None:
         "topology.mock.csi.example.com/zone": "region-1a",
         "topology.mock.csi.example.com/region": "region-1",
     }
-    # 23 minus two out-of-band disks: the boot disk and the manual disk.
+    # 21 = the node's limit of 23 - 2 non-CSI disks (vol-boot and vol-manual).
     assert from_node["maxVolumesPerNode"] == "21"
 
 

@@ -13,7 +13,7 @@ EPOCH_SECONDS = 1_767_225_600.0
 
 
 def detailed_call() -> Entry:
-    """Return a failed call with a secret, faults, a note and a cloud call."""
+    """Return a failed call with a secret, faults, a spec violation and a cloud call."""
     recorder = SmallJournal()
     recorder.begin()
     recorder.runtime.advance(1.25)

@@ -110,7 +110,8 @@ class RingMachine(RuleBasedStateMachine):
         subscriber = data.draw(st.sampled_from(self.subscribers))
         entries, missed = subscriber.take()
         actual = [(entry.sequence, entry.ended) for entry in entries]
-        assert actual == subscriber.expected[missed:]  # events of large calls may be dropped
+        # A journal over its byte limit also drops its oldest events. `missed` counts those.
+        assert actual == subscriber.expected[missed:]
         subscriber.expected.clear()
 
     @precondition(lambda self: self.subscribers)

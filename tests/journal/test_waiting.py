@@ -176,7 +176,7 @@ def test_wait_rejects_a_count_outside_the_journal_capacity(count: int) -> None:
 
 
 class _SlowCaller(CallContext):
-    """A caller that runs `make_calls` just before it first reads events, so it falls behind."""
+    """A waiting client that falls behind: `make_calls` runs before it first reads events."""
 
     def __init__(self, runtime: VirtualRuntime, make_calls: Callable[[], None]) -> None:
         super().__init__(runtime)
@@ -199,7 +199,9 @@ def test_wait_discards_stale_running_calls_after_missing_events(
     def make_calls() -> None:
         recorder.call()
         recorder.call()
-        recorder.end(first)  # this event is missed, and the entry was already dropped
+        # The waiter falls too far behind to read this event, and the journal has already dropped
+        # `first`. The waiter must still stop counting it as running.
+        recorder.end(first)
         recorder.begin(b"", "Probe")
 
     caller = _SlowCaller(runtime, make_calls)

@@ -209,7 +209,7 @@ def test_watching_does_not_advance_the_virtual_clock() -> None:
         spin_until(lambda: len(runtime._waiters) == 1)
         waiter = runtime.start(wait_an_hour, "waiter")
         spin_until(lambda: len(runtime._waiters) == 2 or runtime.now() > 0)
-        # This block counts as running work, so the clock must not advance.
+        # The clock stands still while any thread is busy, and `working()` marks this one as busy.
         assert runtime.now() == 0
         caller.cancel()
     join_all(watcher, waiter)

@@ -11,14 +11,20 @@ from tests.csi_spec.facts import FACTS_DIRECTORY, compiled_facts, differences, p
 
 
 def published() -> dict[str, Any]:
-    """Return the facts of k8s.io/kubelet v0.37.2, pkg/apis/pluginregistration/v1."""
+    """Return a JSON description of the kubelet's API: its services, messages and fields.
+
+    It describes pkg/apis/pluginregistration/v1 in k8s.io/kubelet v0.37.2.
+    """
     text = (FACTS_DIRECTORY / "kubelet-registration-v1.json").read_text(encoding="utf-8")
     document: dict[str, Any] = json.loads(text)
     return document
 
 
 def compiled() -> dict[str, str]:
-    """Return the compiled facts, except the file name, which is not part of the wire format."""
+    """Return a description of each service, message and field in our compiled proto.
+
+    The file name is left out, because it is not part of the wire format.
+    """
     facts = compiled_facts(pluginregistration_pb2.DESCRIPTOR)
     assert facts.pop("file") == "kubelet_spec/pluginregistration.proto"
     return facts

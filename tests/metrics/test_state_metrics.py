@@ -1,4 +1,4 @@
-"""Gauges of the current state: slots, slot users, volume limits and calls in flight."""
+"""Gauges of the current state: attachment slots and their use, volume limits, calls in flight."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class Scraper:
         return self._registry.get_sample_value(name, DRIVER | labels)
 
     def users(self, node_id: str) -> dict[str, float | None]:
-        """Return an instance's used slots by kind of user."""
+        """Return an instance's used slots by what occupies them, such as `boot` or `csi`."""
         return {
             user: self.value("csi_mock_node_slot_users", node_id=node_id, user=user)
             for user in USERS
@@ -66,7 +66,7 @@ def test_gpus_and_local_disks_use_slots() -> None:
 
 def test_used_slots_are_reported_per_instance_and_device_kind(scraper: Scraper) -> None:
     assert scraper.users("i-1") == {"boot": 1, "network_interface": 2, "csi": 8, "out_of_band": 1}
-    # Neither its boot disk nor its interfaces use slots.
+    # On i-2's instance type, neither the boot disk nor network interfaces use slots.
     assert scraper.users("i-2") == {"boot": 0, "network_interface": 0, "csi": 0, "out_of_band": 2}
 
 

@@ -45,7 +45,7 @@ def build(root: Path) -> None:
     """Run the build stage, with `root` as the image's root directory."""
     context, source = copy_to(root / "context"), root / "src"
     (root / "opt").mkdir()
-    # The current environment already has the build tools.
+    # Reuse the current virtual environment as /opt/build, because it already has the build tools.
     (root / "opt" / "build").symlink_to(sys.prefix)
     # Do not pass on PYTHONPATH and similar variables.
     inherited = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}

@@ -62,7 +62,8 @@ def test_changed_proto_is_recompiled_in_the_same_environment(clone: Clone) -> No
 
 def test_old_python_is_rejected_with_a_one_line_error(tmp_path: Path) -> None:
     old = tmp_path / "old-python"
-    old.write_text("#!/bin/sh\nexit 1\n")  # an old Python fails the version check
+    # This script stands in for an old Python, which exits with 1 in the version check.
+    old.write_text("#!/bin/sh\nexit 1\n")
     old.chmod(0o755)
 
     result = subprocess.run(

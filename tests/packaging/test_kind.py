@@ -1,4 +1,4 @@
-"""The kind configurations."""
+"""The configuration files for kind (Kubernetes in Docker) in deploy/."""
 
 import yaml
 

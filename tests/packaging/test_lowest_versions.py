@@ -27,7 +27,7 @@ def python(environment, tmp_path_factory):
 
 @pytest.fixture
 def add(python, environment, tmp_path):
-    """Install mockdriver, and check that no other package changes."""
+    """Return a function that installs mockdriver and asserts that no other package changes."""
 
     def packages():
         return set(python.parents[1].glob("lib/*/site-packages/*.dist-info"))
@@ -75,7 +75,10 @@ def statements(path):
 
 @pytest.mark.packaging
 def test_oldest_supported_protoc_generates_identical_stubs(python, tmp_path):
-    """The build removes protobuf's version checks, which is safe only if the stubs match."""
+    """The build removes the checks that reject a protobuf or gRPC runtime older than protoc.
+
+    That is safe only if the oldest supported protoc generates the same code.
+    """
     for protos in PROTOS:
         package = ROOT / protos.directory
         root = package if protos.use_bare_names else ROOT
@@ -88,7 +91,10 @@ def test_oldest_supported_protoc_generates_identical_stubs(python, tmp_path):
 
 
 def test_only_the_descriptors_module_uses_is_repeated():
-    """protobuf 5 lacks `is_repeated`, and most tests run on protobuf 7 only."""
+    """protobuf 5 lacks `FieldDescriptor.is_repeated`, so only descriptors.py may use it.
+
+    Other tests would miss a use elsewhere, because most of them run only on protobuf 7.
+    """
     files = (ROOT / "mockdriver").rglob("*.py")
 
     assert [file.name for file in files if ".is_repeated" in file.read_text()] == ["descriptors.py"]

@@ -42,7 +42,8 @@ def test_missing_packages_are_installed_with_apt(
     apt_get.write_text(f'#!/bin/sh\necho "$@" >>{arguments}\n', encoding="utf-8")
     apt_get.chmod(0o755)
 
-    assert real_node.main() == 1  # this apt-get installs nothing
+    # The fake apt-get only records its arguments, so the programs are still missing.
+    assert real_node.main() == 1
 
     assert "buildah containerd " in arguments.read_text(encoding="utf-8")
     assert "cannot run containers on this machine: missing buildah" in capsys.readouterr().err

@@ -1,4 +1,4 @@
-"""A user's tests. test_lowest_versions.py runs them against the installed package."""
+"""Sample tests as a user would write them, which test_lowest_versions.py runs on the wheel."""
 
 import json
 import subprocess

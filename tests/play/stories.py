@@ -34,7 +34,10 @@ def load_story(steps: str, cloud: str = SMALL, driver: str = "{}") -> LoadedScen
 def play_steps(
     steps: str, cloud: str = SMALL, driver: str = "{}", *, short_deadlines: int = 0
 ) -> list[StepResult]:
-    """Play the steps and return their results. The first `short_deadlines` steps get 1 second."""
+    """Play the steps and return their results.
+
+    In the first `short_deadlines` steps, CSI calls have a deadline of 1 second instead of 60.
+    """
     story = play(load_story(steps, cloud, driver))
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(session, "DEADLINE_SECONDS", 1.0)

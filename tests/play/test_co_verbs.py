@@ -49,7 +49,10 @@ THROTTLED = """
     instances: [{id: i-1}]
     api: {describe_instances: {burst: 1, per_second: 0.02}}
 """
-"""Allows one call, then one every 50 seconds, which is longer than the driver's retries last."""
+"""A cloud whose rate limit allows one describe_instances call every 50 seconds.
+
+The driver stops retrying sooner than that, so a throttled RPC fails with UNAVAILABLE.
+"""
 
 
 def test_register_retries_until_the_rate_limit_allows_a_call() -> None:

@@ -1,4 +1,7 @@
-"""A story assertion that has no calls to check fails or warns, on private and remote servers."""
+"""A story assertion fails or warns if it checks nothing, or if the journal lost the calls it needs.
+
+The stories run both on an in-process server (`private`) and on one in another process (`remote`).
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,11 @@ def endpoint():
 
 @pytest.fixture(params=["private", "remote"])
 def verdicts(request, monkeypatch):
-    """Return a function that plays setup steps and assertions, and classifies each assertion."""
+    """Return a function that plays setup steps followed by assertion steps.
+
+    For each assertion, it returns a verdict (`passes`, `warns` or `fails`) and the messages. If the
+    story does not load, the only verdict is `invalid`.
+    """
     monkeypatch.setattr(
         targets, "make_server", partial(targets.make_server, journal_size=JOURNAL_SIZE)
     )
@@ -83,7 +90,9 @@ LOWER_BOUNDS = [
 @pytest.mark.parametrize("event", EVENTS)
 def test_assertions_do_not_pass_wrongly_after_the_journal_loses_a_call(verdicts, event):
     starts_window = event not in ("overflow", "restart")
-    # The other events also remove the volume, so its name in the filter is unknown.
+    # Clearing the calls, a reset, a load and a restart that loses state each start a new window:
+    # the range of calls that assertions check by default. All but `clear` also remove the volume
+    # `data`, so a filter that names it causes a warning.
     in_new_window = "passes" if event == "clear" else "warns"
     expected = {
         **{item % f"{MATCH}, after: start": "fails" for item in UPPER_BOUNDS},

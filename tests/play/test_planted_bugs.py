@@ -33,7 +33,10 @@ def do_nothing(*arguments: Any, **keywords: Any) -> None:
 
 
 def register_from_node_info(node: Any, controller: Any, records: Any, call: Any, pause: Any) -> Any:
-    """Register with the limit and topology from NodeGetInfo, which a CO must ignore."""
+    """A planted CO bug: register a node with the limit and topology from NodeGetInfo.
+
+    A CO that sets `controller_get_node_info` must ignore those fields of the response.
+    """
     result = call(node.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest(controller_get_node_info=True))
     if not result.ok:
         return registration.Lookup(result)

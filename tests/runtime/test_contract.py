@@ -1,4 +1,4 @@
-"""Behavior that all three runtimes share."""
+"""Behavior that WallRuntime, VirtualRuntime and SeededRuntime share."""
 
 from __future__ import annotations
 

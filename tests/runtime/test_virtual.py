@@ -1,4 +1,7 @@
-"""VirtualRuntime skips ahead to the next deadline when all work is waiting."""
+"""VirtualRuntime's clock skips ahead to the next deadline when no work is active.
+
+Active work is a `runtime.working()` block whose thread is not blocked in `runtime.wait`.
+"""
 
 from __future__ import annotations
 

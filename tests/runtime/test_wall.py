@@ -1,4 +1,4 @@
-"""WallRuntime uses real time, which these tests advance instead of sleeping."""
+"""WallRuntime follows real time. These tests call `advance` on its clock instead of sleeping."""
 
 from __future__ import annotations
 

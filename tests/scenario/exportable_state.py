@@ -9,7 +9,11 @@ from mockdriver.cloud import Attachment, Cloud, DiskSnapshot, Transition
 
 
 def exportable_state(cloud: Cloud) -> dict[str, Any]:
-    """Return the cloud's state. Values that a file cannot represent are normalized as in export."""
+    """Return the cloud's state in a form that an export and a reload must leave unchanged.
+
+    Values that a scenario file cannot represent are adjusted as the export adjusts them. For
+    example, a pending transition is reduced to its remaining time.
+    """
     snapshot = cloud.snapshot()
     store = snapshot.store
     region = store.region

@@ -18,7 +18,7 @@ from tests.seeded_runtime import SeededRuntime
 
 
 def cloud_of(text: str) -> Cloud:
-    """Return the cloud of a file, or of a `cloud` section alone."""
+    """Build a cloud. Multi-line `text` is a whole scenario, and one line is its `cloud` section."""
     return build(loads(text if "\n" in text else f"scenario: x\ncloud: {text}"), VirtualRuntime())
 
 

@@ -1,4 +1,4 @@
-"""Names that CSI forbids are accepted with a warning."""
+"""Driver names, topology keys and zones that the CSI spec forbids are accepted with a warning."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def test_names_of_shipped_scenarios_are_valid(name: str) -> None:
         "driver: {topology_keys: {zone: zone}}",
         f"driver: {{name: {'n' * 63}, topology_keys: {{zone: {'p' * 63}/{'N' * 63}}}}}",
         f"cloud: {{zones: [A_b.c-1, {'z' * 63}]}}",
-        # The region is not reported, so its name does not matter.
+        # Without a topology key for the region, the driver never reports the name "a b".
         "driver: {topology_keys: {zone: zone}}\ncloud: {region: a b, default_zone: a}",
     ],
 )

@@ -1,4 +1,8 @@
-"""Validation stops at the error limit, and neither aliases nor counts multiply its work."""
+"""Validation of a large invalid scenario stays cheap.
+
+It stops after MAX_ERRORS errors, and does not expand YAML aliases or fields such as `count: 50000`
+to find errors.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,10 @@ KEYS = ", ".join(f"size_gi{n}: 1" for n in range(30))
 
 
 def calls_while_refusing(text, monkeypatch, module, function):
-    """Return the arguments of each call to a function, and the file's errors."""
+    """Load an invalid scenario while recording the calls to `module.function`.
+
+    Returns the arguments of each call, and the validation errors.
+    """
     calls, original = [], getattr(module, function)
     monkeypatch.setattr(module, function, lambda *args: calls.append(args) or original(*args))
     with pytest.raises(ScenarioErrors) as raised:

@@ -1,4 +1,7 @@
-"""Real instance types resolve on demand, with the limits of the real drivers."""
+"""A scenario can use AWS, GCP and Azure instance types without defining them.
+
+Each type has the volume limit that the provider's real CSI driver reports.
+"""
 
 import pytest
 
@@ -15,7 +18,8 @@ def warnings(driver):
     return [str(item) for item in driver.control_server.loaded.warnings]
 
 
-# NodeGetInfo's limit with a boot disk and two network interfaces.
+# `expected` is the max_volumes_per_node that NodeGetInfo reports for an instance with a boot disk
+# and two network interfaces.
 @pytest.mark.parametrize(
     ("provider", "type_", "expected"),
     [

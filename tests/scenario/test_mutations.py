@@ -27,7 +27,8 @@ LINE = re.compile(r"f:[1-9][0-9]*:[1-9][0-9]*: \S.*: \S.*")
 TRUNCATION_NOTICE = re.compile(r"f: too many errors; validation stopped")
 JARGON = re.compile(r"dict\b|NoneType|Traceback|valid string|Field required")
 
-# Replacement values: scalars, tags, anchors, aliases, collections, and pieces of syntax
+# Text to substitute for a YAML value: scalars, tags, anchors, aliases, collections and stray
+# syntax.
 VALUES = (
     *("", "~", "5", "-1", "1.5", "0x10", "true", "no", ".nan", "-.inf", "1e999", "9" * 30),
     *("x", '""', "'x", '"x', '"\\ud800"', '"\\UFFFFFFFF"', "2026-11-30", "\x7f", "\x00", "\t"),

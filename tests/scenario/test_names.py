@@ -1,4 +1,4 @@
-"""The names that scenarios accept match those of gRPC and the driver."""
+"""Scenarios accept the same capabilities, status codes and reply modes as the driver and gRPC."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Plants bugs in the export code to prove that ExportMachine detects them."""
+"""Plants bugs in the export code, to check that the tests in test_cloud_data.py detect them."""
 
 from __future__ import annotations
 

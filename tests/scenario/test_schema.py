@@ -21,7 +21,11 @@ def problems(value, schema):
 
 
 def data_of(text: str) -> Any:
-    """Parse YAML as an editor does. Null becomes {}, or is dropped where it means no limit."""
+    """Parse a scenario with a plain YAML parser, for validation against the JSON schema.
+
+    A null value becomes {}. The exceptions are `effective_limit` and `slots`, where null means no
+    limit, so the key is dropped.
+    """
 
     def normalize(value: Any) -> Any:
         if isinstance(value, dict):

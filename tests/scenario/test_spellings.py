@@ -1,4 +1,7 @@
-"""Alternative spellings mean the same as the canonical ones, and nothing is silently misread."""
+"""Alternative spellings of scenario keys and values mean the same as the canonical ones.
+
+None of them is silently read as something else.
+"""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Runs a server in the test's process, which avoids the cost of starting one."""
+"""Runs a server in the test's process, which avoids the cost of starting a subprocess."""
 
 from __future__ import annotations
 

@@ -41,7 +41,11 @@ def make_scenario(volumes: int, *, held: bool) -> str:
 
 
 def start_calls(clients: list[CsiClient], volumes: int) -> list[Any]:
-    """Start one publish per volume across many nodes, and as many lookups of another node."""
+    """Start two calls per volume, and return their futures.
+
+    The ControllerPublishVolume calls are spread over NODES nodes. The ControllerGetNodeInfo calls
+    all look up one extra node, to which nothing is published.
+    """
     request = csi_pb2.ControllerGetNodeInfoRequest(node_id=f"i-{NODES + 1}")
     calls: list[Any] = []
     for number in range(1, volumes + 1):

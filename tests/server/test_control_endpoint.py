@@ -70,7 +70,8 @@ def test_separate_control_socket_is_served_and_watched(serve: Serve) -> None:
         assert control.instances() == 2
         assert control.server().control_endpoint == f"unix://{control_socket}"
         assert is_ready(csi)
-        # Stopping the clock must not stop the socket watcher, which has its own clock.
+        # The server must notice the removal of its socket, below, even while the simulated clock is
+        # stopped. The thread that watches the sockets has its own clock.
         clock = state_pb2_grpc.ClockStub(control.channel)
         clock.StopClock(state_pb2.StopClockRequest(), timeout=TIMEOUT_SECONDS)
     assert get_cloud_status(server.path) == "UNIMPLEMENTED"

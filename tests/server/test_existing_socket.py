@@ -57,7 +57,8 @@ def another_listener(path: Path, backlog: int = 5) -> Iterator[None]:
 def as_nobody() -> Iterator[None]:
     """Drop root privileges, if any, for the duration of the block.
 
-    Root can write anywhere. The real user ID must change too, because os.access checks it.
+    Permission tests need this, because root can write anywhere. The real user ID must change as
+    well as the effective one, because os.access checks the real one.
     """
     if os.getuid() != 0:
         yield

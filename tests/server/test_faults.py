@@ -1,4 +1,4 @@
-"""Fault injection through a real server, and its isolation from other clients."""
+"""Fault injection through a real server. A delayed or held call does not block other calls."""
 
 from __future__ import annotations
 
@@ -96,7 +96,9 @@ def test_maximum_length_fault_message_reaches_the_client(serve: Serve, message: 
     fault = {"rpc": "ControllerGetNodeInfo", "code": "ABORTED", "message": message}
     server = serve(scenario=scenario(fault))
     with server.connect() as client:
-        for _ in range(20):  # Above its soft metadata limit, gRPC rejects responses at random.
+        # Repeat the call, because gRPC rejects only a random share of the responses that exceed its
+        # soft limit on metadata size.
+        for _ in range(20):
             result = call(client.controller.ControllerGetNodeInfo, GET_INFO)
             assert (result.code, result.message) == ("ABORTED", message)
 

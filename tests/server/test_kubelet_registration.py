@@ -1,4 +1,4 @@
-"""Kubelet plugin registration: planning, the registration socket and its lifecycle."""
+"""Kubelet plugin registration: which sockets are created, what they report, and their lifecycle."""
 
 from __future__ import annotations
 
@@ -53,12 +53,12 @@ HOSTILE_IDS = [
 
 
 def single_endpoint_plan(role: Role = Role.ALL, node_id: str | None = "i-1") -> ListeningPlan:
-    """Return a plan with only a main endpoint."""
+    """Return the socket layout of a server that has only its main CSI socket."""
     return ListeningPlan(Path("/run/csi.sock"), role, node_id)
 
 
 def multi_node_plan(*node_ids: str) -> ListeningPlan:
-    """Return a plan with a controller endpoint and a socket per node."""
+    """Return the socket layout of a server with a controller socket and one socket per node."""
     sockets = {id: Path(f"/run/nodes/{index}.sock") for index, id in enumerate(node_ids)}
     return ListeningPlan(Path("/run/csi.sock"), Role.CONTROLLER, "i-1", sockets, Path("/run/nodes"))
 
@@ -268,7 +268,10 @@ def test_registration_socket_replaced_by_another_process_is_kept_and_logged_once
 
 
 class Spy:
-    """An announcement that records whether the CSI socket is serving when it opens and closes."""
+    """Stands in for a registration socket, to observe when the server opens and closes it.
+
+    At both moments, it records whether the CSI socket is serving.
+    """
 
     def __init__(self, csi_socket: Path) -> None:
         self.events: list[tuple[str, bool]] = []

@@ -1,4 +1,4 @@
-"""A running server imports nothing, because an import fails when file descriptors run out."""
+"""A server imports no module after startup, because imports fail when file descriptors run out."""
 
 import grpc
 

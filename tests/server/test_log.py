@@ -119,7 +119,8 @@ def test_unread_log_blocks_neither_calls_nor_shutdown(tmp_path: Path) -> None:
             assert b"is ready" in process.stdout.readline()
             with CsiClient(path) as client:
                 request = csi_pb2.DeleteVolumeRequest(volume_id="v" * 128)
-                for _ in range(400):  # a pipe holds 64 KB
+                # Log more than the 64 KB that a pipe can hold.
+                for _ in range(400):
                     call(client.controller.DeleteVolume, request)
             process.terminate()
 

@@ -27,7 +27,8 @@ def _own_mounts() -> Iterator[None]:
 def start(state: Path, *flags: str) -> AbstractContextManager[ServerHandle]:
     """Start a server in this process's mount namespace.
 
-    Setting PYTHONIOENCODING bypasses the fork server, which may be in another namespace.
+    Setting PYTHONIOENCODING makes `serving` start a new interpreter. By default, it forks the
+    server from a helper process, which may be in another mount namespace.
     """
     return serving(
         *("--state", state, "--node-mounts", "bind", "--capability", "STAGE_UNSTAGE_VOLUME=off"),

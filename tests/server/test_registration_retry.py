@@ -1,4 +1,7 @@
-"""A failed registration gets a new socket, because kubelets before 1.36 try each one only once."""
+"""After a failed registration, the server recreates its registration socket.
+
+This triggers a retry. Kubelets before 1.36 try each socket only once.
+"""
 
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -28,7 +31,8 @@ class Node:
     def has_new_socket_after(self, seconds):
         before = self.socket.path.with_name("before")
         before.unlink(missing_ok=True)
-        before.hardlink_to(self.socket.path)  # so that a new socket cannot reuse the inode
+        # Keep a hard link to the current socket, so that a new socket cannot reuse its inode.
+        before.hardlink_to(self.socket.path)
         self.clock.advance(seconds)
         self.socket.maintain()
         return not before.samefile(self.socket.path)

@@ -35,7 +35,7 @@ def options() -> list[Any]:
         parameters += [
             pytest.param(name, option, id=f"{name} {max(option.opts, key=len)}")
             for option in command.params
-            # ctl reads its endpoint variables on connecting, because they depend on the service.
+            # Skip `ctl --endpoint`, which reads the variables in ctl's ENDPOINT_VARIABLES.
             if isinstance(option, click.Option) and (name, option.name) != ("ctl", "endpoint")
         ]
     return parameters
@@ -47,7 +47,7 @@ def test_every_flag_has_an_environment_variable(command: str, option: click.Opti
 
     flag = next(name[2:] for name in option.opts if name.startswith("--"))
     flag = flag.replace("-", "_").upper()
-    # The name includes the command if another command uses the flag differently.
+    # The variable's name includes the command if another command uses the flag differently.
     allowed = {f"MOCKDRIVER_{flag}", f"MOCKDRIVER_{command.upper()}_{flag}"}
     assert allowed & set(names or ())
 
@@ -176,7 +176,8 @@ def test_disabled_capability_is_neither_advertised_nor_implemented(serve: Serve)
         result = call(client.controller.ControllerGetNodeInfo, request)
         assert result.code == "UNIMPLEMENTED"
         assert "controller.GET_NODE_INFO" in result.message
-        # Without the capability, the node ignores the request's flag and returns full information.
+        # Without NODE_INFO_FROM_CONTROLLER, NodeGetInfo ignores `controller_get_node_info` and
+        # returns its full response, including the volume limit.
         flagged = csi_pb2.NodeGetInfoRequest(controller_get_node_info=True)
         info = call_ok(client.node.NodeGetInfo, flagged)
         assert info == call_ok(client.node.NodeGetInfo, csi_pb2.NodeGetInfoRequest())

@@ -50,7 +50,8 @@ def test_call_in_flight_finishes_within_the_grace_period(serve: Serve) -> None:
         publishing = begin_publish(client, "vol-1", "i-1")
         wait_until(lambda: published_ids(client, "i-1"), "the publish to start")
 
-        # Two simultaneous signals, such as `timeout` sends, count as one.
+        # Two signals that arrive together, as from timeout(1), count as one, so they must not cut
+        # the grace period short. SIGSTOP and SIGCONT make SIGTERM and SIGINT arrive together.
         for number in (signal.SIGSTOP, signal.SIGTERM, signal.SIGINT, signal.SIGCONT):
             server.send(number)
 

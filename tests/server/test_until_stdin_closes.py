@@ -31,7 +31,7 @@ server.stdout.readline()
 print(server.pid, flush=True)
 threading.Event().wait()
 """
-"""Starts a server from a short-lived thread, and prints its PID once it is ready."""
+"""A script that starts a server from a short-lived thread, and prints its PID once it is ready."""
 
 
 @contextmanager

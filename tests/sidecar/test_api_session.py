@@ -16,7 +16,10 @@ pytestmark = pytest.mark.filterwarnings("ignore::ResourceWarning")
 
 
 class Server:
-    """An API server that accepts one token. Requests for `held` block until `release` is set."""
+    """An API server that accepts only the bearer token in `token`.
+
+    For a URL that contains `/held`, it withholds the response body until `release` is set.
+    """
 
     def __init__(self, directory):
         self.kubeconfig = directory / "kubeconfig"

@@ -1,4 +1,7 @@
-"""Watch failures and event orders that a real API server does not produce on demand."""
+"""The sidecar's VolumeAttachment watch, against a fake API server.
+
+The fake produces watch failures and event orders that a real one cannot produce on demand.
+"""
 
 import asyncio
 import json
@@ -27,7 +30,7 @@ def attachment(volume, attacher="driver"):
 
 
 class ApiServer:
-    """Replaces ApiSession. A list page has one item, and a PersistentVolume GET takes 1 s."""
+    """A fake ApiSession. Each list page holds one item, and a PersistentVolume GET takes 1 s."""
 
     def __init__(self):
         self.listed = []

@@ -1,4 +1,4 @@
-"""The whole controller against an API server that throttles requests and ends watches."""
+"""The sidecar's controller against an API server that throttles requests and ends watches."""
 
 import asyncio
 import json
@@ -31,7 +31,12 @@ def stream(*events):
 
 
 class Cluster:
-    """Fakes the API server and the driver. A refresh changes `allocatable.count` from 9 to 1."""
+    """Fakes the API server and the CSI driver, and runs the sidecar's controller against them.
+
+    The CSINode starts with an `allocatable.count` of 9. The driver reports a limit of 2 and one
+    attached volume, vol-a. A refresh therefore sets the count to 1, unless a VolumeAttachment shows
+    that vol-a is a CSI volume.
+    """
 
     name = "driver"
 
@@ -39,7 +44,7 @@ class Cluster:
         self.runner = runner
         self.times = defaultdict(list)
         self.responses = defaultdict(list)
-        """The responses or exceptions for the next requests of each kind."""
+        """Queued responses or exceptions for the next requests, keyed by "METHOD url"."""
         self.watched_versions = []
         registration = {"name": "driver", "nodeID": "i-1"}
         self.csinode = {
@@ -213,7 +218,8 @@ def test_count_includes_an_attachment_that_the_paused_watch_has_not_delivered(cl
     cluster.run(3)
     cluster.exhaust()
     cluster.run(50)
-    assert cluster.count == 2  # 1 if vol-a were counted as a non-CSI volume
+    # The count would be 1 if the sidecar had taken vol-a for a non-CSI volume.
+    assert cluster.count == 2
 
 
 def test_watch_event_is_replayed_if_its_handler_fails(cluster):

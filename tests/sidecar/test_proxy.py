@@ -1,4 +1,4 @@
-"""The proxy between a gRPC client and a scripted driver, on Unix sockets."""
+"""The sidecar's gRPC proxy between external-attacher and a fake CSI driver, on Unix sockets."""
 
 import asyncio
 import tempfile
@@ -43,7 +43,7 @@ def sockets():
 
 @asynccontextmanager
 async def proxied(sockets):
-    """Yield the driver, the sidecar's channel and the attacher's channel."""
+    """Run the proxy. Yield the fake driver, a channel to the driver and a channel to the proxy."""
     driver = Driver()
     await driver.start(sockets / "csi")
     async with (

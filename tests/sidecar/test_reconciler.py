@@ -41,7 +41,7 @@ class ApiServer:
         }
         self.requests = []
         self.patch_errors = defaultdict(list)
-        """The HTTP statuses of the next PATCH requests, by URL."""
+        """The HTTP error statuses with which the next PATCH requests fail, by URL."""
         self.after_get = {}
         """A patch that another client applies right after the next GET, by URL."""
 
@@ -111,7 +111,9 @@ class Attachments:
     async def recording(self, node):
         managed = set()
         yield managed
-        managed |= self.managed[node]  # the set is complete only when the block ends
+        # Fill the set only when the block ends, so that a caller who reads it early sees no
+        # volumes.
+        managed |= self.managed[node]
         if self.error:
             raise self.error
 

@@ -1,4 +1,7 @@
-"""Random records, built from their annotations so that new fields are covered automatically."""
+"""Builds random instances of the record types that the state file stores.
+
+Values come from the type annotations, so new fields are covered automatically.
+"""
 
 from collections.abc import Mapping
 from enum import Enum
@@ -40,7 +43,11 @@ EXTREME = ORDINARY | {
 
 
 def value_of(kind, random, scalars=EXTREME, /, **fixed):
-    """Return a random value of a type. `fixed` overrides fields of a record."""
+    """Return a random value of the type `kind`.
+
+    `scalars` lists the candidate values of each scalar type. If `kind` is a record type, `fixed`
+    sets some of its fields.
+    """
 
     def part(kind):
         return value_of(kind, random, scalars)
@@ -58,7 +65,11 @@ def value_of(kind, random, scalars=EXTREME, /, **fixed):
 
 
 def consistent_store(random):
-    """Return a random cloud. Only references and fields with a fixed syntax are set explicitly."""
+    """Return a random but valid cloud store.
+
+    Fields that refer to other records or have a required syntax get valid values. The rest are
+    random.
+    """
 
     def make(kind, **fixed):
         return value_of(kind, random, ORDINARY, **fixed)

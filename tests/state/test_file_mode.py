@@ -1,4 +1,4 @@
-"""The state file holds mount flags, so other users must not read it."""
+"""Only its owner may read the state file, because the mount flags in it can contain secrets."""
 
 import stat
 

@@ -1,4 +1,7 @@
-"""Every stored record survives the state file, and every cloud record survives an export."""
+"""Records are unchanged after a round trip through the state file or an exported scenario.
+
+The state file holds every kind of record. An export holds only the cloud's records.
+"""
 
 import json
 from dataclasses import asdict
@@ -31,7 +34,11 @@ def test_stored_record_keeps_its_values_and_their_types(kind):
 
 
 def exported_records(server):
-    """Return all records without their order and attachment numbers, which an export omits."""
+    """Return the cloud's records for comparison.
+
+    They are sorted and their attachment numbers are zeroed, because an export preserves neither the
+    order nor the numbers.
+    """
     return sorted(
         json.dumps([table.kind, asdict(record) | {"number": 0}], sort_keys=True)
         for table in server.cloud.core.store.tables

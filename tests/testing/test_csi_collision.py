@@ -1,4 +1,7 @@
-"""A project may have its own CSI stubs, but protobuf allows only one csi.proto per process."""
+"""A user's project may have its own CSI stubs, which can conflict with those of mockdriver.
+
+protobuf allows only one definition of the CSI messages per process.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,7 @@ with mockdriver.testing.start() as driver:
         except mockdriver.testing.CsiStubsConflict as error:
             print(error)
 """
-"""Uses the project's own stubs, and prints the error from `driver.csi`."""
+"""A script that uses the project's own stubs, and prints the error that `driver.csi` raises."""
 
 PROJECT_STUBS = """
 from google.protobuf import descriptor_pb2, descriptor_pool

@@ -203,7 +203,8 @@ def test_driver_stops_when_its_parent_process_ends(ending: str) -> None:
     parent.communicate()
 
     wait_until(lambda: not path.exists(), "the server to exit")
-    assert path.parent.exists() == (ending == "kill")  # a killed parent cannot remove it
+    # The parent removes the server's temporary directory on exit, unless it is killed.
+    assert path.parent.exists() == (ending == "kill")
     if ending == "kill":
         (path.parent / "log").unlink()
         path.parent.rmdir()

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-# Most users do not install types-grpcio, so everything from grpc is Any.
+# Most users do not install types-grpcio. To match, this configuration makes every grpc type Any.
 CONFIG = """
 [mypy]
 follow_imports = silent

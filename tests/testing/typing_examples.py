@@ -1,6 +1,7 @@
 """Correct and incorrect uses of the public API. mypy checks this file, and nothing runs it.
 
-Each incorrect use has a `type: ignore`. mypy reports unused ignores, so it must detect every one.
+Each incorrect use has a `type: ignore`. If mypy misses the error, it reports that comment as
+unused, and test_typing.py fails.
 """
 
 from __future__ import annotations
