@@ -24,7 +24,8 @@ class CsiNodes(Informer):
         self._gate_checked = False
 
     async def relist(self) -> str:
-        self._gate_checked = False  # the API server may have restarted with other flags
+        # Check the feature gate again, because the API server may have restarted with other flags.
+        self._gate_checked = False
         return await super().relist()
 
     async def updated(self, name: str, item: Json) -> None:
@@ -51,7 +52,11 @@ class CsiNodes(Informer):
         self._queue.forget(name)
 
     async def _check_gate(self, csinode: Json) -> None:
-        """Use a dry run to find out whether the API server drops `driverRegistrations`."""
+        """Warn if the API server's CSIControllerGetNodeInfo feature gate is off.
+
+        With the gate off, the API server drops `spec.driverRegistrations`. A dry-run patch of that
+        field detects this without changing the CSINode.
+        """
         probe = {"spec": {"driverRegistrations": [{"name": "gate.invalid", "nodeID": "probe"}]}}
         try:
             result = await self._kubernetes.patch(

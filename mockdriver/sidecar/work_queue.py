@@ -37,7 +37,10 @@ class _Node:
 
 
 class WorkQueue:
-    """The nodes that use the controller-side flow. A node has at most one lookup in flight."""
+    """Schedules ControllerGetNodeInfo lookups for the nodes that use the controller-side flow.
+
+    A node has at most one lookup in flight.
+    """
 
     def __init__(
         self, reconcile: Reconcile, first_backoff: float, max_backoff: float, random: Random
@@ -80,9 +83,10 @@ class WorkQueue:
             self._enqueue(node)
 
     async def refresh_now(self, name: str) -> None:
-        """Bypass the queue, and return after a lookup that started after this call.
+        """Refresh a node without queueing, and return after a lookup that started after this call.
 
-        Callers that wait for the same node share that lookup.
+        Concurrent callers for the same node share that lookup. Does nothing if refreshes are
+        disabled or the node is unknown.
         """
         if self._period and (node := self._nodes.get(name)):
             node.refresh_due = True
@@ -132,7 +136,7 @@ class WorkQueue:
             self.request_refresh(node.name)
 
     def _schedule_refresh(self, node: _Node, earliest: float, latest: float) -> None:
-        """Refresh the node at a random time between two multiples of the period."""
+        """Refresh the node after a random delay between `earliest` and `latest` periods."""
         node.cancel_timer()
         if self._period:
             delay = self._period * self._random.uniform(earliest, latest)
