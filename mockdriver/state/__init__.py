@@ -1,1 +1,1 @@
-"""The state of a running server and its persistence. Works without the control API."""
+"""The state of a running server and its persistence. Does not depend on the control API."""

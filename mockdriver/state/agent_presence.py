@@ -8,7 +8,7 @@ from typing import NamedTuple
 from mockdriver.runtime import WallRuntime
 
 SYNC_SECONDS = 5.0
-"""How often an agent calls Join."""
+"""How often an agent calls the controller's Join RPC, which also serves as its heartbeat."""
 
 _OVERDUE_SECONDS = SYNC_SECONDS + 2
 _POLL_SECONDS = 0.05
@@ -21,12 +21,13 @@ class _Contact(NamedTuple):
 
 class AgentPresence:
     def __init__(self) -> None:
-        self._clock = WallRuntime()  # Users can stop or advance the server's clock.
+        # Use real time, because users can stop or advance the server's clock.
+        self._clock = WallRuntime()
         self._contacts: dict[str, _Contact] = {}
         self._duplicate_until: dict[str, float] = {}
 
     def record(self, node: str, process_id: str, *, starting: bool) -> bool:
-        """Record a Join. Return True if it reveals that two agents use the node's name."""
+        """Record a Join call. Return True when it newly reveals two agents with one node name."""
         now, previous = self._clock.now(), self._contacts.get(node)
         self._contacts[node] = _Contact(now, process_id)
         # A restarted agent sets `starting` when it first sends its new process ID. Any other change

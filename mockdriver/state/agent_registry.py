@@ -19,19 +19,28 @@ _NOT_KEPT = "this node did not keep the data; check the agent's --volumes-dir an
 @dataclass(frozen=True, slots=True)
 class AgentRecord:
     deleted: tuple[str, ...] = ()
-    """Deleted volumes that still had data. Only in state files that predate ownership tokens."""
+    """The IDs of deleted volumes whose data was still on the node.
+
+    Only state files that predate ownership tokens set this field.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class DataLocation:
     nodes: tuple[str, ...] = ()
-    """The nodes that had the volume's data. Only in state files that predate ownership tokens."""
+    """The nodes that had the volume's data.
+
+    Only state files that predate ownership tokens set this field.
+    """
     latest: str = ""
     """The node that last published the volume."""
     source: str = ""
     """The source volume of a snapshot or clone. The first publish clears this field."""
     deleted: bool = False
-    """A state snapshot restored the volume after its data was deleted. A publish clears this."""
+    """Whether a state snapshot restored the volume after its data had been deleted.
+
+    The next publish clears this field.
+    """
 
     @property
     def was_written(self) -> bool:
@@ -49,7 +58,9 @@ Changes = dict[tuple[str, str], AgentRecord | DataLocation | None]
 class AgentRegistry(Contents):
     """Tracks volume data that is stored on the agents' nodes rather than by the controller.
 
-    `ledger` records which data the cloud owns. The location records detect missing data.
+    `ledger` records which data belongs to this cloud's volumes. Each volume's DataLocation records
+    where it was last published, so that the controller can warn when it is mounted without its
+    data.
     """
 
     def __init__(self, runtime: Runtime) -> None:
@@ -78,7 +89,11 @@ class AgentRegistry(Contents):
                     self.ledger.set_mount(node, path, entry.volume_id)
 
     def record_mount(self, id: str, node: str, *, had_data: bool, published: bool) -> str | None:
-        """Record a stage or a publish. Return the reason if the volume's data is missing."""
+        """Record that a node has staged a volume or, with `published`, has published it.
+
+        `had_data` is whether the agent found existing data for the volume. If data that was written
+        earlier is missing on this node, return the reason. Otherwise, return None.
+        """
         with self._lock:
             location = self._locations.get(id, DataLocation())
             if location.latest == node and not (location.source or location.deleted):
@@ -107,7 +122,10 @@ class AgentRegistry(Contents):
             return dict(self._locations)
 
     def mark_deleted_since(self, saved: Mapping[str, DataLocation]) -> None:
-        """Mark the volumes whose data has been deleted since `locations` returned `saved`."""
+        """Mark the volumes whose data was deleted after a state snapshot was saved.
+
+        `saved` is the result of `locations` at the time of that snapshot.
+        """
         with self._lock:
             self.apply(
                 {

@@ -1,4 +1,8 @@
-"""Restricts a server in bind mode to the data that its cloud owns."""
+"""Lets a server in bind mode use and delete only the data of its own cloud's volumes.
+
+A directory is "foreign" if it holds data without the ownership token that the ledger has for that
+volume ID. See mockdriver/driver/mounts/ownership.py.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +35,10 @@ class OwnedVolumes(Contents):
         self._removing = runtime.lock()
 
     def acquire(self, id: str) -> str:
-        """Prepare a volume's directory for use, and return its token. Raises DriverError."""
+        """Prepare a volume's directory for use, and return its ownership token.
+
+        Raises DriverError.
+        """
         with reporting_errors(id):
             if self.ledger.token(SERVER, id) is None:
                 self._remove_if_deleted(id)
@@ -94,7 +101,7 @@ class OwnedVolumes(Contents):
 
 
 class OwnedTargets(BindTargets):
-    """Mounts only the data that the cloud owns."""
+    """Bind-mounts volumes, but refuses a directory that holds another volume's data."""
 
     def __init__(self, volumes: OwnedVolumes) -> None:
         super().__init__(volumes.directory.mounts)

@@ -1,4 +1,9 @@
-"""The controller's half of volume ownership. See mockdriver/driver/mounts/ownership.py."""
+"""The controller's record of the ownership tokens that it has issued.
+
+Volume IDs can be reused, so each volume gets a random token for each volumes directory. The token
+is also stored next to the data, which is used or deleted only if the two match. See
+mockdriver/driver/mounts/ownership.py for that check.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +20,10 @@ SERVER = ""
 """The node name under which the ledger records the server's own volumes directory."""
 
 AGENT_PREFIX = "agent-"
-"""The prefix of tokens issued for agents. A starting server never removes data with this prefix."""
+"""The prefix of the tokens that are issued for the agents' own volumes directories.
+
+The cleanup at server startup never removes data whose token has this prefix.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,12 +32,15 @@ class Claim:
 
     token: str
     deleted: bool = False
-    """The volume is gone, and its data has not been removed yet."""
+    """Whether the volume has been deleted. The claim remains until its data has been removed."""
 
 
 @dataclass(frozen=True, slots=True)
 class AgentMount:
-    """A target that an agent may have mounted. A simulated reboot does not remove it."""
+    """A target path at which an agent may have mounted a volume.
+
+    The record survives a simulated reboot of the node, because the real mount does.
+    """
 
     volume_id: str
 
@@ -38,7 +49,10 @@ CLAIM, AGENT_MOUNT = "claim", "agent_mount"
 LEDGER_TYPES: Mapping[str, type[Any]] = {CLAIM: Claim, AGENT_MOUNT: AgentMount}
 
 LedgerChanges = dict[tuple[str, str, str], Claim | AgentMount | None]
-"""New records by kind, node, and volume ID or target path. None deletes a record."""
+"""New records by (kind, node, key). None deletes a record.
+
+The key is the volume ID for a claim, and the target path for a mount.
+"""
 
 
 class OwnershipLedger:
@@ -98,7 +112,10 @@ class OwnershipLedger:
             self.apply(self._unmounted(node, ids) | {(CLAIM, node, id): None for id in ids})
 
     def confirm_unmounted(self, node: str, tokens: Mapping[str, str]) -> None:
-        """Record that a node no longer mounts deleted volumes of the shared directory."""
+        """Record that an agent with --shared-volumes has unmounted these deleted volumes.
+
+        `tokens` maps volume IDs to their tokens in the server's volumes directory.
+        """
         with self._lock:
             self.apply(self._unmounted(node, self._still_deleted(SERVER, tokens)))
 
@@ -136,7 +153,9 @@ class OwnershipLedger:
             self.persist(changes)
         for (kind, node, key), record in changes.items():
             table = self._tables(kind).setdefault(node, {})
-            table.pop(key, None)  # This keeps deletions in the order in which they happened.
+            # Remove the key first, so that an updated record moves to the end of the dict.
+            # `deletions` then lists volumes in the order in which they were deleted.
+            table.pop(key, None)
             if record is not None:
                 table[key] = record
 

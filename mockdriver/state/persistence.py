@@ -29,7 +29,7 @@ _STARTS: Key = ("process", "starts")
 _HAS_LEDGER: Key = ("process", "has_ledger")
 """Marks a file that has an ownership ledger. Files from older releases lack this record."""
 
-# Unknown fields come from a newer version, and would be lost if they were ignored.
+# Reject unknown fields. They come from a newer version, and ignoring them would lose their data.
 _JSON = ConfigDict(
     extra="forbid", ser_json_bytes="hex", val_json_bytes="hex", ser_json_inf_nan="constants"
 )
@@ -46,7 +46,7 @@ class _Head:
 
 
 class StatePersister:
-    """Restores saved state and, after `start`, persists each change before it commits."""
+    """Restores saved state. After `start`, it writes each change before the change commits."""
 
     def __init__(self, path: Path, state: ServerState, *, reset: bool = False) -> None:
         """Replace the scenario's cloud with the one in the file, if there is one.
@@ -120,7 +120,9 @@ class StatePersister:
         self._file.write(_ledger_records(ledger.records()) | {_HAS_LEDGER: _serialize(True)})
         ledger.persist = lambda changes: self._file.write(_ledger_records(changes))
         core.persist = self._persist_cloud
-        with core:  # An empty transaction writes the differences from the loaded state.
+        # Committing an empty transaction calls `_persist_cloud`, which writes whatever differs
+        # between the current cloud and the file.
+        with core:
             pass
         driver = self._state.driver
         mounts.restore(self._mounted, driver.targets, driver.size_of)

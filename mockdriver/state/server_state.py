@@ -57,7 +57,8 @@ class TooManySnapshots(Exception):
 class Endpoints:
     """The addresses (`unix:///path`) on which a server listens. An unused address is empty.
 
-    `endpoint` serves the Node service of `node_id`. `nodes` maps other nodes to their endpoints.
+    `endpoint` is the main CSI endpoint, and its Node service acts as the node `node_id`. `nodes`
+    maps the IDs of other nodes to their own endpoints. `control` serves the control API.
     """
 
     endpoint: str = ""
@@ -117,7 +118,10 @@ class ServerState:
         self._switch_callbacks.append(switch)
 
     def join(self, node: str, *, has_agent: bool = False) -> None:
-        """Ensure that a node has an instance, also after a reset or load. Raises CannotJoin."""
+        """Create a cloud instance for a node if it has none. Raises CannotJoin.
+
+        The node is remembered, so that its instance is recreated after a reset or a scenario load.
+        """
         with self._joining:
             ensure_instance(self.cloud, self.loaded.instance_template, node)
             if has_agent:
@@ -221,7 +225,10 @@ class ServerState:
     def restore_cloud(
         self, cloud: CloudSnapshot, mounts: MountsState, gone: Collection[str] = ()
     ) -> None:
-        """Replace the cloud and the mount tables. The nodes in `gone` do not join again."""
+        """Replace the cloud and the mount tables.
+
+        Nodes that have joined get their instances back, except for the nodes in `gone`.
+        """
         with self.driver.origins.discarding():
             self.cloud.restore(cloud)
         self.driver.rules.reset()
@@ -235,7 +242,7 @@ class ServerState:
         self.driver.contents.keep_only(self.content_ids())
 
     def content_ids(self) -> list[str]:
-        """Return the IDs of everything that can hold data."""
+        """Return the IDs of the resources that can hold data: all disks and disk snapshots."""
         resources = self.cloud.inspect(lambda store: [*store.disks, *store.snapshots])
         return [item.id for item in resources]
 
@@ -259,7 +266,10 @@ class ServerState:
         return removed - self.presence.responding(removed)
 
     def _rejoin(self, loaded: LoadedScenario, gone: Collection[str]) -> None:
-        """Recreate the instances of joined nodes, because kubelets do not register again."""
+        """Recreate the instances of the nodes that have joined, except for those in `gone`.
+
+        Kubelets do not register again after the cloud is replaced, so their nodes must still exist.
+        """
         with self._joining:
             self._missed_nodes = set(gone)
             for node in (*self._local_nodes, *self.agents.nodes):

@@ -59,7 +59,7 @@ class StateFile:
         """
         self.path = path
         self.records: dict[Key, str] = {}
-        """The records that were read. The caller may clear them."""
+        """The records that the file held at startup. The caller may clear them to free memory."""
         self.head = ""
         self._lock = lock
         self._checksum = 0
@@ -81,7 +81,9 @@ class StateFile:
             run("pragma locking_mode = exclusive")
             run("pragma synchronous = off")
             if run("pragma page_count").fetchone() == (0,):
-                run("pragma journal_mode = memory")  # A kill must not leave a rollback journal.
+                # Switching a new file to WAL mode is itself a write. Keep its rollback journal in
+                # memory, so that a killed process leaves no journal file behind.
+                run("pragma journal_mode = memory")
             run("pragma journal_mode = wal")
             run("pragma wal_autocheckpoint = 1")
             run("begin immediate")
@@ -128,7 +130,10 @@ class StateFile:
             self._database.close()
 
     def _create_private_or_warn(self) -> None:
-        """Create the file with mode 0600, which SQLite copies to the side files."""
+        """Create the file with mode 0600, or warn if other users can access an existing file.
+
+        SQLite gives its -wal and -shm files the same mode.
+        """
         path = self._path_with_suffix("")
         try:
             path.touch(0o600, exist_ok=False)
@@ -176,7 +181,8 @@ class StateFile:
         try:
             with self._reading() as database:
                 (application_id,) = database.execute("pragma application_id").fetchone()
-                if application_id == 0 and _is_empty(database):  # Killed while creating the file.
+                # An earlier process was killed while it was creating the file.
+                if application_id == 0 and _is_empty(database):
                     return False
                 if application_id != _APPLICATION_ID:
                     raise self._error(_FOREIGN)
@@ -205,7 +211,7 @@ class StateFile:
 
     @contextmanager
     def _reading(self) -> Iterator[sqlite3.Connection]:
-        """Connect read-only. Afterwards, remove the side files that SQLite created for reading."""
+        """Connect read-only. Afterwards, remove any -wal and -shm files that this created."""
         with ExitStack() as stack:
             for path in map(self._path_with_suffix, ("-wal", "-shm")):
                 if not path.exists():
@@ -219,7 +225,8 @@ class StateFile:
         )
 
     def _path_with_suffix(self, suffix: str) -> Path:
-        return Path(os.path.realpath(self.path) + suffix)  # SQLite follows symlinks too.
+        # SQLite resolves symlinks before it appends a suffix such as -wal, so do the same.
+        return Path(os.path.realpath(self.path) + suffix)
 
 
 def _is_empty(database: sqlite3.Connection) -> bool:

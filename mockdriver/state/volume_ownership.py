@@ -1,7 +1,8 @@
 """Decides what a starting server may do with the data that it finds in `--volumes-dir`.
 
-The directory records its owner: the path of a state file, or TEMPORARY. Directories of earlier
-releases and of agents have an empty owner. After the start, tokens decide for each volume (see
+The directory records its owner, which is the path of a state file or TEMPORARY. The owner is empty
+if an earlier release or an agent created the directory. This module applies only at startup. After
+that, each volume's ownership token controls access to its data (see
 mockdriver/driver/mounts/ownership.py).
 """
 
@@ -29,10 +30,12 @@ class ForeignVolumes(ValueError):
 
 @dataclass(frozen=True)
 class VolumeClaim:
-    """A server's claim to a directory.
+    """A starting server's claim to a volumes directory.
 
-    `ids` are the disks and snapshots of its cloud. `resumes` is true if that cloud was read from
-    the state file, and `is_default` is true if the user did not choose the directory.
+    `owner` is the path of the server's state file, or TEMPORARY. `ids` are the disks and snapshots
+    of its cloud, and `resumes` is true if that cloud was read from the state file. `resets` is true
+    with --reset-state, `is_default` is true without --volumes-dir, and `has_agents` is true if the
+    server accepts agents.
     """
 
     directory: VolumesDirectory
@@ -97,12 +100,16 @@ class VolumeClaim:
     def _lost_its_state(self, previous: str) -> bool:
         """Return whether a controller with agents has lost its state file but not its volumes.
 
-        Such a controller may start, because a pod cannot be given --reset-state for just one run.
+        Such a controller is allowed to start. A local server would require --reset-state, but a
+        controller runs in a pod, where that flag cannot be set for just one start.
         """
         return self.has_agents and previous == self.owner != TEMPORARY and not self.resumes
 
     def _keep_scenario_data(self) -> None:
-        """Take over the data that a server without --state left for the scenario's own disks."""
+        """Claim the existing data of the disks and snapshots that the scenario defines.
+
+        An earlier server without --state may have left that data in the directory.
+        """
         paths = set(self._disposable(()))
         for id in self.ids if paths else ():
             if (path := self.directory.path_of(id)) in paths:
@@ -114,7 +121,10 @@ class VolumeClaim:
         return [path for path in paths if not (stored_token(path) or "").startswith(AGENT_PREFIX)]
 
     def _disposable(self, ids: Collection[str]) -> list[Path]:
-        """Return the result of `_others`, without the volumes that agents still have mounted."""
+        """Return the directories of volumes not in `ids` that may be deleted or moved aside.
+
+        This excludes the volumes that an agent wrote or may still have mounted.
+        """
         is_in_use = self.directory.mounts.is_in_use
         return [path for path in self._others(ids) if not (self.has_agents and is_in_use(path))]
 
@@ -124,8 +134,8 @@ class VolumeClaim:
 
     def _previous_owner(self) -> str:
         previous = self.directory.owner()
-        # The default directory, <state file>.volumes, still belongs to the state file after both
-        # have been moved.
+        # The default directory is <state file>.volumes. If the user has moved it together with the
+        # state file, it records the old path, but it still belongs to that file.
         if self.is_default and (not previous or self.owner != TEMPORARY):
             return self.owner
         return previous
