@@ -1,5 +1,6 @@
 """The `story` section of a scenario file.
 
-Steps are validated against the control API, so this package sits above `control`. A server needs
-only `mockdriver.scenario`, and `mockdriver.play` runs the steps.
+This package is separate from `mockdriver.scenario` because it imports `mockdriver.control` to
+validate steps against the control API. A server does not need it, and `mockdriver.play` runs the
+steps.
 """

@@ -1,7 +1,8 @@
 """Turns story steps into control API requests.
 
-Every unary RPC is a verb, named in snake case, and takes the fields of its request. A new RPC or
-field therefore needs no change here. `FORMS` lists the verbs whose names or arguments differ.
+A step's verb is the key that names its action, such as `attach`. Every unary RPC is a verb, named
+in snake case, and its request fields are the verb's arguments. A new RPC or field therefore needs
+no change here. `FORMS` lists the verbs whose names or arguments differ from those of their RPC.
 """
 
 from __future__ import annotations
@@ -68,13 +69,16 @@ FORMS: Mapping[str, tuple[Form, ...]] = {
     "calls": (Form("list_calls", defaults={"limit": 3}), Form("expect_calls")),
     "advance": (Form("advance_clock"),),
 }
-"""A step uses the first form that accepts all of its arguments."""
+"""The verbs that differ from their RPC. A step uses the first form that accepts its arguments."""
 
 CONTROL_VERBS = tuple(dict.fromkeys((*FORMS, *RPCS)))
 
 _Duration = Annotated[Seconds, AfterValidator(format_duration)]
 _DURATION_FIELDS = ("by", "timeout", "delay", "max_delay")
-"""String fields that are validated before the story starts. The server validates the others."""
+"""The request fields that hold a duration as a string.
+
+They are validated when the story is loaded. The server validates other strings when the step runs.
+"""
 
 
 def forms_of(verb: str) -> tuple[Form, ...]:
@@ -96,8 +100,9 @@ def arguments_of(verb: str) -> Mapping[str, FieldDescriptor]:
 def named_arguments(verb: str, arguments: object) -> dict[str, Any]:
     """Return a step's arguments under their canonical names. Raises InvalidInput.
 
-    A verb's only argument needs no name, as in `advance: 30s`. Null omits an argument, unless the
-    request has a field such as `no_slots` that clears it.
+    If a verb has only one argument, the step may omit its name, as in `advance: 30s`. An argument
+    set to null is dropped, unless the request has a `no_` field for it: `slots: null` is kept, and
+    later sets `no_slots`.
     """
     fields, names = arguments_of(verb), _argument_names(verb)
     if len(fields) == 1 and not isinstance(arguments, dict):
@@ -126,9 +131,10 @@ def _argument_names(verb: str) -> tuple[str, ...]:
 
 @cache
 def _fields(rpc: str) -> Mapping[str, tuple[str, FieldDescriptor]]:
-    """Return the fields of a request and of its nested messages, which steps write inline.
+    """Return a request's fields by name, including the fields of its nested messages.
 
-    Each field comes with the name of its nested message, or "" at the top level.
+    A step writes nested fields as if they were top-level arguments. Each value is a pair: the name
+    of the parent field ("" at the top level) and the field's descriptor.
     """
     top_level: Any = RPCS[rpc].input_type.fields
     nested = {

@@ -1,6 +1,7 @@
 """The `story` section of a scenario file: the arguments of CO steps, and expectations.
 
-All other steps call the control API. See `control_verbs`.
+A CO step makes CSI calls as a container orchestrator would. All other steps call the control API,
+and are defined in `control_verbs`.
 """
 
 from __future__ import annotations
@@ -340,7 +341,10 @@ class Expect(Model):
         return self.model_extra or {}
 
     def data(self) -> dict[str, Any]:
-        """Return the assertions. Null is an assertion only for `effective_limit`."""
+        """Return the keys that the story sets, with their expected values.
+
+        Null values are dropped, except for `effective_limit`, where null asserts "no limit".
+        """
         return {
             key: value
             for key, value in self.model_dump(exclude_unset=True).items()
@@ -352,9 +356,10 @@ class Expect(Model):
 class Step:
     """A validated story step and its position in the file.
 
-    `raw_arguments` holds the arguments as written. A CO step has a model in `arguments`; any
-    other step has control API `requests`. `background_name` links a background step to its
-    `collect` step. `after` is the `name` of the earlier step at which an assertion starts.
+    `raw_arguments` holds the arguments as written. For a CO step, `arguments` holds them as a
+    model. For any other step, `requests` holds the control API requests to send. `background_name`
+    links a background step to its `collect` step. If `after` is set, it is the `name` of an earlier
+    step, and this step considers only the calls made after that one.
     """
 
     verb: str

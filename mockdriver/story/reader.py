@@ -1,7 +1,7 @@
 """Validates story steps, individually and against the cloud and earlier steps.
 
-Names that may be deliberately invalid are not checked: `refresh`, `publish` and `unpublish` use
-unknown IDs to test NOT_FOUND, and so may any step that expects an error.
+An unknown resource name is an error, except where it may be deliberate. `refresh`, `publish` and
+`unpublish` steps can use unknown IDs to test NOT_FOUND, and so can any step that expects an error.
 """
 
 from __future__ import annotations
@@ -49,7 +49,10 @@ FAULT_VERBS = ("add_fault", "create_fault", "hold")
 _STEP_KEYS = by_fold((*VERBS, "name", "expect"))
 
 _MANY_ALIASES = 1_000
-"""A story with more repeated steps is first checked without them, to report errors quickly."""
+"""The number of steps repeated through YAML aliases above which a story is validated twice.
+
+The first pass skips the repeats, so that errors are reported quickly.
+"""
 
 _CALL = ("cloud_calls", "code")
 _NODE = ("max_volumes_per_node", "accessible_topology", "effective_limit", "node_id")
@@ -105,11 +108,13 @@ class StoryReader:
         self._store = store
         self._background: dict[str, tuple[str, Path]] = {}
         self._step_names: dict[str, None] = {}
-        # Aliases and merge keys can repeat a step cheaply, so each is validated only once.
+        # YAML aliases and merge keys let a small file repeat a step many times. These caches ensure
+        # that identical arguments, expectations and filters are validated only once.
         self._parsed: dict[tuple[str, str], _Parsed] = {}
         self._expectations: dict[str, Expect] = {}
         self._filters: set[bytes] = set()
-        self._names: dict[str, dict[str, None]] = {}  # a kind that is absent is not checked
+        # The known names by resource kind. If a kind is missing here, its names are not checked.
+        self._names: dict[str, dict[str, None]] = {}
         if store is not None:
             self._names["instance"] = report.nodes
             self._names["instance type"] = dict.fromkeys(item.name for item in store.instance_types)
@@ -128,7 +133,12 @@ class StoryReader:
         return self.read(story)
 
     def read(self, story: list[Any], *, skip_aliases: bool = False) -> tuple[Step, ...]:
-        """Validate steps. A repeated step causes no new error, unless it is a background step."""
+        """Validate the steps in order, and return them.
+
+        With `skip_aliases`, a step that a YAML alias repeats is read only once, because the repeats
+        cannot add errors. Background steps and `collect` steps are always read, because they must
+        pair up.
+        """
         steps, skipped = [], set[int]()
         for index, data in enumerate(story):
             if id(data) not in skipped:
@@ -195,7 +205,8 @@ class StoryReader:
         elif _is_inline_fault(verb, written):
             parsed = _Parsed(as_json(arguments), requests=(self._fault(verb, arguments, path),))
         else:
-            # The player supplies the sequence number of a named step.
+            # If `after` names an earlier step, its sequence number is known only when the story
+            # runs. Use 0 as a placeholder.
             sample = with_small_counts(verb, arguments) | ({"after": 0} if is_named_start else {})
             parsed = _Parsed(as_json(arguments), requests=requests_of(verb, sample))
         for subpath, selector in selectors(parsed.requests[0].message) if parsed.requests else ():
@@ -208,7 +219,7 @@ class StoryReader:
         return parsed
 
     def _starting_step(self, verb: str, arguments: Mapping[str, Any], path: Path) -> str:
-        """Return the name of the step that `after` refers to, or "" for a sequence number."""
+        """Return the step name in the `after` argument, or "" if `after` is absent or a number."""
         after = arguments.get("after")
         if not isinstance(after, str) or "after" not in arguments_of(verb):
             return ""
@@ -261,7 +272,8 @@ class StoryReader:
         new_type, warning = instance_types.resolve(self._store, name)
         if new_type is None:
             problem = instance_types.unknown_type_error(self._store, name)
-            if not isinstance(problem, str):  # suggest the story's own types too
+            # Also suggest the instance types that earlier steps have added.
+            if not isinstance(problem, str):
                 problem = unknown_name_error("instance type", name, known)
             self._report.add(path, problem)
             return
@@ -270,7 +282,12 @@ class StoryReader:
             self._report.warn(path, warning)
 
     def _track_background(self, verb: str, arguments: Any, path: Path) -> tuple[str, str | None]:
-        """Return the background step's name, if any, and the verb that `expect` applies to."""
+        """Record the start or the collection of a background step.
+
+        Return the background step's name ("" for an ordinary step) and the verb whose results
+        `expect` checks. For `collect`, that is the collected step's verb. For a step that starts in
+        the background, it is None, because there is no result yet.
+        """
         if isinstance(arguments, Collect):
             if not self._background:
                 text = 'there is no background step to collect; start one with "wait: false"'
@@ -334,5 +351,5 @@ def _references(verb: str, arguments: Mapping[str, Any], expect: Expect) -> dict
     if expect.error or codes - {None, "OK"} or verb.startswith(("list_", "get_")):
         return {}
     references = {"instance": "instance", "zone": "zone"}
-    # The server checks disk types.
+    # In a disk verb, `type` is a disk type rather than an instance type. The server checks it.
     return references if verb.endswith("_disk") else references | {"type": "instance type"}

@@ -66,7 +66,10 @@ def _reference(model: type[Model]) -> dict[str, Any]:
 
 
 def _request(verb: str) -> dict[str, Any]:
-    """Describe the arguments of a control API verb: a mapping, null, or its only value."""
+    """Return the schema of a control API verb's arguments.
+
+    They can be a mapping or null. A verb with only one argument also accepts the bare value.
+    """
     arguments = arguments_of(verb)
     properties = {name: _field(field) for name, field in arguments.items()}
     extra_schema = _reference(QuotaModel) if verb == "set_quota" else {}

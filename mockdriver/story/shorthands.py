@@ -1,4 +1,7 @@
-"""Step arguments that no request field corresponds to, and steps that make several calls."""
+"""Expands story shorthands, such as `count: 3`, into plain control API calls.
+
+A shorthand is an argument that is not a request field, or a step that makes several calls.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ MULTIPLIERS: Mapping[str, tuple[str, ...]] = {
     "add_network_interface": ("count",),
     "remove_network_interface": ("count",),
 }
-"""The counts that a step expands into that many IDs, or into several requests."""
+"""By verb, the count arguments that expand into that many IDs, or into several requests."""
 
 _Count = Annotated[int, Integer(0, MAX_COUNT)]
 _Arguments = dict[str, Any]
@@ -42,10 +45,10 @@ def expand(verb: str, arguments: _Arguments) -> _Calls:
 
 
 def with_small_counts(verb: str, arguments: _Arguments) -> _Arguments:
-    """Return the arguments with each count that multiplies the work reduced to at most 1.
+    """Return the arguments with each count in MULTIPLIERS reduced to at most 1.
 
-    This makes validation cheap: the reduced arguments are valid if the original arguments are.
-    Raises InvalidInput for an invalid count.
+    Validation uses the result, so that it does not have to expand a large count. The reduced
+    arguments are valid if the original arguments are. Raises InvalidInput for an invalid count.
     """
     return arguments | {
         key: str(min(validate(_Count, arguments[key], key), 1))
@@ -61,7 +64,8 @@ def count_of(arguments: Mapping[str, Any], key: str = "count") -> int | None:
 def _attach_or_detach(verb: str, arguments: _Arguments) -> _Calls:
     if ("disk" in arguments) == (count_of(arguments) is not None):
         raise InvalidInput((), "exactly one of disk and count is required")
-    arguments.pop("count", None)  # the player picks the disks and repeats the request
+    # `mockdriver.play` applies `count`: it picks the disks and sends one request for each.
+    arguments.pop("count", None)
     yield verb, arguments
 
 
@@ -102,7 +106,8 @@ def _release(verb: str, arguments: _Arguments) -> _Calls:
 
 def _calls(verb: str, arguments: _Arguments) -> _Calls:
     yield verb, arguments
-    if "in_this_order" in arguments:  # a second call counts the matches
+    # The first call checks the order. A second call, without `in_this_order`, counts the matches.
+    if "in_this_order" in arguments:
         yield verb, {key: value for key, value in arguments.items() if key != "in_this_order"}
 
 

@@ -51,7 +51,11 @@ def _weak_expectation(expect: Expect, expected: Any) -> Iterator[tuple[Path, str
 
 
 def _empty_values(arguments: Mapping[str, Any], path: Path) -> Iterator[Path]:
-    """Yield the empty conditions of a filter. In `request` and `response`, "" means unset."""
+    """Yield the path of each call filter condition that is null or "", and so is ignored.
+
+    This does not look inside `request` and `response`, where "" is a real condition that matches an
+    unset field.
+    """
     for key, value in arguments.items():
         if value in (None, "") and not key.startswith(EXTENSION_PREFIX):
             yield (*path, key)
