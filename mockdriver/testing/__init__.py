@@ -28,7 +28,7 @@ from mockdriver.testing.options import Scenario, ServeOptions
 from mockdriver.testing.process import StartFailed
 
 CsiStubsCollide = CsiStubsConflict
-"""The name in earlier releases."""
+"""The name of CsiStubsConflict in earlier releases, kept for compatibility."""
 
 __all__ = [
     "ActiveFault",

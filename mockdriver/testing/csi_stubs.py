@@ -42,7 +42,7 @@ class CsiStubs:
         self.group_controller: csi_rpcs.GroupController = module.GroupController(connection)
         self.snapshot_metadata: csi_rpcs.SnapshotMetadata = module.SnapshotMetadata(connection)
         self.node: csi_rpcs.Node = module.Node(connection)
-        """The Node service at the endpoint."""
+        """The Node service on the main CSI socket. For other nodes, use `node_of`."""
 
     def node_of(self, node_id: str) -> csi_rpcs.Node:
         """Return a node's Node service. Raises LookupError if the node has no socket."""

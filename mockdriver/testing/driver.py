@@ -198,8 +198,9 @@ class Driver(ServerProcess):
     ) -> Timeline:
         """Return the calls, faults and out-of-band changes of a volume or a node, in order.
 
-        `volume_id` may also be a CSI name. `after` is a result of `mark()`, `limit` defaults to the
-        newest 1,000 events, and `polling` includes calls such as NodeGetVolumeStats.
+        `volume_id` may also be the name that was passed to CreateVolume. `after` is a result of
+        `mark()`, and `limit` defaults to the newest 1,000 events. Periodic calls such as
+        NodeGetVolumeStats are included only with `polling`.
         """
         return self.control.timeline(
             volume_id, node_id=node_id, after=after, limit=limit, polling=polling
@@ -290,7 +291,7 @@ class Driver(ServerProcess):
         self._log_start = self._log.stat().st_size
 
     forget_log = clear_log
-    """The name in earlier releases."""
+    """The name of `clear_log` in earlier releases, kept for compatibility."""
 
     def _flush_log(self) -> None:
         """Make the server flush its log, if it is running and reachable."""

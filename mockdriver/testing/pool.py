@@ -10,7 +10,10 @@ MAX_IDLE = 8
 """The maximum number of idle drivers that are kept for reuse."""
 
 _MARKER_SNAPSHOT = "as lent to a test"
-"""The name of a marker snapshot. If it is missing, a test has loaded another scenario."""
+"""The name of a state snapshot that the pool saves to detect a change of scenario.
+
+Loading a scenario deletes all snapshots, so if this one is missing, a test has loaded a scenario.
+"""
 
 
 class Pool:
@@ -40,7 +43,8 @@ class Pool:
                 try:
                     _prepare(driver, source)
                 except ControlError as error:
-                    # The driver has exited or cannot be reset, so replace it.
+                    # The driver has exited, cannot be reset or has rejected the scenario, so
+                    # discard it. A rejected scenario is the caller's error, and is raised.
                     driver._discard()
                     if error.rpc == "LoadScenario" and error.error:
                         raise
@@ -51,7 +55,10 @@ class Pool:
         return driver
 
     def give_back(self, driver: Driver) -> None:
-        """Return a driver to the pool. Held calls are released, and its state stays readable."""
+        """Return a driver to the pool, and clear its faults, which releases any held calls.
+
+        The rest of its state stays readable until the driver is lent again.
+        """
         try:
             driver.control.faults.ClearFaults()
         except ControlError:

@@ -18,7 +18,10 @@ STOP_SECONDS = 5.0
 """How long the server may take to exit after the grace period for calls in flight."""
 
 _MAX_TEMP_ROOT_BYTES = 60
-"""A longer directory path leaves too little of the 107-byte limit for Unix socket paths."""
+"""The longest usable path for the parent of the temporary directory.
+
+A Unix socket path is limited to 107 bytes, and the sockets are created below that directory.
+"""
 
 _LOG_TAIL_CHARACTERS = 4_000
 _READ_BYTES = 65536

@@ -15,7 +15,10 @@ _DEADLINE_SECONDS = 5.0
 
 
 def sections(driver: Driver, failure: str = "") -> list[tuple[str, str]]:
-    """Return each section's title and text. `failure` helps to select the timelines to show."""
+    """Return each section's title and text.
+
+    `failure` is the test's failure message, which is used to select the relevant timelines.
+    """
     timelines = _timelines(driver, failure)
     return [
         *([(f"timelines of {driver!r}", timelines)] if timelines else []),
@@ -25,7 +28,7 @@ def sections(driver: Driver, failure: str = "") -> list[tuple[str, str]]:
 
 
 def _timelines(driver: Driver, failure: str) -> str:
-    """Return the timelines, or "" if the driver is unreachable. The calls section says why."""
+    """Return the timelines, or "" if the driver is unreachable, which `_calls` reports."""
     if not driver.is_running:
         return ""
     try:
