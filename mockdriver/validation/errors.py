@@ -72,7 +72,7 @@ _SHOWN_PROBLEMS = 5
 
 
 def raise_if_any(problems: Iterable[Problem], *prefix: str | int) -> None:
-    """Raise InvalidInput below `prefix` if there are any problems."""
+    """Raise InvalidInput if there are any problems, with `prefix` prepended to their paths."""
     errors = list(problems)
     if errors:
         raise InvalidInput(*errors[0], *errors[1:]).inside(*prefix)
@@ -109,7 +109,7 @@ class ScenarioErrors(Exception):
 def fatal_error(
     file: str, text: str, position: Position = (1, 1), path: Path = ()
 ) -> ScenarioErrors:
-    """Return a single error that prevents further reading."""
+    """Return ScenarioErrors with one error, for a file that cannot be read any further."""
     return ScenarioErrors([Diagnostic(printable(file), position, format_path(path), text)])
 
 

@@ -136,7 +136,10 @@ StatusCode = Annotated[
 
 
 def keyed_by(names: Collection[str]) -> BeforeValidator:
-    """Treat a dict's fixed keys like a model's: any spelling works, and null omits the entry."""
+    """Return a validator that normalizes the keys of a dict whose valid keys are `names`.
+
+    As in a model, keys match regardless of case, `_` and `-`, and a null value omits the entry.
+    """
     spellings = by_fold(names)
 
     def normalize(data: object) -> object:
@@ -181,15 +184,17 @@ _RFC_3339_UTC = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?Z", re.AS
 def _utc_time(text: str) -> str:
     try:
         time = datetime.fromisoformat(text)
-        utc = time.replace(tzinfo=time.tzinfo or UTC).astimezone(UTC)  # YAML defaults to UTC
+        # As in YAML, a time without a time zone is in UTC.
+        utc = time.replace(tzinfo=time.tzinfo or UTC).astimezone(UTC)
     except (ValueError, OverflowError):
         raise ValueError(not_allowed(text, "a time such as 2026-01-31T12:00:00Z")) from None
-    # datetime would drop nanoseconds.
+    # Return a time that is already in RFC 3339 UTC form unchanged: datetime drops nanoseconds.
     return text if _RFC_3339_UTC.fullmatch(text) else utc.isoformat().replace("+00:00", "Z")
 
 
 def _seconds(value: object) -> float:
-    if isinstance(value, int | float):  # from Python code: files and requests supply strings
+    # Only Python callers pass numbers. Files and requests supply strings.
+    if isinstance(value, int | float):
         return value
     seconds = durations.parse_duration(value) if isinstance(value, str) else None
     if seconds is None:

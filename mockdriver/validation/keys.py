@@ -16,7 +16,7 @@ EXTENSION_PREFIX = "x-"
 
 
 def fold(key: str) -> str:
-    """Return the form that all spellings of a key share."""
+    """Return a key's "folded" form, which all its spellings share: lowercase, no `_` or `-`."""
     return key.replace("_", "").replace("-", "").lower()
 
 

@@ -27,11 +27,11 @@ _T = TypeVar("_T")
 _LONG_LIST = 10_000
 
 _SKIPPED = "skipped"
-"""The error type of a mapping that was not validated because there are enough errors."""
+"""The pydantic error type for a mapping that was skipped because MAX_ERRORS had been reached."""
 
 
 class _Progress:
-    """The state of one `validate` call. pydantic itself cannot limit the number of errors."""
+    """Counts the errors of one `validate` call, because pydantic has no limit on errors."""
 
     def __init__(self) -> None:
         self.errors = 0
@@ -72,7 +72,8 @@ class Model(BaseModel):
         if errors >= MAX_ERRORS:
             for items in progress.lists:
                 items.clear()
-            # Default factories validate empty data. An error there would hide all other errors.
+            # Let empty data through. A field's default factory validates an empty model, and an
+            # error raised there would replace all the errors that have been collected.
             if data:
                 raise PydanticCustomError(_SKIPPED, "validation stopped")
         try:
@@ -113,7 +114,8 @@ class Model(BaseModel):
 def _validate_sample(data: dict[str, Any], handler: Callable[[Any], Any]) -> None:
     """Raise ValidationError if the first items of the lists in `data` have MAX_ERRORS errors.
 
-    This covers lists of scalars, which pydantic validates to the end without returning to Python.
+    pydantic validates a list of scalars in native code, where `_validate_within_limit` cannot stop
+    it. Checking a sample first avoids collecting an error for every item of a huge list.
     """
     sample = {
         key: value[: 2 * MAX_ERRORS] if isinstance(value, list) else value
@@ -128,7 +130,7 @@ def _validate_sample(data: dict[str, Any], handler: Callable[[Any], Any]) -> Non
 
 @cache
 def _key_table(model: type[Model]) -> tuple[Mapping[str, str], frozenset[str]]:
-    """Return a model's keys by folded spelling, and the keys that default to None."""
+    """Return a map from `fold(key)` to the canonical key, and the keys that default to None."""
     fields = model.model_fields.items()
     return (
         {fold(spelling): key for spelling, key in model.key_spellings().items()},
@@ -141,7 +143,10 @@ def validate(type_: type[_T], value: object, *path: str | int) -> _T: ...
 @overload
 def validate(type_: object, value: object, *path: str | int) -> Any: ...
 def validate(type_: Any, value: object, *path: str | int) -> Any:
-    """Validate a value against a model or field type, raising InvalidInput below `path`."""
+    """Validate a value against a model or field type.
+
+    Raises InvalidInput, with `path` prepended to the location of each error.
+    """
     token = _progress.set(_Progress())
     try:
         return _adapter(type_).validate_python(value)
@@ -180,7 +185,10 @@ _EXPECTED = {
 """YAML terms for pydantic's error types. Other types keep pydantic's message."""
 
 _NOT_KEYS = ("[key]", "[count]", "[list]")
-"""Parts of an error's location that mark a dict key or a union member."""
+"""Markers that pydantic adds to an error's location for a dict key or a union member.
+
+They are not keys in the user's input, so they are removed from the reported path.
+"""
 
 
 def _problems(error: ErrorDetails) -> Iterator[Problem]:

@@ -62,7 +62,7 @@ def message_json(descriptor: Any, data: object) -> dict[str, Any]:
 
 
 def field_json(field: Any, value: object) -> Any:
-    """Convert a field's whole value. Raises InvalidInput."""
+    """Convert a field's value, including all items of a list or map. Raises InvalidInput."""
     if is_map(field):
         entries = validate(dict[str, Any], value).items()
         return _collect((key, partial(item_json, field, item)) for key, item in entries)

@@ -19,7 +19,10 @@ class Unquoted(str):
 
 
 def as_json(value: Any) -> Any:
-    """Convert unquoted scalars to numbers and booleans, if `as_text` can restore their text."""
+    """Convert Unquoted scalars to numbers and booleans, recursively.
+
+    A scalar stays a string if converting it would change its text, as `1.10` would become `1.1`.
+    """
     if isinstance(value, dict):
         return {key: as_json(item) for key, item in value.items()}
     if isinstance(value, list):
