@@ -22,7 +22,7 @@ class HttpError(ValueError):
 
 
 class BoundSocket(NamedTuple):
-    """A listening socket. `host` is the option's value, and `port` is the port actually bound."""
+    """A listening socket. `host` is as the user wrote it, and `port` is the port actually bound."""
 
     socket: socket.socket
     host: str

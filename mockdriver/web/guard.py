@@ -49,7 +49,8 @@ class Token:
         self._token = token
         # Cookies are not scoped by port, so two dashboards on one host need different names.
         self.cookie_name = f"mockdriver-{port}"
-        # A random value, so that a leaked cookie is valid only until this server exits.
+        # The cookie is random rather than the token itself, so a leaked cookie is valid only until
+        # this server exits.
         self.cookie = new_secret().hex()
 
     @property
@@ -60,7 +61,7 @@ class Token:
         return self._token is not None and _constant_time_equal(candidate, self._token)
 
     def authorizes(self, request: HTTPConnection) -> bool:
-        """Return whether the request has the bearer token or the cookie, or none is required."""
+        """Return True if no token is required, or the request has the token or the cookie."""
         scheme, _, candidate = request.headers.get("authorization", "").partition(" ")
         return (
             not self.is_required
