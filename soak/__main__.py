@@ -20,13 +20,17 @@ from soak.process import ResourceUsage, Server, Violation
 from soak.traffic import traffic
 
 MAX_GROWTH = ResourceUsage(memory_mib=80, threads=50, descriptors=20)
-"""The allowed growth after the warm-up, for heap fragmentation and idle pool threads."""
+"""How much the server's resource usage may grow after the warm-up.
+
+The margin allows for heap fragmentation and idle threads in pools.
+"""
 
 
 class Run:
     """A soak run. `seed` determines its random choices, and `size` scales the attacks.
 
-    A series is a set of rounds that uses each attack once. Attacks that stop the server run against
+    An attack is a disruption from soak/attacks.py. A round runs one attack during CSI traffic, and
+    a series is a set of rounds that uses each attack once. Attacks that stop the server run against
     a temporary server. All other attacks share one long-lived server.
     """
 

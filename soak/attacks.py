@@ -65,7 +65,7 @@ def many_watchers(server: Server, random: Random, size: float) -> None:
 
 
 def malformed_messages(server: Server, random: Random, size: float) -> None:
-    """Send random bytes to each RPC, and to each address."""
+    """Send random bytes as RPC requests, and directly to the server's CSI and HTTP sockets."""
     services = csi_pb2.DESCRIPTOR.services_by_name.values()
     paths = [
         f"/{service.full_name}/{rpc}" for service in services for rpc in service.methods_by_name
@@ -92,7 +92,7 @@ def large_requests(server: Server, random: Random, size: float) -> None:
 
 
 def idle_connections(server: Server, random: Random, size: float) -> None:
-    """Open connections to each address, and send nothing."""
+    """Open connections to the server's CSI and HTTP sockets, and send nothing."""
     with _connections(server, int(100 * size)):
         server.require_responsive()
 
@@ -202,7 +202,9 @@ def _blocked_publishes(server: Server, count: int) -> Iterator[Calls]:
     finally:
         for call in calls:
             call.cancel()
-        if not server.is_stopping:  # The cloud has accepted the attaches, so let them finish.
+        # Canceling the calls does not undo the attaches that the cloud has accepted. Remove the
+        # delay and advance the clock, so that they finish.
+        if not server.is_stopping:
             server.control.cloud.SetQuota(api="attach")
             server.control.clock.advance(3600)
 

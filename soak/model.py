@@ -10,10 +10,10 @@ from mockdriver.control.v1 import cloud_pb2
 from soak.process import NODES, SLOTS, Server, Violation, eventually
 
 Fact = tuple[str, ...]
-"""A resource that may exist, as a tuple.
+"""A statement that a resource exists, which can be true or false.
 
 The forms are ("volume", name), ("snapshot", name), ("attached", volume id, node id) and ("target",
-volume id, node id).
+volume id, node id). A target is the result of NodePublishVolume.
 """
 
 

@@ -38,9 +38,12 @@ serve --scenario scenario.yaml --endpoint csi.sock --node-socket-dir nodes --rea
 --dashboard 127.0.0.1:0 --metrics 127.0.0.1:0 --grace-seconds 600 --state state.db
 --until-stdin-closes
 """
-"""The server's arguments. Callers cancel within seconds, so the long grace period never expires."""
+"""The server's arguments.
+
+Clients cancel their calls within seconds, so a shutdown never needs the whole grace period.
+"""
 ENVIRONMENT = {"PYTHONFAULTHANDLER": "1", "MALLOC_MMAP_THRESHOLD_": "131072"}
-"""Makes the server dump its stacks on SIGABRT, and return large memory blocks immediately.
+"""Makes the server dump its stacks on SIGABRT, and return large freed blocks to the OS at once.
 
 The memory measurements then reflect the server rather than the allocator.
 """

@@ -19,7 +19,7 @@ from soak.process import NODES, SLOTS, Server, Violation
 
 CLIENTS = 8
 VOLUMES = 6
-"""Volumes per client. The total equals the number of slots on all nodes."""
+"""Volumes per client. CLIENTS * VOLUMES equals the total number of slots on all nodes."""
 
 TIMEOUT_SECONDS = 3.0
 INJECTED = "planted"
@@ -230,5 +230,5 @@ def traffic(server: Server, facts: Facts, seed: str, outcomes: Counter[str]) -> 
             thread.join()
         for client in clients:
             outcomes.update(client.outcomes)
-        if errors:  # takes precedence over an exception from the block
+        if errors:  # A client's error takes precedence over an exception from the `with` block.
             raise errors[0]
