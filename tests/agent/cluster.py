@@ -64,7 +64,7 @@ class Cluster:
 
 
 class Node:
-    """Makes the calls of a kubelet and an attacher for one node."""
+    """Makes the CSI calls that the kubelet and the external-attacher would make for one node."""
 
     def __init__(self, cluster, name, server):
         self.cluster, self.name, self.server = cluster, name, server

@@ -1,4 +1,4 @@
-"""Nodes that the scenario does not list get an instance from its template."""
+"""A node that the scenario does not list gets an instance from the scenario's instance template."""
 
 import grpc
 import pytest

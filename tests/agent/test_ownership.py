@@ -1,4 +1,7 @@
-"""Lost state, upgrades and leftover records, with real processes and mounts."""
+"""Volume data ownership after a lost state file or an upgrade, and with stale mount records.
+
+These tests use real processes and mounts.
+"""
 
 import shutil
 import subprocess
@@ -38,7 +41,8 @@ def test_upgrade_adopts_only_the_volumes_in_the_earlier_state_file(cluster, tmp_
     cluster.start("--state", state, "--seed", "1")
     earlier, later = cluster.create("earlier"), "vol-00000002"
     assert cluster.server.stop() == 0
-    # The records and directories below are those of a release without tokens.
+    # Rewrite the state file and create directories as a release that predates ownership tokens
+    # would have left them.
     file = StateFile(state, VirtualRuntime().lock())
     file.open()
     location = '{"nodes":["a"],"latest":"a","source":""}'

@@ -1,4 +1,8 @@
-"""Random operator errors never expose or delete the data of another volume."""
+"""No sequence of operations exposes or deletes the data of another volume.
+
+The random sequences include administrator errors, such as losing the state file or restoring an old
+backup of it.
+"""
 
 import os
 from copy import deepcopy
@@ -31,7 +35,11 @@ ACCESS = VolumeAccess(capability_for("directory").SerializeToString(), 1)
 
 
 class Machine:
-    """Every volume writes its unique label, so that its data is recognized under a reused ID."""
+    """Applies operations to real volume directories, and tracks which data each should hold.
+
+    Volume IDs are reused, so each new volume gets a unique label and writes it to a file. The label
+    shows which volume the data in a directory belongs to.
+    """
 
     def __init__(self, root, mode, random):
         self.root, self.mode, self.random = root, mode, random
@@ -82,7 +90,8 @@ class Machine:
         except NodeUnavailable:
             assert id in self.guard.ledger.deletions("a") | self.guard.ledger.deletions("")
         else:
-            self.check()  # The call may have completed the deletion of an earlier volume.
+            # The publish may have removed the data of a deleted volume with the same ID.
+            self.check()
             assert self.stored.get(id, label) == label, "the volume received the data of another"
             (self.root / id / "label").write_text(label)
             self.stored[id] = label
@@ -119,10 +128,14 @@ class Machine:
     def restore_backup(self, id):
         self.back_up(id)
         records, volumes, written = deepcopy(self.random.choice(self.backups))
-        if self.mode == "shared":  # Only agents know of the mounts that are newer than a backup.
+        # A restored ledger lacks the mounts made after the backup, so the controller could delete
+        # shared data that an agent still has mounted. Unmount everything first.
+        if self.mode == "shared":
             for item in IDS:
                 self.unmount(item)
-        # A volume that was deleted after the backup may have been written again with a new token.
+        # If a volume was deleted after the backup, its data may since have been recreated under a
+        # new token. The restored ledger may refuse that data, so do not count the volume as
+        # written.
         self.start(records, volumes, written - self.deleted)
 
     def write_foreign_data(self, id):
@@ -139,7 +152,8 @@ class Machine:
                 assert file.read_text() == label
                 continue
             assert label in self.deleted, "the data of a volume that exists was deleted"
-            # A server's own nodes are simulated, so deleting a volume unmounts it from them.
+            # In "serve" mode the nodes are simulated, and deleting a volume also unmounts it. With
+            # agents, data must survive for as long as it is mounted.
             assert self.mode == "serve" or id not in self.mounted, "mounted data was deleted"
             del self.stored[id]
             self.mounted.discard(id)

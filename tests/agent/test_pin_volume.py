@@ -1,4 +1,7 @@
-"""pin-volume across reinstalls, against an in-memory API."""
+"""`mockdriver pin-volume` keeps the controller on its state file's node across reinstalls.
+
+The tests use an in-memory Kubernetes API.
+"""
 
 import copy
 from types import SimpleNamespace
@@ -22,7 +25,7 @@ def merge(target, patch):
 
 
 class Cluster:
-    """The nodes a and b, each with a directory for the state file."""
+    """A fake Kubernetes API with the nodes a and b. Node a's state file is `directory / "a"`."""
 
     namespace = "ns"
 
@@ -58,7 +61,10 @@ class Cluster:
         return copy.deepcopy(self.objects.get(path))
 
     def start(self, node):
-        """Run a new controller pod. If its init container succeeds, it writes a state file."""
+        """Simulate a new controller pod on `node`, with pin-volume as its init container.
+
+        If pin-volume succeeds, create the state file, as the controller would.
+        """
         self.objects[POD] = {"metadata": {"namespace": "ns", "name": "controller", "uid": "1"}}
         file = self.directory / node
         flags = ["--claim=state", "--pod=controller", "--driver-name=mock", f"--state-file={file}"]
@@ -81,7 +87,7 @@ class Cluster:
 
 @pytest.fixture
 def cluster(tmp_path, monkeypatch):
-    """The driver has run on node a, and was then reinstalled."""
+    """A cluster in which the controller has run on node a, and the driver was then reinstalled."""
     cluster = Cluster(tmp_path)
     monkeypatch.setattr(pin_volume, "KubeApi", lambda: cluster)
     monkeypatch.setattr(pin_volume, "SCHEDULER_SECONDS", 0)

@@ -1,4 +1,4 @@
-"""The controller or an agent is killed or hangs."""
+"""Recovery after the controller or an agent is killed or hangs."""
 
 import signal
 from concurrent.futures import ThreadPoolExecutor
@@ -93,7 +93,7 @@ def test_killing_processes_under_load_leaves_no_mount_records(cluster, tmp_path)
 
 
 def publish_on_frozen_agent(cluster, node, fields):
-    """Leave the controller waiting for a file operation."""
+    """Start a NodePublishVolume and freeze the agent, so that the controller waits for it."""
     with cluster.control.faults.hold("NodePublishVolume") as held:
         call = node.begin("NodePublishVolume", **fields)
         held.wait_for()

@@ -117,4 +117,6 @@ def test_only_faults_and_journal_can_be_reset_while_an_agent_has_mounts(cluster)
     node.unmount(volume)
     state.RestoreSnapshot(name="mounted")
     assert not target.exists()
-    state.Reset()  # This would fail if the snapshot's mounts had been restored.
+    # Reset fails while an agent has mounts, so this shows that the snapshot's mount records were
+    # not restored.
+    state.Reset()

@@ -11,7 +11,11 @@ from tests.waiting import wait_until
 pytestmark = [pytest.mark.mounts, pytest.mark.slow]
 
 NOT_FORKED = {"PYTHONIOENCODING": "utf-8"}
-"""Makes `serve` start a child process, which inherits the test's mount namespace."""
+"""Environment variables that make tests/serving.py start a new interpreter for the process.
+
+That process inherits the test's mount namespace. By default it would be forked from a shared fork
+server, which is outside the namespace.
+"""
 
 
 @pytest.fixture(autouse=True)

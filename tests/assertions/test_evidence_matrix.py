@@ -1,6 +1,8 @@
-"""No assertion in the Python client or `ctl` passes without evidence.
+"""Assertions about calls fail or warn when the journal cannot prove them.
 
-Each assertion runs in each situation, and either fails, passes with a warning, or passes. The
+Each assertion of the Python client and of `ctl` runs in these situations: no call was made; the
+filter's node ID is misspelled, "" or None; the journal has overflowed; and a reset or a restart has
+discarded the call. The outcome is "fails", "warns" (passes with a warning) or "passes". The same
 matrix for the Go fixture is in tests/go/test_fixture_helpers.py.
 """
 
@@ -64,7 +66,8 @@ def restart(driver):
     return reset(driver, driver.restart)
 
 
-# The outcomes of asserting that the call happened, and that it did not.
+# Each function sets up a situation and returns the filter conditions to use. Its value is the
+# expected outcome of asserting that the call happened (PRESENT), and that it did not (ABSENT).
 SITUATIONS = {
     empty: ("fails", "passes"),
     misspelled: ("fails", "warns"),
@@ -154,7 +157,8 @@ def test_call_assertions(driver, situation):
             }
             assert actual == dict.fromkeys(actual, in_mode(outcome, strict))
 
-        # These only return data, so a warning is all that they can give.
+        # The queries below list calls and assert nothing, so they warn, and fail only in strict
+        # mode.
         expected = in_mode("passes" if situation is empty else "warns", strict)
         assert ctl_outcome(driver, f"calls {RPC}", conditions, strict) == expected
         assert ctl_outcome(driver, f"calls --count -o json {RPC}", conditions, strict) == expected

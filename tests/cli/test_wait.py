@@ -60,7 +60,8 @@ def test_wait_can_start_before_the_socket_exists(directory: Path, serve: Serve) 
         stdout=subprocess.PIPE,
     )
     try:
-        # Start the server second. The test cannot observe whether the command is already waiting.
+        # Start the server after the command. The command may not be polling yet, which the test
+        # cannot observe, but it must succeed either way.
         serve("--endpoint", directory / "s")
 
         assert waiting.wait(TIMEOUT_SECONDS) == 0

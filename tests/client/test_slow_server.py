@@ -17,7 +17,10 @@ from tests.client.fake_control import fake_control
 from tests.conftest import Serve
 
 HANDSHAKE_DELAY_SECONDS = 0.6
-"""Longer than the maximum reconnect backoff, which must not act as the connect timeout."""
+"""A delay that exceeds the client's maximum reconnect backoff.
+
+A client that used that backoff as its connect timeout would never complete the handshake.
+"""
 
 
 @contextmanager

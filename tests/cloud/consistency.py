@@ -1,4 +1,4 @@
-"""Consistency checks for a store. They must pass after any operation, even a forced one."""
+"""Consistency checks for the cloud's Store. They must pass after any operation, even with force."""
 
 from __future__ import annotations
 

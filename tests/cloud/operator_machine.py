@@ -1,8 +1,9 @@
-"""A Hypothesis state machine that applies random operator and CO actions to a cloud.
+"""A Hypothesis state machine that applies random cloud administrator and CO actions to a cloud.
 
 After each step, the store's indexes must be consistent and the reported volume limit must be exact:
-the remaining number of publishes succeeds, and the next one fails. A rejected change must have no
-effect. A forced change may fail only because a resource is missing or already exists.
+as many publishes succeed as the limit leaves room for, and the next one fails. A rejected change
+must have no effect. A change with `force` may fail only because a resource is missing or already
+exists.
 """
 
 from __future__ import annotations
@@ -322,7 +323,8 @@ class OperatorMachine(RuleBasedStateMachine):
             assert (reported == 0) == (type_.slots is None)
             remaining = MAX_PUBLISHES if reported == 0 else max(0, reported - len(counted))
             if type_.slots is not None and users >= type_.slots and not counted:
-                # The KEP cannot express a limit of zero, so a full instance reports 1.
+                # In CSI, a limit of 0 means unlimited. An instance with no slot left for disks
+                # therefore reports 1, although no publish can succeed.
                 assert remaining == 1
                 remaining = 0
             assert publish_until_full(clone, instance) == remaining

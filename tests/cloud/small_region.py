@@ -72,7 +72,12 @@ class InspectingOperator(Operator):
 
 
 class SmallRegion:
-    """A cloud with access as the driver (`api` and `caller`) and as the `operator`."""
+    """A small test cloud.
+
+    Tests act as the driver through `api` and `caller`, and as the cloud administrator through
+    `operator`. Describing a resource through `api` "counts as a read": it advances transitions that
+    complete after a number of reads.
+    """
 
     def __init__(
         self,
@@ -124,7 +129,7 @@ class SmallRegion:
     def put_type(
         self, name: str, *, slots: int | None, shared: bool = False, boot_uses_slot: bool = True
     ) -> InstanceType:
-        """Add or edit the type of the instance with this name."""
+        """Add or replace `type-of-<name>`, the dedicated type of the instance `name`."""
         type_ = InstanceType(
             name=f"type-of-{name}",
             slots=slots,

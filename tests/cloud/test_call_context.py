@@ -111,7 +111,7 @@ def test_cancel_interrupts_a_wait_in_any_interleaving(seed: int) -> None:
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_waiter_never_misses_a_change_made_after_prepare(seed: int) -> None:
-    """A change made after the waiter checks the state must wake the waiter, or it deadlocks."""
+    """A change between the waiter's check and its wait must wake it, or it would wait forever."""
     runtime = SeededRuntime(seed)
     caller = CallContext(runtime)
     changed = False

@@ -91,7 +91,7 @@ INCOMPATIBLE_PAIRS: set[tuple[ErrorClass, ErrorClass]] = {
     (InstanceNotFound, TransitionUnderWay),
     (InstanceNotFound, ZoneMismatch),
     (InstanceNotFound, SlotsExhausted),
-    # An attachment has one state.
+    # An attachment cannot be both attached and detaching.
     (AlreadyAttached, TransitionUnderWay),
 }
 

@@ -26,7 +26,7 @@ def test_error_message_is_one_short_line(error_class: Any) -> None:
         Attachment: ATTACHMENT,
     }
     values = {name: samples.get(types[name], [LONG] * 100) for name in error_class._fields}
-    # These fields are set by the cloud itself and are not truncated.
+    # These fields never hold user input, so messages do not truncate them. Give them short values.
     values |= {name: "word" for name in ("api", "kind", "reason", "zones") if name in values}
     message = str(error_class(*values.values()))
     assert 0 < len(message) < 1_000

@@ -1,4 +1,4 @@
-"""Random operator and CO actions keep the cloud consistent and its volume limits exact."""
+"""Random administrator and CO actions keep the cloud consistent and its volume limits exact."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Operator changes: the errors they raise, and how `force` overrides them."""
+"""The cloud administrator's operations: the errors they raise, and how `force` overrides them."""
 
 from __future__ import annotations
 

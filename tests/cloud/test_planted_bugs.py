@@ -1,4 +1,4 @@
-"""The operator state machine must detect each bug that these tests patch into the cloud."""
+"""Mutation tests: OperatorMachine must detect each bug that these tests patch into the cloud."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ from mockdriver.cloud.tables import Groups, Sums
 from tests.cloud.operator_machine import OperatorMachine
 
 Bug = tuple[Any, str, Callable[[Any], Any]]
-"""The object to patch, the attribute name, and a function from the original to the buggy one."""
+"""The object to patch, its attribute's name, and a function that returns the buggy replacement.
+
+The function receives the attribute's original value.
+"""
 
 # Finding a failure is enough, so skip shrinking and reporting.
 SETTINGS = settings(
@@ -140,6 +143,7 @@ def test_state_machine_detects_the_planted_bug(bug: Bug, monkeypatch: pytest.Mon
             seeded = seed(number)(type("SeededMachine", (OperatorMachine,), {}))
             run_state_machine_as_test(seeded, settings=SETTINGS)
 
-    # A bug that lowers the limit already fails the attach in the state machine's setup.
+    # A bug that lowers the slot limit raises SlotsExhausted instead of failing an assertion,
+    # because it already breaks the attach in the state machine's setup.
     with pytest.raises((AssertionError, SlotsExhausted)):
         run_machine()

@@ -89,7 +89,7 @@ def test_concurrent_attaches_fill_exactly_the_free_slots(free: int, quota: Quota
 
 def test_only_one_of_two_instances_gets_a_single_attach_disk() -> None:
     winners: set[str] = set()
-    for seed in range(40):  # Run every seed, so that each instance wins once.
+    for seed in range(40):  # Use enough seeds that each instance wins at least once.
         region = yielding_region(seed)
         region.add_instance("i-1", slots=1)
         region.add_instance("i-2", slots=1)

@@ -123,7 +123,10 @@ def test_editing_a_type_affects_all_of_its_instances() -> None:
 
 
 def test_slot_counts_match_the_kep_example() -> None:
-    """KEP-6011: 25 slots shared, 2 interfaces, boot + manual + 8 CSI volumes attached."""
+    """The example in KEP-6011 has 25 slots, which disks share with 2 network interfaces.
+
+    The boot disk, one manually attached disk and 8 CSI volumes are attached.
+    """
     region = SmallRegion()
     region.add_instance(slots=25, shared=True, interfaces=2, boot_disk="vol-boot")
     region.operator.attach(region.add_disk("vol-manual"), "i-1")

@@ -1,4 +1,4 @@
-"""Lazy transitions: immediate, timed, after a number of reads, or held until released."""
+"""When an attach or detach completes: at once, after a time or some reads, or on release."""
 
 from __future__ import annotations
 
@@ -151,7 +151,7 @@ def test_detaching_an_attaching_disk_takes_the_full_detach_time(attach: Transiti
     region.runtime.advance(1)
     region.unpublish("vol")
     region.runtime.advance(5)
-    assert region.unpublish("vol") is not None  # does not restart the timer
+    assert region.unpublish("vol") is not None  # A repeated detach does not restart the timer.
     region.runtime.advance(4.9)
     assert region.states() == {"vol": "detaching"}
     region.runtime.advance(0.2)

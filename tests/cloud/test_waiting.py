@@ -185,7 +185,7 @@ def poll_until_settled(region: SmallRegion, attachment: Attachment, caller: Call
 @pytest.mark.slow
 def test_api_poller_is_woken_by_release_and_detach() -> None:
     outcomes: set[str] = set()
-    for seed in range(200):  # Run every seed, so that both outcomes occur.
+    for seed in range(200):  # Use enough seeds that both outcomes occur.
         setup = Waiters(seed, attach=HELD)
         operator = setup.region.operator
         results: list[str] = []

@@ -80,7 +80,7 @@ def test_server_error_sets_message_and_exit_code(
     result = ctl("attach", "i-1", "d", at=fake)
 
     assert (result.exit_code, result.stdout) == (exit_code, "")
-    if error:  # without an error name, the client writes its own message
+    if error:  # If the server sends no error name, the client replaces the message with its own.
         assert result.stderr.splitlines() == ["Error: a: wrong", "b: \\x1b[31mred\\u202e"]
 
 

@@ -28,7 +28,7 @@ RPCS = Session("/nowhere.sock").rpcs
 
 
 def args_of(message: Message, path: str = "") -> Iterator[str]:
-    """Yield the arguments for a message, using field paths where possible and JSON otherwise."""
+    """Yield the `ctl` arguments that build a message, as `field.path=value` or `field=JSON`."""
     data = json.loads(MessageToJson(message, preserving_proto_field_name=True))
     for field, value in message.ListFields():
         name = f"{path}{field.name}"
@@ -210,7 +210,7 @@ def cloud(fake: FakeControl) -> FakeControl:
         ("attach i-1", "v", ["vol-1"]),
         ("attach i-1 vol-1", "f", ["force"]),
         ("call Attach", "disk=", ["disk=vol-1"]),
-        ("call Attach disk =", "v", ["vol-1"]),  # as bash splits it
+        ("call Attach disk =", "v", ["vol-1"]),  # bash splits `disk=v` into three words.
         ("call Attach disk", "=", ["vol-1"]),
         ("call RemoveDisk", "v", ["vol-1"]),
         ("call DeleteFault", "", ["f", "name="]),

@@ -66,7 +66,7 @@ MODEL_FIELDS = [
     for model in subclasses(Model)
     for name, field in model.model_fields.items()
     for type_ in (int, float)
-    # Durations require a unit, and `reason` is an enum.
+    # Skip durations, which require a unit, and `reason`, which is an enum.
     if contains(field.annotation, type_) and not name.endswith("_seconds") and name != "reason"
 ]
 
