@@ -23,8 +23,8 @@ _CAPABILITY = csi_pb2.ControllerServiceCapability.RPC
 class Run:
     """One conformance run against a driver. `notify` receives progress messages.
 
-    `interrupts` counts the user's requests to stop. The first ends the checks, and the second
-    abandons the cleanup.
+    `interrupts` returns how many times the user has interrupted the run. The first interrupt ends
+    the checks, and the second abandons the cleanup of the test volumes.
     """
 
     def __init__(
@@ -73,6 +73,10 @@ class Run:
         return self._interrupts() >= (2 if self._cleaning else 1)
 
     def _attach(self, checks: DefaultChecks, controller: Plugin, idle: NodeInfo) -> None:
+        """Run the checks that attach volumes, and then delete the test volumes.
+
+        `idle` is the node's information from before any test volume was attached.
+        """
         settings, report = self._settings, self._report
         if obstacle := _obstacle(checks.capabilities, idle):
             report.skip((*ATTACH, *FILL, "cleanup"), obstacle)

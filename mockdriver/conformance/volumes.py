@@ -15,7 +15,7 @@ from mockdriver.conformance.settings import Settings
 from mockdriver.runtime.secret_generation import new_secret
 
 BACKOFF_SECONDS = (0.0, 0.5, 1.0, 2.0, 4.0)
-"""The pause before each attempt of a call, and before each round of the cleanup."""
+"""The delay before each attempt of a call, and before each round of the cleanup."""
 
 _TIMEOUT = "DEADLINE_EXCEEDED"
 _TRANSIENT = {"ABORTED", "UNAVAILABLE", _TIMEOUT}
@@ -37,9 +37,12 @@ class Volume:
     """Set before the publish call, because a failed publish can still attach the volume."""
     deleted: bool = False
     not_ours: bool = False
-    """CreateVolume returned the ID of another volume, which must not be deleted."""
+    """Whether CreateVolume seems to have returned another volume, which must not be deleted."""
     may_have_other_id: bool = False
-    """A response was lost or had an unknown ID, so a faulty driver may hold a second volume."""
+    """Whether the driver may have created this volume under an ID that this run does not know.
+
+    Set if CreateVolume fails or returns no ID, or if ControllerPublishVolume returns NOT_FOUND.
+    """
     problem: str = "the cleanup did not reach it"
     """The reason why the volume may still exist. Empty once the volume is deleted."""
 
@@ -49,7 +52,11 @@ class Volume:
 
 
 class Volumes:
-    """Records each volume before creating it, so that the cleanup covers lost responses."""
+    """The test volumes of one conformance run.
+
+    A volume is recorded before CreateVolume is sent, so the cleanup finds it even if the response
+    is lost.
+    """
 
     def __init__(
         self,
@@ -74,8 +81,8 @@ class Volumes:
 
     def create(self) -> Volume:
         if not self._volumes:
-            # Record existing volumes, so that the cleanup spares one whose ID CreateVolume
-            # returns by mistake.
+            # Record the IDs of the existing volumes. If a faulty CreateVolume returns one of them,
+            # the cleanup must not delete that volume.
             self._known_ids |= self._retry(self._list)
         volume = Volume(f"{self._prefix}-{len(self._volumes) + 1}")
         self._notify(f"Creating volume {volume.name}")
@@ -151,7 +158,8 @@ class Volumes:
         if volume.not_ours:
             volume.needs_unpublish = False
             return
-        # DeleteVolume fails if a canceled publish finishes late, so each retry unpublishes again.
+        # A canceled publish can finish late, attach the volume and make DeleteVolume fail.
+        # `needs_unpublish` therefore stays set, so that each retry unpublishes first.
         self._call("DeleteVolume", volume)
         volume.deleted, volume.problem = True, ""
 
@@ -201,7 +209,8 @@ class Volumes:
         id = self._plugin.show.text(created.volume_id)
         error = CallError("CreateVolume", "INVALID_RESPONSE", f"{id} {problem}")
         for suspect in self._volumes:
-            # Without ListVolumes, an earlier response with this ID may have been wrong too.
+            # Without ListVolumes, the existing IDs are unknown. An earlier test volume that got the
+            # same ID may then be an existing volume too, so it is not deleted either.
             if suspect is volume or (suspect.id == created.volume_id and not self._can_list):
                 suspect.not_ours, suspect.problem = True, str(error)
         raise error
