@@ -61,7 +61,7 @@ MAX_INTERFACES_PER_REQUEST = 1_000
 DEFAULT_PAGE_SIZE = 1_000
 
 _UNLIMITED = 1_000_000
-"""The default page size for small records. In practice, the response size limit ends a page."""
+"""The default page size for small records. It is so high that only the byte limit ends a page."""
 
 _Count = Annotated[int, Field(ge=0, le=MAX_INTERFACES_PER_REQUEST)]
 
@@ -69,11 +69,18 @@ Rpc = Callable[["CloudService", Any, CallContext], Any]
 
 
 def _list(response_type: type[Any], page_size: int = _UNLIMITED) -> Rpc:
-    """Build a List RPC for the table that has the name of the response's first field."""
+    """Build the handler of a List RPC.
+
+    The first field of `response_type`, such as `disks`, names the table of the store to list.
+    """
     name = response_type.DESCRIPTOR.fields[0].name
 
     def candidates(store: Store, request: Any) -> tuple[list[tuple[int, Any]], int]:
-        """Check the request's instance and disk, and return candidates and the last position."""
+        """Return the (position, record) pairs to filter, and the table's last position.
+
+        A position is a record's number in insertion order, and serves as a page token. Raises a
+        not-found error if the request filters by an instance or a disk that does not exist.
+        """
         table = getattr(store, name)
         if disk := getattr(request, "disk", ""):
             store.disks[disk]  # raises if the disk does not exist
@@ -101,7 +108,7 @@ def _list(response_type: type[Any], page_size: int = _UNLIMITED) -> Rpc:
 
 
 def _get(table: str, *key: str) -> Rpc:
-    """Build a Get RPC that looks up a record by the request's `key` fields."""
+    """Build the handler of a Get RPC for `table`. `key` names the request fields to look up."""
     key_of = attrgetter(*key)
 
     def rpc(self: CloudService, request: Any, caller: CallContext) -> Any:
@@ -222,7 +229,10 @@ class CloudService:
         return _with_warning(response, warning)
 
     def _resolve(self, type_name: str | None) -> instance_types.Resolved:
-        """Resolve an instance type name. Raises InstanceTypeNotFound with a hint if unknown."""
+        """Return the type to add to the cloud for this name, if any, and a warning for the user.
+
+        Raises InstanceTypeNotFound with a hint if the name is unknown.
+        """
 
         def resolve(store: Store) -> instance_types.Resolved:
             resolved = instance_types.resolve(store, type_name)
@@ -322,7 +332,8 @@ class CloudService:
         changes = to_dict(request, "force")
         if "type" in changes:
             changes["type"] = request.type or None
-        # An instance may keep a type that was removed, so only a different type must exist.
+        # The instance's current type may have been removed from the cloud. The instance can keep
+        # it, so resolve the type only if the request changes it.
         old_type = self._state.cloud.inspect(lambda store: store.instances[request.id].type)
         new_type, warning = self._resolve(None if request.type == old_type else changes.get("type"))
         instance = self._operator.change_instance(

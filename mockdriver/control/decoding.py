@@ -18,7 +18,11 @@ from mockdriver.control.v1 import cloud_pb2
 from mockdriver.validation.errors import InvalidInput
 
 _RETYPED = {"AddDisk", "AddInstance", "ChangeDisk", "ChangeInstance", "ChangeInstanceType"}
-"""In release ae3c9b1 these RPCs had their own request messages, with other field numbers."""
+"""The RPCs whose request type has changed, for a hint in the error message.
+
+In the release at commit ae3c9b1, each had its own message, such as AddDiskRequest, with different
+field numbers.
+"""
 
 
 def decode(method: MethodDescriptor, body: bytes) -> Message:
@@ -31,7 +35,9 @@ def decode(method: MethodDescriptor, body: bytes) -> Message:
     request.DiscardUnknownFields()
     if request.ByteSize() != size:
         raise _mismatch(method, "it contains unknown fields")
-    # Older clients sent the repeated field network_interfaces under boot_disk's field number.
+    # The former AddInstanceRequest used boot_disk's field number for the repeated field
+    # network_interfaces. Protobuf would silently keep the last value, so detect such a client by
+    # counting how often the field occurs.
     if method.name == "AddInstance" and _count(body, cloud_pb2.Instance.BOOT_DISK_FIELD_NUMBER) > 1:
         raise _mismatch(method, "it sets boot_disk more than once")
     return request

@@ -12,11 +12,11 @@ class ControlError(Exception):
 
 
 class NoSuchRpc(ControlError):
-    """The control API has no such service or RPC, or it is not served here."""
+    """The control API has no such service or RPC, or this server does not serve it."""
 
 
 class TooManyWaiting(ControlError):
-    """Too many calls are waiting or streaming, and another could starve other requests."""
+    """Too many requests are blocked or streaming. One more could leave no thread for others."""
 
 
 class AttachmentGone(ControlError):

@@ -1,4 +1,4 @@
-"""Conversion of a fault to its control API message, for story steps and for responses."""
+"""Converts a fault to its control API message, which story steps send and responses contain."""
 
 from __future__ import annotations
 

@@ -39,7 +39,8 @@ class JournalService:
     def __init__(self, journal: Journal, runtime: Runtime) -> None:
         self._journal = journal
         self._runtime = runtime
-        # All watchers receive the same Entry object for an event, so it is converted only once.
+        # Every WatchCalls stream receives the same Entry object when a call starts or ends. The
+        # cache converts that object once for all streams.
         self._cached_message = lru_cache(maxsize=100)(self._to_message)
 
     def ListCalls(self, request: pb.ListCallsRequest, caller: CallContext) -> pb.ListCallsResponse:
@@ -79,7 +80,8 @@ class JournalService:
         self, request: pb.ExpectCallsRequest, caller: CallContext
     ) -> pb.ExpectCallsResponse:
         verdict = _evaluate(request, self._journal)
-        # The closest matches come first, so truncation drops the least useful ones.
+        # `nearest` lists the calls that almost matched, closest first, so the size limit drops the
+        # least useful ones.
         return message(
             pb.ExpectCallsResponse,
             verdict,

@@ -27,7 +27,10 @@ from mockdriver.validation.keys import fold
 _log = logging.getLogger(__name__)
 
 _LOGGED_RPCS = ("CreateFault", "UpdateFault", "ExpectCalls", "CountCalls", "WaitForCalls")
-"""ListCalls is excluded because the dashboard sends it while the user types."""
+"""The RPCs whose warnings are also logged.
+
+ListCalls is not among them, because the dashboard sends it while the user is still typing a name.
+"""
 
 _KINDS_BY_FIELD = {
     "nodeid": "node",
@@ -42,7 +45,7 @@ _KINDS_BY_FIELD = {
     "targetsnapshotid": "snapshot",
     "snapshot": "snapshot",
 }
-"""The kind of resource that a field names, keyed by the field's normalized name (see `fold`)."""
+"""The kind of resource that each field names. Keys are in lowercase, without `_` and `-`."""
 
 _TABLES: Mapping[str, Callable[[Store], Any]] = {
     "node": lambda store: store.instances,
@@ -52,7 +55,7 @@ _TABLES: Mapping[str, Callable[[Store], Any]] = {
 
 
 def add_warnings(rpc: str, request: Any, response: Any, state: ServerState) -> None:
-    """Add the request's warnings to a response that has a `warnings` field."""
+    """Add a warning for each name that matches nothing, if the response has a `warnings` field."""
     if hasattr(response, "warnings"):
         for path, problem in _problems(rpc, request, state):
             response.warnings.append(f"{format_path(path)}: {problem}")
@@ -69,8 +72,9 @@ def _problems(rpc: str, request: Any, state: ServerState) -> Iterator[tuple[Path
             yield from _filter_problems(selector, path, state)
         if problem := _note_problem(getattr(selector, "note", ""), state):
             yield (*path, "note"), problem
-        # If `after` is outside the journal's retained calls, an assertion with an upper bound
-        # fails. Other assertions check only the retained calls, so they need a warning.
+        # `after` can be a stale sequence number, from before the journal was cleared or the server
+        # restarted. An assertion with an upper bound then fails. Other assertions check only the
+        # retained calls, so they need a warning.
         if rpc in ("ExpectCalls", "WaitForCalls") and (
             reason := state.journal.outside_window(selector.after)
         ):
@@ -80,7 +84,7 @@ def _problems(rpc: str, request: Any, state: ServerState) -> Iterator[tuple[Path
 def _filter_problems(
     selector: Any, path: Path, state: ServerState
 ) -> Iterator[tuple[Path, object]]:
-    """Yield the problems that only a call filter can have."""
+    """Yield warnings for a node ID on an RPC that has no node, and for an unknown CSI name."""
     rpc = getattr(selector, "rpc", "")
     if selector.node_id and rpc and not any(map(has_node, filter(rpc_matcher(rpc), rpcs()))):
         yield (*path, "node_id"), f"{rpc} calls have no node, so nothing can match; remove node_id"
@@ -116,8 +120,9 @@ def _kind_of(field_path: str) -> str | None:
 
 
 def _known_names_if_unmatched(kind: str, name: str, state: ServerState) -> list[str] | None:
-    """Return the known names of a kind, or None if `name` matches one or is only a wildcard.
+    """Return None if `name` matches something, or else the known names to suggest instead.
 
+    `kind` is "node", "volume", "snapshot" or "fault". A bare wildcard always counts as a match.
     Names in the journal count too, so a deleted volume or a removed fault is still known.
     """
     if not name.strip("*"):
@@ -158,7 +163,11 @@ def _names_in(value: Any, kind: str, field: str = "") -> Iterator[str]:
 
 
 def _note_problem(note: str, state: ServerState) -> str:
-    """Return a warning if the `note` filter matches no rule, violation or warning."""
+    """Return a warning if a filter's `note` field matches nothing, or else an empty string.
+
+    `note` selects calls by their spec violations. It must match the name of a rule or the text of a
+    recorded violation. It cannot select a call's warnings.
+    """
     rules, pattern = [rule.value for rule in Rule], Pattern(f"*{note}*")
     if not note or note.partition(":")[0] in rules or any(map(pattern.matches, rules)):
         return ""

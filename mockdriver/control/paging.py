@@ -20,7 +20,7 @@ from mockdriver.validation.models import validate
 MAX_PAGE_SIZE = 5_000
 
 _FRAME_BYTES = 8
-"""An upper bound on the tag and length prefix of each item in a page."""
+"""An upper bound on the bytes that protobuf adds to each list item for its tag and length."""
 
 _PageSize = Annotated[int, Field(ge=0, le=MAX_PAGE_SIZE)]
 _Message = TypeVar("_Message", bound=Message)
@@ -36,9 +36,10 @@ def build_page(
 ) -> _Message:
     """Return the requested page of a List RPC, within the response size limit.
 
-    `records` holds (position, record) pairs. All records that match the request count toward the
-    total, but only those on the page are converted. `message_at` returns None for a record that was
-    deleted in the meantime.
+    `records` holds (position, record) pairs. A position is a record's number in insertion order,
+    and a page token is the position at which the previous page ended. All records that match the
+    request count toward the total, but only those on the page are converted. `message_at` converts
+    the record at a position, or returns None if it was deleted in the meantime.
     """
     after, matches = _parse_token(request.page_token, last_position), _matcher(request)
     positions = [position for position, record in records if matches(record)]

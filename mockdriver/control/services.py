@@ -34,7 +34,7 @@ DESCRIPTORS: Mapping[str, ServiceDescriptor] = {
 """The services by their short names: Cloud, Faults, Journal, State, Clock, Diagnostics."""
 
 CONCURRENCY_LIMITS = {"wait": 150, "watch": 40}
-"""The maximum numbers of concurrent blocking requests and streams.
+"""The maximum numbers of concurrent blocking requests ("wait") and streams ("watch").
 
 Each one occupies a thread, and other requests need threads too. Each stream also adds a subscriber
 that every CSI call must notify.

@@ -129,9 +129,10 @@ class StateService:
         return pb.Snapshot(name=name, taken=taken)
 
     def _warnings(self, loaded: LoadedScenario) -> list[str]:
-        """Return warnings about a loaded scenario, such as served nodes that it does not define.
+        """Return the warnings about a scenario that was just loaded.
 
-        Loading a scenario does not change which node each endpoint serves.
+        Each node endpoint keeps its node ID when a scenario is loaded, so there is a warning for
+        each such node that the new scenario does not define.
         """
         config, endpoints = self._state.driver.config, self._state.endpoints
         served = [endpoints.node_id, *endpoints.nodes, *self._state.agents.nodes]

@@ -18,7 +18,8 @@ _Message = TypeVar("_Message", bound=Message)
 def truncate_to_fit(message: _Message) -> _Message:
     """Truncate a message's largest fields until it fits into a response."""
     if message.DESCRIPTOR is state_pb2.Scenario.DESCRIPTOR:
-        return message  # a truncated scenario could still load, with resources missing
+        # Never truncate a scenario: it might still load, with resources silently missing.
+        return message
     while message.ByteSize() > MAX_RESPONSE_BYTES:
         _halve(message)
     return message

@@ -16,9 +16,11 @@ _Record = TypeVar("_Record")
 
 
 def apply_changes(record: _Record, model: type[Model], changes: Mapping[str, Any]) -> _Record:
-    """Apply the fields of a change request to a record; raises InvalidInput.
+    """Return a copy of `record` with the fields of a Change request applied. Raises InvalidInput.
 
-    `no_<field>` resets a field for which protobuf cannot tell empty from unset.
+    `model` is the scenario model that validates the result. Protobuf cannot distinguish an empty
+    list or map from an omitted one, so a request resets a field by setting `no_<field>`, such as
+    `no_topology`.
     """
     changes, fields = (
         dict(changes),

@@ -87,12 +87,15 @@ class VerdictRpcs(JournalService):
     ) -> tuple[list[Leak], list[int]]:
         """Poll until no leaked resource remains or the timeout expires.
 
-        Returns the leaks, and the calls in flight that may still leak a resource.
+        Checks the calls whose sequence number is greater than `after` or is in `also`, and skips
+        the resource kinds in `ignore`. Returns the leaks, and the sequence numbers of the calls in
+        flight that may still leak a resource.
         """
         started = self._runtime.now()
         while True:
             origins = self._state.driver.origins
-            # The order matters: a call that ends between these lookups must appear in one of them.
+            # Read the calls in flight before the leaks. In the opposite order, a call that creates
+            # a resource and ends between the two reads would appear in neither list.
             running = [call for kind, call in origins.in_flight(after, also) if kind not in ignore]
             leaks = [leak for leak in origins.leaks(after, also) if leak.kind not in ignore]
             waited = self._runtime.now() - started
@@ -109,7 +112,10 @@ class VerdictRpcs(JournalService):
 
 
 def _tolerated(request: pb.VerifyRulesRequest) -> set[str]:
-    """Return the rules, warnings and deviations that a request ignores."""
+    """Return the names of the findings to ignore, from the request's `ignore` and `preset`.
+
+    A preset can also name deviations: circumstances in which a CO is known to break a rule.
+    """
     names = [item.value for item in (*Rule, *Hazard)]
     for index, name in enumerate(request.ignore):
         if name not in names:

@@ -43,14 +43,17 @@ class References(NamedTuple):
     created: str
     """The volume ID in a CreateVolume response."""
     sources: tuple[tuple[str, str], ...]
-    """The snapshots and group snapshots that the call created, each with a source volume."""
+    """A (snapshot ID, source volume ID) pair for each snapshot or group that the call created."""
 
 
 class IndexedCall(NamedTuple):
     entry: Entry
     references: References
     volumes: list[str]
-    """The call's volume, then its source volumes. A volume without an ID is listed by name."""
+    """The ID of the volume that the call acts on, followed by the IDs of any source volumes.
+
+    If CreateVolume never produced an ID, the requested name takes the place of the ID.
+    """
 
     @property
     def node(self) -> str:
@@ -78,7 +81,7 @@ class IndexedCall(NamedTuple):
 class CallIndex(NamedTuple):
     calls: list[IndexedCall]
     names: dict[str, str]
-    """CSI names by volume ID."""
+    """The name that each volume had in its CreateVolume request, by volume ID."""
     sources: dict[str, list[str]]
     """Source volumes by snapshot ID."""
 
@@ -118,7 +121,10 @@ class Indexer:
 
 
 def _existing(store: Store) -> tuple[dict[str, str], dict[str, list[str]]]:
-    """Read volume names and snapshot sources from the cloud, in case a response was lost."""
+    """Return the volume names and snapshot sources of the resources that exist in the cloud.
+
+    The journal alone is not enough, because a call can create a resource without returning its ID.
+    """
     names = {disk.id: disk.tags[NAME_TAG] for disk in store.disks if NAME_TAG in disk.tags}
     return names, {snapshot.id: [snapshot.disk] for snapshot in store.snapshots}
 

@@ -34,16 +34,20 @@ _COUNTS = {
     "ReleaseBarrier": "released",
     "ClearMounts": "mounts",
 }
-"""The response field that is zero or empty if an RPC changed nothing."""
+"""Maps each RPC that may have no effect to the response field that reports its effect.
+
+If that field is zero or empty, no change is recorded.
+"""
 
 _FAULT_VOLUME_FIELDS = ("volume_id", "source_volume_id", "name", "disk")
 
 
 @dataclass(frozen=True, eq=False)
 class Change:
-    """One change. A change that names no node, volume or instance type applies to the whole cloud.
+    """A control API call that changed the server's state.
 
-    For a fault, `node` and `volume` are patterns.
+    A change that names no node, volume or instance type applies to the whole cloud. If the change
+    concerns a fault, `node` and `volume` are the patterns that the fault matches.
     """
 
     rpc: str
@@ -71,7 +75,10 @@ class ChangeLog:
         self._newest_dropped = -1
 
     def view(self, after: int) -> tuple[list[Change], str]:
-        """Return the changes since call `after`, and the reason if some were dropped."""
+        """Return the changes made since the call with sequence number `after`, and a warning.
+
+        The warning is empty unless some of those changes were dropped to stay within MAX_CHANGES.
+        """
         with self._lock:
             changes = [change for change in self._changes if change.after >= after]
             if self._newest_dropped < after:
@@ -98,7 +105,11 @@ class ChangeLog:
         return response
 
     def _record_blocking(self, change: Change, request: Any, invoke: Callable[[], Any]) -> Any:
-        """Record a change early: an RPC that waits has already applied its change."""
+        """Invoke an RPC whose request sets `wait`, and record its change before it returns.
+
+        Such an RPC applies its change and then blocks, so timelines must show the change meanwhile.
+        The record is removed if the RPC fails, unless only the waiting was interrupted.
+        """
         pending = replace(change, summary=_summary(to_dict(request)))
         self._append(pending)
         try:
@@ -112,7 +123,7 @@ class ChangeLog:
         return response
 
     def _begin(self, rpc: str, request: Any) -> Change:
-        """Look up the resources that a request refers to, before the RPC can remove them."""
+        """Start a change record with the affected resources, before the RPC can remove them."""
         state = self._state
         change = Change(rpc, state.journal.sequence, state.runtime.now())
         if rpc in ("EnableFault", "DeleteFault"):

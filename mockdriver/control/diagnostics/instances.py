@@ -17,7 +17,10 @@ NEARLY_FULL = 0.8
 def rank_instances(
     store: Store, request: pb.SearchInstancesRequest
 ) -> tuple[list[str], pb.SlotUsage]:
-    """Return the IDs of the matching instances in order, and the usage of all instances."""
+    """Return the IDs of the matching instances, and the slot usage summed over all instances.
+
+    The fullest instance comes first, unless the request sets `unsorted`.
+    """
     id_pattern, usage = Pattern(request.id or "*"), Counter[str]()
     holders = _holders(store, request.volume_id.casefold()) if request.volume_id else None
     ranks: dict[str, tuple[float, int]] = {}

@@ -16,7 +16,11 @@ _KINDS = ("violation", "warning", "error")
 def group_problems(
     calls: Iterable[IndexedCall], tallies: Iterable[Violations]
 ) -> list[pb.ProblemGroup]:
-    """Return problem groups by severity. `tallies` also count calls that the journal dropped."""
+    """Return groups of equal problems: first violations, then warnings, then errors.
+
+    `tallies` are the journal's running totals for each rule. They supply the counts of violations
+    and warnings, because they include calls that the journal has since dropped.
+    """
     counts = Counter[tuple[str, str, str]]()
     latest: dict[tuple[str, str, str], tuple[IndexedCall, str]] = {}
     for call in calls:

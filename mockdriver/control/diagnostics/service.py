@@ -33,7 +33,7 @@ from mockdriver.validation.models import validate
 DEFAULT_PAGE_SIZE = 100
 
 _FRAME_BYTES = 8
-"""An upper bound on the tag and length prefix of each item in a list."""
+"""An upper bound on the bytes that protobuf adds to each list item for its tag and length."""
 
 _PageSize = Annotated[int, Field(ge=0, le=MAX_PAGE_SIZE)]
 _Message = TypeVar("_Message", bound=Message)

@@ -53,7 +53,10 @@ class Selection:
         return not on_other_node and not self._volumes.isdisjoint(names)
 
     def _add_detaches_from_all_nodes(self, index: CallIndex) -> None:
-        """Add each ControllerUnpublishVolume without a node ID for a volume that the node used."""
+        """Add the ControllerUnpublishVolume calls that detach this node's volumes from all nodes.
+
+        Those calls have no node ID, so the filter by node misses them.
+        """
         used = {call.volume for call in self.calls}
         self.calls += [
             call
@@ -81,7 +84,9 @@ class Selection:
             return self._node in nodes
         if volumes & self._volumes:
             return not (self._node and nodes) or self._node in nodes
-        # Changes to other disks matter only on a node that had no slot for this volume.
+        # The change does not involve the selected volume. Include a change to a node that the
+        # volume used. Include a change to another disk only if it is on a node where a selected
+        # call failed with RESOURCE_EXHAUSTED, because that disk competes for the node's slots.
         return bool(nodes & (self._full_nodes if change.volume else self._nodes))
 
     def _could_fire(self, fault: Change) -> bool:
