@@ -1,7 +1,7 @@
 """Forwards the import paths and names of earlier releases, with a DeprecationWarning.
 
-The tables for client methods, `ctl` commands and flags are in the `deprecated` modules of those
-packages. CHANGELOG.md describes all of them.
+Deprecated client methods, `ctl` commands and flags are listed in the `deprecated` module of the
+package that defines them. CHANGELOG.md describes all deprecations.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from typing import Any, NamedTuple, TypeVar
 _Class = TypeVar("_Class", bound=type)
 
 MODULES: Mapping[str, tuple[str, ...]] = {
-    # Modules of release ae3c9b1
+    # Modules of the release at commit ae3c9b1
     "client.clock": ("client.control_client",),
     "client.cloud": ("client.control_client",),
     "client.connection": ("client.rpc", "client.control_client"),
@@ -27,7 +27,7 @@ MODULES: Mapping[str, tuple[str, ...]] = {
     "testing.calls_seen": ("client.calls",),
     "testing.faulting": ("client.faults",),
     "testing.scenario_source": ("testing.options",),
-    # Modules of release fe80cd3
+    # Modules of the release at commit fe80cd3
     "control.kept_state": ("state.persistence",),
     "control.state_file": ("state.state_file",),
     "control.world": ("state.server_state",),
@@ -43,7 +43,7 @@ MODULES: Mapping[str, tuple[str, ...]] = {
     "scenario.story_checks": ("story.reader",),
     "scenario.story_model": ("story.model",),
     "scenario.validation": ("scenario.report",),
-    # Modules of release fbde1f3
+    # Modules of release 0.1.0 (commit fbde1f3)
     "cli.ending": ("cli.shutdown",),
     "cli.first_steps": ("cli.banner",),
     "cloud.caller": ("cloud.call_context",),
@@ -83,7 +83,10 @@ NAMES: Mapping[str, str] = {
     "testing.CallsSeen": "testing.Calls",
     "testing.calls_seen.CallsSeen": "testing.Calls",
 }
-"""Names that were moved out of a module that still exists. The old module calls `forward_names`."""
+"""The new path of each name that was moved or renamed, by its former path.
+
+The former module must call `forward_names` for its entries to take effect.
+"""
 
 REMOVED: Mapping[str, str] = {
     "client.Connection": "ControlClient(endpoint) and its channel attribute",
@@ -150,7 +153,11 @@ class MovedModules:
 
 
 class Attribute(NamedTuple):
-    """A former attribute of a class. Without `get`, reading it fails and names the replacement."""
+    """A deprecated attribute of a class. `replacement` tells the user what to use instead.
+
+    `get` computes the value from an instance. If `get` is None, reading the attribute raises
+    AttributeError.
+    """
 
     replacement: str
     get: Callable[[Any], Any] | None = None

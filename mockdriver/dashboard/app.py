@@ -61,7 +61,7 @@ LINGER_SECONDS = 0.05
 """How long a stream collects responses before sending them as one event."""
 
 KEEPALIVE_INTERVALS = 300
-"""Send a keepalive after this many idle linger intervals, to detect a disconnected browser."""
+"""The number of idle LINGER_SECONDS intervals between keepalives, which detect disconnects."""
 
 NO_STORE = {"Cache-Control": "no-store"}
 
@@ -160,7 +160,11 @@ class Dashboard:
         )
 
     async def _events(self, call: Call) -> AsyncIterator[str]:
-        """Yield a stream's responses in batches. A slow client never blocks the stream."""
+        """Yield the responses of a streaming RPC in batches, as server-sent events.
+
+        A slow browser never blocks the RPC. The oldest unsent responses are dropped instead, and
+        the next event reports their number as `skipped`.
+        """
         responses: deque[Message] = deque(maxlen=MAX_BUFFERED_RESPONSES)
         received = consumed = idle_intervals = 0
         context = CallContext(self._runtime)
