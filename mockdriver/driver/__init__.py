@@ -1,1 +1,1 @@
-"""The CSI services on top of the simulated cloud, and the pipeline that every RPC passes."""
+"""The CSI services, backed by the simulated cloud, and the pipeline that processes every RPC."""

@@ -39,7 +39,11 @@ def publish_tags(access_mode: _Mode.Mode.ValueType, readonly: bool) -> Mapping[s
 
 
 def is_out_of_band(tags: Mapping[str, str]) -> bool:
-    """Return whether the driver neither created nor adopted the attachment with these tags."""
+    """Return whether the attachment with these tags was made outside CSI.
+
+    ControllerPublishVolume tags every attachment that it creates or finds already in place, so only
+    an out-of-band attachment has no access mode tag.
+    """
     return ACCESS_MODE not in tags
 
 
@@ -51,8 +55,9 @@ def check_modes_supported(
 ) -> None:
     """Raise InvalidField for an access mode that requires a capability that is off.
 
-    Without SINGLE_NODE_MULTI_WRITER, the driver behaves as if it predated the access modes that
-    this capability introduced.
+    `required` is the SINGLE_NODE_MULTI_WRITER capability of the controller or of the node. Without
+    it, the driver rejects the modes SINGLE_NODE_SINGLE_WRITER and SINGLE_NODE_MULTI_WRITER, like a
+    driver that predates them.
     """
     if required in capabilities:
         return

@@ -79,7 +79,7 @@ _DEPENDENCIES = (
         " (CSI spec, ControllerGetCapabilities)",
     ),
 )
-"""Rows of a capability, the capability that it requires, and the ending of the warning."""
+"""Each row has a capability, the capability that it requires, and a suffix for the warning."""
 
 
 class CapabilityError(ValueError):

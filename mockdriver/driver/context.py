@@ -38,8 +38,10 @@ class NodeInfoReply(StrEnum):
 class DriverConfig:
     """The driver's settings. `name` is the CSI plugin name.
 
-    `topology_keys` and `mutable_parameters` override the provider's keys. `targets` and `contents`
-    survive a driver restart.
+    If set, `topology_keys` and `mutable_parameters` replace the keys that the cloud provider's
+    profile defines. `targets` manages the staging and target paths on nodes, and `contents` stores
+    the data of volumes and snapshots. Both are in the configuration so that they survive a driver
+    restart.
     """
 
     name: str = DEFAULT_NAME
@@ -95,9 +97,11 @@ class DriverContext:
     ) -> Iterator[list[str]]:
         """Copy the contents of disks or snapshots to new IDs, and yield those IDs.
 
-        The `with` block creates the resources. Copying comes first, so that no incomplete resource
-        is ever visible. The copies are removed unless the cloud commits `token`. The cloud can
-        commit a token and still report an error.
+        The `with` block must create the cloud resources with these IDs, using the client token
+        `token`. Copying comes first, so that no incomplete resource is ever visible. The copies are
+        removed afterwards unless `token.committed` shows that the cloud created the resources. An
+        exception is no proof of failure, because the cloud can apply a change and still report an
+        error.
         """
         ids = [self.client.new_id(kind, zones) for _ in source_ids]
         try:
@@ -109,9 +113,10 @@ class DriverContext:
 
     @contextmanager
     def deleting(self, ids: Sequence[str]) -> Iterator[ClientToken]:
-        """Yield a client token with which to delete disks or snapshots.
+        """Yield a client token for the cloud call that deletes these disks or snapshots.
 
-        If the cloud commits the token, their contents are removed too.
+        Afterwards, their data is removed if the token shows that the cloud deleted them, even if
+        the call reported an error.
         """
         token = ClientToken()
         try:

@@ -14,9 +14,9 @@ from mockdriver.driver.new_volumes import lowercase_keys
 
 
 class DiskAttempts:
-    """The remaining zones for each disk type.
+    """The combinations of disk type and zone that CreateVolume has not yet ruled out.
 
-    Zone preference takes precedence over type preference.
+    Every disk type is tried in a more preferred zone before any is tried in a less preferred zone.
     """
 
     def __init__(
@@ -66,7 +66,8 @@ def _zones_for(
 ) -> Sequence[str]:
     """Return the zones that a new volume may be in, best first.
 
-    A provider's zone parameter restricts the result, but is ignored if it names no allowed zone.
+    Some providers have a StorageClass parameter that lists zones. It restricts the result, but is
+    ignored if it names no allowed zone.
     """
     key = context.region.provider.parameters.zones
     listed = lowercase_keys(request.parameters).get(key, "").split(",") if key else []
@@ -89,7 +90,7 @@ def _zone_of_clone(
     requirement: csi_pb2.TopologyRequirement,
     source: Disk | DiskSnapshot | None,
 ) -> str | None:
-    """Return the zone that the cloud requires for a clone, if the request allows that zone."""
+    """Return the source volume's zone if the cloud keeps clones there and the request allows it."""
     is_bound = context.has_topology and context.region.settings.clones_stay_in_zone
     if not is_bound or not isinstance(source, Disk) or len(source.zones) > 1:
         return None

@@ -26,7 +26,7 @@ def choose(
 ) -> Choices:
     """Return the types that a new disk may have. Raises InvalidField.
 
-    Mutable parameters take precedence (CSI spec, CreateVolumeRequest).
+    A type in `mutable_parameters` overrides one in `parameters` (CSI spec, CreateVolumeRequest).
     """
     values = lowercase_keys(parameters)
     regional = store.region.regional_parameters
@@ -50,7 +50,8 @@ def mutable_type(store: Store, mutable_parameters: Mapping[str, str]) -> str | N
         return None
     name = values[key.lower()]
     if region.provider == GENERIC_PROVIDER and name not in store.disk_types:
-        return None  # Without a provider, any mutable value is accepted.
+        # The generic provider accepts any value here, so an unknown type is not an error.
+        return None
     return _existing(store, f"mutable_parameters[{key}]", name)
 
 
@@ -77,9 +78,10 @@ def _listed_types(store: Store, values: Mapping[str, str]) -> Sequence[str]:
 
 
 def _type_key(store: Store, values: Mapping[str, str], aliases: Sequence[str]) -> str | None:
-    """Return the first key that names a disk type.
+    """Return the parameter in `values` that selects the disk type, or None if there is none.
 
-    The provider's `aliases` apply only if the scenario has not overridden the provider's key.
+    The cloud's `disk_type_parameter` is tried first. `aliases` are the provider's other names for
+    that parameter, and are tried only if the scenario has not renamed it.
     """
     key = store.region.disk_type_parameter
     is_inherited = key == provider(store.region.provider).cloud.disk_type_parameter

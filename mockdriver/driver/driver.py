@@ -129,8 +129,8 @@ class Driver(DriverContext):
         if handlers is None:
             handlers = self._pipeline.handlers("Node", self._node_service(node_id), node_id)
             if node_id is not None and self.cloud.inspect(lambda store: node_id in store.instances):
-                # Concurrent first calls must get the same handlers, so that they share one
-                # in-flight guard.
+                # If two calls create a node's handlers at once, both must use the same set. Each
+                # set has its own locks, so separate sets would not detect conflicting calls.
                 handlers = self._nodes.setdefault(node_id, handlers)
         return handlers
 

@@ -44,7 +44,7 @@ class PathInTheWay(DriverError):
 
 
 class NotUsable(DriverError):
-    """A precondition for using the volume is not met, or the volume is in conflicting use."""
+    """A precondition for using the volume is not met, or the request conflicts with another use."""
 
 
 class OutOfSpace(DriverError):

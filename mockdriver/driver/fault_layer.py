@@ -43,14 +43,15 @@ def _exit(acting: FaultState, reply: Any, caller: RpcContext) -> Any:
 
 def _error(acting: FaultState, reply: Any, caller: RpcContext) -> Any:
     error_type: type[CloudError] = getattr(errors, acting.fault.error or "")
-    # Skip __init__: only the cloud knows the error's fields, and handlers do not require them.
+    # Create the error without calling __init__, whose arguments, such as resource IDs, only the
+    # cloud knows. Handlers do not require them, and `is_injected` relies on their absence.
     raise error_type.__new__(
         error_type, f"{error_type.__name__} injected by fault {acting.fault.name}"
     )
 
 
 def is_injected(error: Exception) -> bool:
-    """Return whether a fault made this error, as opposed to only delaying the call."""
+    """Return whether a fault injected this error, as opposed to only delaying a real one."""
     return isinstance(error, InjectedFailure) or (isinstance(error, CloudError) and not vars(error))
 
 
@@ -71,10 +72,10 @@ the response to send, or raises.
 def act(
     acting: FaultState, operation: Callable[[], _Reply], reply: _Reply, caller: RpcContext
 ) -> _Reply:
-    """Apply a fault before, instead of or after `operation`.
+    """Apply the fault `acting` before, instead of or after `operation`, and return the response.
 
-    A fault that acts afterwards applies even if the operation failed. `reply` is an empty response,
-    for a fault that responds instead of the operation.
+    A fault that acts after the operation applies even if the operation failed. `reply` is an empty
+    response message, which is used if the fault responds without running the operation.
     """
     fault, entry, operation_error = acting.fault, caller.entry, None
     if fault.name not in entry.faults:  # List a fault once, even if it fires twice.

@@ -41,16 +41,17 @@ _FIELD_WITH_TOTAL_LIMIT = "mount_flags"
 """The only repeated string field whose total size is limited, like that of a map."""
 
 _FIELD_WITH_OPTIONAL_MODE = "csi.v1.GetCapacityRequest.volume_capabilities"
-"""external-provisioner 2.0 to 4.0 sends the access mode UNKNOWN.
+"""The only volume capability field in which the access mode may be UNKNOWN.
 
-The driver serves such a request and records a violation.
+external-provisioner 2.0 to 4.0 sends that mode, so the driver serves such a request and records a
+violation.
 """
 
 _SECRET_KEY = re.compile(r"[A-Za-z0-9._-]+")
-"""CSI spec, "Secrets Requirements"."""
+"""The valid keys of a secret (CSI spec, "Secrets Requirements")."""
 
 _BANNED_IN_NAMES = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]")
-"""CSI spec, CreateVolumeRequest.name. Snapshot names follow the same rule."""
+"""The characters that volume and snapshot names must not have (CSI spec, CreateVolumeRequest)."""
 
 _MODES = frozenset(csi_pb2.VolumeCapability.AccessMode.Mode.values())
 
@@ -160,7 +161,8 @@ def _check_name(name: str, path: str) -> None:
 
 
 def _check_map(entries: Any, path: str) -> None:
-    # The kubelet's tokens obey neither the size limit nor the key syntax of CSI.
+    # Exempt the service account tokens that the kubelet adds. That entry follows neither the size
+    # limit nor the key syntax of CSI.
     _check_total_size(
         [key + entries[key] for key in entries if key != SERVICE_ACCOUNT_TOKENS], path
     )

@@ -14,10 +14,14 @@ _VOLUME_STATUS = {"STORAGE_DEGRADED": "DEGRADED", "STORAGE_UNREACHABLE": "INACCE
 
 
 def of_volume(disk: Disk, storage: Mapping[str, str] | None = None) -> csi_pb2.VolumeHealth:
-    """Return a volume's health conditions, including those of the node's `storage`."""
+    """Return a volume's health conditions.
+
+    `storage` holds the conditions of a node's storage backend, which also apply to its volumes.
+    """
     messages = {(status, reason): message for reason, status, message in _conditions(disk.health)}
     for reason, status, message in _conditions(storage or {}):
-        # CSI allows one entry per status and reason. The disk's message is the more specific.
+        # CSI allows one entry per status and reason. If both the disk and the node report it, keep
+        # the disk's message, which is more specific.
         key = _VOLUME_STATUS[status], reason
         messages[key] = messages.get(key) or message
     health = csi_pb2.VolumeHealth(volume_id=disk.id)

@@ -15,7 +15,10 @@ from mockdriver.journal import Entry
 from mockdriver.runtime import Runtime
 
 MAX_WAITING = 800
-"""A blocked call occupies one of 1,000 threads. The rest stay free for calls that do not block."""
+"""The maximum number of CSI calls that can be blocked at once.
+
+Each occupies one of the server's 1,000 threads. The rest stay free for calls that do not block.
+"""
 
 _log = logging.getLogger("mockdriver.driver")
 
@@ -47,8 +50,8 @@ class WaitingCalls:
     def remove(self, caller: CallContext) -> None:
         with self._lock:
             self.callers.discard(caller)
-            # Log rejections only once half the capacity is free. Otherwise sustained overload would
-            # flood the log.
+            # Log the number of rejected calls only after the blocked calls have dropped to half the
+            # limit. Otherwise sustained overload would flood the log.
             if self._rejected and len(self.callers) <= MAX_WAITING // 2:
                 _log.warning("calls rejected because too many were blocked: %d", self._rejected)
                 self._rejected = 0
@@ -68,11 +71,14 @@ class RpcContext(CallContext):
         self.entry, self.waiting = entry, waiting
 
     is_batched = False
-    """Batched lookups are exempt from MAX_WAITING. Their own thread pool bounds them."""
-    is_awaited: Callable[[], bool] | None = None
-    """Set while this RPC sends a batch.
+    """Whether this call's cloud lookups go through a `Batcher`.
 
-    Returns whether any lookup still waits for the batch, in which case canceling this RPC does not
+    Such calls do not count toward MAX_WAITING, because a separate thread pool limits their number.
+    """
+    is_awaited: Callable[[], bool] | None = None
+    """A callback that is set while this RPC makes a batched cloud call on behalf of other RPCs.
+
+    It returns whether any of them still waits for the result. If so, canceling this RPC does not
     stop the cloud call.
     """
 
@@ -89,9 +95,10 @@ class RpcContext(CallContext):
 
 
 class InFlightKey(NamedTuple):
-    """Identifies what a call locks: one part of an object, or the whole if `part` is None.
+    """Identifies what a call locks: one part of an object, or the whole object if `part` is None.
 
-    Different parts of an object can be locked concurrently. The whole conflicts with every part.
+    For example, the object can be a volume, and the part its attachment to one node. Different
+    parts can be locked concurrently. A lock on the whole object conflicts with every part.
     """
 
     kind: str

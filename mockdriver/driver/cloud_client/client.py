@@ -48,7 +48,7 @@ DEFAULT_BATCH_SIZE = 1_000
 """The most ids in one batch if the cloud API sets no `max_ids`."""
 
 _POLL_INTERVAL_SECONDS = 0.1
-"""How often to poll a transition that ends after a number of reads."""
+"""The poll interval for an attach or detach that is set to finish after a number of reads."""
 
 _Result = TypeVar("_Result")
 
@@ -109,7 +109,10 @@ class CloudClient:
     # Disks
 
     def new_id(self, kind: str, zones: Sequence[str] = ()) -> str:
-        """Allocate an ID for a "vol", a "snap" or a "group". This is not a cloud API call."""
+        """Allocate an ID without a cloud API call.
+
+        `kind` is "vol" for a disk, "snap" for a snapshot, or "group" for a group snapshot.
+        """
         return self._cloud.fresh_id(kind, zones)
 
     def describe_disk(self, id: str, caller: RpcContext) -> DiskDescription:
@@ -306,10 +309,10 @@ class CloudClient:
         recent_writes.record(self._cloud, node_id, volume_id, attachment)
 
     def recent_writes_on(self, node_id: str) -> recent_writes.Writes:
-        """Return the writes that `describe_instance` may not show yet.
+        """Return the node's publishes and unpublishes that `describe_instance` may not show yet.
 
-        Call this method before `describe_instance`, because a write can expire during a slow
-        lookup.
+        Call this method before `describe_instance`. Writes are remembered only as long as reads can
+        lag, so one could be forgotten during a slow lookup that returns stale data.
         """
         return recent_writes.of_node(self._cloud, node_id)
 
@@ -323,7 +326,10 @@ class CloudClient:
         caller: RpcContext,
         token: ClientToken | None = None,
     ) -> _Result:
-        """Like `_call`. All attempts share a client token, so the change happens at most once."""
+        """Make a cloud call that changes state, with the same retries as `_call`.
+
+        All attempts share a client token (an idempotency key), so the change happens at most once.
+        """
         once = partial(self._api.once, token or ClientToken(), api, attempt, caller)
         return self._call(api, fields, once, caller)
 
@@ -372,7 +378,10 @@ class CloudClient:
         attempt: Callable[[], _Result],
         caller: RpcContext,
     ) -> _Result:
-        """Run `attempt` under any matching fault. An intercepted call still counts as a call."""
+        """Run `attempt`, and apply the fault that matches this cloud call, if there is one.
+
+        The API's call counter increases even if the fault keeps the call from reaching the cloud.
+        """
         acting = self._faults.choose(cloud_call(api, fields))
         if acting is None:
             return attempt()

@@ -28,9 +28,10 @@ def record(cloud: Cloud, node_id: str, volume_id: str, attachment: Attachment | 
 
 
 def of_node(cloud: Cloud, node_id: str) -> Writes:
-    """Return the writes that the cloud may not show yet.
+    """Return the node's publishes and unpublishes that the cloud may not show yet.
 
-    Call this before reading from the cloud: a write can expire while a stale response is in flight.
+    Call this before reading from the cloud. Otherwise a write could be forgotten while a stale
+    response that lacks it is still in flight.
     """
     if not cloud.settings.read_lag_seconds:
         return {}

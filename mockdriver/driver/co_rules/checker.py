@@ -69,7 +69,7 @@ class RuleChecker:
             self._retries = Retries(self._driver.cloud, self._journal)
 
     def continue_from(self, stopped: RuleChecker) -> None:
-        """Take over the history of a stopped driver."""
+        """Take over the call history from the checker of the driver that ran before a restart."""
         self._history, self._retries = stopped._history, stopped._retries
 
     def before(self, entry: Entry, request: object) -> Call:
@@ -92,7 +92,10 @@ class RuleChecker:
             self._history.succeed(call, response)
 
     def rejected(self, entry: Entry, error: Exception) -> None:
-        """Record the violation that caused an error, even if a fault replaces the error."""
+        """Record the spec violation, if any, for which the driver rejected a request.
+
+        The violation is recorded even if a fault then sends the CO a different response.
+        """
         rule = _violated_rule(error)
         if rule is not None and not any(note.startswith(f"{rule}:") for note in entry.notes):
             self._journal.note(entry, Finding(rule, truncate(str(error))))

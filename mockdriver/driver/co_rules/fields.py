@@ -24,7 +24,7 @@ _REQUIRED_BUT_TOLERATED = {
     "DeleteVolumeGroupSnapshot": "snapshot_ids",
     "GetVolumeGroupSnapshot": "snapshot_ids",
 }
-"""Required fields whose absence is reported but not rejected, because csi-sanity omits them."""
+"""Required fields that csi-sanity omits. The driver records a violation but accepts the call."""
 
 
 def check(call: Call, capabilities: can.Capabilities) -> Findings:

@@ -29,14 +29,23 @@ def segments_of(topologies: Iterable[csi_pb2.Topology]) -> list[Segments]:
 @dataclass(slots=True)
 class VolumeHistory:
     volume_context: Mapping[str, str] | None = None
-    """None unless the CO has created the volume and not deleted it."""
+    """The volume context that CreateVolume returned.
+
+    None if the CO has not created the volume, or has deleted it.
+    """
     topologies: list[Segments] | None = None
     publish_contexts: dict[str, Mapping[str, str]] = field(default_factory=dict)
     capacity_bytes: int = 0
     size_before_expansion: int = 0
-    """The size when ControllerExpandVolume was first called. Reset to 0 when a call succeeds."""
+    """The volume's size before an unconfirmed expansion, or 0 if there is none.
+
+    Set when ControllerExpandVolume starts, and kept across retries until one succeeds.
+    """
     unexpanded: set[Step] | None = None
-    """The targets published while NodeExpandVolume was required but had not yet been called."""
+    """The targets that were published after an expansion, while NodeExpandVolume was still due.
+
+    None if no NodeExpandVolume is due.
+    """
 
 
 class SnapshotHistory(NamedTuple):
@@ -61,7 +70,8 @@ class History:
         self.node_ids = BoundedDict[str, None](MAX_RECORDS)
         """The node IDs that the CO can know from NodeGetInfo. Empty until the first response."""
         self.node_topologies = BoundedDict[str, list[Segments]](MAX_RECORDS)
-        """The topologies reported for each node. A CO may keep the topology from registration."""
+        """The topologies reported for each node. Older ones are kept, as a CO may still use them.
+        """
         self.topology_keys = BoundedDict[str, None](MAX_TOPOLOGY_KEYS)
 
     def size_of(self, volume_id: str) -> int:
@@ -73,7 +83,8 @@ class History:
         if call.rpc in STEP_RPCS:
             self.steps.begin(call)
             if call.rpc in SETUP:
-                # Record the volume, so that later calls are not reported as using a foreign volume.
+                # Record the volume as a CSI volume, so that `references.foreign_volume` does not
+                # report later calls as using a non-CSI disk.
                 self._volume(call.request.volume_id)
         elif call.rpc == "ControllerExpandVolume" and (
             size := self.size_of(call.request.volume_id)
@@ -111,7 +122,9 @@ class History:
                 del self.volumes[volume_id]
 
     def _node_info(self, call: Call, response: Any) -> None:
-        if not self.node_ids:  # Other nodes may have registered with an earlier process.
+        # This is the first NodeGetInfo response. Other nodes may have registered with an earlier
+        # driver process, so assume that the CO knows the ID of every existing instance.
+        if not self.node_ids:
             ids = self._cloud.inspect(lambda store: [item.id for item in store.instances])
             self.node_ids.update(dict.fromkeys(ids))
         self.node_ids[response.node_id] = None

@@ -35,7 +35,7 @@ def setup_order(call: Call, history: History, driver: DriverContext) -> Findings
 
 
 def _require(volume_id: str, step: Step, history: History) -> Findings:
-    """Report a call whose prerequisite step the CO cannot know to be complete."""
+    """Report a finding unless the CO knows that `step`, an attach or a stage, has succeeded."""
     if history.steps.is_certain(volume_id, step):
         return
     belief = history.steps.belief(volume_id, step)
@@ -101,7 +101,7 @@ def offline_expansion(call: Call, history: History, driver: DriverContext) -> Fi
     volume_id = call.request.volume_id
     if can.ONLINE in driver.config.capabilities:
         return
-    # Repeating a finished expansion changes nothing.
+    # Check only a request that grows the volume. Repeating a finished expansion is harmless.
     if call.request.capacity_range.required_bytes > history.size_of(volume_id):
         claim = f"the capability {can.ONLINE} is off, but "
         yield from _report(Rule.OFFLINE_EXPANSION, _uses(volume_id, history, driver), driver, claim)
@@ -144,7 +144,7 @@ def expand_order(call: Call, history: History, driver: DriverContext) -> Finding
 
 
 def staging_path(call: Call, history: History, _: DriverContext) -> Findings:
-    """Check the optional staging path of a call on a volume that is staged."""
+    """Check that `staging_target_path`, if set, is the path at which the volume was staged."""
     if path := safe_path.normalize(call.request.staging_target_path):
         staged = _in_state(STAGED, history.steps.mounts(call.request.volume_id, call.node_id))
         if staged and all(item.step.path != path for item in staged):
@@ -183,7 +183,11 @@ def _report(
     claim: str = "",
     subject: str = "the volume",
 ) -> Findings:
-    """Report the most serious finding among the steps that the CO has not yet torn down."""
+    """Report that a volume is still in use, with only the most serious finding.
+
+    `remaining` holds the attachments or mounts that the CO has not yet torn down. The message
+    starts with `claim`, followed by `subject`.
+    """
     findings = [_judge(rule, item, driver, f"{claim}{subject}") for item in remaining]
     if findings:
         yield min(findings, key=lambda item: (item.deviation is not None, item.rule is not rule))
@@ -198,8 +202,8 @@ def _judge(rule: Rule | Hazard, belief: Belief, driver: DriverContext, subject: 
     if belief.exists:
         return Finding(rule, detail)
     if not doubt.unanswered:
-        # The plugin responded with an error and did nothing, so the CO's assumption was risky but
-        # correct. Report only a warning.
+        # The CO received an error that left the outcome open, and assumed that the attachment or
+        # mount does not exist. That was risky but correct, so report only a warning.
         warning = Hazard.UNKNOWN_OUTCOME if isinstance(rule, Rule) else rule
         return Finding(warning, detail, Deviation.HARMLESS_ASSUMPTION)
     is_known = doubt.refused or step.state == ATTACHED or _is_stopped(step.node_id, driver)

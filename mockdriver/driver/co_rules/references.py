@@ -96,7 +96,8 @@ def _owner(volume_id: str, node_id: str, driver: DriverContext) -> str:
 def accessibility(call: Call, history: History, driver: DriverContext) -> Findings:
     """Check that a volume is accessible from a node, according to their reported topologies.
 
-    If no response has reported a topology, use the topology in the cloud.
+    If no response has reported the topology of the volume or of the node, its zones in the cloud
+    are used instead.
     """
     if not driver.has_topology:
         return
@@ -175,7 +176,11 @@ def _of_zones(zones: Iterable[str], driver: DriverContext) -> list[Segments]:
 
 
 def _mismatch(left: list[Segments], right: list[Segments]) -> tuple[str, str, str] | None:
-    """Return a key and its two values if every pair of topologies disagrees on some key."""
+    """Return None if a topology in `left` is compatible with one in `right`, or if a list is empty.
+
+    Otherwise return an example of the conflict: a key, its value in `left` and its value in
+    `right`. Two topologies are compatible if they agree on every key that they share.
+    """
     first = None
     for one in left:
         for other in right:

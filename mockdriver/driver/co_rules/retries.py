@@ -35,7 +35,11 @@ _REMEDIES = {
     ("NodeExpandVolume", "OUT_OF_RANGE"): ("ControllerExpandVolume",),
     ("CreateVolumeGroupSnapshot", "ALREADY_EXISTS"): ("DeleteVolumeGroupSnapshot",),
 }
-"""Maps errors that forbid an unchanged retry to the successful calls that permit a retry."""
+"""The errors after which the CO must not simply repeat its request, by RPC and status code.
+
+Each maps to its remedies: the RPCs whose success makes an unchanged retry legitimate. "free slot"
+stands for any response that shows that the node can attach another volume.
+"""
 
 _REMEDY_RPCS = frozenset(rpc for rpcs in _REMEDIES.values() for rpc in rpcs) - {"GetCapacity"}
 
@@ -45,7 +49,10 @@ class _Failure(NamedTuple):
     sequence: int
     injected: bool
     newest_call: int
-    """The journal's sequence number when the call failed. Calls up to it are not retries."""
+    """The newest sequence number in the journal when the call failed.
+
+    Calls up to that number began before the CO saw the error, so they are not retries.
+    """
 
 
 class Retries:
@@ -73,8 +80,9 @@ class Retries:
     def fail(self, call: Call, error: Exception, code: str) -> Findings:
         key, injected = _key(call), is_injected(error)
         yield from self._check(call, key, code, inconclusive=injected or code in UNKNOWN_OUTCOME)
-        # The CO may retry these errors unchanged. It cannot fix an injected RESOURCE_EXHAUSTED by
-        # freeing anything, and CSI has no way to report a limit for one disk type.
+        # Two kinds of RESOURCE_EXHAUSTED may be retried unchanged: an injected one, because freeing
+        # resources cannot fix it, and the limit for one disk type, because CSI cannot report that
+        # limit to the CO.
         if code == _EXHAUSTED and (injected or isinstance(error, DiskTypeLimitExceeded)):
             return
         if code in _FINAL_CODES or (call.rpc, code) in _REMEDIES:
@@ -82,11 +90,16 @@ class Retries:
             failures[key] = _Failure(code, call.sequence, injected, self._journal.sequence)
 
     def _check(self, call: Call, key: int, code: str, *, inconclusive: bool = False) -> Findings:
-        """Compare a finished call with the earlier failure of the same request."""
+        """Report a call that repeats a failed request although nothing has fixed the failure.
+
+        `key` is the request's hash, and `code` is this call's status. `inconclusive` means that
+        this status does not show whether the earlier cause remains.
+        """
         earlier = self._failures[call.rpc].get(key) if call.rpc in self._failures else None
         if earlier is None or call.sequence <= earlier.newest_call:
             return
-        # A different result shows that the earlier error's cause was fixed, unless that error was
+        # A retry is blind if the CO repeated the request while the cause of the error remained. A
+        # different status code shows that the cause was fixed, unless the earlier error was
         # injected.
         is_blind = earlier.code == code or earlier.injected
         if is_blind and not self._was_remedied(call, earlier):

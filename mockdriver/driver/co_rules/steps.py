@@ -1,8 +1,8 @@
 """Tracks where each volume is attached, staged and published, as the CO knows it from responses.
 
-The CO's view can differ from the actual state: a fault can replace a response, and an administrator
-can detach a disk. If the CO received no response for a step, as for volumes that a scenario starts
-with, the actual state is used.
+Each such attachment or mount is called a step. The CO's view can differ from the actual state: a
+fault can replace a response, and an administrator can detach a disk. If the CO received no response
+for a step, as for volumes that a scenario starts with, the actual state is used.
 """
 
 from __future__ import annotations
@@ -44,11 +44,14 @@ _PATH_FIELDS = {STAGED: "staging_target_path", PUBLISHED: "target_path"}
 
 _NO_RESPONSE = frozenset({"DEADLINE_EXCEEDED", "CANCELLED", RUNNING})
 UNKNOWN_OUTCOME = _NO_RESPONSE | {"UNAVAILABLE", "ABORTED"}
-"""The codes after which the operation may have happened. Any other error is final."""
+"""The status codes that leave open whether the operation happened. Other errors are final."""
 
 
 class Step(NamedTuple):
-    """One step of a volume's lifecycle on a node. An attachment has no path."""
+    """An attachment, a staging mount or a target mount of a volume on a node.
+
+    `state` is ATTACHED, STAGED or PUBLISHED. `path` is empty for an attachment.
+    """
 
     state: str
     node_id: str
@@ -86,14 +89,18 @@ class Doubt(NamedTuple):
 
 
 class Belief(NamedTuple):
-    """What the CO can know about a step, and whether the step actually `exists`."""
+    """The CO's view of a step, next to the actual state.
+
+    `done` is whether the step is set up according to the responses. `doubt` is a call with an
+    unknown outcome that may have changed this. `exists` is whether the step is actually set up.
+    """
 
     step: Step
     done: bool
     doubt: Doubt | None
     exists: bool
     tags: Mapping[str, str] = NO_TAGS
-    """The access that the CO requested for an attachment."""
+    """For an attachment, the access mode and readonly flag that the CO requested."""
 
 
 @dataclass(slots=True)
@@ -105,7 +112,10 @@ class _Record:
     doubt: Doubt | None = None
     running: tuple[Doubt, ...] = ()
     written_off: bool = False
-    """Whether the mount outlived a detach. The CO may use such a mount, but need not remove it."""
+    """Whether this mount was left on the node when ControllerUnpublishVolume succeeded.
+
+    The CO may use such a mount again, but is not required to remove it.
+    """
 
 
 class Steps:
@@ -157,9 +167,10 @@ class Steps:
         return tags if self._supports_readonly else {**tags, access.READONLY: "unknown"}
 
     def begin(self, call: Call) -> None:
-        """Record the current state of a call's steps before the call runs.
+        """Record the state of the steps that a call affects, before the call runs.
 
-        The record then changes with the call's response, not with its side effects.
+        From then on, the record follows the response that the CO receives, and not what the call
+        actually did. The two can differ, for example if a fault replaces the response.
         """
         volume_id, is_setup = call.request.volume_id, call.rpc in SETUP
         for step in self._steps_of(call):
@@ -236,8 +247,8 @@ class Steps:
     def _belief(self, step: Step, record: _Record, actual: Mapping[str, str] | None) -> Belief:
         done, exists = record.done, actual is not None
         doubt = record.running[0] if record.running else record.doubt
-        # A listing after the step's last call shows the CO whether the volume is attached,
-        # including after an out-of-band detach.
+        # A later ListVolumes, ControllerGetVolume or ControllerGetNodeInfo response tells the CO
+        # whether the volume is attached, even after an out-of-band detach.
         if step.state == ATTACHED and not record.running and self.last_listing > record.sequence:
             if not exists:
                 return Belief(step, False, None, exists)
@@ -277,7 +288,7 @@ class Steps:
         return record
 
     def _drop_if_redundant(self, volume_id: str, step: Step) -> None:
-        """Drop the record of a step that neither exists nor can be believed to exist."""
+        """Drop a step's record if the step does not exist and the CO has no reason to think so."""
         records = self._records(volume_id, step.node_id)
         record = records.get(step)
         if record is None or record.done or record.doubt or record.running:
@@ -321,9 +332,10 @@ class Steps:
 
 
 def _after_error(earlier: Doubt | None, failed: Doubt) -> Doubt | None:
-    """Combine the outcomes of two attempts.
+    """Return the call whose outcome remains unknown after the attempt `failed`, if any.
 
-    A final error says nothing about the earlier attempt.
+    `earlier` is a previous attempt with an unknown outcome. A final error does not reveal what that
+    attempt did, so it stays in doubt.
     """
     if failed.code not in UNKNOWN_OUTCOME:
         return earlier and earlier._replace(refused=True)

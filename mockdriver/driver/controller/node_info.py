@@ -39,7 +39,8 @@ class NodeInfoRpc(ControllerBase):
         # it as a non-CSI attachment and lower the node's limit.
         description = recent_writes.apply(writes, description)
 
-        # 4. Subtract the devices that have no volume ID, and list every disk that uses a slot.
+        # 4. Compute the limit by subtracting the devices that have no volume ID, such as network
+        # interfaces, from the instance's slots. List every disk that uses a slot.
         info = volume_limits.controller_side_limit(description, type_)
 
         # 5. Report the same topology as NodeGetInfo does, because existing volumes refer to it.

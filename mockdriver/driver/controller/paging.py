@@ -31,7 +31,11 @@ _Item = TypeVar("_Item")
 
 
 def parse_request(request: Any, last_position: Callable[[], int]) -> tuple[int, int]:
-    """Return the position after which the requested page starts, and its maximum length."""
+    """Return the position after which the requested page starts, and its maximum length.
+
+    A position is a resource's number in creation order. A page token is the position of the last
+    entry on the previous page.
+    """
     if request.max_entries < 0:
         raise InvalidField(
             "max_entries", f"must not be negative, got {request.max_entries}", Rule.FIELD_VALUE

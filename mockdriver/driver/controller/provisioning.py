@@ -76,10 +76,10 @@ class ProvisioningRpcs(ControllerBase):
         return csi_pb2.DeleteVolumeResponse()
 
     def _mounted_on(self, volume_id: str) -> list[str]:
-        """Return the nodes that have a volume mounted, or no nodes if the driver attaches volumes.
+        """Return the nodes whose mounts keep a volume from being deleted or expanded offline.
 
-        A driver that attaches checks only attachments, because a dead node never unmounts after a
-        forced detach.
+        With PUBLISH_UNPUBLISH_VOLUME, the list is empty and only attachments count as use. A dead
+        node never unmounts after a forced detach, so its mounts would block the volume forever.
         """
         if PUBLISH_UNPUBLISH_VOLUME in self._capabilities:
             return []
@@ -123,7 +123,8 @@ class ProvisioningRpcs(ControllerBase):
         size_gib = choose_size_gib(
             request.capacity_range, default_gib, context.config.size_unit_bytes
         )
-        # All zones share one token, because a call that reports an error may have created the disk.
+        # Use one client token (an idempotency key) for the attempts in all zones. An attempt that
+        # reports an error may still have created the disk, and the next must not create another.
         token = ClientToken()
         while True:
             type_, zones = attempts.best()
@@ -143,7 +144,7 @@ class ProvisioningRpcs(ControllerBase):
                         any_zone=not context.has_topology,
                     )
             except (ZoneFull, DiskSnapshotElsewhere) as error:
-                # An injected error has no `zone`.
+                # An error that a fault injected has no `zone` attribute, so blame the first zone.
                 if not attempts.rule_out(type_, getattr(error, "zone", zones[0])):
                     raise
 
@@ -227,7 +228,8 @@ class ProvisioningRpcs(ControllerBase):
     ) -> csi_pb2.ControllerModifyVolumeResponse:
         """Update the mutable parameters in the request, and leave the others unchanged.
 
-        A new disk type changes the disk. If any value is rejected, none is applied.
+        If a parameter selects a disk type, the disk is converted to that type. If any value is
+        rejected, none is applied.
         """
         self._check_mutable(request.mutable_parameters)
         type_ = self._region.mutable_disk_type(request.mutable_parameters)
@@ -243,7 +245,11 @@ class ProvisioningRpcs(ControllerBase):
         return csi_pb2.ControllerModifyVolumeResponse()
 
     def _added_replicas(self, disk: Disk, type_: DiskType) -> Sequence[str]:
-        """Return the zones that a disk gains with a new type. A volume's topology cannot shrink."""
+        """Return the zones in which a disk needs new replicas when it is converted to `type_`.
+
+        Raises InvalidField for a conversion from a regional to a zonal type, because a volume's
+        topology cannot shrink.
+        """
         previous = self._region.disk_type(disk.type or "")
         if type_.replicas == 1 and previous is not None and previous.replicas > 1:
             raise InvalidField(

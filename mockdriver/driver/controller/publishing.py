@@ -93,7 +93,9 @@ class PublishingRpcs(ControllerBase):
         """
         node_ids = self._nodes_to_detach(request, caller)
         if len(node_ids) > 1:
-            caller.reserve()  # Overload must not reject the call between two detaches.
+            # Count this call toward the limit on blocked calls now. Otherwise it could be rejected
+            # at that limit after detaching only some of the nodes.
+            caller.reserve()
         for node_id in node_ids:
             try:
                 detaching = self._cloud.detach(request.volume_id, node_id, caller)

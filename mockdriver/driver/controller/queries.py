@@ -29,7 +29,8 @@ _INT64_MAX = 2**63 - 1
 class QueryRpcs(ControllerBase):
     def __init__(self, context: DriverContext) -> None:
         super().__init__(context)
-        # Serialized ListVolumes responses, valid while the cloud returns the same page.
+        # A cache of serialized ListVolumes responses, by start position and page size. An entry is
+        # valid as long as the cloud returns the same Page object.
         self._pages: dict[tuple[int, int], tuple[Page[DiskDescription], bytes]] = {}
 
     def ControllerGetCapabilities(
@@ -160,7 +161,8 @@ class QueryRpcs(ControllerBase):
         response = csi_pb2.GetCapacityResponse(
             available_capacity=min(sum(total for total, _ in free), _INT64_MAX // GIB * GIB)
         )
-        # The scheduler prefers this field to available_capacity, and a volume must fit in one zone.
+        # The Kubernetes scheduler prefers maximum_volume_size to available_capacity. A volume must
+        # fit in one zone, so report the most that one zone has free for one disk type.
         largest = min(MAX_DISK_GIB * GIB, max((of_one_type for _, of_one_type in free), default=0))
         unit = self._context.config.size_unit_bytes
         response.maximum_volume_size.value = largest - largest % unit

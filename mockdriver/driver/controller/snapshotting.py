@@ -29,7 +29,8 @@ class SnapshotRpcs(ControllerBase):
     ) -> csi_pb2.CreateSnapshotResponse:
         """Take a snapshot, or return the existing snapshot with this name.
 
-        The snapshot is cut before the call returns, and is ready when the cloud's transition ends.
+        The data is captured before the call returns. `ready_to_use` stays false until the cloud has
+        finished creating the snapshot, which a scenario can delay.
         """
         zones = self._snapshot_zones(request)
         volume_id = request.source_volume_id

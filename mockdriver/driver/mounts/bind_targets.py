@@ -33,7 +33,8 @@ class BindTargets(DirectoryTargets):
         self._volumes = volumes
 
     def stage(self, target: Target) -> None:
-        # The trial mount formats the volume and rejects unsupported options.
+        # Mount the volume temporarily, without attaching the mount to a path. This formats a new
+        # volume and rejects unsupported mount options at staging time.
         with self._mounted(target):
             super().stage(target)
 
@@ -54,7 +55,9 @@ class BindTargets(DirectoryTargets):
                 undo.pop_all()
         except DriverError:
             if target.use.ephemeral:
-                with suppress(OSError):  # It is not empty if an earlier call created the volume.
+                # Remove the new inline volume's data directory. If an earlier call created the
+                # volume, the directory is not empty, so rmdir fails and the data is kept.
+                with suppress(OSError):
                     self._data(target).directory.rmdir()
             raise
         return identity
@@ -116,14 +119,18 @@ class BindTargets(DirectoryTargets):
     def _data(self, target: Target) -> VolumeData:
         volume = self._volumes.data(target.volume_id)
         inline = volume.directory.with_suffix(INLINE_SUFFIX)
-        # The access type is unknown for a target that an earlier process published.
+        # If an earlier driver process published the target, the original request is unknown. The
+        # volume is then taken to be inline if an inline data directory exists for its ID.
         if target.use.ephemeral or (not target.use.capability and inline.exists()):
             return VolumeData(inline)
         return volume
 
     @contextmanager
     def _mounted(self, target: Target) -> Iterator[tuple[int, int]]:
-        """Yield a detached mount of the volume and the attributes to set on it."""
+        """Yield the file descriptor of a mount of the volume, and the mount attributes to set.
+
+        The mount is detached: it is not yet visible at any path.
+        """
         capability = csi_pb2.VolumeCapability.FromString(target.use.capability)
         check_fs_type("volume_capability", capability)
         volume, readonly = self._data(target), not target.use.writable

@@ -20,7 +20,10 @@ class Contents:
         """Raise InvalidField unless volume `id`, or a new volume, supports every capability."""
 
     def tracks_blocks(self, id: str) -> bool:
-        """Return False if the ID has data that is not stored in an image."""
+        """Return whether the allocated and changed blocks of this disk or snapshot can be listed.
+
+        They cannot if the data is stored as a directory of files instead of an image file.
+        """
         return True
 
     def copy(self, copies: Mapping[str, str]) -> None:

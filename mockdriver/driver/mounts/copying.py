@@ -14,9 +14,10 @@ _ATTEMPTS = 3
 
 
 def copy_all(copies: Mapping[Path, Path], tokens: Mapping[Path, str] | None = None) -> None:
-    """Copy each source directory (key) to its destination, skipping existing ones. Raises OSError.
+    """Copy each source directory (key) to its destination (value). Raises OSError.
 
-    `tokens` has the ownership token of each destination.
+    Destinations that already exist are skipped. `tokens` maps each destination to the ownership
+    token to store in it, which later identifies the volume or snapshot that the data belongs to.
     """
     # Sorting gives concurrent calls the same lock order.
     pending = {
@@ -40,9 +41,10 @@ def copy_all(copies: Mapping[Path, Path], tokens: Mapping[Path, str] | None = No
 
 
 def _copy_consistently(copies: Mapping[VolumeData, Path]) -> None:
-    """Keep write order across a group, or fail, as CreateVolumeGroupSnapshot requires.
+    """Copy several volumes as of one point in time, as CreateVolumeGroupSnapshot requires.
 
-    Directories and block devices cannot be frozen, so a copy counts only if no source changed.
+    Directories and block devices cannot be frozen, so the copy is repeated if any source changed
+    meanwhile. Raises NotUsable if they keep changing. A single volume is copied without this check.
     """
     group = list(copies) if len(copies) > 1 else []
     for _ in range(_ATTEMPTS):

@@ -42,7 +42,11 @@ class DirectoryTargets(Targets):
     """Publishes a volume as a directory, or as a regular file for block access."""
 
     def __init__(self, *, for_kubelet: bool = False) -> None:
-        """`for_kubelet` rejects block volumes: without a real device, pod deletion would hang."""
+        """Set `for_kubelet` if the CO is a real kubelet, to reject block volumes.
+
+        This class publishes a block volume as a regular file. The kubelet needs a real device, and
+        would hang when it deletes the pod.
+        """
         self._for_kubelet = for_kubelet
 
     def stage(self, target: Target) -> None:
@@ -74,7 +78,9 @@ class DirectoryTargets(Targets):
             status = _lstat_rejecting_symlink(field, entry)
             if status is not None:
                 if _has_expected_type(status, access.block) and _mark_of(entry) == volume_id:
-                    return None  # This driver created it before a restart.
+                    # The target is already marked as this volume's, so the driver created it before
+                    # a restart.
+                    return None
                 _remove_if_empty(field, entry, status, access.block)
             fd = _create(entry, access.block)
             try:
@@ -117,7 +123,9 @@ class DirectoryTargets(Targets):
         remove_directory(entry.name, parent_fd=entry.parent_fd)
 
     def usage(self, target: Target) -> list[Amount]:
-        if not target.use.capability and Path(target.path).is_file():  # From an earlier process.
+        # The access type is unknown if an earlier driver process published the target. A regular
+        # file is then a block volume, for which only the size is reported.
+        if not target.use.capability and Path(target.path).is_file():
             return [Amount(target.size_bytes)]
         return amounts(target, *_measure_usage(real_path(target)))
 
@@ -254,7 +262,8 @@ def _grant_group_access(fd: int, mount_group: str, *, readonly: bool) -> None:
     if group is None:
         return
     extra_mode = stat.S_ISGID if readonly else stat.S_ISGID | stat.S_IRWXG
-    # Only root or a member can set the group. If that fails, do not widen the old group's access.
+    # Only root or a member of the group can assign the directory to it. If fchown fails, fchmod is
+    # skipped, so that the directory's current group gains no access.
     with suppress(OSError):
         os.fchown(fd, -1, group)
         os.fchmod(fd, stat.S_IMODE(os.fstat(fd).st_mode) | extra_mode)
