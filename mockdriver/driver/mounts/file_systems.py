@@ -1,4 +1,7 @@
-"""Formats, mounts, freezes and grows images. An image is named after its file system type."""
+"""Formats, mounts, freezes and grows the file systems in image files.
+
+An image file is named after the type of its file system: `ext4` or `xfs`.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ from mockdriver.driver.mounts import loop_devices, mount_api, mount_options
 from mockdriver.driver.mounts.safe_path import closing
 
 KINDS = {
-    # A sparse file already reads as zeros.
+    # Skip zeroing the inode tables and the journal, because a sparse file already reads as zeros.
     "ext4": ["-F", "-E", "lazy_itable_init=1,lazy_journal_init=1"],
     "xfs": [],
 }
@@ -28,15 +31,18 @@ _NEW_XFS_FEATURES = (
     ("-n", "parent=0"),
     ("-m", "metadir=0"),
 )
-"""Turns off the features that Linux 5.15 cannot mount, which a newer mkfs may enable by default."""
+"""mkfs.xfs options that disable features that Linux 5.15 cannot mount.
+
+A newer mkfs.xfs may enable these features by default.
+"""
 
 MIN_BYTES = {"ext4": 256 * 1024, "xfs": 300 * 1024**2}
-"""Images of smaller volumes get this size, so that mkfs accepts them."""
+"""The minimum image size for each file system. A smaller volume is padded so that mkfs works."""
 
 _MAGIC = {"ext4": (1_080, b"\x53\xef"), "xfs": (0, b"XFSB")}
 
 _EXTRA_MOUNT_OPTIONS = {"xfs": ["nouuid"]}
-"""An xfs clone has the same UUID as its source, and by default only one of them can be mounted."""
+"""An xfs clone has its source's UUID. Without `nouuid`, the two cannot be mounted together."""
 
 _SEARCH_PATH = f"{os.environ.get('PATH', '')}:/usr/sbin:/sbin"
 _FREEZE, _THAW = 0xC0045877, 0xC0045878
@@ -65,7 +71,7 @@ def make(kind: str, image: Path) -> None:
 
 
 def _portable_xfs_options() -> Iterator[str]:
-    """Yield the options for those new features that the installed mkfs.xfs knows."""
+    """Yield those options of _NEW_XFS_FEATURES that the installed mkfs.xfs recognizes."""
     for option in _NEW_XFS_FEATURES:
         if "unknown option" not in _execute("mkfs.xfs", "-N", *option).stderr:
             yield from option
@@ -73,10 +79,11 @@ def _portable_xfs_options() -> Iterator[str]:
 
 @contextmanager
 def mounted(image: Path, options: Sequence[str] | None = None) -> Iterator[int]:
-    """Yield a detached mount of an image. Raises UnknownOption.
+    """Yield a detached mount (see `mount_api`) of an image. Raises UnknownOption.
 
-    The driver's own temporary mounts pass no `options`. They reuse the workload's SELinux context,
-    which must be the same for all mounts of a file system.
+    `options` is None when the driver mounts the image for its own use, to freeze or grow it. The
+    SELinux options are then copied from an existing mount of the image, because all mounts of a
+    file system must have the same SELinux context.
     """
     if options is None:
         options = _selinux_options(image)
@@ -102,7 +109,11 @@ def opened(mount: int) -> AbstractContextManager[int]:
 
 @contextmanager
 def frozen(image: Path) -> Iterator[None]:
-    """Block writes to a mounted image. An image that the CO froze stays frozen afterwards."""
+    """Freeze an image's file system, which blocks writes, for the duration of the block.
+
+    If the CO has already frozen it, it stays frozen afterwards. A marker file records that the
+    driver froze it, so that `thaw` can undo the freeze if the driver is killed.
+    """
     marker = image.with_name(_FROZEN_MARKER)
     with mounted(image) as mount, opened(mount) as root, ExitStack() as undo:
         marker.touch()
@@ -128,7 +139,7 @@ def thaw(image: Path) -> None:
 
 
 def grow(image: Path) -> None:
-    """Grow a file system if its superblock shows that the image is larger. Raises OSError."""
+    """Grow the file system to fill its image, if the image is larger. Raises OSError."""
     with image.open("rb") as file:
         head = file.read(2_048)
     if image.name == "xfs":
@@ -141,8 +152,9 @@ def grow(image: Path) -> None:
     image_blocks = image.stat().st_size // block_bytes
     if blocks >= image_blocks:
         return
-    # xfs grows only while mounted. ext4 is resized below, but resize2fs rejects a journal that
-    # needs recovery, as after a machine crash. Mounting replays the journal.
+    # Both types are mounted first. xfs can grow only while it is mounted. ext4 is resized after the
+    # unmount, but resize2fs rejects a file system whose journal needs recovery, as after a machine
+    # crash, and mounting performs that recovery.
     with mounted(image) as mount, opened(mount) as root:
         if image.name == "xfs":
             inodes_percent = head[127]
@@ -174,7 +186,7 @@ def _execute(
     return subprocess.run(  # noqa: S603 - no argument comes from a request
         [path, *arguments],
         pass_fds=inherited,
-        env=os.environ | {"LC_ALL": "C"},  # Callers read the messages.
+        env=os.environ | {"LC_ALL": "C"},  # Callers search stderr for English messages.
         capture_output=True,
         text=True,
         check=False,

@@ -111,9 +111,9 @@ def copy_tree(source: int, destination: int) -> None:
                 _copy(directory, name, status, destination, path)
                 if status.st_nlink > 1:
                     linked[status.st_dev, status.st_ino] = path
-    for path in reversed(
-        directories
-    ):  # Last, because creating an entry changes the parent's mtime.
+    # Copy the attributes of directories last, because creating an entry changes the mtime of its
+    # parent.
+    for path in reversed(directories):
         with (
             _skip_if_changed(),
             _open_beneath(source, path) as directory,

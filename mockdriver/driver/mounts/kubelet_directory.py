@@ -18,9 +18,11 @@ _KUBELET_PATH = re.compile(
 
 @contextmanager
 def explaining_invisible(field: str, directory: Path) -> Iterator[None]:
-    """Reword the error for a directory that the CO created where this process cannot see it.
+    """Improve the error raised in the block if `directory` is not visible to the driver.
 
-    The new error does not set `missing`, so the CO is not reported for a violation.
+    This happens when the kubelet's root directory is not mounted into the driver's container. The
+    CO did create the directory, so the new error omits the `missing` flag, which would report a
+    spec violation.
     """
     try:
         yield
@@ -37,7 +39,11 @@ def explaining_invisible(field: str, directory: Path) -> Iterator[None]:
 
 
 def _invisible_ancestor(directory: Path) -> str | None:
-    """Return a missing kubelet directory, or a missing directory on a read-only file system."""
+    """Return the part of `directory` that seems not to be mounted into this container, or None.
+
+    This is the kubelet's root directory, if that is missing. Otherwise it is the first missing
+    directory in the path, if its parent is on a read-only file system.
+    """
     match = _KUBELET_PATH.match(f"{directory}/")
     if match and _is_missing(Path(match[1])):
         return match[1]

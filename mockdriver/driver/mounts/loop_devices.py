@@ -48,8 +48,10 @@ def opened(image: Path, readonly: bool = False, number: int | None = None) -> in
                 fcntl.ioctl(device, _CONFIGURE, config)
             except OSError as error:
                 os.close(device)
+                # EBUSY means that another process took the device first. Retry with another free
+                # device, unless the caller asked for this one.
                 if error.errno != errno.EBUSY or number is not None:
-                    raise  # Otherwise another process took the free device first, so retry.
+                    raise
             else:
                 return device
 
@@ -71,7 +73,7 @@ def grow(image: Path) -> None:
 
 
 def flush(image: Path) -> None:
-    """Write cached data to the file, and drop the caches so that all its devices see that data."""
+    """Flush an image's loop devices and drop their caches, so that all read the same data."""
     for device in _devices(image):
         os.fsync(device)
     for device in _devices(image):
@@ -132,7 +134,10 @@ def _open(number: int, flags: int = os.O_RDONLY) -> int:
 
 
 def _open_node(path: str, kind: int, device: int, flags: int) -> int:
-    """Open a device node. A container's /dev lacks devices added after it started, so create it."""
+    """Open a device node, creating it if it is missing.
+
+    A container's /dev lacks the devices that were added after the container started.
+    """
     if not Path(path).exists():
         with suppress(FileExistsError):
             os.mknod(path, kind | 0o600, device)

@@ -1,8 +1,9 @@
 """Wraps the Linux mount API (5.12 or newer) and reads the kernel's mount table.
 
 A mount starts detached: it has no mount point, and disappears when its descriptor is closed. It is
-fully configured before it is attached to an open descriptor. This prevents symlink races, and a
-killed process never leaves a partly configured mount.
+fully configured first, so a killed process never leaves a partly configured mount. It is then
+attached to a mount point that is given as an open descriptor, not a path, which prevents symlink
+races.
 """
 
 from __future__ import annotations
@@ -32,13 +33,17 @@ _UMOUNT_DETACH, _UMOUNT_NOFOLLOW = 2, 8
 
 _BASIC_ATTRIBUTES = 0xFF
 NOSYMFOLLOW = 0x200000
-"""The only attribute that requires Linux 5.14."""
+"""MOUNT_ATTR_NOSYMFOLLOW. It requires Linux 5.14, while the other attributes work on 5.12."""
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
 class Mount(NamedTuple):
-    """A line of mountinfo. `device` is MAJOR:MINOR, and `root` is a path in that file system."""
+    """A line of /proc/self/mountinfo.
+
+    `device` is MAJOR:MINOR. `root` is the path, within that device's file system, that is mounted
+    at `point`.
+    """
 
     id: str
     device: str

@@ -36,7 +36,7 @@ _ATTRIBUTES = {
     "owner": (0, _NOSUID | _NODEV),
     "group": (0, _NOSUID | _NODEV),
 }
-"""The MOUNT_ATTR bits that each option clears and sets."""
+"""Maps each mount option to (MOUNT_ATTR bits to clear, MOUNT_ATTR bits to set)."""
 
 _IGNORED = re.compile(
     r"defaults|(no)?auto|_netdev|nofail|nouser|norelatime|(no)?iversion|silent|loud|bind|comment"
@@ -49,9 +49,10 @@ _OPTION = re.compile(r'(?:[^,"]|"[^"]*")+')
 
 
 def parse(mount_flags: Iterable[str], *, directory: bool) -> tuple[int, list[str]]:
-    """Return the mount attributes, and the unquoted options to pass to the file system.
+    """Return the MOUNT_ATTR bits, and the unquoted options to pass to the file system.
 
-    The bind mount of a `directory` has no superblock of its own, so superblock options are dropped.
+    `directory` is true if the volume is a bind-mounted directory. Such a mount has no superblock of
+    its own, so superblock options, such as `sync` and SELinux contexts, are dropped.
     """
     attributes, options = 0, []
     for flag in mount_flags:

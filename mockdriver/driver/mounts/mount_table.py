@@ -44,7 +44,10 @@ _Index = Callable[[Any, Any, Any], None]
 
 
 class _Entries(dict[_Key, _Entry]):
-    """Persists each change (None is a removal), then updates the index and applies the change."""
+    """A dict that persists each change, and reports it to an index, before applying it.
+
+    Both callbacks receive None in place of an entry that is absent or removed.
+    """
 
     def __init__(self, persist: Callable[[_Key, _Entry | None], None], index: _Index) -> None:
         super().__init__()
@@ -61,9 +64,11 @@ class _Entries(dict[_Key, _Entry]):
 
     @contextmanager
     def changing(self, key: _Key, entry: _Entry | None) -> Iterator[None]:
-        """Set or remove (None) an entry if the block succeeds.
+        """Set an entry if the `with` block succeeds. An `entry` of None removes the key.
 
-        The change is saved first, so a full disk rejects the call before it touches any file.
+        The change is persisted before the block runs, so that if the state file cannot be written,
+        the RPC fails before it mounts or unmounts anything. If the block raises, the old entry is
+        persisted again.
         """
         self._persist(key, entry)
         try:
@@ -75,7 +80,10 @@ class _Entries(dict[_Key, _Entry]):
         self._apply(key, entry)
 
     def amend(self, key: _Key, entry: _Entry) -> None:
-        """Update an entry after its files have changed, even if it cannot be saved."""
+        """Update an entry, ignoring a failure to persist it.
+
+        Use this after the target path has already changed, when it is too late to fail the RPC.
+        """
         self._apply(key, entry)
         with suppress(ChangeNotKept):
             self._persist(key, entry)
@@ -89,7 +97,10 @@ class _Entries(dict[_Key, _Entry]):
 
 
 class MountTable:
-    """Staged volumes by (volume_id, path) and published volumes by path, guarded by `lock`."""
+    """The staged and published volumes of one node, guarded by `lock`.
+
+    `staged` is keyed by (volume ID, staging path), and `published` by target path.
+    """
 
     def __init__(self, lock: Lock, persist: Callable[[str, Any, Any], None], index: _Index) -> None:
         self.lock = lock
@@ -109,14 +120,17 @@ MountsState = Mapping[str, TableState]
 
 class MountTables:
     def __init__(self, runtime: Runtime, remote: Container[str] = ()) -> None:
-        """`remote` lists the nodes on other machines, whose paths are never touched from here."""
+        """`remote` lists the nodes on other machines. This process never modifies their files."""
         self._remote = remote
         self._runtime = runtime
         self._lock = runtime.lock()
         self._tables: dict[str, MountTable] = {}
         self._by_volume: dict[str, set[tuple[str, Any]]] = {}
         self.persist: Callable[[str, str, Any, Any], None] | None = None
-        """Persists a change before it is applied. Takes the node ID, table part, key and entry."""
+        """A callback that persists a change before it is applied.
+
+        Its arguments are the node ID, "staged" or "published", the key, and the new entry or None.
+        """
 
     def of_node(self, node_id: str) -> MountTable:
         with self._lock:
@@ -195,8 +209,9 @@ class MountTables:
     ) -> None:
         """Replace all mount tables with `state`, and update the target paths to match.
 
-        A target that was unpublished in the meantime is recreated empty. If that fails, for example
-        because its parent directory was removed, it is dropped from the table.
+        A target that is in `state` but has since been unpublished is published again. In directory
+        mode it is then empty. If publishing fails, for example because the parent directory was
+        removed, the target is left out of the table.
         """
         for node_id in {*self.node_ids(), *state}:
             _restore_table(

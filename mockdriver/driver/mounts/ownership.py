@@ -1,7 +1,8 @@
 """Checks which volume owns a data directory. Volume IDs are reused, so an ID is not enough.
 
-The controller issues a random token for each volume and volumes directory. `serve` and `agent`
-store it in the volume's directory, and use or delete the data only for the same token.
+The controller issues a random token for each pair of a volume and a volumes directory
+(`--volumes-dir`). The server or agent that stores the volume writes this token to a file next to
+the data. It later uses or deletes the data only if the stored token matches.
 """
 
 from __future__ import annotations
@@ -34,7 +35,10 @@ def store_token(directory: Path, token: str) -> None:
 
 
 def is_foreign(directory: Path, token: str | None) -> bool:
-    """Return whether a directory holds data that `token` does not own. None owns nothing."""
+    """Return whether a directory holds data that belongs to a token other than `token`.
+
+    If `token` is None, any data is foreign. So is a file or a symlink in place of the directory.
+    """
     if directory.is_symlink() or directory.is_file():
         return True
     return bool(_data_in(directory)) and (stored_token(directory) or LEGACY) != token

@@ -63,7 +63,7 @@ def validate(field: str, path: str) -> str:
 
 
 def normalize(path: str) -> str:
-    """Remove `//`, `/./` and a trailing slash from an absolute path. Return others unchanged."""
+    """Remove `//`, `/./` and a trailing slash from an absolute path. Relative paths are kept."""
     return "/" + "/".join(_names(path)) if path.startswith("/") else path
 
 

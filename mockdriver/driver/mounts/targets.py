@@ -1,6 +1,7 @@
 """The interface between the Node service and a node's file system.
 
-Every operation takes one `Target` and returns serializable data, so it can run in another process.
+Every operation takes one `Target` and returns serializable data, so that it can be sent to an
+agent, the process that handles mounts on another machine.
 """
 
 from __future__ import annotations
@@ -13,7 +14,11 @@ BYTES_PER_INODE = 16 * 1024
 _MIN_INODES = 256
 
 Identity = tuple[int, int]
-"""Device and inode number. Identifies a target on file systems without extended attributes."""
+"""The device and inode number of a target.
+
+The driver recognizes its own targets by this pair on file systems where it cannot mark them with an
+extended attribute.
+"""
 
 
 class VolumeAccess(NamedTuple):
@@ -25,9 +30,9 @@ class VolumeAccess(NamedTuple):
     mount_group: str = ""
     block: bool = False
     write_protected: bool = False
-    """The access mode or the attachment forbids writes, regardless of `readonly`."""
+    """Whether the access mode or the attachment forbids writes, regardless of `readonly`."""
     ephemeral: bool = False
-    """An inline volume, whose data is deleted when it is unpublished."""
+    """Whether this is a CSI ephemeral inline volume, whose data is deleted on unpublish."""
 
     @property
     def writable(self) -> bool:
@@ -71,7 +76,10 @@ class Targets:
         """Check that the staging directory exists and that the volume supports the capability."""
 
     def publish(self, target: Target) -> Identity | None:
-        """Create the target. Return its identity if it cannot be recognized in any other way."""
+        """Create the target path and make the volume available there.
+
+        Returns an Identity only if later calls need it to recognize the target.
+        """
         return None
 
     def unpublish(self, target: Target) -> bool:
@@ -79,7 +87,7 @@ class Targets:
         return False
 
     def is_published(self, target: Target) -> bool | None:
-        """Return whether the volume is at the path now, or None if there are no files to check."""
+        """Return whether the volume is at the path now, or None if this mode creates no files."""
         return None
 
     def usage(self, target: Target) -> list[Amount]:

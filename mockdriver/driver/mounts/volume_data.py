@@ -26,7 +26,10 @@ from mockdriver.driver.mounts.safe_path import closing
 
 FILES, BLOCK = "files", "block"
 INLINE_SUFFIX = ".inline"
-"""Keeps inline volumes apart from disks and snapshots, whose directory names have no dot."""
+"""The suffix of an inline volume's directory name.
+
+Directory names of disks and snapshots never contain a dot, so the names cannot collide.
+"""
 
 _MAX_NAME_LENGTH = 200
 
@@ -61,7 +64,7 @@ class VolumeData:
 
     @property
     def image(self) -> Path | None:
-        """The image file, which is named after the kind. None if the data is not in an image."""
+        """The path of the image file, or None if the data is a directory or does not exist yet."""
         return None if self.kind in {None, FILES} else self.directory / str(self.kind)
 
     def kind_for(self, capability: csi_pb2.VolumeCapability) -> str:
@@ -94,7 +97,7 @@ class VolumeData:
         """Yield a detached mount of the data, creating the data if needed. Raises UnknownOption.
 
         An image that is not in use is first grown to `size_bytes`. `readonly` applies only to block
-        volumes; other kinds use a mount attribute.
+        volumes. For other kinds, the caller must set the read-only attribute on the mount.
         """
         self.directory.mkdir(mode=0o700, exist_ok=True)
         with (
@@ -122,7 +125,10 @@ class VolumeData:
 
     @contextmanager
     def _prepared(self, kind: str, size_bytes: int) -> Iterator[Path]:
-        """Yield the data as `kind`. Data that is created here is removed if the block fails."""
+        """Yield the path of the data, after creating it or converting it to `kind` if necessary.
+
+        Newly created data is removed again if the `with` block raises.
+        """
         path, image = self.directory / kind, self.image
         if self.kind not in {None, kind}:
             if image is None or loop_devices.numbers(image):
@@ -149,14 +155,19 @@ class VolumeData:
             new.chmod(0o755)  # The mode of a new file system's root.
         else:
             loop_devices.require()
-            new.unlink(missing_ok=True)  # The mkfs of a killed driver may still be writing to it.
+            # Use a new file, because an mkfs that outlived a killed driver may still be writing to
+            # the old one.
+            new.unlink(missing_ok=True)
             with new.open("xb") as image:
                 image.truncate(_image_bytes(kind, size_bytes))
             if kind != BLOCK:
                 file_systems.make(kind, new)
 
     def _device_node(self, device: int, readonly: bool) -> Path:
-        """Return a device node inside this directory, so that mountinfo identifies the volume."""
+        """Create a node for a loop device in the volume's directory, and return its path.
+
+        Bind-mounting this node, instead of /dev/loopN, lets mountinfo show which volume is mounted.
+        """
         number = os.fstat(device).st_rdev
         node = self.directory / f"{'readonly' if readonly else 'loop'}{os.minor(number)}"
         with suppress(FileExistsError):
@@ -165,7 +176,11 @@ class VolumeData:
         return node
 
     def reopen_device(self, node: str) -> int:
-        """Reopen a device node's loop device, backed by this image. Raises OSError."""
+        """Open the loop device that the device node named `node` refers to.
+
+        If the kernel has freed the device, it is set up again with this volume's image. Raises
+        OSError if it is now backed by another file.
+        """
         status = (self.directory / node).stat()
         readonly, number = not status.st_mode & 0o200, os.minor(status.st_rdev)
         return loop_devices.opened(self.directory / BLOCK, readonly, number)

@@ -34,7 +34,11 @@ class VolumeMounts:
         self._directory = directory
         self._device, self._root = mount_api.locate_in_file_system(directory)
         self.open_devices: dict[str, int] = {}
-        """One open loop device per block target path, because the kernel frees unused devices."""
+        """The open loop device of each published block volume, by target path.
+
+        The driver keeps these descriptors open, because the kernel would otherwise free a device
+        while the workload does not have it open.
+        """
         for path in volume_directories(directory):
             self._reopen_devices(path)
         try:
@@ -68,7 +72,8 @@ class VolumeMounts:
             raise PathInTheWay(
                 "target_path", f"another mount covers {quoted(path)}; unmount it first"
             )
-        # The path may belong to another volume, whose device must stay open.
+        # If nothing was unmounted and the path is still a mount point, another volume is published
+        # there, and its loop device must stay open.
         if unmounted or path not in {mount.point for mount in mount_api.mounts()}:
             self.release_device(path)
         return unmounted
@@ -90,7 +95,7 @@ class VolumeMounts:
         }
 
     def is_in_use(self, directory: Path) -> bool:
-        """Return whether a volume is mounted here, or its image is in use anywhere."""
+        """Return whether a volume is mounted in this mount namespace, or has a loop device."""
         if self.mounts_of(directory):
             return True
         image = VolumeData(directory).image
@@ -133,7 +138,10 @@ def require_mounts() -> None:
 
 
 def volume_directories(directory: Path) -> list[Path]:
-    """Return the directories of disks and snapshots. Inline volumes belong to their node."""
+    """Return the directories of disks and snapshots.
+
+    Inline volumes are excluded, because NodeUnpublishVolume removes their directories.
+    """
     return [
         path
         for path in directory.iterdir()

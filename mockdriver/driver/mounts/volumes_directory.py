@@ -35,6 +35,8 @@ from mockdriver.driver.mounts.volume_mounts import (
     volume_directories,
 )
 
+# The marker file. A running process locks it. Its content names the directory's owner, normally the
+# path of a state file (see mockdriver/state/volume_ownership.py).
 _CLAIM = ".mockdriver"
 
 _log = logging.getLogger("mockdriver.driver")
@@ -73,7 +75,11 @@ class VolumesDirectory(Contents):
         return self.mounts.data(id).kind != FILES
 
     def copy(self, copies: Mapping[str, str], tokens: Mapping[str, str] | None = None) -> None:
-        """Copy each source ID (key) to a new ID. `tokens` maps new IDs to ownership tokens."""
+        """Copy the data of volumes or snapshots.
+
+        `copies` maps each source ID to its destination ID. `tokens` maps destination IDs to their
+        ownership tokens (see `ownership`).
+        """
         with reporting_errors(", ".join(copies)):
             copy_all(
                 {
@@ -121,7 +127,7 @@ class VolumesDirectory(Contents):
             (self.path / _CLAIM).write_bytes(os.fsencode(owner))
 
     def abandon(self) -> None:
-        """Release the directory after a failed start, if it was never used."""
+        """Remove the marker file after a failed start, if the directory has no owner or data."""
         if not self.owner() and len(_entries(self.path)) == 1:
             (self.path / _CLAIM).unlink()
 
