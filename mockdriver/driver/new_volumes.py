@@ -19,7 +19,10 @@ from mockdriver.scenario.parameter_rules import ParameterRules
 DEFAULT_SIZE_GIB = 10
 
 MAX_ATTACHMENTS = "max_attachments"
-"""The parameter for how many nodes a volume can be attached to. Scenarios use the same key."""
+"""The volume parameter that limits how many nodes a volume can be attached to.
+
+A disk in a scenario file has a key with the same name.
+"""
 
 MANY_ATTACHMENTS = 16
 """The default `max_attachments` of a multi-node volume. It is the limit of EBS Multi-Attach."""
@@ -97,10 +100,11 @@ def choose_size_gib(
     default_gib: Gib = DEFAULT_SIZE_GIB,
     unit_bytes: int = GIB,
 ) -> Gib:
-    """Return the smallest multiple of the unit that holds `required_bytes`, or else the default.
+    """Return the size of a new volume, which is a multiple of `unit_bytes`.
 
-    The result is within `limit_bytes` (CSI spec, CapacityRange). Raises InvalidField, and
-    CapacityOutOfRange if no multiple fits.
+    The size is `required_bytes` rounded up. If that is unset, it is `default_gib` rounded up, and
+    reduced if necessary to fit `limit_bytes` (CSI spec, CapacityRange). Raises InvalidField for an
+    invalid range, and CapacityOutOfRange if no multiple is in the range.
     """
     check_range(capacity_range)
     required, limit = capacity_range.required_bytes, capacity_range.limit_bytes

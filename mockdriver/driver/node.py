@@ -33,7 +33,10 @@ from mockdriver.driver.node_metadata import NO_INSTANCE, NodeMetadata
 
 MISLEADING_ZONE = "misleading-zone"
 MISLEADING_LIMIT = 1
-"""NodeGetInfo reports these wrong values in `misleading` mode, to catch a CO that uses them."""
+"""Deliberately wrong values that NodeGetInfo reports if `node_info_reply` is `misleading`.
+
+They expose a CO that sets controller_get_node_info but still uses the node's zone or limit.
+"""
 
 _Unit = csi_pb2.VolumeUsage
 _Mode = csi_pb2.VolumeCapability.AccessMode
@@ -68,11 +71,11 @@ class NodeService:
     def NodeGetInfo(
         self, request: csi_pb2.NodeGetInfoRequest, caller: RpcContext
     ) -> csi_pb2.NodeGetInfoResponse:
-        """Return the node ID and, in the node-side flow, its topology and volume limit.
+        """Return the node's ID, topology and volume limit.
 
         If the request sets controller_get_node_info, the node by default returns only its ID and
-        makes no cloud call (KEP-6011, NodeGetInfo Request Flag). Without the capability
-        NODE_INFO_FROM_CONTROLLER, the flag is ignored.
+        makes no cloud call (KEP-6011, NodeGetInfo Request Flag). The flag is ignored unless the
+        driver has the capability NODE_INFO_FROM_CONTROLLER.
         """
         node_id = self._metadata.node_id()
         reply = NodeInfoReply.FULL
@@ -257,7 +260,7 @@ class NodeService:
         return self._untracked_target(path, disk.id)._replace(use=use, size_bytes=disk.size_bytes)
 
     def _untracked_target(self, path: str, volume_id: str) -> Target:
-        """Describe a target that is not in the mount table, so its access is unknown."""
+        """Return a Target with no VolumeAccess or size, as for a path not in the mount table."""
         return Target(
             path,
             volume_id,
@@ -321,7 +324,8 @@ class NodeService:
         The disk must be attached, and must support the access mode. A node sees its own devices, so
         this makes no cloud call.
         """
-        self._metadata.require_running()  # Check again, now that the mount table is locked.
+        # The instance may have stopped while this call waited for the mount table's lock.
+        self._metadata.require_running()
         access.check_multi_node(disk, capability)
         if PUBLISH_UNPUBLISH_VOLUME not in self._capabilities:
             return
@@ -341,13 +345,16 @@ class NodeService:
             )
 
     def _disk(self, volume_id: str) -> Disk:
-        self._mounts()  # A missing instance is reported before a missing disk.
+        # Raise first if the scenario has no instance, so that this error takes precedence over
+        # DiskNotFound.
+        self._mounts()
         return self._metadata.disk(volume_id)
 
     def _disk_or_inline(self, volume_id: str) -> Disk:
         """Return the disk for a volume ID, or a placeholder disk for an inline volume.
 
-        A deleted inline volume is accepted too, because the kubelet would keep retrying NOT_FOUND.
+        An inline volume that was already deleted is recognized by its ID prefix. Returning
+        NOT_FOUND for it would make the kubelet retry forever.
         """
         try:
             return self._disk(volume_id)
@@ -401,7 +408,8 @@ def _require_compatible_repeat(
 ) -> None:
     """Reject a repeated request that is incompatible with the original request.
 
-    Contexts and secrets may differ, because the tokens in them are renewed.
+    The contexts and secrets are not compared, because they can contain service account tokens,
+    which the kubelet renews.
     """
     for field, same in (
         ("volume_id", existing.volume_id == volume_id),

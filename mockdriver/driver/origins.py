@@ -1,8 +1,8 @@
 """Remembers which CSI call created each resource, so that leaks can be reported.
 
-A call is recorded before it runs, because it can create the resource and still fail or time out.
-A record is a leak only while its resource exists. The records are independent of the journal's
-size limit.
+A call is recorded before it runs, because it can create the resource and still fail or time out. A
+recorded resource is reported as a leak only while it exists. The records are kept separately from
+the journal, so a leak is found even if the journal has dropped the call.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ The function receives the RPC name, the request and the node ID.
 class Origin:
     sequence: int
     entry: weakref.ref[Entry]
-    """A weak reference, so that the journal's size limit still bounds memory."""
+    """The call's journal entry. The reference is weak so that a dropped entry can be freed."""
     acknowledged: bool = False
     """Whether the CO has received a successful response for the resource."""
 
@@ -99,16 +99,21 @@ class Origins:
         self._records: dict[_Resource, Origin] = {}
         self._prune_at = _MIN_RECORDS_TO_PRUNE
         self.newest_discarded = 0
-        """The newest call whose resource still existed when the cloud was replaced."""
+        """The sequence number of the newest call whose leak was erased by replacing the cloud.
+
+        A leak check that covers this call cannot be conclusive.
+        """
 
     def continue_from(self, stopped: Origins) -> None:
         """Take over the records of a stopped driver."""
         self._records, self.newest_discarded = stopped._records, stopped.newest_discarded
 
     def track(self, entry: Entry, request: object) -> Origin | None:
-        """Record a call that is about to run, unless its resource already exists.
+        """Record a call that is about to run as the origin of the resource that it creates.
 
-        The caller holds the in-flight lock. Returns the resource's origin, if it has one.
+        If the resource already exists, its origin is unchanged. Returns the origin, or None if the
+        RPC creates nothing or no recorded call created the resource. The caller must hold the
+        in-flight lock for the resource.
         """
         identify = _RESOURCES.get(entry.rpc)
         if identify is None:
@@ -129,7 +134,10 @@ class Origins:
             origin.acknowledged = True
 
     def in_flight(self, after: int, also: Container[int] = ()) -> list[tuple[str, int]]:
-        """Return the kind and the sequence number of each selected call that has not ended."""
+        """Return (resource kind, sequence number) for each recorded call that is still running.
+
+        `after` and `also` select calls as they do in `leaks`.
+        """
         records = self._select(after, also)
         return [(item.kind, origin.sequence) for item, origin in records if origin.is_running()]
 
@@ -156,7 +164,7 @@ class Origins:
 
     @contextmanager
     def discarding(self) -> Iterator[None]:
-        """Forget all records after the `with` block replaces the cloud, unless the block raises."""
+        """Wrap a replacement of the cloud. If the `with` block succeeds, forget all records."""
         leaks = self.leaks(after=0)
         yield
         with self._lock:

@@ -1,4 +1,7 @@
-"""Checks the keys and values of volume parameters against a provider's rules."""
+"""Checks the keys and values of volume parameters against a provider's rules.
+
+"The real driver" is the CSI driver of the cloud provider that the scenario imitates.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ _VALUE_FORMATS = {
     "boolean": ("[01tTfF]|[tT]rue|TRUE|[fF]alse|FALSE", "true or false"),
     "tag": ("(?s)[^=]+=.*", "a tag in the form key=value"),
 }
-"""A pattern and a description for each kind of value that has a syntax."""
+"""Maps each value type to its regular expression and its description for error messages."""
 
 
 def check_known(region: Region, parameters: Iterable[str], mutable: Sequence[str] | None) -> None:
@@ -44,7 +47,9 @@ def check_mutable(
 ) -> None:
     """Raise InvalidField for an unsupported key, or for a value that the real driver rejects.
 
-    `listed` replaces the default keys. With `strict`, a provider accepts only its own keys.
+    If `listed` is given, it is the list of supported keys. Otherwise, the provider's mutable keys
+    and DEFAULT_MUTABLE_PARAMETERS are supported. `strict` excludes those defaults if the provider
+    defines any mutable keys.
     """
     rules = provider(region.provider).parameters
     mutable = dict(rules.mutable)

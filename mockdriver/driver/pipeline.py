@@ -1,11 +1,11 @@
 """The steps that every RPC passes, from request bytes to response bytes.
 
 In order: journal the call, check that the driver, the node and the capability are available, parse
-and validate the request, check for spec violations, lock the object, apply faults, run the service
-method, and map errors to status codes.
+and validate the request, check for spec violations, lock the volume or snapshot, apply faults, run
+the service method, and map errors to status codes.
 
-Per-RPC decisions are made once, when the handler is built. Rare cases, such as faults, cost one
-cheap check on the common path.
+Whatever depends only on the RPC type is computed once, when its handler is built. Rarely used
+features, such as faults, add only one cheap check to a call that does not use them.
 """
 
 from __future__ import annotations
@@ -97,7 +97,8 @@ class RpcPipeline:
         An RPC whose capability is off returns UNIMPLEMENTED. The journal records `node_id` as the
         node that received the call.
         """
-        # Each service of each node has its own guard, so nodes do not lock each other's volumes.
+        # Each service of each node has its own set of in-flight locks, so a call on one node does
+        # not conflict with a call for the same volume on another node.
         guard = InFlight(self._runtime)
         return {
             name: self._handler(BY_NAME[service, name], getattr(servicer, name), node_id, guard)
@@ -161,7 +162,11 @@ class RpcPipeline:
     def _run(
         self, method: Method, request: Any, caller: RpcContext, *, starts_stream: bool
     ) -> Message:
-        """Run a service method under a fault, which needs the response as a message."""
+        """Run a service method for a call on which a fault has triggered.
+
+        The response is returned as a message, never as bytes, so that the fault can modify it. With
+        `starts_stream`, a streaming RPC sends its first part before the fault acts.
+        """
         try:
             response = method(request, caller)
         except DriverError as error:

@@ -1,4 +1,8 @@
-"""Matches topology requirements against the cloud's zones and its nodes' extra segments."""
+"""Matches topology requirements against the cloud's zones and nodes.
+
+An "extra" key or segment is a topology key or segment other than the zone and the region, such as
+one that an instance type declares.
+"""
 
 from __future__ import annotations
 
@@ -39,8 +43,8 @@ def with_replicas(
 ) -> tuple[list[str], int]:
     """Return the candidate zones of a regional disk, and how many of them it needs.
 
-    CSI lets the plugin add other zones only if the request has fewer requisite zones than the disk
-    needs.
+    The `requested` zones come first. Other zones are added only to reach the number of replicas,
+    because CSI allows that only if the request has fewer requisite zones than the disk needs.
     """
     zones = context.region.zones_in_use_first()
     if len(zones) < MIN_REGIONAL_ZONES:
@@ -50,7 +54,7 @@ def with_replicas(
 
 
 def attachable_first(context: DriverContext, types: Choices, topology: csi_pb2.Topology) -> Choices:
-    """Move the disk types that no node in a topology accepts to the end."""
+    """Reorder `types` so that those that some node in `topology` can attach come first."""
     zones = accessible(context, context.region.zones(), [topology])
     driver_keys = {key.lower() for key in context.topology.keys.names}
     segments = ((key.lower(), value) for key, value in topology.segments.items())
@@ -76,8 +80,8 @@ def _without_extra_keys(
 ) -> list[csi_pb2.Topology]:
     """Rewrite topologies without extra keys, because a disk is accessible from its whole zone.
 
-    A topology that names no zone is replaced by the zones of the nodes that have its extra
-    segments.
+    A topology that has extra keys but no zone is replaced by one topology for each zone in which a
+    node reports those extra segments.
     """
     keys, result = context.topology.keys, []
     zone_keys = {key.lower() for key in (keys.zone, *keys.zone_aliases)}

@@ -45,7 +45,11 @@ class RegionInfo:
             return next((instance.zone for _, instance in store.instances.after(0)), None)
 
     def available_bytes(self, zones: Iterable[str], types: Choices) -> list[tuple[int, int]]:
-        """Return each zone's free bytes as (total for `types`, maximum for any single type)."""
+        """Return two amounts of free capacity for each zone, in bytes.
+
+        The first is available to all the disk types in `types` together. The second is the most
+        that is available to any one of them.
+        """
         result = []
         with self._cloud.core as store:
             for zone in zones:
@@ -56,7 +60,10 @@ class RegionInfo:
         return result
 
     def has_topology_keys(self, keys: Iterable[str]) -> bool:
-        """Return whether each lowercase key is an extra topology key of an instance or a type."""
+        """Return whether every key is a topology key that an instance or a type declares.
+
+        The keys must be in lowercase. The driver's own zone and region keys do not count.
+        """
         with self._cloud.core as store:
             return all(store.has_topology_key(key) for key in keys)
 
@@ -85,11 +92,11 @@ class RegionInfo:
             return id in store.disks
 
     def last_disk_position(self) -> int:
-        """Return the highest position that a page token for disks can hold."""
+        """Return the highest list position assigned to a disk, for validating page tokens."""
         with self._cloud.core as store:
             return store.disks.last_position
 
     def last_snapshot_position(self) -> int:
-        """Return the highest position that a page token for snapshots can hold."""
+        """Return the highest list position assigned to a snapshot, for validating page tokens."""
         with self._cloud.core as store:
             return store.snapshots.last_position

@@ -17,8 +17,9 @@ from mockdriver.driver.mounts import safe_path
 class Rpc(NamedTuple):
     """One CSI RPC.
 
-    It returns UNIMPLEMENTED unless the capability `needs` is on. `required` lists the fields that
-    must not be empty. `key` returns the in-flight key that a call locks while it runs.
+    The RPC returns UNIMPLEMENTED unless the capability in `needs` is enabled. `required` lists the
+    request fields that must not be empty. `key` maps a request to the object that the call locks
+    while it runs. A concurrent call for the same object fails with ABORTED.
     """
 
     service: str

@@ -18,7 +18,7 @@ _Response = TypeVar("_Response", bound=Any)
 
 
 class SnapshotMetadataService:
-    """Each method returns its whole stream as one message, which `streams` splits."""
+    """Each method returns all blocks in one message. streams.py splits it into a stream."""
 
     def __init__(self, context: DriverContext) -> None:
         self._context = context

@@ -11,7 +11,8 @@ from mockdriver.driver.capabilities import SNAPSHOT_ACCESSIBILITY_CONSTRAINTS
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.in_flight import RpcContext
 
-# The first use of this parser imports a module, which would fail if file descriptors had run out.
+# Parse a timestamp at import time. The first call of FromJsonString imports a module, which would
+# fail during an RPC if the process had run out of file descriptors.
 csi_pb2.Snapshot().creation_time.FromJsonString("1970-01-01T00:00:00Z")
 
 NAME_TAG = "csi-snapshot-name"

@@ -19,7 +19,7 @@ from mockdriver.scenario.provider_model import provider
 Code = grpc.StatusCode
 
 Codes = Mapping[Any, grpc.StatusCode]
-"""Status codes by error class, or by (RPC name, error class) where one RPC differs."""
+"""Maps an error class to its status code. An (RPC name, error class) key takes precedence."""
 
 CODES: dict[type[Exception], grpc.StatusCode] = {
     driver.InvalidField: Code.INVALID_ARGUMENT,
@@ -87,7 +87,10 @@ _log = logging.getLogger("mockdriver.driver")
 
 
 def codes_of(error_mapping: str) -> Codes:
-    """Return the error-to-code table, adjusted to match a provider's real driver, if any."""
+    """Return the status code table for the provider named `error_mapping`.
+
+    It is CODES, with overrides wherever that provider's real CSI driver returns a different code.
+    """
     profile = provider(error_mapping)
     codes: dict[Any, grpc.StatusCode] = {**CODES, **_by_class(profile.error_codes)}
     for rpc, deviations in profile.rpc_error_codes.items():

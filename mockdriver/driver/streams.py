@@ -1,7 +1,7 @@
 """Server-streaming RPCs.
 
-A streaming call passes the same pipeline as a unary call. The journal and faults see one response,
-which is split into parts only when it is sent.
+A streaming call goes through the same pipeline as a unary call. The journal and faults see one
+response, which is split into parts (the messages of the stream) only when it is sent.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from typing import Any
 from google.protobuf.message import Message
 
 MAX_BLOCKS = 10_000
-"""The most blocks in one part, which keeps it far below gRPC's default 4 MiB receive limit."""
+"""The maximum number of blocks in one streamed message, to stay far below gRPC's 4 MiB limit."""
 
 Send = Callable[[bytes | None], None]
 """Sends one part of a response. None ends the stream."""
@@ -64,7 +64,7 @@ def streaming(
         peer = Stream(context, send, lambda: request_type.FromString(body))
         peer.finish(response_type.FromString(handle(body, peer)))
 
-    # This attribute makes gRPC pass a `send` callback. With a generator, `handle` could not send a
-    # part and then fail.
+    # This attribute makes gRPC pass a `send` callback instead of expecting a generator. A fault
+    # needs the callback to send the first part from inside `handle` and then fail the call.
     stream.experimental_non_blocking = True  # type: ignore[attr-defined]
     return stream

@@ -21,10 +21,12 @@ _Segments = frozenset[tuple[str, str]]
 
 @dataclass(frozen=True, slots=True)
 class TopologyKeys:
-    """The driver's topology keys. The region is reported only if it has a key.
+    """The driver's topology keys. If `region` is None, the region is not reported.
 
     NodeGetInfo and ControllerGetNodeInfo must use the same keys, because existing volumes refer to
     them (KEP-6011, "Topology key consistency").
+
+    The fields are documented in mockdriver/scenario/driver_model.py.
     """
 
     zone: str
@@ -64,7 +66,7 @@ class TopologyKeys:
         return cls(zone=f"{prefix}/zone", region=f"{prefix}/region")
 
     def of_zone(self, zone: str, region: str) -> csi_pb2.Topology:
-        """Return the topology of a zone. A key without a value is left out, never empty."""
+        """Return the topology of a zone, omitting any key whose value would be empty."""
         segments = (
             (self.zone, zone),
             (self.region, region),
@@ -125,7 +127,10 @@ class TopologyKeys:
 
 
 _zone_topology = lru_cache(maxsize=256)(TopologyKeys.of_zone)
-"""Protobuf maps are slow to build and zones are few. Callers must not modify the result."""
+"""A cached `TopologyKeys.of_zone`, because protobuf maps are slow to build and zones are few.
+
+The result is shared, so callers must not modify it.
+"""
 
 
 class TopologyBuilder:
@@ -153,7 +158,11 @@ class TopologyBuilder:
         return csi_pb2.Topology(segments={**extra, **topology.segments}) if extra else topology
 
     def of_volume(self, zones: Sequence[str], extra: Mapping[str, str]) -> list[csi_pb2.Topology]:
-        """Return the distinct topologies of a disk's zones, with the keys that volumes report."""
+        """Return the accessible topology of a disk in `zones`, without duplicates.
+
+        If `volume_keys` is set, only those zone and region keys are reported. For a disk that spans
+        every zone, `regional_volume_keys` takes precedence.
+        """
         keys = self.keys
         reported = keys.volume_keys
         if keys.regional_volume_keys and len(zones) > 1 and set(zones) >= set(self._cloud.zones()):
@@ -166,7 +175,7 @@ class TopologyBuilder:
         return [csi_pb2.Topology(segments={**extra, **dict(pairs)}) for pairs in distinct]
 
     def of_node(self, instance: Instance, type_: InstanceType) -> csi_pb2.Topology | None:
-        """Return a node's topology. CSI forbids reporting one without the topology capability."""
+        """Return a node's topology, or None if the topology capability is off, as CSI requires."""
         if not self._enabled:
             return None
         return self.of_zone(instance.zone, self.keys.extra_segments(instance, type_))

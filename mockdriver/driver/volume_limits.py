@@ -18,9 +18,9 @@ class NodeInfo(NamedTuple):
 def controller_side_limit(description: InstanceDescription, type_: InstanceType) -> NodeInfo:
     """Return the limit and the volumes that ControllerGetNodeInfo reports.
 
-    The limit excludes only devices without a volume ID, such as network interfaces. Every disk that
-    uses a slot is listed, no matter who attached it, so that the CO can subtract the disks that it
-    does not manage (KEP-6011, "volume classification").
+    Only devices without a volume ID, such as network interfaces, are subtracted from the limit.
+    Every disk that uses a slot is listed, no matter who attached it, so that the CO can subtract
+    the disks that it does not manage (KEP-6011, "volume classification").
     """
     return NodeInfo(
         max_volumes_per_node=slots.max_volumes_per_node(type_, len(description.network_interfaces)),
@@ -32,7 +32,8 @@ def node_side_limit(description: InstanceDescription, type_: InstanceType) -> in
     """Return the limit that NodeGetInfo reports without controller_get_node_info.
 
     The CO gets no list of volumes in this flow, so the driver itself subtracts out-of-band
-    attachments, which lack its tags. Volumes that the CO published do not change the limit.
+    attachments, which it recognizes because they lack the driver's tags. Volumes that the CO
+    published do not change the limit.
     """
     limit = slots.max_volumes_per_node(type_, len(description.network_interfaces))
     if limit == 0:
