@@ -1,4 +1,5 @@
-"""Finds orchestrator bugs by injecting faults: systematically in `explorer`, randomly in `chaos`.
+"""Finds orchestrator bugs by injecting faults.
 
-Both are clients of the control API, and share the fault kinds in `kinds`.
+The `explorer` module injects them systematically, and the `chaos` module randomly. Both are clients
+of the control API, and use the kinds of failure that the `kinds` module defines.
 """

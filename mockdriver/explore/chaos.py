@@ -16,16 +16,19 @@ from mockdriver.explore.rpcs import RPCS
 from mockdriver.runtime import WallRuntime
 
 EXPIRY_MARGIN_SECONDS = 5.0
-"""How long the faults outlive the run. They expire by themselves only if the process is killed."""
+"""How long after the planned end of a run its faults expire.
+
+A run deletes its faults when it ends, so the expiry matters only if this process is killed.
+"""
 
 _DETACH_PROBABILITY = 0.4
 
 Event = dict[str, Any]
-"""Something that the run did. The key `event` has its type."""
+"""A progress record of a chaos run. Its `event` key names the type, such as `attached`."""
 
 
 class Chaos:
-    """One run. The same seed selects the same calls of each RPC, and the same attachments."""
+    """One chaos run. The seed determines which calls get a fault and which disks are attached."""
 
     def __init__(self, control: ControlClient, seed: int, emit: Callable[[Event], None]) -> None:
         self._control = control
@@ -34,7 +37,10 @@ class Chaos:
         self._runtime = WallRuntime(seed)
         self._prefix = f"chaos-{self._runtime.id}"
         self._disks: dict[str, str] = {}
-        """The instance of each disk that this run may have created."""
+        """Instance IDs by disk ID, for cleanup.
+
+        A disk is recorded before Attach creates it, so it may not exist.
+        """
 
     def run(
         self,
@@ -45,7 +51,10 @@ class Chaos:
         max_delay_seconds: float,
         attach_interval_seconds: float,
     ) -> None:
-        """Inject faults for `seconds`. An interval of 0 disables out-of-band attachments."""
+        """Inject faults for `seconds`, and periodically attach or remove an out-of-band disk.
+
+        If `attach_interval_seconds` is 0, no disks are attached.
+        """
         faults = list(self._faults(rpcs, probability, max_delay_seconds))
         for fault in faults:
             fault.lifetime = format_duration(seconds + EXPIRY_MARGIN_SECONDS)
@@ -73,7 +82,7 @@ class Chaos:
         for rpc in RPCS:
             if any(fnmatchcase(rpc, pattern) for pattern in patterns):
                 for kind, action in actions.items():
-                    # Faults with the same seed would fire on the same calls.
+                    # Give each fault its own seed, or all would fire on the same calls.
                     seed = self._runtime.random(f"{rpc} {kind}").getrandbits(63)
                     name = f"{self._prefix}-{rpc}-{kind}"
                     yield Fault(name=name, rpc=rpc, probability=probability, seed=seed, **action)

@@ -30,7 +30,8 @@ def finished(
 ) -> Iterator[Exit]:
     """Run a command until it exits or times out. Raises OSError if it cannot start.
 
-    Its background processes keep running during the block, so that they can finish their cleanup.
+    The command's process group is terminated only when the `with` block exits. Until then,
+    background processes that it started can go on cleaning up volumes.
     """
     with tempfile.TemporaryFile() as log:
         process = subprocess.Popen(  # noqa: S603 - running this command is the purpose

@@ -1,4 +1,8 @@
-"""Reruns a command with each kind of fault at each call, and groups the problems."""
+"""Reruns the user's command once for each combination of a CSI call and a kind of fault.
+
+Runs that have the same problems are grouped. A "finding" is a problem that fails the exploration,
+such as a leak. Lesser problems are "suspicious".
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,11 @@ Outcome = Literal["passed", "finding", "suspicious", "failed-cleanly", "not-reac
 
 @dataclass(frozen=True)
 class Plan:
-    """What to explore. `only` replaces the injections that `rpcs` and `kinds` would select."""
+    """The faults to inject, and the limits of the exploration.
+
+    By default, each of `kinds` is injected into each call of the RPCs that match `rpcs`. If `only`
+    is not empty, exactly those injections are run instead.
+    """
 
     directory: Path
     rpcs: Collection[str] = ("*",)
@@ -76,7 +84,8 @@ class Explorer:
     def explore(self) -> None:
         """Run the command once without faults, and then once for each planned injection.
 
-        Raises ExploreError if the first run fails or makes no call that can get a fault.
+        Raises ExploreError if the first run fails, or makes no call that the planned faults apply
+        to.
         """
         plan = self._plan
         timeout = plan.timeout_seconds or FIRST_RUN_TIMEOUT_SECONDS
@@ -139,7 +148,7 @@ class Explorer:
             is_finding=any(problem.is_finding(strict=self._plan.strict) for problem in problems),
             directory=self._plan.directory / name,
         )
-        # Exporting the scenario resets a private driver, so read the timelines first.
+        # Exporting the scenario resets the driver unless it is shared, so read the timelines first.
         timelines = self._runner.timelines(run, group.details)
         _save(group.directory, run, calls, timelines, self._runner.scenario(run.injection))
         return group

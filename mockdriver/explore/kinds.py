@@ -20,13 +20,15 @@ NO_RESPONSE: Action = {"no_answer": True}
 
 
 class Kind(NamedTuple):
-    """What happens to one call, and to the later calls of the same RPC."""
+    """A kind of failure. `first` applies to the chosen call, `second` to the RPC's next call."""
 
     first: Action
     second: Action | None = None
     persists: bool = False
-    """Whether `second` applies to all later calls. On a teardown RPC, only the next call fails,
-    because no CO can clean up while every attempt fails."""
+    """Whether `second` applies to all later calls of the RPC, instead of only the next one.
+
+    This is ignored for teardown RPCs, because no CO can clean up while every attempt fails.
+    """
 
 
 KINDS: Mapping[str, Kind] = {
@@ -55,8 +57,8 @@ class Injection(NamedTuple):
         kind = KINDS[self.kind]
         faults = [Fault(name=name, rpc=self.rpc, calls=str(self.position), **kind.first)]
         if kind.second is not None:
-            # The second fault never sees the call that triggered the first fault, so the same
-            # position selects the next call.
+            # The call that triggers the first fault is not counted by the second fault. For the
+            # second fault, call number `position` is therefore the call after it.
             persists = kind.persists and self.rpc in SETUP_RPCS
             calls = f"from {self.position}" if persists else str(self.position)
             faults.append(Fault(name=f"{name}-later", rpc=self.rpc, calls=calls, **kind.second))
@@ -74,7 +76,9 @@ def installed(control: ControlClient, faults: Sequence[Fault]) -> Iterator[None]
     existing = control.faults.ListFaults().faults
     with ExitStack() as stack:
         for fault in faults:
-            fault.optional = True  # The caller reports unfired faults, so the server need not.
+            # Suppress the server's warning about a fault that never fired. The caller reports that
+            # itself.
+            fault.optional = True
             stack.callback(remove, fault.name)
             control.faults.CreateFault(fault=fault, before=existing[0].name if existing else "")
         yield

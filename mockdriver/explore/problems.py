@@ -1,4 +1,7 @@
-"""Finds the leaks, violations, warnings and hangs that a run has beyond the fault-free run."""
+"""Finds the leaks, violations, warnings and hangs that a fault caused.
+
+Each run is compared with the baseline, which is the run without faults.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +33,7 @@ class Problem(NamedTuple):
 
     category: Category
     subject: str
-    """A rule, a warning, or the RPC that created a resource. A hang has none."""
+    """The name of the rule or warning, or of the RPC that created the leak. Empty for a hang."""
 
     def is_finding(self, *, strict: bool) -> bool:
         return strict or self.category in _ALWAYS_FINDINGS
@@ -56,7 +59,8 @@ def _count(run: Run) -> Counter[Problem]:
 
 
 def _leak_problem(leak: Leak, run: Run) -> Problem:
-    # A CO knows the volume and node of a failed attach or mount, so it can always undo those.
+    # A CO cannot delete a volume or snapshot whose ID it never received. It can always undo a
+    # failed attach or mount, because its own request named the volume and the node.
     id_unknown = leak.kind in ("volume", "snapshot") and not leak.acknowledged
     return Problem(
         Category.UNRETURNED_ID if id_unknown and run.exit.code else Category.LEAK, leak.rpc

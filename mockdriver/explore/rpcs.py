@@ -22,4 +22,4 @@ TEARDOWN_RPCS = (
     "DeleteVolume",
 )
 RPCS = (*SETUP_RPCS, *TEARDOWN_RPCS)
-"""Probes, capabilities and statistics are left out, because COs poll them."""
+"""All RPCs that get faults. Probe, capability and statistics RPCs get none: COs poll them."""

@@ -74,7 +74,8 @@ class Runner:
         with ExitStack() as command, ExitStack() as faults:
             if injection is not None:
                 expiring = injection.faults(self._fault_name)
-                # A CO may retry without limit, so a persistent fault must end before the timeout.
+                # A CO may retry forever, so a fault that fails every later call expires halfway to
+                # the timeout, which leaves the command time to finish.
                 lifetime = timeout_seconds / (2 if KINDS[injection.kind].persists else 1)
                 for fault in expiring:
                     fault.lifetime = format_duration(round(lifetime, 3))
@@ -118,14 +119,22 @@ class Runner:
         return [Call(call) for call in response.calls]
 
     def timelines(self, run: Run, details: Sequence[str]) -> str:
-        """Return the timelines of the volumes or nodes in the problems of the latest run."""
+        """Return the call timelines of the volumes or nodes that `details` mentions.
+
+        `details` describes the problems of `run`, which must be the latest run. If it mentions no
+        volume or node, the result is the timeline of the whole run.
+        """
         timelines = relevant_timelines(
             self._control.diagnostics, "\n".join(details), after=run.after, limit=MAX_SAVED_CALLS
         )
         return "\n\n".join(map(str, timelines or [self._control.timeline(after=run.after)]))
 
     def scenario(self, injection: Injection | None) -> str | None:
-        """Return the starting state and the fault as a scenario, unless it is too large."""
+        """Return scenario YAML with the driver's starting state and the injected faults.
+
+        Returns None if the state is too large for a scenario. Resets the driver unless it is
+        shared.
+        """
         if not self._settings.is_shared:
             self._control.state.Reset()
         faults = [] if injection is None else injection.faults(self._fault_name)
