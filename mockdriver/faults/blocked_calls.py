@@ -94,7 +94,8 @@ class BlockedCalls:
                     caller.wait(until_seconds)
                     caller.prepare()
             except CallerGone:
-                if wait in self._waits:  # a cancellation after the release is ignored here
+                # If the call was released before it was canceled, let it continue.
+                if wait in self._waits:
                     raise
             finally:
                 with self._lock:
@@ -104,7 +105,8 @@ class BlockedCalls:
 
     def _enter(self, wait: _Wait) -> None:
         with self.locked():
-            # The fault was removed after it was chosen, so nothing would release this call.
+            # If the fault was reset or removed after it triggered on this call, do not block,
+            # because nothing would release the call.
             if wait.fault.is_reset or (wait.barrier and wait.fault.is_removed):
                 return
             self._waits[wait] = None
@@ -121,7 +123,10 @@ class BlockedCalls:
         self._end(list(self._waits))
 
     def release(self, barrier: str, calls: int) -> int:
-        """Release the oldest `calls` held calls (all if 0). An empty `barrier` means all."""
+        """Release the oldest `calls` calls at a barrier, and return the number released.
+
+        If `calls` is 0, all are released. An empty `barrier` selects every barrier.
+        """
         held = [wait for wait in self._waits if wait.barrier and barrier in ("", wait.barrier)]
         return self._end(held[:calls] if calls else held)
 

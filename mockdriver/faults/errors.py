@@ -10,7 +10,7 @@ from mockdriver.validation.errors import plural
 _SHOWN_NAMES = 20
 
 ERROR_DETAILS_KEY = "grpc-status-details-bin"
-"""The metadata that carries a google.rpc.Status beside an error's code and message."""
+"""The key of the gRPC trailer that carries an error's details as a google.rpc.Status."""
 
 
 class FaultsError(Exception):

@@ -27,7 +27,7 @@ from mockdriver.validation.models import Model
 from mockdriver.validation.scalars import as_json, as_text
 
 MAX_FAULTS = 1_000
-"""Bounds the cost of a call, which may have to be compared with every fault."""
+"""The maximum number of faults. It is limited because a call may be compared with every fault."""
 
 
 class ActionKind(Enum):
@@ -123,7 +123,10 @@ class FaultModel(Model):
 
     @property
     def acts_after(self) -> bool:
-        """Whether the fault acts after the operation, as it must to override the real response."""
+        """Whether the fault acts after the operation has run.
+
+        This is the default for a fault with `reply`, which modifies the operation's real response.
+        """
         return self.when == "after" or (self.when is None and bool(self.reply))
 
 

@@ -42,7 +42,8 @@ ProblemText = str | UnknownName
 """The description of a validation error."""
 
 _NAME = re.compile(r"\w*")
-# Indexes have at most three digits, because an override pads a list up to the index.
+# Indexes have at most three digits, because a fault's `reply` pads a list with empty items up to
+# the index that it sets.
 _INDEX = re.compile(r"\[(\d{1,3}|\*)\]|\.(\d{1,3}|\*)(?=[.\[]|$)")
 _KEY = re.compile(r"""\.(.+)|\[(["'])(.*)\2\]""", re.DOTALL)
 _KEP_FIELD = re.compile(r"published_?volume_?ids(.*)", re.IGNORECASE)
@@ -138,7 +139,11 @@ def parse(text: str, schema: Schema) -> FieldPath:
 
 
 def _from_kep_name(text: str) -> str:
-    """Translate the KEP's `published_volume_ids`, a list of strings, to the field in CSI 1.14."""
+    """Translate a path that uses KEP-6011's field name `published_volume_ids`.
+
+    In the KEP, this is a list of strings. CSI 1.14 has `published_volumes` instead, a list of
+    messages with a `volume_id` field.
+    """
     match = _KEP_FIELD.fullmatch(text)
     if match is None:
         return text
@@ -146,7 +151,7 @@ def _from_kep_name(text: str) -> str:
 
 
 def is_json_object(field: FieldDescriptor) -> bool:
-    """Return whether the field's JSON form is an object, which excludes well-known types."""
+    """Return whether the field is a message other than a well-known type, such as Timestamp."""
     type_ = field.message_type
     return type_ is not None and not type_.full_name.startswith("google.protobuf.")
 

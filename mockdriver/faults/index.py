@@ -14,7 +14,11 @@ _PATTERN_SYNTAX = re.compile(r"[*?\\]")
 
 
 class _Field(NamedTuple):
-    """Maps the value or substring that faults require in one field to those faults' positions."""
+    """The index for one field of a call. `reader` extracts the field's values from a call.
+
+    `by_value` maps an exact value to the positions of the faults that require it. `by_substring`
+    does the same for text that the value must contain.
+    """
 
     reader: Condition
     by_value: dict[str, list[int]]
@@ -22,7 +26,12 @@ class _Field(NamedTuple):
 
 
 class FaultIndex:
-    """Indexes the faults of one RPC, each by the least common literal in its conditions."""
+    """An index of the faults of one RPC.
+
+    A literal is a part of a pattern that has no wildcards, such as `vol-` in `vol-*`. A call can
+    match a fault only if it contains all of the fault's literals. Each fault is therefore indexed
+    under one of them, the one that the fewest faults share.
+    """
 
     def __init__(self, matchers: Sequence[Matcher]) -> None:
         self._fields: dict[str, _Field] = {}

@@ -37,7 +37,7 @@ KUBELET_REGISTRATION = "pluginregistration.Registration"
 
 MAX_FIELDS = 100
 MAX_PATTERN_CHARACTERS = 4_096
-"""Matching time grows with the length of a pattern, and matching blocks other calls."""
+"""Limits the length of a pattern, because matching it holds a lock that other calls need."""
 
 MAX_HEADER_BYTES = 7_000
 """The size limit for an injected error's message and details, which are sent as headers.
@@ -77,7 +77,7 @@ def _select_by_name(
 
 
 class Condition(NamedTuple):
-    """A condition on a call, which is met if any of the call's `values` matches.
+    """A condition on a call. It is met if `matches` accepts any value that `values` returns.
 
     A value of None means that the field is unset.
     """
@@ -121,7 +121,9 @@ def parse_conditions(
         return [], problems
     services: dict[str, dict[str, MethodDescriptor]] = {}
     known_methods = [*rpcs().values()]
-    with suppress(KeyError):  # looked up by name, because only the server may import kubelet_spec
+    # Look up the service by name, because only the server may import kubelet_spec. In other
+    # processes, the service is unknown.
+    with suppress(KeyError):
         registration = descriptor_pool.Default().FindServiceByName(KUBELET_REGISTRATION)
         known_methods += registration.methods
     for method in known_methods:
@@ -187,10 +189,11 @@ def compile_fault(fault: FaultModel) -> tuple[Matcher, list[Problem]]:
 def _requirements(
     fault: FaultModel, targets: Mapping[str, Any], conditions: list[Condition]
 ) -> Iterator[tuple[Path, Collection[str], ProblemText]]:
-    """Yield a (path, supporting targets, problem) tuple for each field or error that a fault uses.
+    """Check which of the `targets` (RPCs or cloud APIs) support each field or error of a fault.
 
-    The problem applies if no RPC or cloud API supports that field or error. The fault's conditions
-    are appended to `conditions`.
+    For each field or error, yields its location in the fault, the targets that support it, and the
+    validation error to report if there are none. Also appends the fault's conditions to
+    `conditions`.
     """
     requests = {name: item.input_type for name, item in targets.items()} if fault.rpc else targets
     if fault.node_id:

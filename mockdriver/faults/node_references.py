@@ -13,7 +13,7 @@ from mockdriver.validation.errors import Path, Problem, unknown_name_error
 from mockdriver.validation.keys import fold
 
 NodeReference = tuple[Path, str]
-"""A node ID or pattern, with its location."""
+"""The location of a field in a fault or call filter, and the node ID or pattern in that field."""
 
 
 def node_references(selector: Any, *path: str | int) -> Iterator[NodeReference]:

@@ -118,14 +118,22 @@ class Call:
         self._request = request
 
     def fields(self, side: str) -> Mapping[str, Any]:
-        """Return the request's fields for any `side`, because faults never match responses."""
+        """Return the request's fields.
+
+        `side` exists to match the signature of the journal's `Entry.fields`. It is ignored, because
+        faults never match on responses.
+        """
         if not isinstance(self._request, Mapping):
             self._request = to_json_dict(self._request)
         return self._request
 
 
 def rpc_call(rpc: str, request: Message, served_node: str | None = None) -> Call:
-    """Return a CSI call. Its node is the request's node_id field, or else the serving node."""
+    """Describe a CSI call for matching.
+
+    Its node is the request's `node_id` if the request has such a field, and otherwise
+    `served_node`, the node that received the call.
+    """
     return Call(rpc, getattr(request, "node_id", served_node), request)
 
 

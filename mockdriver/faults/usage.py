@@ -1,4 +1,8 @@
-"""Tracks which faults have fired during a test, including faults that were removed since."""
+"""Tracks which faults have fired during a test, including faults that were removed since.
+
+Time is divided into numbered periods, typically one for each test. A new period starts when a
+client calls CheckFaults with `forget`.
+"""
 
 from __future__ import annotations
 
@@ -14,9 +18,10 @@ MAX_REMOVED = 1_000
 
 @dataclass(eq=False)
 class Usage:
-    """Records when one fault matched and fired.
+    """Records the last period in which one fault matched a call, and in which it fired.
 
-    State snapshots share this object, so restoring a snapshot does not erase the record.
+    A snapshot of the faults refers to this object instead of copying it, so restoring the snapshot
+    does not erase the record.
     """
 
     fault: FaultModel
