@@ -48,7 +48,7 @@ class Entry:
     node_id: str | None
     started_seconds: float
     peer: str = field(default="unix:", init=False)
-    """The agent's address for a relayed call, and "unix:" for any other call."""
+    """The address of the agent that relayed the call from another machine, or else "unix:"."""
     # With init=False, defaults are class attributes, so they cost nothing until they are set.
     sequence: int = field(default=0, init=False)
     calls_in_flight: int = field(default=0, init=False)
@@ -66,9 +66,10 @@ class Entry:
     notes: tuple[str, ...] = field(default=(), init=False)
     """Spec violations by the CO, each written as `rule: description`."""
     warnings: tuple[str, ...] = field(default=(), init=False)
-    """Problems that are not spec violations.
+    """Warnings about the call, which are not spec violations.
 
-    Dangerous CO behavior is written as `name: description`.
+    A warning about dangerous CO behavior (see `violations.Hazard`) has the form `name:
+    description`.
     """
     cloud_calls: list[CloudCall] = field(default_factory=list, init=False)
     """The cloud API calls made so far, in order of completion."""

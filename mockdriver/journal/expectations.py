@@ -13,9 +13,11 @@ from mockdriver.validation.errors import plural
 
 @dataclass(frozen=True)
 class Verdict:
-    """The result of an expectation. On failure, `problem` and the `nearest` calls explain why.
+    """The result of an expectation.
 
-    `count` is the number of matching calls or, for an order, the number of steps that matched.
+    On failure, `problem` explains why, and `nearest` holds the calls that came closest to matching.
+    `count` is the number of matching calls. For `in_this_order`, it is the number of steps that
+    matched.
     """
 
     met: bool

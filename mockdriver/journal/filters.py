@@ -86,7 +86,7 @@ class CallFilter:
         return [call for call in calls if self.matches(call)]
 
     def __str__(self) -> str:
-        """Describe the filter as a suffix for "calls": ` with code="OK" after call 17`."""
+        """Return text to append to the word "calls", such as ` with code="OK" after call 17`."""
         conditions = ", ".join(f"{item.name}={quoted(item.expected)}" for item in self.conditions)
         suffix = f" with {conditions}" if conditions else ""
         return f"{suffix} after call {self.after}" if self.after > 0 else suffix
@@ -115,7 +115,7 @@ class CallFilter:
         mismatches = [
             f"its {condition.name} is {_format_values(condition.redacted_values(call))}"
             for condition in self.conditions
-            # `line` always shows the RPC, the code and the notes.
+            # Skip the RPC, the code and the notes, which the result always shows.
             if condition.name not in ("rpc", "code", "note") and not condition.is_met(call)
         ]
         line = f"call {call.sequence}, {call.rpc} {call.code}"

@@ -25,10 +25,13 @@ MAX_BYTES = 256 * 1024 * 1024
 
 
 BEFORE_FIRST_CALL = -1
-"""The value of `after` for a point before the first call. 0 would mean that `after` is unset."""
+"""The `after` value of a call filter that means "before the first call".
+
+Sequence numbers start at 1, but 0 cannot be used for this, because it means that `after` is unset.
+"""
 
 RESTART_STRIDE = 1_000_000
-"""How far sequence numbers skip ahead for each restart of the process."""
+"""After the n-th restart, sequence numbers start above n times this, so they are not reused."""
 
 MAX_BUFFERED_EVENTS = 10_000
 """The number of events buffered for subscribers. A subscriber further behind misses events."""
@@ -59,9 +62,15 @@ class Journal:
         self.sequence = 0
         """The sequence number of the newest call."""
         self.window_start = 0
-        """Calls up to this sequence number were cleared, or went to an earlier process."""
+        """The sequence number after which the journal's record begins.
+
+        Calls up to this number were removed by `clear`, or were served before a restart.
+        """
         self.carried_over: frozenset[int] = frozenset()
-        """The calls that were in flight at the last `clear`, and so belong to the new window."""
+        """The sequence numbers of the calls that were in flight at the last `clear`.
+
+        They remain in the journal, even if their numbers are below `window_start`.
+        """
         self._in_flight = 0
         self._dropped = 0
         self._newest_dropped = 0
@@ -120,8 +129,9 @@ class Journal:
         with self._lock:
             entry.code = code
             self._in_flight -= 1
-            # Check that the entry is still retained. Only the oldest entries are dropped, and
-            # clear() keeps calls in flight.
+            # Count the response's size only if the entry is still in the ring. Comparing sequence
+            # numbers is enough, because only the oldest entries are dropped and clear() keeps calls
+            # in flight.
             if self._ring and entry.sequence >= self._ring[0].sequence:
                 self._bytes += len(response_bytes)
                 if self._bytes > self._max_bytes:
@@ -171,7 +181,11 @@ class Journal:
         return [entry.snapshot(ended=entry.ended) for entry in entries], dropped
 
     def outside_window(self, after: int) -> str:
-        """Explain why `after` is not a position in the current journal, or return "" if it is."""
+        """Return why the journal cannot report the calls since sequence number `after`, or "".
+
+        Either no such call has arrived yet, or the journal was cleared or the server restarted
+        since.
+        """
         if after > self.sequence:
             return f"there is no call {after} yet, so the server may have restarted since"
         if after and max(after, 0) < self.window_start:
@@ -214,9 +228,10 @@ class Journal:
     ) -> Iterator[tuple[Iterator[Entry], Callable[[], tuple[list[Entry], int]]]]:
         """Wake `caller` whenever a call arrives or ends, for the duration of the block.
 
-        Yields the existing calls (none unless `from_start`) and a function. The function returns
-        the events since it was last called, and the number of events missed. No event is delivered
-        twice.
+        Yields the existing calls (none unless `from_start`) and a function that polls for events.
+        An event is a snapshot of a call, taken when the call arrives or ends. The function returns
+        the new events, and the number of events lost because the buffer overflowed. No event is
+        delivered twice.
         """
         with self._lock:
             existing = [(entry, entry.ended) for entry in self._ring] if from_start else []

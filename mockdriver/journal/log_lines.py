@@ -110,8 +110,8 @@ def _render(type_: type[Message], body: bytes, go_style: bool, omitted_bytes: in
 
 _Render = Callable[[type[Message], bytes, bool, int], str]
 
-# COs repeat the same requests, including list requests, and formatting a page of volumes takes
-# about a millisecond. These caches use a few megabytes.
+# Cache the formatted messages, because COs repeat the same requests and formatting one page of
+# ListVolumes takes about a millisecond. The two caches use a few megabytes.
 _SMALL_BYTES = 16 * 1024
 _render_small: _Render = lru_cache(maxsize=1_000)(_render)  # type: ignore[assignment]  # classes are hashable
 _render_large: _Render = lru_cache(maxsize=64)(_render)  # type: ignore[assignment]

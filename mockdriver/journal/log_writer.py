@@ -23,14 +23,17 @@ formatting does.
 """
 
 MAX_QUEUED_BYTES = 32 * 1024 * 1024
-"""The queue's size limit, about 30,000 calls.
+"""The queue's size limit, which is enough for about 30,000 calls.
 
 Further lines are dropped and counted, so that a server whose log is never read does not run out of
 memory.
 """
 
 TIMEOUT_SECONDS = 1.0
-"""How long a flush, including the one at exit, waits for a stalled reader."""
+"""How long a flush waits without progress, as when nothing reads the log's pipe.
+
+This also applies to the flush at exit.
+"""
 
 _log = logging.getLogger("mockdriver.journal")
 
@@ -47,8 +50,8 @@ class LineWriter:
     def __init__(self, runtime: Runtime, file: Any) -> None:
         self.runtime = runtime
         self.file = file
-        # A nested queue is a flush marker, signaled once all earlier lines are written. None stops
-        # the thread.
+        # An Entry or a string is a line to write. A SimpleQueue is a flush marker, which the writer
+        # thread signals once all earlier lines are written. None stops the thread.
         self._queue: SimpleQueue[Entry | str | SimpleQueue[None] | None] = SimpleQueue()
         self._queued_bytes = self._dropped = 0
         self._flush_requests: SimpleQueue[None] = SimpleQueue()
@@ -73,8 +76,9 @@ class LineWriter:
         self._put(entry, 1_000 + len(entry.request_bytes) + len(entry.response_bytes))
 
     def _put(self, item: Entry | str, size: int) -> None:
-        # A lock could deadlock, because a finalizer may log in the middle of this method. A race
-        # can skew the counters, but the next batch resets them.
+        # This method takes no lock, because garbage collection can run a finalizer that logs and so
+        # re-enters it, which would deadlock. A race can skew the counters, but the next batch
+        # resets them.
         if self._queued_bytes > MAX_QUEUED_BYTES:
             self._dropped += 1
         else:
@@ -82,7 +86,7 @@ class LineWriter:
             self._queue.put(item)
 
     def flush(self) -> None:
-        """Block until all queued lines are written, or the reader stalls."""
+        """Block until all queued lines are written, or no write succeeds for TIMEOUT_SECONDS."""
         written: SimpleQueue[None] = SimpleQueue()
         self._queue.put(written)
         self._flush_requests.put(None)
@@ -94,7 +98,7 @@ class LineWriter:
                 return
 
     def close(self) -> None:
-        """Flush and stop the thread. If the reader has stalled, do not wait for the thread."""
+        """Flush, and tell the thread to stop. Do not wait for it, as it may be stuck writing."""
         self.flush()
         self._running = False
         self._queue.put(None)
@@ -146,7 +150,8 @@ class LineWriter:
                     self._writes += 1
             self.lost = 0
         except (OSError, ValueError) as error:
-            # The reader may have exited. Crashing here would fail an unrelated test.
+            # The process that reads the log may have exited. Count the lines as lost instead of
+            # crashing, which would fail the test that is using the driver.
             self.reason = getattr(error, "strerror", None) or str(error)
             unwritten = bytes(data).count(b"\n")
             unreported = 0 if notice and unwritten <= len(lines) else self.lost
@@ -181,7 +186,11 @@ class LogWriter(LineWriter, logging.Handler):
 
 
 def standard_error() -> Any:
-    """Return unbuffered stderr. A blocked write would hold a buffer's lock, even at exit."""
+    """Return stderr as an unbuffered file.
+
+    With a buffer, a blocked write would hold the buffer's lock, and the process could not exit
+    cleanly.
+    """
     # If stderr was closed at startup, descriptor 2 may now belong to another file.
     descriptor = os.open(os.devnull, os.O_WRONLY) if sys.stderr is None else 2
     return os.fdopen(descriptor, "wb", buffering=0, closefd=False)

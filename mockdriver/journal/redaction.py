@@ -20,7 +20,7 @@ from mockdriver.faults.secret_fields import (
 
 
 def to_redacted_dict(message: Message) -> dict[str, Any]:
-    """Return the message's set fields by name: enums by name, secrets stripped."""
+    """Return a dict of the fields that are set, with enums as names and secrets redacted."""
     return _converter(message.DESCRIPTOR, to_redacted_dict)(message)
 
 
@@ -59,9 +59,9 @@ _Convert = Callable[[Any], Any]
 
 @cache
 def _converter(descriptor: Any, convert: _Convert) -> Callable[[Message], dict[str, Any]]:
-    """Return a function that maps a message's set fields by name.
+    """Return a function that converts a message of one type to a dict of the fields that are set.
 
-    It is built once per type, because descriptors are slow to query. `convert` handles nested
+    The function is cached, because descriptors are slow to query. `convert` converts nested
     messages.
     """
     converters = {

@@ -50,27 +50,39 @@ class Deviation(StrEnum):
     """Circumstances in which an orchestrator is known to break a rule or cause a warning."""
 
     HARMLESS_ASSUMPTION = auto()
-    """The CO assumed a state that no response confirmed, and was right.
+    """The CO assumed a state that no response confirmed, and the assumption was correct.
 
-    Kubernetes detaches from a stopped node without a reason, takes a final error as proof that an
-    earlier attempt failed too, and attaches elsewhere while a detach is unconfirmed.
+    Kubernetes does this in three cases. It detaches a volume from a stopped node without setting
+    `reason` in the request. It takes a final error as proof that an earlier attempt, whose outcome
+    is unknown, also failed. It attaches a volume to another node before a detach has been
+    confirmed.
     """
     LEGACY_ACCESS_MODE = auto()
-    """Pods on one node share a SINGLE_NODE_WRITER volume, for lack of SINGLE_NODE_MULTI_WRITER."""
+    """Pods on one node share a SINGLE_NODE_WRITER volume.
+
+    Kubernetes uses that mode for ReadWriteOnce if the driver lacks SINGLE_NODE_MULTI_WRITER.
+    """
     DECLARED_SIZE = auto()
-    """The kubelet expands a volume to the size that a PersistentVolume claims to have."""
+    """The kubelet calls NodeExpandVolume without a preceding ControllerExpandVolume.
+
+    This happens when a PersistentVolume declares a larger size than its volume has.
+    """
     UNKNOWN_CAPACITY_MODE = auto()
     """external-provisioner 2.0 to 4.0 calls GetCapacity with the access mode UNKNOWN."""
 
 
 PRESETS: Mapping[str, frozenset[Rule | Hazard | Deviation]] = {
-    # The sidecars retry every error, and external-resizer learns from an error that a volume
-    # cannot be expanded while it is in use.
+    # The sidecars retry after every error. external-resizer also tries to expand a volume that is
+    # in use, and relies on the error to learn that the driver does not support that.
     "kubernetes": frozenset(
         {Rule.UNCHANGED_RETRY, Rule.EXHAUSTED_RETRY, Rule.OFFLINE_EXPANSION, *Deviation}
     ),
 }
-"""What each preset tolerates: a rule or a warning as a whole, or only in some circumstances."""
+"""The findings that each preset tolerates.
+
+A Rule or Hazard tolerates all its findings. A Deviation tolerates only the findings that occur in
+those circumstances.
+"""
 
 
 class Finding(NamedTuple):

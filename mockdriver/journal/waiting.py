@@ -34,9 +34,9 @@ def wait_for_calls(
 ) -> list[Entry]:
     """Wait until `count` calls match, including earlier calls, and return them oldest first.
 
-    By default, only completed calls count. If `arrived` is true or the filter's code is RUNNING, a
-    call counts for as long as it matches. Waiting for 5 RUNNING calls therefore means 5 concurrent
-    calls.
+    By default, only completed calls count. If `arrived` is true or the filter's code is RUNNING,
+    calls in flight count too, but stop counting if they no longer match when they end. Waiting for
+    5 RUNNING calls therefore means 5 concurrent calls.
 
     The timeout uses the runtime's clock. Raises CallsNotSeen on timeout, CallerGone on
     cancellation, and InvalidInput if `count` exceeds the journal's capacity.
@@ -112,7 +112,9 @@ def _follow(
             if not calls and until_seconds is not None and runtime.now() >= until_seconds:
                 return
             if not calls:
-                # A watcher is not part of a story's work, so its wait must not let the virtual
-                # clock advance.
+                # Under a virtual clock, time skips ahead once all active work is waiting, and every
+                # waiting thread is assumed to be such work. A watcher (which has no deadline) is
+                # not, so mark it as active during its wait. Otherwise the clock could advance while
+                # a story step is still running.
                 with runtime.working() if until_seconds is None else nullcontext():
                     caller.wait(until_seconds)
