@@ -9,7 +9,7 @@ from itertools import islice
 SHOWN_CHARACTERS = 100
 COMPARED_NAMES = 200
 COMPARED_CHARACTERS = 48
-"""Bounds the search for a suggestion, which takes quadratic time."""
+"""`nearest` limits the number and length of names, because comparing takes quadratic time."""
 
 
 def printable(text: str) -> str:

@@ -59,10 +59,10 @@ MAX_NODES = 1_000
 """At most this many instances get per-node series (up to 8 each). Totals cover every instance."""
 
 USERS = ("boot", "network_interface", "csi", "out_of_band")
-"""The kinds of device that can occupy a slot."""
+"""The values of the `user` label: the kinds of device that can occupy an attachment slot."""
 
 BUILT_IN_USERS = ("gpu", "local_disk")
-"""Built-in devices that occupy slots. Only instances with such a device get a series for it."""
+"""More `user` values, for built-in devices. Only instances with such a device get the series."""
 
 
 class Metric(NamedTuple):

@@ -1,4 +1,4 @@
-"""Story verbs that act as the CO by calling the driver's CSI services."""
+"""The story steps, such as `publish`, that act as the CO by calling the driver's CSI services."""
 
 from __future__ import annotations
 
@@ -35,11 +35,11 @@ _CREATED = {
     "CreateSnapshot": (SNAPSHOT, "snapshot"),
     "CreateVolumeGroupSnapshot": (GROUP, "group_snapshot"),
 }
-"""The kind of resource that an RPC creates, and the response field that holds it."""
+"""Maps each creating RPC to the kind of resource and the response field that holds it."""
 
 
 def register(session: StorySession, step: NodeStep) -> Outcome:
-    """Register a node. This is the only verb that retries failed calls."""
+    """Register a node with the simulated CO. This is the only step that retries failed calls."""
     return _lookup_outcome(
         registration.register(
             session.node(step.node),
