@@ -65,7 +65,11 @@ def _parameters(items: tuple[str, ...]) -> dict[str, str]:
 
 
 def _secrets(path: str) -> dict[str, str]:
-    """Read the secrets. Errors quote neither the file nor its name, which could be a secret."""
+    """Read the --secrets file, a YAML or JSON map of strings.
+
+    Errors never include the file's contents. They omit its name too, in case the user passed a
+    secret instead of a path.
+    """
     try:
         with Path(path).open("rb") as file:
             data = file.read(_MAX_SECRETS_BYTES + 1)
@@ -75,7 +79,8 @@ def _secrets(path: str) -> dict[str, str]:
         raise ValueError(f"the file must have at most {_MAX_SECRETS_BYTES} bytes")
     secrets = None
     try:
-        secrets = json.loads(data)  # YAML rejects JSON that is indented with tabs.
+        # Try JSON first, because the YAML parser rejects JSON that is indented with tabs.
+        secrets = json.loads(data)
     except (ValueError, RecursionError):
         with suppress(yaml.YAMLError, ValueError, OverflowError, RecursionError):
             secrets = yaml.load(data, yaml.BaseLoader)  # noqa: S506 - every scalar is a string
@@ -95,7 +100,8 @@ def _secrets(path: str) -> dict[str, str]:
 @option("--node-endpoint", read=parse_address, metavar="ENDPOINT", help="The node plugin.")
 @click.option(
     "--node-id",
-    envvar="MOCKDRIVER_CONFORMANCE_NODE_ID",  # MOCKDRIVER_NODE_ID configures a node plugin.
+    # The default name, MOCKDRIVER_NODE_ID, is taken: it configures a node plugin.
+    envvar="MOCKDRIVER_CONFORMANCE_NODE_ID",
     type=_node_id,
     metavar="ID",
     help="The node to look up, instead of --node-endpoint. Skips the node plugin's checks.",
@@ -180,7 +186,8 @@ def conformance(
     if (settings.node_endpoint is None) == (settings.node_id is None):
         raise click.UsageError("pass exactly one of --node-endpoint and --node-id")
     if junit_file:
-        _write(junit_file, b"")  # Fail before any volume is created.
+        # If the report is not writable, fail now, before any volume is created.
+        _write(junit_file, b"")
     runtime = WallRuntime()
     with _recorded_signals(runtime) as signals:
         report = Run(settings, runtime, _notify, signals.__len__).execute()
@@ -229,7 +236,8 @@ def _recorded_signals(runtime: Runtime) -> Iterator[list[int]]:
             received.append(number)
 
     numbers = [signal.SIGINT, signal.SIGTERM]
-    if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:  # nohup
+    # Under nohup, SIGHUP is ignored and must stay ignored.
+    if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:
         numbers.append(signal.SIGHUP)
     previous = {number: signal.signal(number, record) for number in numbers}
     try:

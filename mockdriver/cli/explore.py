@@ -35,7 +35,10 @@ _REPEATED_OPTIONS = (
     "timeout",
     "settle",
 )
-"""The options that the command line for reproducing a finding repeats, besides --strict."""
+"""The options that `_reproduce` copies into the command line that reproduces a finding.
+
+It also copies --strict, which takes no value.
+"""
 
 
 def _parse_injections(ctx: click.Context, _: click.Parameter, texts: Sequence[str]) -> Any:
@@ -170,7 +173,7 @@ def explore(**options: Any) -> None:
 @contextmanager
 def _runner(options: dict[str, Any]) -> Iterator[Runner]:
     with _control(options) as control:
-        # A driver can have a separate socket for the control API.
+        # If the control API has its own socket, CSI_ENDPOINT must name the driver's other socket.
         server = control.state.GetServer()
         has_csi = control.endpoint != server.control_endpoint or not server.endpoint
         variables = {

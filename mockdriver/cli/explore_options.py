@@ -1,4 +1,7 @@
-"""Option types that `explore` and `ctl chaos` share. click shows their names in --help."""
+"""Option types that `explore` and `ctl chaos` share.
+
+click shows each function's name in --help as the placeholder for the value, such as DURATION.
+"""
 
 from __future__ import annotations
 

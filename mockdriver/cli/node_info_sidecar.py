@@ -27,7 +27,7 @@ def _duration(text: str) -> float:
 
 
 def _host_and_port(text: str) -> TcpAddress:
-    """As in the CSI sidecars, an empty host means all interfaces, with IPv4 and IPv6."""
+    """Parse [HOST]:PORT. As in the CSI sidecars, no host means all IPv4 and IPv6 interfaces."""
     try:
         if text.startswith(":"):
             return TcpAddress("", parse_host_port(f"localhost{text}").port)

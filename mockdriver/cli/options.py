@@ -20,9 +20,11 @@ def option(
     read: Callable[[Any], object] | None = None,
     **settings: Any,
 ) -> Callable[[_Function], _Function]:
-    """Declare an option that MOCKDRIVER_<FLAG> or `envvar` can also set.
+    """Declare a click option that an environment variable can also set.
 
-    `read` parses the value. If it raises ValueError, the message becomes a usage error.
+    The variable is named after the flag: MOCKDRIVER_LOG_FORMAT sets --log-format. `envvar` adds a
+    second name. `read` parses the value. If it raises ValueError, the message becomes a usage
+    error.
     """
 
     def read_value(ctx: click.Context, parameter: click.Parameter, value: Any) -> Any:

@@ -1,8 +1,10 @@
 """``mockdriver pin-volume``, which keeps the controller on the node that has its state file.
 
-While the driver is installed, the volume's nodeAffinity pins the pod. Uninstalling deletes the PV,
-so the node is also recorded on a Lease that the manifests do not contain. Unlike a ConfigMap, a
-Lease can be created with PUT, which lets RBAC restrict the permission to one name.
+The state file is on a hostPath PersistentVolume. While the driver is installed, the nodeAffinity of
+that PV keeps the pod on the right node. Uninstalling deletes the PV, so the node is also recorded
+on a Lease, which survives because it is not part of the manifests. The record is a Lease rather
+than a ConfigMap because a Lease can be created with PUT, which lets RBAC restrict the permission to
+one object name.
 """
 
 from __future__ import annotations
@@ -26,7 +28,11 @@ _PROVISIONED_BY = "pv.kubernetes.io/provisioned-by"
 
 _LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
 _RECORD = "mockdriver-placement"
-"""The name of the Lease. It has one annotation per installation: VOLUME=NODE/NODE_UID."""
+"""The name of the Lease that records which node has the state file.
+
+It has one annotation for each installation of the driver. The key is the name of the PV, and the
+value is NODE_NAME/NODE_UID.
+"""
 
 _ANNOTATE = f"kubectl -n kube-system annotate --overwrite lease {_RECORD}"
 
@@ -111,7 +117,11 @@ def _find(api: KubeApi, collection: str, name: str) -> dict[str, Any] | None:
 
 @dataclass(frozen=True)
 class _Placement:
-    """A controller pod on a node. `node` is the metadata of that Node."""
+    """Checks that the controller pod was scheduled to the node that has its state file.
+
+    `node` is the metadata of the Node that runs the pod, and `has_state` is whether the state file
+    exists on that node.
+    """
 
     api: KubeApi
     volume: _Volume
@@ -131,12 +141,18 @@ class _Placement:
             self._check_empty_start(name, uid)
 
         metadata = {"annotations": {self.volume.name: f"{self.node['name']}/{self.node['uid']}"}}
-        # The PUT fails if another installation has just created the Lease. The kubelet retries.
+        # The PUT fails if another installation has just created the Lease. The kubelet then
+        # restarts this init container, which finds the Lease and patches it.
         method = "PUT" if lease is None else "PATCH"
         self.api.request(method, f"{_LEASES}/{_RECORD}", {"metadata": metadata | {"name": _RECORD}})
 
     def _check_other_node(self, name: str) -> None:
-        """Move the pod to the recorded node, unless the user has moved the volume and its state."""
+        """Handle a pod that is not on `name`, the node that the Lease records.
+
+        If that node exists and the volume is not pinned elsewhere, pin the volume to it and delete
+        the pod, so that its replacement starts there. Return normally only if the user has moved
+        both the volume and the state file to this node. All other cases raise ClickException.
+        """
         node = _find(self.api, "/api/v1/nodes", name)
         problem = f"the state file is on node {quoted(name)}"
         if node is not None and self.volume.spec.get("nodeAffinity") in (None, _affinity(node)):

@@ -87,7 +87,7 @@ def play(
     """
     if keep_state and endpoint is None:
         raise click.UsageError("--keep-state requires --endpoint")
-    # A private server would log the warnings that the steps already report.
+    # Each step's result includes its warnings. Keep the in-process server from logging them again.
     logging.getLogger(name_warnings.__name__).addHandler(logging.NullHandler())
     report = _Report(output, strict=strict)
     with _open_report(junit_file) as junit_output:
@@ -150,7 +150,11 @@ class _Report:
 
 @contextmanager
 def _open_report(path: Path | None) -> Iterator[BinaryIO | None]:
-    """Open the JUnit file first, so that an interrupted run leaves no earlier report behind."""
+    """Open and truncate the JUnit file, or yield None if there is no --junit option.
+
+    This happens before any story runs, so that an interrupted run does not leave the report of an
+    earlier run in place.
+    """
     if path is None:
         yield None
         return

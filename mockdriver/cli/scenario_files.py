@@ -38,7 +38,8 @@ def search(directory: str) -> tuple[list[str], list[str]]:
 def with_unplayed_files(hidden: Iterable[str], played: Iterable[str]) -> Iterator[str]:
     """Yield the hidden entries that are or contain a scenario file that is not in `played`.
 
-    Files are compared by real path, because a ConfigMap mount links each visible file to `..data`.
+    Files are compared by real path. In a ConfigMap mount, each visible file is a link into the
+    hidden `..data` directory, which must not be reported as skipped.
     """
     real_paths = set(map(os.path.realpath, played))
     for entry in hidden:

@@ -17,7 +17,7 @@ from mockdriver.server.listening import Listening
 from mockdriver.server.runtime_files import remove_runtime_files
 
 STOP_SIGNALS = {signal.SIGTERM, signal.SIGINT, signal.SIGHUP}
-"""SIGHUP arrives when the terminal is closed."""
+"""The signals that stop a server. SIGHUP is included because closing the terminal sends it."""
 
 _DEBOUNCE_SECONDS = 0.5
 """Signals within this interval count as one, because timeout(1) sends its signal twice."""
@@ -30,7 +30,10 @@ _log = logging.getLogger("mockdriver")
 
 @contextlib.contextmanager
 def blocked_signals() -> Iterator[None]:
-    """Leave stop signals pending for sigwait(). Threads started in the block inherit the mask."""
+    """Block the stop signals, so that they stay pending until `on_signals` calls sigwait().
+
+    Threads that start inside the `with` block inherit the signal mask.
+    """
     previous_mask = signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
     try:
         yield
@@ -74,7 +77,8 @@ def exit_immediately(number: int) -> NoReturn:
 def on_signals(runtime: Runtime) -> Callable[[], signal.Signals]:
     """Return a function that waits for the first stop signal. A second signal exits immediately.
 
-    Signals are read on a thread because, unlike a signal handler, it can block and take locks.
+    A dedicated thread receives the signals, because a signal handler cannot safely block or take
+    locks.
     """
     received: list[signal.Signals] = []
     stopping = runtime.event()
@@ -102,10 +106,12 @@ def stop_when_stdin_closes(runtime: Runtime) -> None:
     """Start a thread that sends this process SIGTERM when standard input reaches EOF.
 
     The input is discarded. EOF also arrives when the writer is killed, so this detects the parent's
-    death portably. PR_SET_PDEATHSIG is Linux-only, and fires when the parent thread exits.
+    death portably. The alternative, PR_SET_PDEATHSIG, is Linux-only, and fires as soon as the
+    thread that started this process exits, even if the parent process is still running.
 
-    Standard input must be a pipe or a socket. A shell gives a background job /dev/null, which is
-    always at EOF, and a closed terminal sends SIGHUP instead.
+    Nothing is watched unless standard input is a pipe or a socket. A shell gives a background job
+    /dev/null, which is always at EOF and would stop the server at once. A terminal needs no
+    watching, because closing it sends SIGHUP.
     """
     if not _stdin_is_pipe_or_socket():
         _log.warning("ignoring --until-stdin-closes because standard input is not a pipe")

@@ -90,9 +90,10 @@ COMMANDS: Mapping[str, Mapping[str, str]] = {
         "remove": "call RemoveZone name=...",
     },
 }
-"""The current command for each noun and verb. The first verb of a noun is its default.
+"""Maps each old noun and verb to a template of the command that replaces it.
 
-`field=` takes the next positional argument. `field=...` runs the command once for each argument.
+If the user omits the verb, the noun's first verb applies. In a template, `field=` is filled with
+the next positional argument, and `field=...` runs the command once for each positional argument.
 """
 
 REMOVED = {
@@ -138,7 +139,11 @@ OPTIONS = {
     "--response": "response.",
     "--tag": "set_tags.",
 }
-"""The argument that replaces each option. If it ends in `=` or `.`, the value is appended."""
+"""Maps each old option to the argument that replaces it.
+
+If that argument ends in `=` or `.`, the option's value is appended: `--node i-1` becomes
+`node_id=i-1`.
+"""
 
 _OPTIONS_BY_COMMAND = {
     "barriers release": {"--count": "calls="},
@@ -154,7 +159,7 @@ _UNCHANGED_OPTIONS = {"--endpoint": "--endpoint=", "--output": "--output=", "-o"
 def translate(args: Sequence[str], current: Collection[str]) -> list[list[str]]:
     """Return the commands that replace `args`, or no commands if `args` is not deprecated.
 
-    `current` are the names of the current commands. Raises UsageError.
+    `current` holds the names of the commands that `ctl` has today. Raises UsageError.
     """
     name, *rest = args
     noun = f"{name}s" if name in _SINGULARS else name

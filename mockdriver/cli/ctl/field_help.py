@@ -11,7 +11,10 @@ from mockdriver.control.v1 import is_request_field
 from mockdriver.descriptors import is_map, is_repeated
 
 OUTPUT_ONLY_FAULT_FIELDS = ("matched", "acted", "warnings")
-"""The server accepts and ignores these, so that a fault can be read and sent back."""
+"""Fields of a Fault that the server sets.
+
+It ignores them in requests, so that a client can send back a fault that it has read.
+"""
 
 
 def input_fields(method: Method) -> dict[str, FieldDescriptor]:

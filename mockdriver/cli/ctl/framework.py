@@ -96,7 +96,7 @@ class _Command(click.Command):
             field_help.write_fields(formatter, Session("/").rpc(self.rpc))
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Describe the RPC instead of the command for `ctl call RPC --help`."""
+        """Parse the arguments. For `ctl call RPC --help`, print the help of that RPC and exit."""
         if self.name == "call" and {*args} & {*ctx.help_option_names} and not ctx.resilient_parsing:
             words = self.make_parser(ctx).parse_args(list(args))[0].get("args")
             if isinstance(words, tuple) and words and not words[0].isdecimal():
@@ -111,7 +111,12 @@ def subcommand(
     rpc: str = "",
     complete: Callable[[click.Context, Args, str], Iterable[str]] | None = None,
 ) -> Callable[[Callable[..., None]], click.Command]:
-    """Register a function that takes a Session and the arguments for a request to `rpc`."""
+    """Return a decorator that registers a function as a `ctl` command.
+
+    The function receives a Session and the positional arguments. `metavar` and `examples` appear in
+    --help. `rpc` names the RPC whose request fields --help lists and the shell completes.
+    `complete` replaces that default completion.
+    """
 
     def shell_complete(
         ctx: click.Context, parameter: click.Parameter, incomplete: str
@@ -146,11 +151,17 @@ def subcommand(
 
 
 _POSITIONAL_FIELDS = {"CreateFault": ("rpc",)}
-"""Overrides an RPC's positional fields, which default to its scalar fields in order."""
+"""The fields that positional arguments set, for RPCs that do not use the default order.
+
+By default, they set the request's scalar fields, except booleans, in declaration order.
+"""
 
 
 def call_rpc(session: Session, name: str, args: Args) -> dict[str, Any]:
-    """Call an RPC and return its response, with all pages unless the arguments select one."""
+    """Call an RPC and return its response as a dict.
+
+    All pages of a list are merged, unless the arguments set `page_size` or `page_token`.
+    """
     method: Any = session.rpc(name)
     positional = _POSITIONAL_FIELDS.get(name, ())
     request = requests.read(method, args, positional)

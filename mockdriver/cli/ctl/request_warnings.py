@@ -9,7 +9,10 @@ from mockdriver.cli.ctl.requests import Data
 
 
 def before_call(rpc: str, data: Data) -> list[str]:
-    """Describe the arguments that have no effect. `data` must be a valid request."""
+    """Return warnings about arguments that have no effect.
+
+    `data` is the request in protobuf JSON form. The caller must already have validated it.
+    """
     from mockdriver.client.calls import expectation_warnings  # noqa: PLC0415 - keeps --help fast
     from mockdriver.client.warning_reporter import blank_warnings  # noqa: PLC0415
 

@@ -27,7 +27,10 @@ Method: TypeAlias = Any
 """An RPC with any request and response types."""
 Descriptor: TypeAlias = Any
 FieldDescriptor: TypeAlias = Any
-"""Untyped, because protobuf's type stubs would require a None check for every `message_type`."""
+"""Both descriptor aliases are untyped on purpose.
+
+With protobuf's type stubs, every use of `message_type` would need a None check.
+"""
 
 
 def read(method: Method, args: Iterable[str], positional: Sequence[str] = ()) -> Any:
@@ -43,7 +46,9 @@ def read(method: Method, args: Iterable[str], positional: Sequence[str] = ()) ->
 
 
 def _parse_notations(message: Descriptor, data: Data) -> Data:
-    """Convert values such as `10Gi`, `0x10` and `yes`, as stories do. Raises BadParameter.
+    """Convert shorthand such as `10Gi`, `0x10` and `yes` in `data` to protobuf JSON values.
+
+    Stories accept the same shorthand. Raises BadParameter for an invalid value.
 
     Unknown fields and values of the wrong shape are left for protobuf to report.
     """
@@ -126,7 +131,8 @@ def _parse_value(field: FieldDescriptor, text: str) -> Any:
         try:
             return json.loads(text)
         except ValueError:
-            return text  # for example, a timestamp
+            # Some messages, such as timestamps, are written as plain strings.
+            return text
     return text
 
 
@@ -145,10 +151,11 @@ def _json_object(text: str) -> Data:
 
 
 def fields_of(request: Descriptor) -> dict[str, tuple[str, FieldDescriptor]]:
-    """Return the fields that arguments can name, each with its parent field's name or "".
+    """Return the fields that arguments can name, as {name: (parent field's name, descriptor)}.
 
-    If a request has exactly one singular message field, such as `fault` in CreateFault, the fields
-    of that message can be named without a path.
+    The parent is "" for the request's own fields. If a request has exactly one singular message
+    field, such as `fault` in CreateFault, the fields of that message are included too, so that
+    `code=` is short for `fault.code=`.
     """
     messages = [
         field.name
@@ -195,7 +202,10 @@ _RESOURCE_KINDS = {
     "type": "InstanceType",
     "volume_id": "Disk",
 }
-"""The resource kind of fields whose names do not imply it. Plural names use the singular entry."""
+"""The kind of resource whose IDs complete a field, where the field's name is not the kind.
+
+For example, `node_id` is completed from ListInstances. A plural name uses its singular's entry.
+"""
 
 
 def complete(
@@ -215,7 +225,8 @@ def complete(
         method = session.rpc(rpc)
         request = method.request_type.DESCRIPTOR
         if previous and not incomplete and previous[-1] in fields_of(request):
-            last = f"{previous.pop()}="  # click drops a trailing "="
+            # The user typed `field=`, but click drops a trailing "=", so restore it.
+            last = f"{previous.pop()}="
         name, equals, prefix = last.partition("=")
         if equals:
             field_prefix = f"{name}=" if "=" in incomplete else ""

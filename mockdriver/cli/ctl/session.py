@@ -33,7 +33,7 @@ class CommandError(click.ClickException):
     """A command failure, with its message and exit code."""
 
     def __init__(self, message: str, exit_code: int = REJECTED) -> None:
-        """Escape unprintable characters, because the message may come from a server."""
+        """Create the error. The message may come from a server, so it is escaped for printing."""
         super().__init__("\n".join(map(printable, message.splitlines())))
         self.exit_code = exit_code  # type: ignore[misc]  # click declares it as a ClassVar
 
@@ -88,7 +88,7 @@ class Session:
 
 
 def setting(context: click.Context | None, name: str) -> str | None:
-    """Return an option's value, preferring the subcommand's option to that of `ctl`."""
+    """Return an option's value. A value after the command name overrides one before it."""
     while context is not None:
         if context.params.get(name):
             return str(context.params[name])

@@ -29,7 +29,10 @@ Row = Sequence[str]
 
 _GAP = "  "
 _MIN_LAST_COLUMN_WIDTH = 16
-"""With less space than this for the last column, a row is wrapped instead of truncated."""
+"""The narrowest width to which the last column is truncated.
+
+If the terminal leaves less space than this, the row is printed in full and wraps.
+"""
 
 
 def show(rpc: str, response: Data, output: str) -> None:
@@ -38,7 +41,8 @@ def show(rpc: str, response: Data, output: str) -> None:
     elif output == "yaml":
         click.echo(_yaml_text(response))
     else:
-        # The session prints the response's own warnings to standard error.
+        # Omit warnings about the request, because `session.connected` prints them to standard
+        # error. The warnings in a GetCall response stay: they describe the journaled CSI call.
         shown = (
             response
             if rpc == "GetCall" or "warnings" not in response
@@ -186,9 +190,10 @@ _LEGEND = "B boot disk, N network interfaces, C CSI volumes, O out of band"
 
 
 def _slots(instance: Data) -> tuple[str, str]:
-    """Return the used and total slots, and a map with one letter per slot: `[BNCCO.....]`.
+    """Return an instance's slot usage as a count, `5/10`, and as a diagram, `[BNCCO.....]`.
 
-    Devices that exceed the limit appear after the closing bracket.
+    The diagram has a dot for each free slot and a letter for each used one, which `_legend`
+    explains. Devices that exceed the limit appear after the closing bracket.
     """
     using = [item for item in instance["attachments"] if item["uses_slot"]]
     boot = sum(item["boot"] for item in using)
@@ -276,7 +281,11 @@ _FAULT_COLUMNS = {"name", "rpc", "cloud_api", "enabled", "matched", "acted"}
 
 
 def _fault_state(fault: Data) -> str:
-    """Return "active", "disabled", or "exhausted" once `times` or `calls` is used up."""
+    """Return "active", "disabled" or "exhausted".
+
+    A fault is exhausted once it has acted `times` times, or has passed the last call number in its
+    `calls` field.
+    """
     if not fault.get("enabled", True):
         return "disabled"
     numbers = call_numbers.parse(fault["calls"])
@@ -289,7 +298,8 @@ def _fault_row(fault: Data) -> Row:
     settings = {
         name: value
         for name, value in fault.items()
-        if name not in _FAULT_COLUMNS and (value or name == "exit")  # exit=0 is a setting
+        # Omit empty values, except for `exit`, where 0 is a valid exit code.
+        if name not in _FAULT_COLUMNS and (value or name == "exit")
     }
     target = fault["rpc"] or fault["cloud_api"]
     counters = str(fault["matched"]), str(fault["acted"])
