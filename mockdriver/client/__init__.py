@@ -23,7 +23,7 @@ from mockdriver.deprecated import forward_names
 from mockdriver.endpoint import EndpointError
 
 EndpointMistake = EndpointError
-"""The name in earlier releases."""
+"""An alias that keeps EndpointError's name from earlier releases importable."""
 
 __all__ = [
     "ActiveFault",

@@ -110,7 +110,7 @@ class Calls:
     def __init__(
         self, journal: Journal, filter: CallFilter, warnings: WarningReporter | None = None
     ) -> None:
-        """Raise TypeError if the filter has an unknown field."""
+        """Create the query. Raises TypeError if the filter has an unknown field."""
         self._journal = journal
         self._conditions = filter
         self._filter = filter_message(filter)
@@ -121,8 +121,9 @@ class Calls:
     def count(self) -> int:
         """The number of matching calls, including calls in flight.
 
-        If the journal has lost calls, reading the count warns, and `==`, `<`, `<=` and `not` raise
-        EvidenceMissing where they would be true.
+        If the journal has dropped calls, the count may be too low, so reading it warns. Checks that
+        the dropped calls could disprove (`==`, `<`, `<=` and `not`) then raise EvidenceMissing
+        instead of returning True.
         """
         response = self._count()
         problem = self._warn_if_incomplete(response.incomplete)
@@ -131,8 +132,9 @@ class Calls:
     def list(self, limit: int = 0) -> _Calls:
         """Return the newest `limit` calls, or all calls if `limit` is 0, oldest first.
 
-        If the journal has lost calls, this method warns. The result then raises EvidenceMissing
-        from an `==` that would be true and, if the result is empty, from `len` and `bool`.
+        If the journal has dropped calls, the list may be incomplete, so this method warns.
+        Comparing the list with `==` then raises EvidenceMissing instead of returning True. If the
+        list is empty, `len` and `bool` raise it too.
         """
         calls, reason = self._fetch(limit)
         problem = "" if 0 < limit == len(calls) else self._warn_if_incomplete(reason)
@@ -142,7 +144,7 @@ class Calls:
         return self._warnings.check(self._journal.CountCalls(filter=self._filter))
 
     def _fetch(self, limit: int) -> tuple[_Calls, str]:
-        """Return the newest calls, and the reason why the journal may lack older ones."""
+        """Return the newest `limit` calls, and why older ones may be missing ("" if none are)."""
         response = self._warnings.check(self._journal.ListCalls(filter=self._filter, limit=limit))
         calls = [Call(call) for call in response.calls]
         if 0 < len(calls) < min(response.total, limit or response.total):
@@ -153,7 +155,11 @@ class Calls:
         return calls[-limit:], response.incomplete
 
     def _warn_if_incomplete(self, reason: str) -> str:
-        """Warn that calls may be missing. Return the warning if comparisons must also raise."""
+        """Warn that calls may be missing, unless the server's `reason` is empty.
+
+        Return the message for the EvidenceMissing that comparisons on the result must raise, or ""
+        if those comparisons are still valid.
+        """
         if not reason:
             return ""
         self._warnings.report([self._problem(reason)])
@@ -276,7 +282,10 @@ _Calls: TypeAlias = list[Call]
 def expectation_warnings(
     at_least: int | None, steps: Sequence[CallFilter | RpcName | RpcPattern]
 ) -> list[str]:
-    """Describe the parts of an expectation that any call, or no call at all, would satisfy."""
+    """Return warnings about conditions that check nothing, such as `at_least=0`.
+
+    `steps` are the items of `in_this_order`. A blank step matches every call.
+    """
     warnings = ["at_least=0 is always true"] if at_least == 0 else []
     for number, step in enumerate(steps, start=1):
         fields: Mapping[str, object] = {"rpc": step} if isinstance(step, str) else step

@@ -119,12 +119,15 @@ class ControlClient:
     ) -> None:
         """Create a client. By default, a server offers the control API on its CSI endpoint.
 
-        `deadline_seconds` applies on top of any wait that a request asks for. With `strict`,
-        warnings raise StrictModeError; the default comes from MOCKDRIVER_STRICT. Raises
-        EndpointError if the endpoint is invalid.
+        `deadline_seconds` is the deadline of each call. If a request asks the server to wait, that
+        time is added. With `strict`, warnings raise StrictModeError; the default comes from
+        MOCKDRIVER_STRICT. Raises EndpointError if the endpoint is invalid.
         """
         self.warnings = WarningReporter(strict)
-        """Reports the warnings of the convenience methods. The RPCs only return theirs."""
+        """Reports warnings for convenience methods such as `calls` and `faults.add`.
+
+        Calling an RPC directly reports nothing: its warnings are only a field of the response.
+        """
         connection = Connection(endpoint, deadline_seconds, ControlError)
         self.endpoint = connection.endpoint
         """The server address, for example `unix:///run/csi.sock`."""
@@ -162,8 +165,9 @@ class ControlClient:
     ) -> Timeline:
         """Return the calls, faults and out-of-band changes of a volume or a node, in order.
 
-        `volume_id` may also be a CSI name. `after` is a result of `mark()`, `limit` defaults to the
-        newest 1,000 events, and `polling` includes calls such as NodeGetVolumeStats.
+        `volume_id` may also be the name that was passed to CreateVolume. `after` is a result of
+        `mark()`. `limit` defaults to the newest 1,000 events. `polling` includes periodic calls
+        such as NodeGetVolumeStats, which are hidden by default.
         """
         response = self.diagnostics.GetTimeline(
             volume_id=volume_id, node_id=node_id, after=after, limit=limit, polling=polling
@@ -189,8 +193,9 @@ class ControlClient:
     ) -> None:
         """Raise CallsNotAsExpected if resources that CSI calls created still exist.
 
-        Only calls since `after`, a result of `mark()`, count. `timeout_seconds` is how long to wait
-        for the CO to clean up, and `ignore` lists the kinds of resource to tolerate.
+        Pass a result of `mark()` as `after` to check only the resources that later calls created.
+        `timeout_seconds` is how long to wait for the CO to clean up, and `ignore` lists the kinds
+        of resource to tolerate.
         """
         result = self.journal.ExpectNoLeaks(
             after=after, timeout=duration(timeout_seconds), ignore=_as_list(ignore)

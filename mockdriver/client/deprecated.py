@@ -22,12 +22,16 @@ _Function = TypeVar("_Function", bound=Callable[..., Any])
 
 
 def _adapted(rpc: str, method: Callable[..., Any]) -> Attribute:
-    """Return an alias for `method`, which receives the RPC followed by the old arguments."""
+    """Return a deprecated method that calls `method` with the RPC named `rpc` and its arguments."""
     return Attribute(f"{rpc}()", lambda service: partial(method, getattr(service, rpc)))
 
 
 def _alias(rpc: str, *positional: str, returns: str = "", **fixed: Any) -> Attribute:
-    """Return an alias whose arguments are request fields. `returns` selects a response field."""
+    """Return a deprecated method that passes its arguments to `rpc` as request fields.
+
+    `positional` names the fields that positional arguments set, and `fixed` holds fields that are
+    always sent. If `returns` names a response field, the method returns only that field.
+    """
 
     def method(call: Any, /, *values: Any, **fields: Any) -> Any:
         if len(values) > len(positional):
@@ -148,7 +152,10 @@ ACTIVE_FAULT = {
     for name in faults_pb2.Fault.DESCRIPTOR.fields_by_name
     if name not in ("name", "matched", "acted", "warnings")
 }
-"""`faults.add` used to return the Fault message."""
+"""Keeps the fields of the Fault message readable on ActiveFault.
+
+In earlier releases, `faults.add` returned that message.
+"""
 
 with_published_volume_ids = with_attributes(
     {
@@ -158,7 +165,10 @@ with_published_volume_ids = with_attributes(
         )
     }
 )
-"""Adds the field name from the KEP to a message class. CSI 1.14.0 renamed the field."""
+"""A class decorator that adds `published_volume_ids`, the field's name in KEP-6011.
+
+CSI 1.14.0 renamed the field to `published_volumes`.
+"""
 with_published_volume_ids(cloud_pb2.NodeInfo)
 
 
@@ -215,7 +225,10 @@ class Watch(Iterator[Call]):
 
 
 def _split(fields: Any, *request_fields: str) -> dict[str, Any]:
-    """Return journal request fields. All arguments except `request_fields` form the filter."""
+    """Split keyword arguments into the fields of a journal request.
+
+    Those named in `request_fields` stay at the top level, and the others become its `filter`.
+    """
     request = {name: fields.pop(name) for name in request_fields if name in fields}
     return {**request, "filter": filter_message(fields)}
 

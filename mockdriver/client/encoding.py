@@ -23,7 +23,8 @@ _Message = TypeVar("_Message", bound=Message)
 Duration = str | float | timedelta
 """A duration string such as "50ms" or "1m30s", a number of seconds, or a timedelta."""
 
-# Without types-grpcio, grpc.StatusCode is Any and would hide typos.
+# `Enum` stands for grpc.StatusCode. Without types-grpcio, that class is Any, so a type checker
+# would accept every value, including a misspelled code name.
 Code = CodeName | int | Enum
 """A status code, its name or its number."""
 
@@ -102,7 +103,10 @@ def as_json(values: Mapping[str, object]) -> dict[str, str]:
 
 
 def normalize_struct(value: Any) -> Any:
-    """Sort keys and restore integers, because a Struct is unordered and has only doubles."""
+    """Return data from a protobuf Struct with its keys sorted and whole numbers as integers.
+
+    A Struct has no key order, and stores every number as a double.
+    """
     if isinstance(value, dict):
         return {key: normalize_struct(value[key]) for key in sorted(value)}
     if isinstance(value, list):
@@ -117,7 +121,10 @@ def encoded(
     known: Mapping[str, object],
     encoders: Encoders,
 ) -> _Message:
-    """Set the fields of a message and return it. `kind` names the message in errors.
+    """Set `fields` on `message` and return it.
+
+    `known` holds the allowed field names, and `encoders` converts the values that need it. `kind`
+    is what error messages call the message, such as "fault".
 
     Raises TypeError for an unknown field, and TypeError or ValueError for an invalid value.
     """

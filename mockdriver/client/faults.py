@@ -88,7 +88,10 @@ class ActiveFault:
 
     @property
     def matched(self) -> int:
-        """The number of matching calls, before `calls`, `times` and `probability` are applied."""
+        """The number of calls that matched the fault's conditions.
+
+        This includes calls that the fault skipped because of `calls`, `times` or `probability`.
+        """
         return self._current().matched
 
     @property

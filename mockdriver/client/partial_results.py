@@ -22,7 +22,11 @@ class EvidenceMissing(CallsNotAsExpected, TypeError):
 
 
 def _unproven(is_upper_bound: bool, problem: str) -> bool:
-    """Return a comparison's result unchanged, unless missing calls could make it false."""
+    """Raise EvidenceMissing if a comparison such as `count <= 3` is true, or else return False.
+
+    `is_upper_bound` is the result of that comparison. A true result cannot be trusted, because the
+    missing calls could make it false.
+    """
     if is_upper_bound is True:
         raise EvidenceMissing(problem)
     return is_upper_bound
@@ -64,6 +68,6 @@ class PartialList(list[_Item]):  # noqa: PLW1641 - lists are not hashable
         return _unproven(list(self) == other, self._problem)
 
     def __len__(self) -> int:
-        """Return the length, which also decides the truth value."""
+        """Return the length. If the list is empty, `len` and `bool` raise EvidenceMissing."""
         _unproven(super().__len__() == 0, self._problem)
         return super().__len__()

@@ -50,7 +50,8 @@ def open_channel(path: Address) -> grpc.Channel:
             ("grpc.use_local_subchannel_pool", 1),
             ("grpc.max_receive_message_length", -1),
             ("grpc.initial_reconnect_backoff_ms", 100),
-            # The reconnect backoff is also the connect timeout, which must allow for a busy server.
+            # gRPC also uses the minimum backoff as its connect timeout, so this value must be long
+            # enough for a busy server.
             ("grpc.min_reconnect_backoff_ms", 10_000),
             ("grpc.max_reconnect_backoff_ms", 500),
             # HTTP proxy variables in the environment are not meant for the driver's endpoint.
@@ -84,7 +85,7 @@ class RpcCallable(Generic[_P, _Request, _Result]):
     @overload
     def __call__(self, *fields: _P.args, **keywords: _P.kwargs) -> _Result: ...
     def __call__(self, *request: Any, **fields: Any) -> _Result:
-        """Raise TypeError for an invalid field, and CallFailed if the call fails."""
+        """Send the request. Raises TypeError for an invalid field, or CallFailed."""
         if len(request) == 1 and not fields and isinstance(request[0], self.request_type):
             return self._send(request[0])
         try:

@@ -16,7 +16,10 @@ MAX_RELEVANT = 3
 
 _LABELS = {"change": "out-of-band", "fault": "fault"}
 _NAMED = 3
-"""The rank of a resource that the failure names, which is above every severity."""
+"""The rank of a volume or node that the failure message names.
+
+It is higher than any result of `_severity`, so these timelines come first.
+"""
 _INDENT = " " * 27
 
 
@@ -27,7 +30,10 @@ class Timeline:
         self.original = timeline
         """The message that the control API returned."""
         self.events = list(timeline.events)
-        """The events, oldest first. Each has a `kind`, `rpc` and `summary`; a call has `call`."""
+        """The events, oldest first.
+
+        Each has a `kind`, an `rpc` and a `summary`. For a CSI call, `call` is its journal entry.
+        """
 
     def __str__(self) -> str:
         return "\n".join(map(printable, self._lines()))
@@ -74,7 +80,8 @@ def relevant_timelines(
     nodes: dict[str, tuple[int, int]] = {}
     for position, event in enumerate(diagnostics.GetTimeline(after=after).events):
         severity = _severity(event)
-        # A node's timeline adds nothing to that of a volume, unless the node itself is the problem.
+        # An event that involves a volume already appears in the volume's timeline. It counts for
+        # the node too only if the node is the problem, because it has no free slot.
         about_node = not event.volume_id or event.call.code == "RESOURCE_EXHAUSTED"
         for ranks, name, rank in (
             (volumes, event.volume_id, _NAMED if words & _aliases(event) else severity),
@@ -105,7 +112,10 @@ def relevant_timelines(
 
 
 def _aliases(event: diagnostics_pb2.TimelineEvent) -> set[str]:
-    """Return the CSI name and snapshot ID by which a message may refer to an event's volume."""
+    """Return other names by which a failure message may refer to an event's volume.
+
+    These are the `name` in a CreateVolume or CreateSnapshot request, and the new snapshot's ID.
+    """
     if event.rpc not in ("CreateVolume", "CreateSnapshot"):
         return set()
     call = Call(event.call)

@@ -20,7 +20,10 @@ STRICT_VARIABLE = "MOCKDRIVER_STRICT"
 _TRUE, _FALSE = ("1", "true", "yes", "on"), ("", "0", "false", "no", "off")
 
 _log = logging.getLogger("mockdriver.client.warnings")
-"""A handler on this logger replaces standard error. The pytest plugin installs one."""
+"""If this logger has a handler, warnings go to it instead of to standard error.
+
+The pytest plugin installs such a handler.
+"""
 
 _Response = TypeVar("_Response")
 
@@ -37,7 +40,11 @@ class WarningReporter:
     """Prints each distinct warning once or, in strict mode, raises StrictModeError."""
 
     def __init__(self, strict: bool | None = None) -> None:
-        """If `strict` is None, MOCKDRIVER_STRICT decides. Raises ValueError if that is invalid."""
+        """Create a reporter.
+
+        If `strict` is None, the value comes from MOCKDRIVER_STRICT. Raises ValueError if that
+        variable is invalid.
+        """
         self._printed: set[str] = set()
         self.set_strict(strict)
 
@@ -46,7 +53,11 @@ class WarningReporter:
         self._opted_out = strict is False
 
     def report(self, warnings: Sequence[str], *, may_raise: bool = True) -> None:
-        """Report warnings. Clear `may_raise` if the caller is about to raise a better error."""
+        """Print or log warnings or, in strict mode, raise StrictModeError.
+
+        Pass `may_raise=False` if the caller is about to raise a more specific error, which
+        StrictModeError would hide.
+        """
         if warnings and self._is_strict and may_raise:
             raise StrictModeError("\n  ".join(["warnings are errors in strict mode:", *warnings]))
         for text in map(printable, warnings):
@@ -88,9 +99,10 @@ def response_warnings(response: Any) -> list[str]:
 
 
 def blank_warnings(fields: Mapping[str, object], *, is_fault: bool = False) -> list[str]:
-    """Describe the blank conditions of a filter or a fault, which suggest an unset variable.
+    """Return a warning for each condition of a filter or a fault that is None or empty.
 
-    The server cannot detect these, because protobuf omits empty strings.
+    A blank value often comes from an unset variable in the test. The server cannot detect it,
+    because protobuf does not send empty strings.
     """
     conditions = ("node_id", "calls") if is_fault else (*_PATTERN_FIELDS, "after")
     ignored = [
