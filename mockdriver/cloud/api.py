@@ -1,7 +1,8 @@
 """The cloud API that a storage driver calls.
 
 Each operation applies the API's rate limit, which may raise Throttled, then waits for its latency,
-and then runs atomically. A describe call counts as a read of every attachment that it returns.
+and then runs atomically. A describe call counts as a read of every attachment that it returns,
+which matters for transitions that end after a number of reads.
 """
 
 from __future__ import annotations
@@ -108,7 +109,11 @@ class CloudApi:
         return [copy(meter) for meter in self._meters.values()]
 
     def restore(self, state: list[Meter], later_seconds: float) -> None:
-        """Restore counters that were saved `later_seconds` ago. The caller holds the lock."""
+        """Restore counters that `state` returned. The caller must already hold the lock.
+
+        `later_seconds` is the time since they were saved. Token buckets do not refill for that
+        time.
+        """
         for saved in state:
             meter = self._meters[saved.name] = copy(saved)
             meter.refilled_at_seconds += later_seconds
@@ -117,9 +122,10 @@ class CloudApi:
     def once(
         self, token: ClientToken, name: str, mutate: Callable[[], _Item], caller: CallContext
     ) -> _Item:
-        """Run a call of the API `name`, or replay the response if the token has been used.
+        """Run `mutate`, a call of the API `name`, unless `token` shows that it is done.
 
-        A replay is still subject to the API's rate limit and delay.
+        If a call with this token has already succeeded, return its recorded response instead. Such
+        a replay is still subject to the API's rate limit and delay.
         """
         if token.committed:
             self._begin_call(name, caller)
@@ -216,9 +222,11 @@ class CloudApi:
     ) -> Attachment:
         """Attach a disk, or return its existing attachment to this instance.
 
-        An existing attachment with none of the keys of `tags` belongs to another actor. The caller
-        adopts it by adding the tags, unless the precondition raises. `attaching.attach` lists the
-        other errors, except InstanceBusy.
+        If the existing attachment has none of the keys in `tags`, it was made out of band. The
+        caller then takes ownership of it by adding the tags, unless `precondition` raises.
+
+        Raises InstanceBusy, or one of the errors that `attaching.attach` lists, except
+        AlreadyAttached.
         """
         with self._begin_call("attach", caller, instance=instance) as store:
             if disk in store.disks and (disk, instance) not in store.attachments:
@@ -241,7 +249,9 @@ class CloudApi:
                 if tags and not attachment.tags.keys() & tags.keys():
                     attachment = attaching.adopt(store, attachment, tags, precondition)
             if attachment.pending is not None:
-                caller.reserve()  # If the server is overloaded, the attach is rolled back.
+                # The caller will wait for the attach. If the server has too many blocked calls,
+                # this raises and the attach is rolled back.
+                caller.reserve()
             return attachment
 
     def detach(self, disk: str, instance: str, caller: CallContext) -> Attachment | None:
@@ -252,7 +262,9 @@ class CloudApi:
                 attaching.check_idle(store, instance)
             detaching = self._core.detach(disk, instance)
             if detaching is not None:
-                caller.reserve()  # If the server is overloaded, the detach is rolled back.
+                # The caller will wait for the detach. If the server has too many blocked calls,
+                # this raises and the detach is rolled back.
+                caller.reserve()
             return detaching
 
     def create_disk(
@@ -271,9 +283,9 @@ class CloudApi:
     ) -> Disk:
         """Create a disk, either empty or as a copy of `source`. `id` defaults to a new id.
 
-        Raises ZoneNotFound, ZoneFull, DiskSizeNotAllowed; for a source also DiskNotFound,
-        DiskSnapshotNotFound, DiskSnapshotNotReady and, unless `any_zone`, DiskSnapshotElsewhere
-        and CloneElsewhere.
+        Raises ZoneNotFound, ZoneFull or DiskSizeNotAllowed. An unusable source raises DiskNotFound,
+        DiskSnapshotNotFound or DiskSnapshotNotReady. A source that is not available in the new
+        disk's zone raises DiskSnapshotElsewhere or CloneElsewhere, unless `any_zone` is set.
         """
         with self._begin_call("create_disk", caller) as store:
             zones, smallest_gib = (zone, *replica_zones), to_gib(1)
@@ -320,8 +332,8 @@ class CloudApi:
     ) -> Disk:
         """Grow a disk to at least `size_gib`, add tags and replicas, and set its type, atomically.
 
-        The disk may be attached. Raises DiskNotFound, DiskSizeNotAllowed, ZoneFull; for a new type
-        also DiskTypeNotFound, DiskTypeNotSupported and DiskTypeLimitExceeded.
+        The disk may be attached. Raises DiskNotFound, DiskSizeNotAllowed or ZoneFull. Changing the
+        type can also raise DiskTypeNotFound, DiskTypeNotSupported or DiskTypeLimitExceeded.
         """
         with self._begin_call("modify_disk", caller) as store:
             previous = store.disks[id]
@@ -352,7 +364,7 @@ class CloudApi:
         zones: Sequence[str] = (),
         tags: Mapping[str, str] = NO_TAGS,
     ) -> list[DiskSnapshot]:
-        """Snapshot `disks` atomically, and give the snapshots `ids`. Raises DiskNotFound."""
+        """Snapshot `disks` atomically. `ids` has one snapshot id per disk. Raises DiskNotFound."""
         with self._begin_call("create_snapshot", caller):
             return [
                 self._core.take_snapshot(id, disk, zones=tuple(zones), tags=dict(tags))
@@ -392,7 +404,8 @@ class CloudApi:
     ) -> CloudCore:
         """Apply an API's rate limit and latency, and return the core for the caller to lock.
 
-        Raises Throttled, TooManyIds, CallerGone.
+        `ids` is the number of ids in the request. `instance` selects the token bucket if the rate
+        limit is per instance. Raises Throttled, TooManyIds or CallerGone.
         """
         core, meter = self._core, self._meters[name]
         with core.lock:

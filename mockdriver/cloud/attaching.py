@@ -31,7 +31,10 @@ from mockdriver.cloud.store import Store, Transitioning
 from mockdriver.cloud.transitions import IMMEDIATELY, Transition
 
 Precondition = Callable[[Disk, Sequence[Attachment]], None]
-"""A check that receives a disk and its attachments to other instances, and raises to reject it."""
+"""An extra check that the caller supplies for an attach, and that raises to reject the attach.
+
+It receives the disk and the disk's attachments to other instances.
+"""
 
 
 def attach(
@@ -79,8 +82,8 @@ def adopt(
 ) -> Attachment:
     """Take ownership of an out-of-band attachment by adding the caller's tags to it."""
     if precondition is not None:
-        # Only the caller's own attachments can conflict. Other out-of-band attachments did not
-        # prevent the adopted attachment from being created.
+        # Pass the precondition only the attachments that have the caller's tags. Out-of-band
+        # attachments to other instances already coexist with this one, so they are no conflict.
         others = _others(store, attachment.disk, attachment.instance)
         precondition(
             store.disks[attachment.disk],
@@ -139,7 +142,10 @@ def finish(store: Store, item: Transitioning) -> None:
 
 
 def read(store: Store, item: Transitioning) -> None:
-    """Count one read of an attachment or snapshot. The last required read ends its transition."""
+    """Record that a describe call returned an attachment or a snapshot.
+
+    If its transition ends after a number of reads and this was the last one, complete it.
+    """
     if item.pending is None or item.pending.reads_left is None:
         return
     if item.pending.reads_left == 1:

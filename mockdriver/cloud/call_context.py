@@ -29,7 +29,7 @@ class CallContext:
         self._reason: CallerGone | None = None
         self.gone = False
         self.abandoned = False
-        """Whether an operation ran to completion after the peer disconnected."""
+        """Whether `work_until` finished after the peer had left, so nobody gets the response."""
 
     def wake(self) -> None:
         """Interrupt the current wait, if there is one."""
@@ -43,14 +43,19 @@ class CallContext:
         self.wake()
 
     def watch_peer(self) -> None:
-        """Cancel this call if the peer disconnects. Registered lazily: most calls never block."""
+        """Arrange for this call to be canceled when the peer disconnects.
+
+        `reserve` calls this only before the first wait, because most calls never block.
+        """
         if self.peer is not None and not self.peer.add_callback(self.cancel):
             self.cancel()
 
     def reserve(self) -> None:
-        """Count this call toward the server's limit on blocked calls, or raise at that limit.
+        """Set this call up for waiting.
 
-        Call this before committing a change that will be waited for.
+        For a CSI call, `watch_peer` also counts it toward the server's limit on blocked calls, and
+        raises at that limit. So call this before committing a change that will be waited for, while
+        the change can still be rolled back.
         """
         if not self._events:
             self.watch_peer()
@@ -110,7 +115,8 @@ class CallContext:
         try:
             yield
         finally:
-            if outer:  # otherwise there is no outer wait to restore
+            # Without an outer wait, keep any event that the block created.
+            if outer:
                 self._events = outer
 
     def raise_if_canceled(self) -> None:

@@ -30,9 +30,10 @@ class CloudSnapshot:
 class Cloud:
     """One region of a simulated cloud.
 
-    `api` is the interface that a driver uses, with rate limits, latency and counted reads.
-    `operator` is the cloud administrator, which makes out-of-band changes without those limits.
-    Both change state through `core`.
+    `api` is the interface that a driver uses. It has rate limits and latency, and its describe
+    calls advance the transitions that end after a number of reads. `operator` is the cloud
+    administrator, which makes out-of-band changes with none of these effects. Both change state
+    through `core`.
     """
 
     def __init__(
@@ -74,7 +75,11 @@ class Cloud:
         return self.inspect(lambda store: [zone.name for zone in store.zones])
 
     def inspect(self, read: Callable[[Store], _Result]) -> _Result:
-        """Run a function on the locked store. This counts as neither an API call nor a read."""
+        """Call `read` with the locked store, and return its result.
+
+        Unlike a describe call, this is not rate limited or counted, and does not advance
+        transitions that end after a number of reads.
+        """
         with self.core as store:
             return read(store)
 
@@ -104,7 +109,8 @@ class Cloud:
 
     def _replace_store(self, store: Store, snapshot: CloudSnapshot) -> None:
         previous = self.core.store
-        # Only a reproducible run without a state file may allocate the same ids again.
+        # Do not reuse the ids that the replaced state allocated. The exception is a seeded run
+        # (empty `run_id`) without a state file, which repeats its ids so that it is reproducible.
         if self.core.run_id or self.core.persist is not None:
             store.last_id = max(store.last_id, previous.last_id)
         store.now_seconds, self.core.store = previous.now_seconds, store

@@ -46,7 +46,11 @@ class ExpiringLog(Generic[_Item]):
 
 
 class History(ExpiringLog[tuple[int, _Record | None]]):
-    """A table index that keeps replaced records, by instance, for the duration of the read lag."""
+    """A table index that remembers the previous version of each changed record, by instance.
+
+    An entry is the record's table position and its previous version, or None if the record is new.
+    It expires after the read lag, which is how long a change stays invisible to describe calls.
+    """
 
     def __init__(self, now_and_lag_seconds: Callable[[], tuple[float, float]]) -> None:
         super().__init__()
@@ -58,7 +62,8 @@ class History(ExpiringLog[tuple[int, _Record | None]]):
             return
         changed_at = now_seconds
         if isinstance(previous, Attachment) and previous.pending and previous.pending.due_seconds:
-            # A transition is completed on the next access, possibly long after its due time.
+            # The store completes a transition only on the next access, possibly long after it was
+            # due. Measure the lag from the due time, when the change logically happened.
             changed_at = min(now_seconds, previous.pending.due_seconds)
         self.add(changed.instance, (position, previous), now_seconds, changed_at + lag_seconds)
 
@@ -66,7 +71,10 @@ class History(ExpiringLog[tuple[int, _Record | None]]):
         self.clear()
 
     def visible(self, instance: str, current: Mapping[int, _Record]) -> tuple[_Record, ...]:
-        """Return an instance's `current` records, keyed by position, with recent changes undone."""
+        """Return an instance's records as they were before the changes that the read lag hides.
+
+        `current` holds its up-to-date records, keyed by table position.
+        """
         now_seconds, _ = self._now_and_lag_seconds()
         stale = {**current, **dict(reversed(self.get(now_seconds, instance)))}
         return tuple(record for _, record in sorted(stale.items()) if record is not None)

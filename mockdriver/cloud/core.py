@@ -26,7 +26,7 @@ class CloudCore:
         self.lock = runtime.lock()
         self.store = Store(region)
         self.run_id = ""
-        """An id prefix that is unique to this run. Empty when runs must be reproducible."""
+        """A prefix that makes ids unique to this server run. Empty if they must be reproducible."""
         self.persist: Callable[[Store], None] | None = None
         """Persists each transaction before it commits. An exception rolls the transaction back."""
         self._store_on_entry = self.store
@@ -83,9 +83,10 @@ class CloudCore:
 
     @contextmanager
     def watching(self, attachment: Attachment, caller: CallContext) -> Iterator[None]:
-        """Wake `caller` when another call changes the attachment. Timers do not cause wake-ups.
+        """Inside the block, wake `caller` whenever another call changes the attachment.
 
-        This replaces the frequent polling that a client of a real cloud would do.
+        This replaces the frequent polling that a client of a real cloud would do. Nothing wakes the
+        caller when a timed transition is due, so it must limit its wait to the due time.
         """
         with self.lock:
             watchers = self._watchers.setdefault(attachment.number, {})

@@ -19,7 +19,11 @@ quoted = partial(message_text.quoted, mark="'")
 
 
 class _MessageFormatter(Formatter):
-    """Quotes strings unless the format spec is `:s`, and truncates long lists."""
+    """Fills in the `text` template of a CloudError.
+
+    Strings are quoted, unless the format spec is `:s`. The spec `:size` formats a size in GiB.
+    Lists are truncated after SHOWN_NAMES items.
+    """
 
     def format_field(self, value: Any, spec: str) -> str:
         if spec == "size":

@@ -8,10 +8,10 @@ from hashlib import sha256
 
 @dataclass(frozen=True, slots=True)
 class IdFormats:
-    """Templates for `str.format`, with the fields of `format_id`.
+    """A template for each kind of id. Templates can use {serial}, {hex}, {region} and {zone}.
 
-    Instances get a boot disk by default only if `boot_disk` is set. Regional disks use `disk`
-    unless `regional_disk` is set.
+    If `boot_disk` is set, each new instance gets a boot disk with that id by default. If
+    `regional_disk` is not set, regional disks use the `disk` template.
     """
 
     instance: str = "i-{serial}"
@@ -25,6 +25,6 @@ GENERIC_IDS = IdFormats()
 
 
 def format_id(template: str, serial: str, *, region: str, zone: str) -> str:
-    """Fill a template. `serial` is unique, and `{hex}` is 64 digits derived from it."""
+    """Build an id from a template and a unique `serial`. `{hex}` is the serial's SHA-256."""
     digits = sha256(serial.encode()).hexdigest()
     return template.format(serial=serial, hex=digits, region=region, zone=zone)

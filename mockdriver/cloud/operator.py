@@ -40,9 +40,10 @@ DiskToAttach = tuple[str, Mapping[str, str]]
 class Operator:
     """The cloud administrator's operations. Each change is one atomic transaction.
 
-    `force` skips a method's safety checks, so it can create states that a real cloud would reject.
-    Errors for missing or duplicate resources are raised even with `force`. `new_type` is an
-    instance type to add in the same transaction, unless the cloud already has it.
+    Several methods share two arguments. `force` skips the safety checks, so it can create states
+    that a real cloud would reject. Errors for missing or duplicate resources are still raised.
+    `new_type` defines the instance type that the change refers to. If the cloud does not have that
+    type yet, it is added in the same transaction.
     """
 
     def __init__(self, core: CloudCore) -> None:
@@ -57,7 +58,10 @@ class Operator:
             return transitions
 
     def change_settings(self, changed: Callable[[Region], Region]) -> Region:
-        """Replace the cloud-wide settings. A new read lag makes all past changes visible."""
+        """Replace the cloud-wide settings with `changed(settings)`.
+
+        Changing the read lag makes all past changes visible to describe calls at once.
+        """
         with self._core as store:
             previous, region = store.region, changed(store.region)
             _require_disk_types(store, region.default_disk_type)
@@ -106,7 +110,11 @@ class Operator:
                 raise InstanceTypeInUse(name, users)
 
     def add_disk_type(self, type_: DiskType, *, replaces: DiskType | None = None) -> None:
-        """Add a disk type. Raises AlreadyExists, unless the existing type equals `replaces`."""
+        """Add a disk type.
+
+        If a type of that name exists, it is overwritten if it equals `replaces`, such as the
+        provider's unmodified default. Otherwise, this raises AlreadyExists.
+        """
         with self._core as store:
             if store.disk_types.get(type_.name) == replaces:
                 store.disk_types.put(type_)
@@ -144,10 +152,10 @@ class Operator:
     ) -> Instance:
         """Atomically add an instance with its network interfaces, boot disk and other disks.
 
-        If `network_interfaces` is a count, they are named `<instance>-eni-1` and so on. Missing
-        disks are created. Disks are attached immediately and before the interfaces, so only disks
-        can run out of slots. Raises the same errors as an attach; `force` skips the slot and zone
-        checks.
+        `network_interfaces` is a list of ids or a count. With a count, the ids are
+        `<instance>-eni-1` and so on. Missing disks are created. Disks are attached with no
+        transition, before the interfaces are added, and adding an interface never fails for lack of
+        a slot. Raises the same errors as an attach; `force` skips the slot and zone checks.
         """
         if isinstance(network_interfaces, int):
             network_interfaces = [
@@ -412,9 +420,9 @@ class Operator:
     def wait_until_settled(self, attachment: Attachment, caller: CallContext) -> Attachment | None:
         """Wait for an attachment's transition to end. Return the attachment, or None if removed.
 
-        A transition ends on a timer, on a release, or after enough reads by other callers. This
-        method does not count as a read, so it can block indefinitely. Canceling `caller` raises
-        CallerGone.
+        A transition ends on a timer, on a call to `release`, or after a number of describe calls.
+        This method makes no describe calls, so it can block indefinitely if nobody else does.
+        Canceling `caller` raises CallerGone.
         """
         with self._core.watching(attachment, caller):
             while True:

@@ -43,9 +43,11 @@ class Region:
     is added automatically. `default_zone` applies to resources that specify no zone. `capacity_gib`
     is the disk capacity of each zone. An API with no entry in `quotas` has no rate limit.
 
-    The request parameter `disk_type_parameter` selects a disk type, and `regional_parameters` make
-    a disk of any type regional. Descriptions of instances lag by `read_lag_seconds`, and the
-    API does not find a new instance for `new_instance_lag_seconds`.
+    `disk_type_parameter` names the CreateVolume parameter that selects a disk type. If a request
+    has all the keys and values in `regional_parameters`, its disk is regional, whatever its type.
+
+    Two settings simulate eventual consistency. Descriptions of instances show a change only after
+    `read_lag_seconds`, and the API finds a new instance only after `new_instance_lag_seconds`.
     """
 
     region: str = DEFAULT_REGION
@@ -79,9 +81,10 @@ class Zone:
 class InstanceType:
     """A kind of instance and its attachment capacity.
 
-    `slots` is the raw number of slots; None means that the type sets no limit. Each of `gpus` and
-    `local_disks` uses one. `disk_types` maps the accepted disk types to their maximum counts, and
-    is empty if all are accepted. `topology` holds extra segments that the instances report.
+    `slots` is the total number of slots, before any device uses one; None means no limit. Each GPU
+    and each local disk uses one slot. `disk_types` maps the accepted disk types to their maximum
+    counts, and is empty if all are accepted. `topology` holds extra topology segments that
+    instances of this type report.
     """
 
     name: str
@@ -98,7 +101,8 @@ class InstanceType:
 class DiskType:
     """A kind of disk. New disks span `replicas` zones and report the extra `topology` segments.
 
-    `capacity_gib` limits the disks of this type in each zone, within the zone's own capacity.
+    `capacity_gib` limits the total size of the disks of this type in each zone. The zone's own
+    capacity still applies.
     """
 
     name: str
@@ -169,8 +173,8 @@ class Disk:
 class DiskSnapshot:
     """A point-in-time copy of a disk. It survives the deletion of the disk.
 
-    `created` is an RFC 3339 timestamp in UTC. The snapshot can be restored in `zones`, or in any
-    zone if that is empty, once it has no `pending` transition.
+    `created` is an RFC 3339 timestamp in UTC. The snapshot is ready to use once `pending` is None.
+    It can be restored only in `zones`, or in any zone if `zones` is empty.
     """
 
     id: str
@@ -199,8 +203,9 @@ class AttachmentState(StrEnum):
 class Attachment:
     """The attachment of one disk to one instance.
 
-    `number` is never reused. `boot` mirrors `Disk.boot`. `pending` is the transition in progress,
-    if any.
+    `number` identifies the attachment and is never reused, so attaching the same disk again gives a
+    new number. `boot` is a copy of the disk's `boot` field. `pending` is the transition in
+    progress, if any.
     """
 
     number: int

@@ -22,7 +22,7 @@ def interfaces_using_slots(type_: InstanceType, network_interfaces: int) -> int:
 
 
 def reserved_slots(type_: InstanceType, network_interfaces: int) -> int:
-    """Return the slots used by devices that have no volume id."""
+    """Return the slots that network interfaces, GPUs and local disks use."""
     return interfaces_using_slots(type_, network_interfaces) + type_.gpus + type_.local_disks
 
 
@@ -36,8 +36,9 @@ def slot_users(type_: InstanceType, *, disks: int, boot_disks: int, network_inte
 def max_volumes_per_node(type_: InstanceType, network_interfaces: int) -> int:
     """Return the limit that the SP reports: all slots minus the reserved ones.
 
-    In KEP-6011, the SP accounts for interfaces and the CO accounts for disks. In CSI, 0 means
-    unspecified, so a full instance reports 1 and never less.
+    In KEP-6011, the SP subtracts the slots of network interfaces, and the CO subtracts those of
+    attached disks. In CSI, 0 means that there is no limit, so an instance whose slots are all
+    reserved reports 1.
     """
     if type_.slots is None:
         return 0

@@ -1,4 +1,4 @@
-"""Stores the cloud's resources. `attaching` has the attach rules, and `CloudCore` has the lock.
+"""Stores the cloud's resources. The attach rules are in `attaching`, and locking in `CloudCore`.
 
 Every change writes one record in one table, and is O(1) in the size of the state.
 
@@ -91,7 +91,11 @@ class Store:
         self.new_instances = ExpiringLog[None]()
         """The new instances that `new_instance_lag` still hides from the API."""
         self.recent_writes = ExpiringLog[tuple[str, Attachment | None]]()
-        """Storage for the driver's record of its own writes. The cloud never reads it."""
+        """The driver's recent publishes and unpublishes, which the read lag may still hide.
+
+        They are stored here so that they survive a driver restart. Only
+        driver/cloud_client/recent_writes.py reads them.
+        """
 
         self._instance_totals = Sums[Instance](_instance_sums)
         self.instances = Table[str, Instance](
@@ -240,7 +244,10 @@ class Store:
         return max(0, self.region.capacity_gib * GIB - self._disk_totals["bytes", zone])
 
     def type_available_bytes(self, zone: str, name: str | None) -> int | None:
-        """Return the free bytes under a disk type's limit in a zone, or None without a limit."""
+        """Return how many more bytes of a disk type fit in a zone, or None if it has no limit.
+
+        Only the type's own limit is considered, and not the zone's.
+        """
         type_ = self.disk_types.get(name or "")
         if type_ is None or type_.capacity_gib is None:
             return None
@@ -250,7 +257,10 @@ class Store:
         return self._instance_totals["type", name]
 
     def has_topology_key(self, key: str) -> bool:
-        """Return whether an instance or a type declares an extra topology key (in lowercase)."""
+        """Return whether any instance, instance type or disk type declares a topology key.
+
+        `key` must be lowercase. The declared keys may be in any case.
+        """
         return bool(self._instance_totals["topology", key]) or any(
             key in map(str.lower, type_.topology)
             for types in (self.instance_types, self.disk_types)
@@ -300,7 +310,7 @@ class Store:
         return found
 
     def describe_stale(self, instance: str) -> InstanceDescription:
-        """Describe an instance with the interfaces and attachments it had one read lag ago."""
+        """Describe an instance with its interfaces and attachments as of `read_lag_seconds` ago."""
         return InstanceDescription(
             self.instances[instance],
             self._past_interfaces.visible(instance, self.interfaces_on.by_position(instance)),
@@ -308,7 +318,7 @@ class Store:
         )
 
     def catch_up(self, instance: str | None = None) -> None:
-        """Make all past changes visible, for one instance or for the whole cloud."""
+        """Stop the read lag from hiding past changes, for one instance or for the whole cloud."""
         for log in (self._past_interfaces, self._past_attachments, self.recent_writes):
             if instance is None:
                 log.clear()
@@ -321,7 +331,10 @@ class Store:
     # ---------------------------------------------------------------------------------------- disks
 
     def next_id(self, kind: str, run_id: str, zones: Sequence[str] = ()) -> tuple[int, str]:
-        """Return the number and id of the next disk ("vol"), snapshot ("snap") or "group"."""
+        """Return the next unused serial number and its id, without allocating them.
+
+        `kind` is "vol" for a disk, "snap" for a snapshot, or "group".
+        """
         region, number = self.region, self.last_id
         formats, zone = region.id_formats, zones[0] if zones else region.default_zone
         disk = formats.regional_disk if len(zones) > 1 and formats.regional_disk else formats.disk

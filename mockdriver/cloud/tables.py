@@ -25,7 +25,10 @@ class Index(Protocol[_Record_contra]):
     def replace(
         self, position: int, previous: _Record_contra | None, record: _Record_contra | None
     ) -> None:
-        """Update the index for a change. `previous` is None on insert, and `record` on delete."""
+        """Update the index for a change.
+
+        On an insert, `previous` is None. On a delete, `record` is None.
+        """
 
     def copy_from(self, other: Any) -> None:
         """Replace the contents with those of another index of the same type."""
@@ -112,7 +115,11 @@ class Table(Generic[_Key, _Record]):
         undo: list[Undo],
         *indexes: Index[_Record],
     ) -> None:
-        """Create a table. `missing` builds the error for an unknown key. `undo` logs changes."""
+        """Create a table.
+
+        `missing` builds the error for an unknown key. Each change is appended to `undo`, so that it
+        can be rolled back.
+        """
         self.type: Any = type_
         self.kind = re.sub("(?<!^)(?=[A-Z])", " ", type_.__name__).lower()
         """The record type in lowercase words, such as "network interface"."""

@@ -1,4 +1,7 @@
-"""How long a cloud operation takes: no time, a duration, a number of reads, or until released.
+"""Transitions, which control how long an attach, a detach or a snapshot takes.
+
+A transition ends immediately, after a duration, after a number of reads (describe calls that return
+the resource), or when the cloud administrator releases it.
 
 Nothing runs in the background. A transition is stored on its resource as `Pending`, and is
 evaluated lazily when the cloud is next accessed.
