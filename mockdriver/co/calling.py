@@ -28,7 +28,10 @@ class CallResult:
 
 
 Call = Callable[[Stub, Any], CallResult]
-"""A function that sends a request through a stub. Stories pass their own, for the virtual clock."""
+"""A function that sends a request through a stub, such as `call` below.
+
+The story player supplies its own, which works with the virtual clock.
+"""
 
 
 def call(method: Stub, request: Any) -> CallResult:

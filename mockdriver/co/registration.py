@@ -26,8 +26,9 @@ _GET_NODE_INFO = csi_pb2.ControllerServiceCapability.RPC.GET_NODE_INFO
 class NodeView:
     """The CO's view of a node.
 
-    `published_volumes` is None in the node-side flow, which has no such list. `effective_limit` is
-    None if the node has no limit.
+    `published_volumes` is None if the view comes from NodeGetInfo alone, which returns no such
+    list. `effective_limit` is the number of CSI volumes that the node can hold, or None if it has
+    no limit.
     """
 
     node_id: str

@@ -66,7 +66,8 @@ class VolumeRecords:
 class _Recording:
     """The volume IDs that are collected during one lookup.
 
-    Instances compare by identity, so that `list.remove` cannot remove another lookup's equal set.
+    This wrapper exists because it compares by identity. With plain sets, `list.remove` could remove
+    the set of another lookup that holds the same IDs.
     """
 
     def __init__(self) -> None:
