@@ -1,1 +1,1 @@
-"""Checks any CSI driver's half of KEP-6011, using only CSI calls."""
+"""Checks that a CSI driver meets the driver requirements of KEP-6011, using only CSI calls."""

@@ -15,7 +15,7 @@ _LOOKUPS_AFTER_UNPUBLISH = 5
 class AttachChecks:
     """Publishes test volumes, and checks how the driver reports them and enforces its limit.
 
-    `idle` is the node's lookup result from before any test volume was published.
+    `idle` is what ControllerGetNodeInfo reported for the node before any test volume was published.
     """
 
     def __init__(
@@ -62,7 +62,7 @@ class AttachChecks:
         report.skip(["unlisted"], "the volume was never listed")
 
     def _check_published(self, volume: Volume) -> frozenset[str]:
-        """Return the entries that the publish added to `published_volumes`."""
+        """Check the node's info after a publish, and return the IDs new to `published_volumes`."""
         report, show = self._report, self._show
         if (info := self._checks.lookup()) is None:
             report.skip(("same-volume-id", "listed", "limit-is-total"), "a lookup failed")
@@ -83,7 +83,7 @@ class AttachChecks:
             self._report.check("listed", False, f"the list lacks {self._show.items(missing)}")
 
     def _check_rest_is_unchanged(self, info: NodeInfo) -> None:
-        """Check that publishing has changed neither the topology, the other disks nor the limit."""
+        """Check that a publish kept the topology and listed disks, and did not lower the limit."""
         if info.topology != self._idle.topology:
             self._report.check("idempotent", False, "the topology changed after a publish")
         self._check_listed(info, self._idle.volumes)

@@ -57,7 +57,10 @@ class DefaultChecks:
         return info
 
     def lookup(self, check: str = "lookup") -> NodeInfo | None:
-        """Look up the node and check the response. On an error, fail `check` and return None."""
+        """Call ControllerGetNodeInfo for the node and check the response.
+
+        If the call fails, record a failure of the check named `check`, and return None.
+        """
         report, now = self._report, self._controller.runtime.now
         start = now()
         try:
@@ -83,7 +86,7 @@ class DefaultChecks:
         self._report.check("error-format", not problems, observed)
 
     def _check_capabilities(self) -> bool:
-        """Return whether the node has NODE_INFO_FROM_CONTROLLER."""
+        """Check the capabilities, and return whether the node has NODE_INFO_FROM_CONTROLLER."""
         report = self._report
         self.capabilities = _capabilities(self._controller, "ControllerGetCapabilities")
         has_lookup = _CONTROLLER.GET_NODE_INFO in self.capabilities
@@ -120,7 +123,11 @@ class DefaultChecks:
         return "" if present else _presence("VOLUME_ACCESSIBILITY_CONSTRAINTS", present)
 
     def _check_node(self, node: Plugin, *, has_flag: bool) -> NodeInfo | None:
-        """Find the node's ID, and return what the node reports in the traditional flow."""
+        """Check NodeGetInfo and record the node's ID.
+
+        Return the limit and topology that the node reports without `controller_get_node_info`, or
+        None if a call failed. `has_flag` is whether the node has NODE_INFO_FROM_CONTROLLER.
+        """
         report, show = self._report, self._show
         try:
             # The spec allows `controller_get_node_info` only if the node has the capability.

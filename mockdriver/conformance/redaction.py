@@ -13,7 +13,10 @@ from google.protobuf.text_encoding import CEscape
 from mockdriver.message_text import printable
 
 _FRAGMENT_CHARACTERS = 6
-"""Substrings of a secret with this length are hidden too, as a driver may truncate or wrap it."""
+"""Any run of this many characters from a secret is hidden, even without the rest of the secret.
+
+A driver may truncate a secret, or wrap it across lines, when it echoes it.
+"""
 
 _SHOWN_CHARACTERS = 300
 _SHOWN_ITEMS = 8

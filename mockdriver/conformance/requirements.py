@@ -8,8 +8,9 @@ from typing import Literal, NamedTuple
 class Requirement(NamedTuple):
     """A rule that a driver must follow.
 
-    `severity` is the result that a violation gets. A source that is marked "implied" does not
-    state the rule explicitly.
+    `severity` is the status of the check if the driver violates the rule. `source` names the
+    document or section that the rule comes from. It starts with "implied by" if the rule follows
+    from that text but is not stated in it.
     """
 
     severity: Literal["fail", "warn"]
