@@ -165,7 +165,7 @@ class Journal:
             return list(self._violations.values()), len(self._ring) + self._dropped
 
     def entries(self) -> list[Entry]:
-        """Return the live entries, oldest first."""
+        """Return the entries, oldest first, uncopied. Those of calls in flight can change."""
         with self._lock:
             return list(self._ring)
 
