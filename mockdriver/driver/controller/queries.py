@@ -22,6 +22,7 @@ from mockdriver.driver.errors import (
     InvalidField,
 )
 from mockdriver.driver.in_flight import RpcContext
+from mockdriver.faults.secret_fields import SERVICE_ACCOUNT_TOKENS
 
 _INT64_MAX = 2**63 - 1
 
@@ -56,6 +57,7 @@ class QueryRpcs(ControllerBase):
             response.message = problem
             return response
         response.confirmed.volume_context.update(request.volume_context)
+        response.confirmed.volume_context.pop(SERVICE_ACCOUNT_TOKENS, None)  # Never echo a secret.
         # Omit unknown fields. A CO compares the confirmed capabilities with its request to detect
         # an older driver.
         response.confirmed.volume_capabilities.extend(
