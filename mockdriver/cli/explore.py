@@ -6,11 +6,11 @@ import json
 import shlex
 import signal
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import click
 
@@ -26,6 +26,8 @@ from mockdriver.message_text import quoted
 
 FOUND, CANNOT_EXPLORE, INTERRUPTED = 1, 2, 130
 
+_Function = TypeVar("_Function", bound=Callable[..., Any])
+
 _REPEATED_OPTIONS = (
     "scenario",
     "serve_option",
@@ -39,6 +41,15 @@ _REPEATED_OPTIONS = (
 
 It also copies --strict, which takes no value.
 """
+
+
+def _option(flag: str, *names: str, **settings: Any) -> Callable[[_Function], _Function]:
+    """Declare an option with its own variable, such as MOCKDRIVER_EXPLORE_ENDPOINT.
+
+    The prefix keeps a MOCKDRIVER_ENDPOINT that is set for ctl from selecting a shared driver.
+    """
+    variable = f"MOCKDRIVER_EXPLORE_{flag.removeprefix('--').replace('-', '_').upper()}"
+    return click.option(flag, *names, envvar=variable, **settings)
 
 
 def _parse_injections(ctx: click.Context, _: click.Parameter, texts: Sequence[str]) -> Any:
@@ -58,54 +69,54 @@ def _parse_injections(ctx: click.Context, _: click.Parameter, texts: Sequence[st
 
 
 @click.command(context_settings={"allow_interspersed_args": False})
-@click.option(
+@_option(
     "--scenario",
     metavar="NAME|FILE",
     help="The scenario of the private driver.  [default: kep-6011-example]",
 )
-@click.option(
+@_option(
     "--serve-option",
     multiple=True,
     metavar="OPTION",
     help="Pass an option to the private driver, such as --node-mounts=none. Repeatable.",
 )
-@click.option(
+@_option(
     "--endpoint",
     help="Use this running driver. It is never reset, so the command must use fresh names.",
 )
-@click.option(
+@_option(
     "--rpc",
     type=pattern,
     multiple=True,
     help="Inject faults only into these RPCs. Repeatable.  [default: all that change state, and "
     "the node lookups]",
 )
-@click.option(
+@_option(
     "--kind",
     type=click.Choice(list(KINDS)),
     multiple=True,
     help="Inject only these kinds of fault. Repeatable.  [default: all except hang]",
 )
-@click.option(
+@_option(
     "--only",
     multiple=True,
     callback=_parse_injections,
     metavar="RPC:POSITION:KIND",
     help="Inject only this fault, to reproduce a finding. Repeatable.",
 )
-@click.option("--max-runs", type=click.IntRange(0), metavar="N", help="Stop after N faults.")
-@click.option(
+@_option("--max-runs", type=click.IntRange(0), metavar="N", help="Stop after N faults.")
+@_option(
     "--timeout",
     type=duration,
     help="Report a hang if the command runs longer.  [default: 30s plus ten times the first run]",
 )
-@click.option(
+@_option(
     "--settle",
     type=duration,
     help="Wait this long for cleanup after the command exits.  [default: 0s]",
 )
-@click.option("--preset", metavar="NAME", help="Tolerate the known deviations of: kubernetes.")
-@click.option(
+@_option("--preset", metavar="NAME", help="Tolerate the known deviations of: kubernetes.")
+@_option(
     "--ignore",
     multiple=True,
     metavar="NAME",
@@ -114,10 +125,11 @@ def _parse_injections(ctx: click.Context, _: click.Parameter, texts: Sequence[st
 )
 @click.option(
     "--strict",
+    envvar="MOCKDRIVER_STRICT",
     is_flag=True,
     help="Also fail on a new warning, and on a resource whose ID the command never received.",
 )
-@click.option(
+@_option(
     "--findings",
     "directory",
     type=click.Path(file_okay=False, path_type=Path),
@@ -125,8 +137,8 @@ def _parse_injections(ctx: click.Context, _: click.Parameter, texts: Sequence[st
     show_default=True,
     help="Save the calls, output and scenario of each finding here.",
 )
-@click.option("-o", "--output", "format", type=click.Choice(["text", "json"]), default="text")
-@click.option(
+@_option("--output", "-o", "format", type=click.Choice(["text", "json"]), default="text")
+@_option(
     "--junit",
     "junit_file",
     type=click.File("wb", lazy=False),

@@ -59,6 +59,7 @@ _HIDDEN = "skipped because it is hidden; pass it as an argument to play it"
 @click.option(
     "--junit",
     "junit_file",
+    envvar="MOCKDRIVER_JUNIT",
     type=click.Path(dir_okay=False, path_type=Path),
     metavar="FILE",
     help="Also write a JUnit XML report, with a test suite per file and a test case per step.",

@@ -35,8 +35,7 @@ def options() -> list[Any]:
         parameters += [
             pytest.param(name, option, id=f"{name} {max(option.opts, key=len)}")
             for option in command.params
-            # Skip `ctl --endpoint`, which reads the variables in ctl's ENDPOINT_VARIABLES.
-            if isinstance(option, click.Option) and (name, option.name) != ("ctl", "endpoint")
+            if isinstance(option, click.Option)
         ]
     return parameters
 
