@@ -65,7 +65,7 @@ def _explore_in_namespaces(directory: Path, options: Sequence[str]) -> int:
         return CANNOT_EXPLORE
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     directory.chmod(0o755)  # Nomad runs tasks as the user `nobody`.
-    check = directory / "root/bin/check"
+    check = directory / "chroot/bin/check"
     check.parent.mkdir(parents=True)
     subprocess.run(["cc", "-static", "-o", check, _HERE / "nomad_check.c"], check=True)
     _start_nomad(directory)
