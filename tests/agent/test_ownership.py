@@ -152,12 +152,12 @@ def test_clear_mounts_allows_a_reset_without_deleting_mounted_data(cluster):
     assert not file.parent.exists()
 
 
-def test_failed_agent_start_creates_no_instance(cluster, tmp_path):
+def test_failed_agent_start_creates_no_instance(cluster, tmp_path_factory):
     cluster.start()
-    (tmp_path / "data").mkdir()
-    (tmp_path / "data/file").touch()
+    directory = tmp_path_factory.mktemp("d")  # Short enough for a socket path.
+    (directory / "file").touch()
 
-    for flags in (bind(tmp_path / "data"), ("--kubelet-registration-dir", tmp_path / "data/file")):
+    for flags in (bind(directory), ("--kubelet-registration-dir", directory / "file")):
         assert cluster.agent("a", *flags, ready=False).server.exit_code() == 2
     assert cluster.instances() == []
 

@@ -156,6 +156,7 @@ def test_calls_can_be_filtered_paused_and_cleared(tab: Tab) -> None:
         tab.page.locator("#calls-rpc").fill("createvol")
         expect(tab.page.locator("#no-calls")).to_have_text("No calls match the filter.")
         tab.page.locator("#calls-rpc").fill("")
+        expect(rows).to_have_count(2)
 
         tab.page.get_by_role("button", name="Pause").click()
         published_ids(client, "i-1")

@@ -354,6 +354,9 @@ def test_unknown_access_mode_error_names_the_field(
     capability = value[0] if field.endswith("ies") else value
     capability.access_mode.mode = number
     result = target.send(rpc, request)
+    if (rpc, number) == ("GetCapacity", 0):  # external-provisioner 2.0 to 4.0 sends this request.
+        assert result.code == "OK"
+        return
     assert result.code == "INVALID_ARGUMENT"
     path = f"{field}[0]" if field.endswith("ies") else field
     assert result.message.startswith(f"{path}.access_mode.mode: ")
