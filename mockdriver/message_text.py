@@ -9,7 +9,10 @@ from itertools import islice
 SHOWN_CHARACTERS = 100
 COMPARED_NAMES = 200
 COMPARED_CHARACTERS = 48
-"""`nearest` limits the number and length of names, because comparing takes quadratic time."""
+"""Limits on the number and length of the names that `nearest` compares.
+
+The time of one comparison grows quadratically with the length of the names.
+"""
 
 
 def printable(text: str) -> str:

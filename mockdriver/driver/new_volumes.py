@@ -148,7 +148,7 @@ def expanded_gib(
 
 
 def check_range(capacity_range: csi_pb2.CapacityRange) -> None:
-    """Raise InvalidField for a range that no size can satisfy."""
+    """Raise InvalidField if a bound is negative, or if the limit is below the required size."""
     for field, value in (
         ("required_bytes", capacity_range.required_bytes),
         ("limit_bytes", capacity_range.limit_bytes),

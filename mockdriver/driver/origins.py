@@ -99,9 +99,10 @@ class Origins:
         self._records: dict[_Resource, Origin] = {}
         self._prune_at = _MIN_RECORDS_TO_PRUNE
         self.newest_discarded = 0
-        """The sequence number of the newest call whose leak was erased by replacing the cloud.
+        """The sequence number of the newest call whose resource was lost in a cloud replacement.
 
-        A leak check that covers this call cannot be conclusive.
+        The CO had not deleted that resource, and can no longer do so. A leak check that includes
+        this call is therefore inconclusive.
         """
 
     def continue_from(self, stopped: Origins) -> None:
@@ -111,9 +112,9 @@ class Origins:
     def track(self, entry: Entry, request: object) -> Origin | None:
         """Record a call that is about to run as the origin of the resource that it creates.
 
-        If the resource already exists, its origin is unchanged. Returns the origin, or None if the
-        RPC creates nothing or no recorded call created the resource. The caller must hold the
-        in-flight lock for the resource.
+        Returns the new origin, or None if the RPC creates nothing. If the resource already exists,
+        nothing is recorded, and the result is its existing origin, if it has one. The caller must
+        hold the in-flight lock for the resource.
         """
         identify = _RESOURCES.get(entry.rpc)
         if identify is None:

@@ -43,8 +43,9 @@ def with_replicas(
 ) -> tuple[list[str], int]:
     """Return the candidate zones of a regional disk, and how many of them it needs.
 
-    The `requested` zones come first. Other zones are added only to reach the number of replicas,
-    because CSI allows that only if the request has fewer requisite zones than the disk needs.
+    The `requested` zones come first. If there are fewer of them than the disk needs, other zones
+    make up the difference. This is the only case in which CSI lets a driver choose a zone that is
+    not requisite.
     """
     zones = context.region.zones_in_use_first()
     if len(zones) < MIN_REGIONAL_ZONES:

@@ -139,7 +139,7 @@ class Explorer:
         self._on_result(self.report)
 
     def _investigate(self, run: Run, problems: Sequence[Problem]) -> Group:
-        """Explain the problems of the latest run, and save the evidence and the scenario."""
+        """Explain the problems of the latest run, and save its calls, output and scenario."""
         calls = self._runner.calls(run)
         name = str(run.injection or "without-faults").replace(":", "-")
         group = Group(

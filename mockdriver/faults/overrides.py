@@ -28,7 +28,10 @@ _Message = TypeVar("_Message", bound=Message)
 
 
 def apply_overrides(response: _Message, values: Mapping[str, Any]) -> _Message:
-    """Return a copy of a response with new values at paths that `override_problem` accepts."""
+    """Return a copy of `response` with the fields in `values`, keyed by path, overridden.
+
+    The caller must already have validated each path and value with `override_problem`.
+    """
     data = to_json_dict(response)
     for text, value in values.items():
         path = parse(text, cast(Descriptor, response.DESCRIPTOR))

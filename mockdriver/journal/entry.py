@@ -29,7 +29,7 @@ class CloudCall(NamedTuple):
     duration_seconds: float
     error: str
     sent_by: int = 0
-    """For a batch that another RPC sent, the sequence number of that RPC."""
+    """The sequence number of the other RPC that sent this cloud call as a shared batch, or 0."""
 
 
 @dataclass(eq=False)

@@ -31,7 +31,7 @@ Sequence numbers start at 1, but 0 cannot be used for this, because it means tha
 """
 
 RESTART_STRIDE = 1_000_000
-"""After the n-th restart, sequence numbers start above n times this, so they are not reused."""
+"""After n restarts, sequence numbers start above n * RESTART_STRIDE, so that none is reused."""
 
 MAX_BUFFERED_EVENTS = 10_000
 """The number of events buffered for subscribers. A subscriber further behind misses events."""
@@ -165,7 +165,7 @@ class Journal:
             return list(self._violations.values()), len(self._ring) + self._dropped
 
     def entries(self) -> list[Entry]:
-        """Return the entries, oldest first, uncopied. Those of calls in flight can change."""
+        """Return the live entries, oldest first. The entry of a call in flight can still change."""
         with self._lock:
             return list(self._ring)
 
@@ -183,8 +183,8 @@ class Journal:
     def outside_window(self, after: int) -> str:
         """Return why the journal cannot report the calls since sequence number `after`, or "".
 
-        Either no such call has arrived yet, or the journal was cleared or the server restarted
-        since.
+        There are two possible reasons. No call has the number `after` yet, or the record of later
+        calls was lost because the journal was cleared or the server restarted.
         """
         if after > self.sequence:
             return f"there is no call {after} yet, so the server may have restarted since"

@@ -80,8 +80,8 @@ PRESETS: Mapping[str, frozenset[Rule | Hazard | Deviation]] = {
 }
 """The findings that each preset tolerates.
 
-A Rule or Hazard tolerates all its findings. A Deviation tolerates only the findings that occur in
-those circumstances.
+If a preset lists a Rule or a Hazard, it tolerates every finding of that kind. If it lists a
+Deviation, it tolerates only the findings that occur in the circumstances that the Deviation names.
 """
 
 

@@ -112,9 +112,9 @@ def _follow(
             if not calls and until_seconds is not None and runtime.now() >= until_seconds:
                 return
             if not calls:
-                # Under a virtual clock, time skips ahead once all active work is waiting, and every
-                # waiting thread is assumed to be such work. A watcher (which has no deadline) is
-                # not, so mark it as active during its wait. Otherwise the clock could advance while
-                # a story step is still running.
+                # A virtual clock skips ahead once as many threads are waiting as are registered as
+                # working. A watcher, which has no deadline, is not registered, so register it for
+                # the duration of its wait. Otherwise its wait would be counted in place of a story
+                # step that is still running, and the clock would advance too early.
                 with runtime.working() if until_seconds is None else nullcontext():
                     caller.wait(until_seconds)

@@ -105,7 +105,10 @@ def _devices(image: Path) -> Iterator[int]:
 
 
 def _file_and_flags(device: int) -> tuple[int, int, int]:
-    """Return the backing file's device and inode, and the loop flags. All are 0 if it is free."""
+    """Return the st_dev and st_ino of a loop device's backing file, and the device's flags.
+
+    All three are 0 if the loop device has no backing file.
+    """
     try:
         status = fcntl.ioctl(device, _GET_STATUS, bytes(_INFO.size))
     except OSError as error:

@@ -37,7 +37,8 @@ def store_token(directory: Path, token: str) -> None:
 def is_foreign(directory: Path, token: str | None) -> bool:
     """Return whether a directory holds data that belongs to a token other than `token`.
 
-    If `token` is None, any data is foreign. So is a file or a symlink in place of the directory.
+    If `token` is None, any data is foreign. A file or a symlink in place of the directory is always
+    foreign, whatever the token.
     """
     if directory.is_symlink() or directory.is_file():
         return True
