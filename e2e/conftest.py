@@ -1,4 +1,7 @@
-"""Fixtures and hooks for all e2e tests. Other test directories can import them the same way."""
+"""Fixtures and hooks for all e2e tests.
+
+To use them in another test directory, copy this file's imports into that directory's conftest.py.
+"""
 
 import signal
 

@@ -132,8 +132,8 @@ def test_containers_survive_kubelet_and_containerd_restarts(
     namespace.start_pod("writer", claims=["vol-1"], script=COUNT)
     namespace.wait_until_ready("writer")
 
-    # A restarted kubelet keeps exiting until containerd is ready, and the node must keep restarting
-    # it.
+    # A restarted kubelet exits repeatedly until containerd is ready. The node must restart the
+    # kubelet each time.
     for program in ("kubelet", "containerd") * 3:
         environment.real.kill_service(environment.nodes[0], program)
 

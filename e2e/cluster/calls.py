@@ -13,7 +13,10 @@ from e2e.objects.kinds import Json
 
 @dataclass(frozen=True)
 class Call:
-    """A completed call. `node_id` comes from the request, or from the node socket it used."""
+    """A completed CSI call.
+
+    `node_id` is the node that the request names, or the node whose socket received the call.
+    """
 
     rpc: str
     code: str

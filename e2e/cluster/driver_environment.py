@@ -24,7 +24,7 @@ from mockdriver.server.kubelet_registration import INDEX, NODE, path_component
 DOMAIN = "csi.example.com"
 
 _MAX_RESTARTS = 100
-"""The most restarts that `restart_exited` performs per environment. A later exit is a failure."""
+"""The limit on restarts by `restart_exited` per environment. The next exit raises an error."""
 
 
 class DriverEnvironment:
@@ -112,8 +112,9 @@ class DriverEnvironment:
     def start_node_info(self, flags: Sequence[str] = (), *, proxy: bool = True) -> Sidecar:
         """Start the sidecar that calls ControllerGetNodeInfo.
 
-        This is the csi-attacher that ATTACHER names, or else node-info-sidecar. With `proxy`, a
-        csi-attacher that is started later reaches the driver through node-info-sidecar's proxy.
+        If the make variable ATTACHER names a csi-attacher that implements KEP-6011, start that.
+        Otherwise, start node-info-sidecar. In that case, `proxy` makes a csi-attacher that is
+        started later reach the driver through node-info-sidecar's CSI proxy.
         """
         if self._programs.attacher is not None:
             return self.start_sidecar("csi-attacher", flags)

@@ -56,7 +56,8 @@ class Gateway:
     def add_node(self, address: str, process: int) -> None:
         """Proxy traffic between the API server and the node with this IP address.
 
-        `process` is the PID of the node's sandbox. This waits until it has a network namespace.
+        `process` is the PID of the node's machine.py process. This method first waits until that
+        process has entered its own network namespace.
         """
         wait_until(lambda: has_own_network(process), "the node has a network namespace")
         self._nodes[address] = process

@@ -1,6 +1,6 @@
-"""Run the sandbox that serves as a real node's machine: `python -m e2e.cluster.machine FILE`.
+"""Simulate a real node's machine with Linux namespaces: `python -m e2e.cluster.machine FILE`.
 
-The sandbox has separate PID, mount, network, UTS and IPC namespaces. When its PID 1 exits, the
+The machine has separate PID, mount, network, UTS and IPC namespaces. When its PID 1 exits, the
 kernel removes all of its processes, including containers, and its mounts and addresses. Its root is
 an overlay of the host's root, and writes to it are discarded on exit.
 """
@@ -33,7 +33,7 @@ BRIDGE = "pods"
 """The interface that pods are connected to. Its address is the node's."""
 
 _MAX_EXITS = 10
-"""The sandbox stops after a service has exited this many times in a row without being killed.
+"""The machine stops after a service has exited this many times in a row without being killed.
 
 Reaching this limit takes a few seconds.
 """
@@ -41,11 +41,11 @@ Reaching this limit takes a few seconds.
 
 @dataclass(frozen=True)
 class Machine:
-    """The configuration of a sandbox.
+    """The configuration of a simulated machine.
 
-    `directories` and `shared` list host directories that are bind-mounted at the same paths in the
-    sandbox. For those in `shared`, mounts below the directory are visible in the sandbox too.
-    `bind_mounts` maps other paths in the sandbox to host directories. `services` maps names to the
+    `directories` and `shared` list host directories that are bind-mounted at the same paths on the
+    machine. For those in `shared`, mounts below the directory are visible on the machine too.
+    `bind_mounts` maps other paths on the machine to host directories. `services` maps names to the
     commands to keep running.
     """
 
@@ -60,7 +60,7 @@ class Machine:
 
 
 def main(file: str) -> int:
-    """Run the sandbox that `file` describes until SIGTERM."""
+    """Run the machine that `file` describes until SIGTERM."""
     machine = Machine(**json.loads(Path(file).read_text(encoding="utf-8")))
     cgroups.create(machine.cgroup)
     linux.unshare(
@@ -82,7 +82,7 @@ def main(file: str) -> int:
             _run_init(machine)  # the pipe is open, so the parent is still running
         os._exit(1)
     signal.signal(signal.SIGTERM, lambda *_: os.kill(init_pid, signal.SIGKILL))
-    _, status = os.waitpid(init_pid, 0)  # returns after every process in the sandbox has exited
+    _, status = os.waitpid(init_pid, 0)  # returns after every process on the machine has exited
     cgroups.remove(machine.cgroup)
     return 0 if os.WIFSIGNALED(status) else 1
 

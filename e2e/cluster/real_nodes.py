@@ -1,4 +1,7 @@
-"""Nodes that run containers. Each is a sandbox with containerd and a kubelet."""
+"""Nodes that run containers.
+
+Each node runs containerd and a kubelet in its own Linux namespaces, which machine.py creates.
+"""
 
 from __future__ import annotations
 
@@ -74,7 +77,7 @@ class RealNodes:
         self._addresses: dict[str, str] = {}
         self._processes = processes
         self.kubelet_directory: str | None = None
-        """If set, the --root-dir that every kubelet uses inside its sandbox.
+        """If set, the --root-dir that every kubelet uses inside its mount namespace.
 
         If None, each kubelet uses `Node.directory`, which has the same path on the host, so that a
         driver on the host can use the paths in the kubelet's requests.
@@ -108,7 +111,10 @@ class RealNodes:
         subprocess.run([*ctr, "task", "kill", "--signal=SIGKILL", task], check=True)  # noqa: S603
 
     def kill_service(self, node: Node, program: str) -> None:
-        """Kill a node's kubelet or containerd as soon as it runs. The node restarts it."""
+        """Send SIGKILL to a node's kubelet or containerd, which the node then restarts.
+
+        If the program is not running, for example after an earlier kill, first wait until it is.
+        """
         config = f"--config={self._machine_directory(node)}/"
 
         def killed() -> bool:
@@ -131,7 +137,7 @@ class RealNodes:
             mounts.unmount(self._kubelets)
 
     def command(self, node: Node) -> list[str]:
-        """Prepare the node's files, and return the command that runs its sandbox."""
+        """Prepare the node's files, and return the machine.py command that runs the node."""
         if not self._addresses:
             mounts.share(self._kubelets)
         directory = self._machine_directory(node)

@@ -31,7 +31,7 @@ class Router:
             Path("/proc/sys/net/ipv4/ip_forward").write_text("1", encoding="ascii")
 
     def add_node(self, address: str, pid: int) -> None:
-        """Connect a node to the router, given its IP address and the PID of its sandbox."""
+        """Connect a node to the router, given its IP address and its machine.py process ID."""
         routes = Path(f"/proc/{pid}/net/route")
         wait_until(lambda: BRIDGE in routes.read_text(encoding="ascii"), "the node has an address")
         _ip(self.pid, f"link add {address} type veth peer name uplink netns {pid}")

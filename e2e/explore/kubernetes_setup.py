@@ -28,8 +28,9 @@ class Exploration(NamedTuple):
     """The setup for one workload in kubernetes_workloads.py.
 
     `rpcs` are patterns for the RPCs that get faults, unless the user passes --rpc. `nodes` are the
-    instances that need real nodes. `sidecars` run in addition to csi-provisioner and, with real
-    nodes, csi-attacher. `snapshots` starts the snapshot controller and csi-snapshotter.
+    instances that need real nodes. csi-provisioner always runs, and csi-attacher runs if `nodes` is
+    not empty. `sidecars` lists any additional sidecars. `snapshots` starts the snapshot controller
+    and csi-snapshotter.
     """
 
     rpcs: Sequence[str]

@@ -32,7 +32,7 @@ _UNSHARE = ("unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "-
 
 
 def unavailable_reason() -> str | None:
-    """Return why Nomad must not be started, if there is a reason."""
+    """Return why Nomad cannot or must not run on this host, or None if it can."""
     if missing := [name for name in _PROGRAMS if shutil.which(name) is None]:
         return f"not on PATH: {', '.join(missing)}"
     root = Path("/sys/fs/cgroup")

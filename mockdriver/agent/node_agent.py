@@ -90,7 +90,7 @@ class NodeAgent:
             registration.open()
 
     def run(self) -> None:
-        """Call Join periodically, and remove the data of the volumes that it lists as deleted.
+        """Call Join periodically, and remove the data of the deleted volumes in each response.
 
         Ends only by raising AgentStopped or AgentError.
         """

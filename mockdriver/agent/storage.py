@@ -45,8 +45,8 @@ class NodeStorage:
     ) -> None:
         """`mounts` and `volumes` are None unless the agent runs with `--node-mounts bind`.
 
-        `volumes` is the agent's own volumes directory. It is also None with --shared-volumes, where
-        the directory belongs to the controller.
+        `volumes` is the agent's own volumes directory. With --shared-volumes, the directory belongs
+        to the controller, so `volumes` is None even in bind mode.
         """
         self._targets = targets
         self._mounts = mounts
