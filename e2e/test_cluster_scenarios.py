@@ -40,7 +40,7 @@ cloud:
     assert run.stop(signal.SIGINT) == 0
 
 
-def test_template_node_registers_after_a_blocking_fault_is_removed(start_cluster):
+def test_node_from_instance_template_registers_after_a_blocking_fault_is_removed(start_cluster):
     run = start_cluster("""
 cloud:
   instance_types: {t: {slots: 7}}

@@ -95,7 +95,7 @@ def test_inline_volume_lives_as_long_as_its_pod(shared, pod_info):
 
 
 @pytest.mark.parametrize("field", ["volume_context", "secrets"])
-def test_tokens_are_republished_and_never_logged(shared, field):
+def test_service_account_tokens_are_sent_on_republish_and_never_logged(shared, field):
     configure(shared, serviceAccountTokenInSecrets=field == "secrets")
     name, namespace, calls = field.replace("_", "-"), shared.namespace, shared.driver.calls
     namespace.claim_disk(name)

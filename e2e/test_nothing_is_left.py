@@ -129,7 +129,7 @@ def test_next_run_cleans_up_after_killed_run_with_containers(
     assert killed.leftovers() == []
 
 
-def test_background_run_can_be_interrupted(
+def test_sigint_stops_a_cluster_started_as_a_background_job(
     start: Starter,
 ) -> None:
     # A shell script starts background jobs with SIGINT ignored.

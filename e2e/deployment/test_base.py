@@ -89,7 +89,7 @@ def test_dashboard_and_metrics_are_reachable(cluster, base):
             assert text in http.getresponse().read().decode()
 
 
-def test_agent_port_accepts_only_node_calls_with_that_nodes_token(
+def test_agent_port_requires_a_node_rpc_and_the_token_of_that_nodes_agent(
     cluster, base, controller_node, other_node, tmp_path
 ):
     def token(account, *flags):

@@ -57,7 +57,7 @@ def test_agent_port_requires_tls(cluster, installation):
         assert code(grpc.insecure_channel(str(address))) == "UNAVAILABLE"
 
 
-def test_storage_class_can_name_secrets(cluster, environment, installation):
+def test_storage_class_secrets_reach_the_driver(cluster, environment, installation):
     namespace = environment.namespace
     cluster.kubectl("-n", namespace.name, "create", "secret", "generic", "s", "--from-literal=k=v")
     parameters = {

@@ -31,7 +31,9 @@ def test_periodic_refresh_subtracts_only_non_csi_volumes(kep, namespace):
     assert kep.driver.control.calls("NodeGetInfo").count == 1
 
 
-def test_volume_attached_and_detached_during_a_lookup_is_csi_managed(kep, environment, namespace):
+def test_volume_attached_and_detached_during_get_node_info_counts_as_csi_managed(
+    kep, environment, namespace
+):
     environment.start_node_info(["--timeout=2m"])
     environment.start_sidecar("csi-attacher", ["--timeout=2m"])
     node = kep.node()

@@ -45,7 +45,7 @@ def test_volume_lifecycle_with_the_controller_side_flow(
     ]
 
 
-def test_driver_without_the_capabilities_keeps_the_traditional_flow(set_up, environment):
+def test_driver_without_kep_6011_capabilities_keeps_the_traditional_flow(set_up, environment):
     kep = set_up(environment, *TRADITIONAL)
     kep.start_sidecars()
     node = kep.node()

@@ -48,7 +48,9 @@ def test_toggling_the_kubelet_gate_keeps_the_csinode_entry_without_a_controller_
 
 
 @pytest.mark.parametrize("gate", [True, False])
-def test_changed_node_id_is_rejected_and_succeeds_on_retry(kep, environment, gate):
+def test_registration_with_a_changed_node_id_fails_once_and_succeeds_on_retry(
+    kep, environment, gate
+):
     environment.start_node_info()
     environment.gate = gate
     node = kep.node()
@@ -162,7 +164,7 @@ def test_csinode_count_is_updated_before_resource_exhausted_is_reported(kep, nam
     )
 
 
-def test_omitted_published_volumes_preserve_the_reported_limit(kep, environment):
+def test_csinode_count_equals_the_reported_limit_if_published_volumes_is_empty(kep, environment):
     kep.faults.add(LOOKUP, reply={"published_volumes": []})
     environment.start_node_info()
 

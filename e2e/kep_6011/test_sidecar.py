@@ -66,7 +66,7 @@ def test_rotated_token_is_reloaded(kep, environment, cluster):
     node.wait_for_count(kep.name, 3)
 
 
-def test_expired_watch_is_recovered_with_the_changes_that_it_missed(environment, cluster):
+def test_informer_reports_a_deletion_missed_while_its_watch_was_expired(environment, cluster):
     environment.namespace.create(csi_driver(environment.driver_name))
     deletions = asyncio.Queue()
 
@@ -123,7 +123,7 @@ def test_attach_error_refreshes_the_volume_limit_without_the_csi_proxy(kep, envi
     node.wait_for_count(kep.name, 0)
 
 
-def test_metrics_count_lookups_by_status_code(kep, environment):
+def test_metrics_count_controller_get_node_info_calls_by_status_code(kep, environment):
     kep.faults.add("ControllerGetNodeInfo", code="NOT_FOUND", times=1)
     sidecar = environment.start_node_info(["--http-endpoint=127.0.0.1:0"])
     kep.node()
