@@ -103,8 +103,8 @@ def _name_warnings(session: StorySession, verb: str, written: Any, *, has_start:
                 name = quoted(reference.value)
                 warnings.append(f"{where}: only the newest {reference.kind} named {name} matches")
         elif verb not in (*_FAULT_VERBS, *_COUNTING_VERBS, "add_instance"):
-            # Call `problem` even if its result is unused. It records that the resource exists, so
-            # later steps get no warning about the ID if this step removes the resource.
+            # Call `names.problem` even if its result is unused, because it remembers the IDs that
+            # exist. If this step removes the resource, later steps get no warning about its ID.
             problem = session.names.problem(reference)
             if problem and (verb == "release" or verb.startswith("list_")):
                 warnings.append(f"{where}: {problem}")

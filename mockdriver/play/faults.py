@@ -42,7 +42,7 @@ class StoryFaults:
         self._by_name: dict[str, _Fault] = {}
         self._installed: dict[str, _Fault] = {}
         self._written: dict[tuple[str, Reference], str] = {}
-        """Maps a fault's name and an ID in that fault to the CSI name that the ID replaced."""
+        """The CSI names that were replaced with IDs in faults, keyed by (fault name, ID)."""
 
     def watch_scenario(self, loaded: PlayableScenario) -> None:
         """Start tracking the faults that the scenario file defines.
@@ -117,7 +117,7 @@ class StoryFaults:
     def _is_only_one_named(self, name: str) -> bool:
         """Return True unless an earlier fault with this name has fired.
 
-        The journal identifies faults by name, so it cannot tell two such faults apart.
+        The journal records only a fault's name, so its entries could belong to that earlier fault.
         """
         return not any(item.name == name and item.has_fired for item in self._all)
 

@@ -28,9 +28,9 @@ _STORY_VOLUME = re.compile(r"story-volume-([0-9]{1,9})")
 class StorySession:
     """Connects a reference CO to a story's target server.
 
-    From `__enter__` to `__exit__`, the story counts as active work (see `Runtime.working`). A
-    virtual clock therefore advances only while a step waits for calls that are all waiting for the
-    clock. Each background step runs on a separate thread and also counts as active work.
+    From `__enter__` to `__exit__`, the story counts as active work (see `Runtime.working`). So does
+    each background step, which runs on a separate thread. A virtual clock therefore skips ahead
+    only when the story, its background steps and all of their calls are blocked.
     """
 
     def __init__(self, target: StoryTarget, file: str = "scenario") -> None:
@@ -43,7 +43,7 @@ class StorySession:
         self.faults = StoryFaults(self.control, self.names)
         self.cloud_resets = 0
         self._marks: dict[str, int] = {}
-        """By step name, the journal sequence number of the latest call when that step ended."""
+        """Maps a step's name to the journal's latest sequence number at the end of that step."""
         self._cleared_through = 0
         self._last_volume_number = 0
         self._clients: dict[str | None, CsiClient] = {}
@@ -101,9 +101,9 @@ class StorySession:
     def missing_evidence(self, name: str) -> str:
         """Explain why the calls since a named step are unknown, or return an empty string.
 
-        They are unknown if the journal was cleared since. The server cannot always detect that:
-        a step that ran before the first call has the sequence number 0, and the server reads the
-        filter `after: 0` as no lower bound.
+        The calls are unknown if clearing the journal removed some of them. The server cannot always
+        detect that: a step that ran before the first call has the sequence number 0, and the server
+        reads the filter `after: 0` as no lower bound.
         """
         if self._marks[name] < self._cleared_through:
             return f"the calls after step {quoted(name)} are unknown: the journal was cleared"

@@ -42,7 +42,7 @@ _POLL_INTERVAL_SECONDS = 0.02
 """The interval for polling a remote server's calls in flight."""
 
 _POLL_TIMEOUT_SECONDS = 5.0
-"""When to stop polling a remote server, on which other clients can keep calls in flight forever."""
+"""The time limit for polling a remote server. Other clients may keep calls in flight forever."""
 
 
 class MissingEndpoint(Exception):
