@@ -113,7 +113,10 @@ class ServiceAccountTokens(Authenticator):
             raise PermissionDenied(f"the token is not valid for node {quoted(node)}")
 
     def _review(self, token: str, period: float) -> str | None:
-        """Return the node that the token is bound to, or None before Kubernetes 1.30."""
+        """Verify a token with a TokenReview, and return the node that the token is bound to.
+
+        Returns None if the token names no node, as is the case before Kubernetes 1.30.
+        """
         review = {
             "apiVersion": "authentication.k8s.io/v1",
             "kind": "TokenReview",

@@ -40,8 +40,9 @@ class DataGuard:
     def claim(self, id: str, has_data: Callable[[], bool]) -> str:
         """Record that a volume stores data on this node, and return its ownership token.
 
-        `has_data` asks the agent whether it already has data under this volume ID. It is called
-        only for an older agent, which would not notice that the data belongs to another volume.
+        `has_data` asks the agent whether the node already has data under this volume ID. Such data
+        may belong to an earlier volume with the same ID. Current agents detect that themselves, so
+        `has_data` is called only for an agent from an older release.
         """
         if self._shared is not None:
             return self._shared.acquire(id)

@@ -31,8 +31,8 @@ SERVICE = pb.DESCRIPTOR.services_by_name["Agents"].full_name
 
 BUSY_CALLS = 500
 CALLS_PER_NODE_WHEN_BUSY = 8
-"""The limit on one node's calls in flight while all nodes together have at least BUSY_CALLS. Each
-relayed call occupies a thread, so a stuck node could otherwise take the whole pool."""
+"""The per-node limit on calls in flight. It applies only while the total for all nodes is at least
+BUSY_CALLS. Each relayed call occupies a thread, so a stuck node could otherwise fill the pool."""
 
 _DELETIONS_PER_RESPONSE = 1_000
 
