@@ -27,7 +27,8 @@ class Resolved(NamedTuple):
 def resolve(store: Store, name: str | None) -> Resolved:
     """Derive an instance type from its name and the provider's rules, unless the cloud has it."""
     profile = provider(store.region.provider)
-    # A catalog type that is missing from the cloud was removed on purpose.
+    # The cloud starts with every type that the provider file lists. If one of those is missing, a
+    # user removed it, so do not add it again.
     if name is None or name in store.instance_types or name in profile.cloud.instance_types:
         return Resolved()
     if profile.type_by_rule(name) is not None:

@@ -49,8 +49,9 @@ def read_scenario(
 
     Cross-references are checked only once all keys and values are valid.
 
-    A large cloud is slow to build. Before building one, this calls `check_story` to add the story's
-    errors to the report, and raises ScenarioErrors if the report then has any errors.
+    A large cloud is slow to build, so errors in the rest of the file are reported first. For such a
+    cloud, this calls `check_story`, which adds the story's errors to the report. If the report then
+    has any errors, this raises ScenarioErrors without building the cloud.
     """
     model = report.validate(ScenarioModel, report.document.data, ())
     if model is None:

@@ -94,8 +94,8 @@ class Provider(Model):
     ) -> InstanceTypeModel:
         """Return the provider's instance type with a scenario's `overrides` applied.
 
-        `instance_rules` derive limits from the name if the catalog gives no `slots` for it. They do
-        not apply to a type that is outside the catalog and that the scenario defines itself.
+        `instance_rules` derive the limits from the name in two cases: the provider file lists the
+        type without `slots`, or neither the provider file nor the scenario defines the type.
         """
         base = self.cloud.instance_types.get(name)
         uses_rules = overrides is None if base is None else "slots" not in base.model_fields_set
