@@ -54,8 +54,8 @@ FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS = 2.0, 60.0
 again. It doubles with each failure."""
 
 ATTEMPT_SECONDS = 150.0
-"""How long to keep the socket once a kubelet starts to retry a registration on its own. This
-exceeds the two-minute timeout of the kubelet's NodeGetInfo call."""
+"""How long to postpone recreating the socket when a kubelet retries a failed registration on its
+own. This exceeds the two-minute timeout of the kubelet's NodeGetInfo call."""
 
 _GRACE_SECONDS = 1.0
 """The shutdown grace period for registration calls, which never block."""
@@ -217,7 +217,10 @@ class RegistrationSocket:
     def __init__(
         self, server: PluginServer, registration: Registration, clock: Runtime | None = None
     ) -> None:
-        """Retries use `clock`, or else real time, because tests can stop the server's clock."""
+        """`clock` times the retries, and defaults to real time.
+
+        The server's clock is not used, because tests can stop it.
+        """
         self.path = registration.path
         self._registration = registration
         self._server = server
@@ -285,8 +288,8 @@ def hidden_name(path: Path, generation: int) -> Path:
     """Return the temporary name that gRPC binds before the socket is renamed to `path`.
 
     The kubelet ignores names that start with a dot, so it does not connect before the rename. The
-    generation number gives a recreated socket a different name from its predecessor, whose path
-    gRPC unlinks on shutdown.
+    `generation` number gives a recreated socket a different temporary name. Otherwise, gRPC could
+    remove the new socket, because the previous server unlinks its own name when it stops.
     """
     return path.with_name(f".{generation % 10}{path.name[2:]}")
 

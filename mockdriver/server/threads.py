@@ -157,7 +157,7 @@ class ServerThreads:
         """Start one thread per pool, in case none can be started later."""
         for pool in self._pools:
             pool.start_thread()
-        # A thread stays busy briefly after its response, so back-to-back calls need a second
+        # A thread stays busy briefly after it sends a response, so back-to-back calls need a second
         # thread.
         for pool in (self.control, self.identity, self.health):
             pool.start_thread()
