@@ -56,7 +56,8 @@ class Attachments(Informer):
         with self._records.recording(node) as managed:
             yield managed
             await self._wait_for(self.caught_up)
-            async with self._updating:  # an event may still be waiting for its PersistentVolume
+            # Wait for `updated`, which may still be fetching a new attachment's PersistentVolume.
+            async with self._updating:
                 if self.interruptions != interruptions or not self.synced.is_set():
                     raise StaleSnapshot("the VolumeAttachment watch was interrupted")
         if _IN_TREE in managed:

@@ -28,8 +28,8 @@ _GO_CODE_NAMES = {code: code.name.title().replace("_", "") for code in grpc.Stat
 }
 
 SIZE_LIMITS = {
-    # Error messages travel as metadata. Above its limit, which is 8 KiB by default, grpcio replaces
-    # their status with RESOURCE_EXHAUSTED. 16 MiB is grpc-go's limit.
+    # gRPC sends an error message as metadata. If the metadata exceeds this limit (8 KiB by
+    # default), grpcio replaces the error with RESOURCE_EXHAUSTED. 16 MiB is grpc-go's limit.
     "grpc.max_metadata_size": 16 << 20,
     "grpc.max_receive_message_length": -1,
 }

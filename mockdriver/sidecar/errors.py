@@ -1,4 +1,7 @@
-"""The sidecar's errors. A lookup gets a node's info from the driver and updates its CSINode."""
+"""The sidecar's errors.
+
+A "lookup" is one attempt to call ControllerGetNodeInfo for a node and update the node's CSINode.
+"""
 
 from __future__ import annotations
 

@@ -32,8 +32,9 @@ class Reconciler:
         self._attachments = attachments
         self._events = events
         self.snapshots: dict[str, Json] = {}
-        """CSINodes with a pending registration, by node name, as the watch delivered them. Each
-        saves the first attempt a GET request. A retry reads the CSINode from the API server."""
+        """CSINodes with a pending registration, by node name, as the watch delivered them. The
+        first `reconcile` of a node uses this copy to avoid a GET request. A retry reads the CSINode
+        from the API server."""
 
     async def reconcile(self, node: str, *, refresh: bool) -> None:
         """Complete a pending registration or, with `refresh`, update a completed one.
