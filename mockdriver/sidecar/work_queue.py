@@ -83,9 +83,10 @@ class WorkQueue:
             self._enqueue(node)
 
     async def refresh_now(self, name: str) -> None:
-        """Refresh a node without queueing, and return after a lookup that started after this call.
+        """Look up a node now, bypassing the queue, and wait for the lookup to finish.
 
-        Concurrent callers for the same node share that lookup. Does nothing if refreshes are
+        A lookup that is already in flight does not count, because its result may be stale. Callers
+        that are waiting for the same node share the next lookup. Does nothing if refreshes are
         disabled or the node is unknown.
         """
         if self._period and (node := self._nodes.get(name)):
@@ -136,7 +137,7 @@ class WorkQueue:
             self.request_refresh(node.name)
 
     def _schedule_refresh(self, node: _Node, earliest: float, latest: float) -> None:
-        """Refresh the node after a random delay between `earliest` and `latest` periods."""
+        """Refresh the node after a random delay, bounded in multiples of the update period."""
         node.cancel_timer()
         if self._period:
             delay = self._period * self._random.uniform(earliest, latest)

@@ -227,7 +227,7 @@ class ServerState:
     ) -> None:
         """Replace the cloud and the mount tables.
 
-        Nodes that have joined get their instances back, except for the nodes in `gone`.
+        Recreates the instance of each node that was passed to `join`, unless it is in `gone`.
         """
         with self.driver.origins.discarding():
             self.cloud.restore(cloud)

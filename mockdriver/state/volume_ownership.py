@@ -86,7 +86,9 @@ class VolumeClaim:
                     plural(len(unknown), "volume"),
                 )
                 self._discard(unknown)
-            else:  # With --seed, new volumes would get the same IDs and inherit the data.
+            else:
+                # Move the old data aside. Otherwise, with --seed, new volumes would get the same
+                # IDs and inherit it.
                 message = "moved %s of an earlier server without --state to %s"
                 _log.warning(
                     message,

@@ -49,7 +49,7 @@ FAULT_VERBS = ("add_fault", "create_fault", "hold")
 _STEP_KEYS = by_fold((*VERBS, "name", "expect"))
 
 _MANY_ALIASES = 1_000
-"""The number of steps repeated through YAML aliases above which a story is validated twice.
+"""If YAML aliases repeat more than this many steps, the story is validated in two passes.
 
 The first pass skips the repeats, so that errors are reported quickly.
 """

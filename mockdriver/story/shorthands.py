@@ -29,7 +29,7 @@ MULTIPLIERS: Mapping[str, tuple[str, ...]] = {
     "add_network_interface": ("count",),
     "remove_network_interface": ("count",),
 }
-"""By verb, the count arguments that expand into that many IDs, or into several requests."""
+"""The arguments of each verb that accept a count, which expands into IDs or repeated requests."""
 
 _Count = Annotated[int, Integer(0, MAX_COUNT)]
 _Arguments = dict[str, Any]

@@ -14,7 +14,7 @@ GRACE_SECONDS = 1.0
 NODE_SOCKETS = "nodes"
 CONTROL_SOCKET = "control.sock"
 READY_FILE = "ready.json"
-"""These three paths are relative to the driver's temporary directory."""
+"""NODE_SOCKETS, CONTROL_SOCKET and READY_FILE are relative to the driver's temporary directory."""
 
 Scenario = str | Path | Mapping[str, object]
 """The name of a built-in scenario, a path, a YAML string or a dict."""

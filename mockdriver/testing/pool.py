@@ -35,7 +35,8 @@ class Pool:
         return driver
 
     def _reuse_or_start(self, source: ScenarioSource, options: ServeOptions) -> Driver:
-        # A process selects its nodes from the scenario at startup, and cannot change them later.
+        # These options can select nodes from the scenario, which a process does only at startup.
+        # A driver that was started with one of them can be reused only for the same scenario.
         serves_nodes = options.keys() & {"nodes", "node", "serve_options"}
         for driver in reversed(self._idle):
             if driver._options == options and (not serves_nodes or driver._source == source):

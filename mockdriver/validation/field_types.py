@@ -226,7 +226,7 @@ def format_transition(transition: Transition) -> str:
 
 
 def format_wait(transition: Transition) -> str:
-    """Format a transition without the word `after`."""
+    """Describe what a transition waits for, such as "30s", "2 reads" or "held"."""
     if transition.held:
         return "held"
     if transition.after_reads:

@@ -66,8 +66,9 @@ def restart(driver):
     return reset(driver, driver.restart)
 
 
-# Each function sets up a situation and returns the filter conditions to use. Its value is the
-# expected outcome of asserting that the call happened (PRESENT), and that it did not (ABSENT).
+# Each key is a function that sets up a situation and returns the filter conditions to use. Each
+# value is a pair of expected outcomes: first for asserting that the call happened (PRESENT), then
+# for asserting that it did not (ABSENT).
 SITUATIONS = {
     empty: ("fails", "passes"),
     misspelled: ("fails", "warns"),
