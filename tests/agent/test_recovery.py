@@ -158,7 +158,7 @@ def test_agent_detects_an_unresponsive_controller(cluster):
 
 
 @pytest.mark.slow
-def test_one_node_cannot_occupy_all_threads(cluster):
+def test_one_node_cannot_occupy_all_controller_threads(cluster):
     cluster.start()
     node = cluster.agent("a")
     with cluster.control.faults.hold("NodeGetInfo", node_id="a") as held:

@@ -58,7 +58,7 @@ def test_data_survives_restarts_of_the_agent_and_the_pod(cluster, kind):
     assert cluster.warnings() == []
 
 
-def test_space_is_reclaimed_on_a_node_that_was_down(cluster, tmp_path):
+def test_volume_deleted_while_its_node_is_down_is_removed_when_the_node_returns(cluster, tmp_path):
     cluster.start("--state", tmp_path / "state.db")
     node, deleted, remaining = local_agent(cluster, "a"), cluster.create("1"), cluster.create("2")
     for volume in (deleted, remaining):

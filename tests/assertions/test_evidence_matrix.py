@@ -137,7 +137,7 @@ def in_mode(outcome, strict):
 
 
 @pytest.mark.parametrize("situation", SITUATIONS)
-def test_call_assertions(driver, situation):
+def test_call_assertions_fail_or_warn_when_the_journal_cannot_prove_them(driver, situation):
     driver.reset()
     conditions = situation(driver)
     commands = (
@@ -176,7 +176,9 @@ def test_call_assertions(driver, situation):
         (restart, "warns", "fails"),
     ],
 )
-def test_verdicts(driver, situation, rules, leaks):
+def test_spec_and_leak_checks_pass_after_a_journal_overflow_but_warn_or_fail_without_calls(
+    driver, situation, rules, leaks
+):
     driver.reset()
     after = situation(driver)
 
@@ -192,18 +194,18 @@ def test_verdicts(driver, situation, rules, leaks):
 @pytest.mark.parametrize(
     "command", ["verify preset=kubernets", "verify ignore=", "leaks after=", "leaks ignore=disk"]
 )
-def test_invalid_verdict_option_is_rejected(driver, command):
+def test_invalid_verify_or_leaks_option_is_a_usage_error(driver, command):
     assert ctl(*command.split(), "--endpoint", driver.endpoint).exit_code == 2
 
 
-def test_preset_reaches_the_server(driver):
+def test_verify_rules_sends_its_preset_to_the_server(driver):
     driver.verify_rules(preset="kubernetes")
     with pytest.raises(ControlError, match='did you mean "kubernetes"'):
         driver.verify_rules(preset="kubernets")
 
 
 @pytest.mark.parametrize("discard", ["reset", "restart"])
-def test_discarded_fault_has_no_counters(discard):
+def test_fault_handle_raises_after_a_reset_or_restart_discards_the_fault(discard):
     with start() as driver, ControlClient(driver.endpoint) as client:
         held = client.faults.hold("Probe")
         getattr(driver, discard)()
@@ -219,7 +221,7 @@ def test_discarded_fault_has_no_counters(discard):
         assert newer.acted == 0
 
 
-def test_overflowed_journal_still_proves_lower_bounds(driver):
+def test_retained_calls_can_be_queried_after_the_journal_overflows(driver):
     driver.reset()
     overflow(driver)
     probes = driver.calls("Probe")
@@ -231,12 +233,12 @@ def test_overflowed_journal_still_proves_lower_bounds(driver):
     assert driver.calls("Probe", after=probes.last().sequence).count == 0
 
 
-def test_comparing_a_query_with_a_list_is_an_error(driver):
+def test_comparing_a_call_query_with_a_list_raises_type_error(driver):
     with pytest.raises(TypeError, match=r"use \.count or \.list"):
         assert driver.calls("Probe") != []
 
 
-def test_iteration_returns_every_call(mockdriver):
+def test_iterating_over_a_call_query_returns_more_than_1000_calls(mockdriver):
     for _ in range(1005):
         mockdriver.csi.identity.Probe()
     newest = mockdriver.mark()

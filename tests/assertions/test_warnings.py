@@ -70,7 +70,7 @@ def test_strict_mode_fails_tests_with_warnings(pytester, monkeypatch, setting):
     result.stdout.fnmatch_lines(["FAILED *test_misspelled*", "ERROR *test_unfired*"])
 
 
-def test_program_prints_each_warning_once_to_stderr():
+def test_warnings_outside_pytest_are_printed_once_to_stderr():
     program = (
         "from mockdriver.testing import start\n"
         "with start() as driver:\n"
@@ -87,7 +87,7 @@ def test_program_prints_each_warning_once_to_stderr():
     ]
 
 
-def test_strict_driver_reports_a_fault_from_before_a_restart_and_stops():
+def test_strict_driver_stops_and_raises_for_an_unfired_fault_added_before_a_restart():
     driver = start(strict=True)
     driver.fail("Probe", code="ABORTED")
     driver.restart()
@@ -98,7 +98,7 @@ def test_strict_driver_reports_a_fault_from_before_a_restart_and_stops():
     assert not driver.is_running
 
 
-def test_unfired_faults_are_tracked_across_changes():
+def test_unfired_faults_are_tracked_across_load_and_restore():
     faults = engine(fault("old-scenario", code="ABORTED"))
     faults.load([fault("fires", code="ABORTED", times=1)])
     initial = faults.snapshot()
@@ -116,7 +116,7 @@ def test_unfired_faults_are_tracked_across_changes():
     assert faults.check_unfired(added_only=True) == []
 
 
-def test_ctl_warns_about_faults(mockdriver):
+def test_ctl_warns_about_ignored_fault_fields_and_unfired_faults(mockdriver):
     def run(command):
         return ctl("--endpoint", mockdriver.endpoint, *command.split())
 
@@ -138,7 +138,7 @@ def test_ctl_call_help_describes_the_rpc():
     assert "  slots=" not in ctl("call", "--help", "AddInstance").stdout
 
 
-def test_leaks_and_mounts(mockdriver, tmp_path):
+def test_staged_volume_is_listed_as_a_mount_and_reported_as_a_leak(mockdriver, tmp_path):
     def run(*command):
         return ctl("--endpoint", mockdriver.endpoint, *command)
 
@@ -166,7 +166,7 @@ def test_leaks_and_mounts(mockdriver, tmp_path):
     mockdriver.expect_no_leaks(after=int(mark), ignore=["attachment", "mount"])
 
 
-def test_dashboard_url(mockdriver):
+def test_dashboard_url_requires_the_dashboard_option(mockdriver):
     with start(dashboard=True) as driver:
         assert driver.dashboard_url.startswith("http://127.0.0.1:")
     with pytest.raises(LookupError, match="dashboard=True"):

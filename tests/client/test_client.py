@@ -125,7 +125,7 @@ def test_control_error_has_the_status_code_and_error_name(
         assert str(error) == "Attach: RESOURCE_EXHAUSTED: SlotsExhausted: full"
 
 
-def test_deadline_includes_the_requested_wait(fake: FakeControl) -> None:
+def test_rpc_deadline_is_extended_by_the_time_that_the_rpc_may_wait(fake: FakeControl) -> None:
     with ControlClient(fake.path, deadline_seconds=7) as client:
         client.clock.GetClock()
         client.clock.GetClock.within(2)()
@@ -210,7 +210,7 @@ def test_status_code_accepts_the_go_spelling(status: str) -> None:
     assert code_name(code(go_spelling)) == status
 
 
-def test_api_name_type_lists_every_cloud_api() -> None:
+def test_api_name_literal_lists_every_cloud_api() -> None:
     assert get_args(ApiName) == API_NAMES
 
 
@@ -284,7 +284,7 @@ def test_call_formats_as_one_line(changes: dict[str, Any], suffix: str) -> None:
     assert str(Call(changed)) == f"{line}  [warning: risky]"
 
 
-def test_unmet_expectation_shows_the_problem_and_nearest_calls(
+def test_unmet_expectation_shows_the_problem_and_the_closest_matching_calls(
     client: ControlClient, fake: FakeControl
 ) -> None:
     fake.responses["ExpectCalls"] = journal_pb2.ExpectCallsResponse(

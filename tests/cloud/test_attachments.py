@@ -52,7 +52,7 @@ def test_attachment_keeps_its_number_across_states() -> None:
 # -------------------------------------------------------------------------------------- adoption
 
 
-def test_api_attach_adopts_an_untagged_attachment(region: SmallRegion) -> None:
+def test_api_attach_reuses_and_tags_an_out_of_band_attachment(region: SmallRegion) -> None:
     region.add_disk("vol")
     manual = region.operator.attach("vol", "i-1")
     adopted = region.api.attach("vol", "i-1", region.caller, tags=CO_TAGS)

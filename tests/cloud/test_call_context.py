@@ -62,7 +62,7 @@ def test_sleep_until_a_past_time_returns_immediately() -> None:
 # ------------------------------------------------------------------------------------ peer callback
 
 
-def test_peer_callback_is_registered_once_on_the_first_wait() -> None:
+def test_grpc_cancellation_callback_is_registered_once_on_the_first_wait() -> None:
     runtime, peer = VirtualRuntime(), Peer()
     caller = CallContext(runtime, peer)
     assert peer.callbacks == []

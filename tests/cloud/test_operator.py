@@ -118,7 +118,7 @@ def test_attachment_stays_in_a_manually_set_state_until_released(state: Attachme
     assert region.states() == ({} if removed else {"vol": "attached"})
 
 
-def test_repeated_detach_keeps_waiting_unless_immediately_is_set() -> None:
+def test_repeated_detach_leaves_the_disk_detaching_unless_immediately_is_set() -> None:
     region = SmallRegion(detach=HELD)
     region.add_instance("i-1")
     region.operator.attach(region.add_disk("vol"), "i-1")
@@ -147,7 +147,7 @@ def test_failed_attach_rolls_back_the_disk_it_created(region: SmallRegion) -> No
     assert not region.operator.has_disk("new-1")
 
 
-def test_adopted_attachment_keeps_its_operator_tags(region: SmallRegion) -> None:
+def test_publish_keeps_the_tags_of_an_out_of_band_attachment(region: SmallRegion) -> None:
     region.operator.attach(region.add_disk("vol"), "i-1", tags={"owner": "me"})
     assert region.publish("vol").tags == {**CO_TAGS, "owner": "me"}
 

@@ -71,7 +71,7 @@ def test_devices_over_the_limit_are_printed_after_the_slot_map(
 # ------------------------------------------------------------------------------------- generic view
 
 
-def test_generic_view_prints_fields_and_tables(fake: FakeControl) -> None:
+def test_call_command_prints_any_response_as_fields_and_tables(fake: FakeControl) -> None:
     fault = faults_pb2.Fault(name="f", rpc="Probe", times=2, request={"a": "b"}, matched=3)
     fake.responses["GetFault"] = fault
     fake.responses["ListFaults"] = faults_pb2.ListFaultsResponse(

@@ -107,7 +107,7 @@ def test_release_reports_whether_later_calls_are_held(server, setting, notice):
     assert released.stderr.splitlines()[:1] == notice
 
 
-def test_faults_lists_state_and_counters(server):
+def test_faults_command_lists_each_faults_state_and_counters(server):
     assert run_ok(server, "faults").stderr == "no faults\n"
     run_ok(server, "fail", "Probe", "name=once", "delay=1ms", "times=1")
     run_ok(server, "fail", "attach", "name=busy", "error=Throttled")
@@ -122,7 +122,7 @@ def test_faults_lists_state_and_counters(server):
     ]
 
 
-def test_volumes_lists_csi_names_and_attachments(server):
+def test_volumes_command_lists_csi_names_and_attachments(server):
     capability = 'volume_capabilities={"mount": {}, "access_mode": {"mode": 1}}'
     size = f"capacity_range.required_bytes={3 * 2**30}"
     created = run_ok(server, "call", "CreateVolume", "pvc-1", capability, size, "-o", "json")

@@ -180,7 +180,7 @@ def test_ctl_and_scenario_create_the_same_resources():
         (["0x10", "tags.a=10Gi", "zone=yes"], {"id": "0x10", "tags": {"a": "10Gi"}, "zone": "yes"}),
     ],
 )
-def test_ctl_keeps_protobuf_json_forms_and_strings(args, expected):
+def test_ctl_accepts_protobuf_json_values_and_leaves_strings_unchanged(args, expected):
     method = RPCS["Cloud.AddDisk"]
 
     assert requests.read(method, args) == method.request_type(**expected)
