@@ -17,8 +17,8 @@ if TYPE_CHECKING:
 def rpc_module(descriptors: FileDescriptorSet, files: list[str], prefix: str) -> str:
     """Return the source of a module with one typed client class per service in `files`.
 
-    `prefix` is prepended to the names in `files` to form their import paths. It is their package
-    directory if protoc was given only the file names, without a directory.
+    `prefix` is prepended to each name in `files` to form its import path. If protoc was given bare
+    file names, pass the directory of the Python package that holds the generated modules.
     """
     modules = {
         f".{file.package}.{message.name}": (prefix if file.name in files else "")

@@ -108,9 +108,9 @@ def main(command_of: Callable[[str], list[str]] = lambda name: [str(BINARIES / n
         }
         with tempfile.TemporaryDirectory() as release:
             if extract_first_release(Path(release)):
-                # The Dockerfile copies all of requirements/ before it runs pip, but does not use
-                # dev.lock. Copying the current dev.lock lets this build reuse the cached pip
-                # layers.
+                # The Dockerfile copies all of requirements/, so a different dev.lock would
+                # invalidate the cached pip layers. The image does not use dev.lock, so replace
+                # the release's copy with the current one.
                 shutil.copy(ROOT / "requirements/dev.lock", Path(release, "requirements"))
                 file = Path(release, "Dockerfile").read_text(encoding="utf-8")
                 built[FIRST_RELEASE_DRIVER] = _build(FIRST_RELEASE_DRIVER, Path(release), file)
@@ -123,7 +123,7 @@ def main(command_of: Callable[[str], list[str]] = lambda name: [str(BINARIES / n
 
 
 def extract_first_release(directory: Path) -> bool:
-    """Write the files of FIRST_RELEASE to a directory. Return False without the git history."""
+    """Extract commit FIRST_RELEASE into `directory`. Return False if git lacks that commit."""
     if shutil.which("git") is None:
         return False
     command = ["git", "archive", FIRST_RELEASE]
@@ -208,7 +208,7 @@ def _unpack(built: dict[str, str], aliases: dict[str, str]) -> None:
             # Export as docker-archive, which unlike an OCI layout does not compress the layers.
             _buildah("push", "--quiet", image, f"docker-archive:{archives}/{number}.tar:{image}")
         _write_stamp(UNPACKED, "")
-        # No stamp means a first import or an interrupted one, so start from an empty directory.
+        # No completed import is recorded. Remove anything that an interrupted one left behind.
         if not previous:
             shutil.rmtree(UNPACKED, ignore_errors=True)
         unshare = ("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")

@@ -199,8 +199,8 @@ def test_wait_discards_stale_running_calls_after_missing_events(
     def make_calls() -> None:
         recorder.call()
         recorder.call()
-        # The waiter falls too far behind to read this event, and the journal has already dropped
-        # `first`. The waiter must still stop counting it as running.
+        # The waiter is too far behind to see `first` end, and the journal has already dropped
+        # that call. The waiter must still stop counting `first` as running.
         recorder.end(first)
         recorder.begin(b"", "Probe")
 

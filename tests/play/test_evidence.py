@@ -90,9 +90,9 @@ LOWER_BOUNDS = [
 @pytest.mark.parametrize("event", EVENTS)
 def test_assertions_do_not_pass_wrongly_after_the_journal_loses_a_call(verdicts, event):
     starts_window = event not in ("overflow", "restart")
-    # Clearing the calls, a reset, a load and a restart that loses state each start a new window:
-    # the range of calls that assertions check by default. All but `clear` also remove the volume
-    # `data`, so a filter that names it causes a warning.
+    # The window is the range of calls that assertions check by default. A new one starts when the
+    # journal is cleared, on a reset, on a scenario load, and on a restart that loses state. The
+    # last three also remove the volume `data`, so a filter that names it causes a warning.
     in_new_window = "passes" if event == "clear" else "warns"
     expected = {
         **{item % f"{MATCH}, after: start": "fails" for item in UPPER_BOUNDS},

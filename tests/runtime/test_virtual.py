@@ -119,7 +119,7 @@ def test_waits_with_the_same_deadline_wake_at_the_same_time() -> None:
 
 
 def test_woken_thread_counts_as_active_before_it_runs() -> None:
-    """Otherwise the clock could skip ahead between `set` and the thread's wakeup."""
+    """The clock must not skip ahead between `event.set()` and the waiting thread's wakeup."""
     for _ in range(100):
         runtime = VirtualRuntime()
         event = runtime.event()
