@@ -31,7 +31,7 @@ def test_failed_publish_is_recorded_until_unpublish() -> None:
         - publish: {node: i-1, volume: vol-x}
           expect: {code: RESOURCE_EXHAUSTED}
         - unpublish: {node: i-1, volume: vol-1}
-        # An administrator attaches the same volume. It counts as CSI-managed after the attempt.
+        # An administrator attaches vol-x. The failed publish above makes it count as CSI-managed.
         - attach: {instance: i-1, disk: vol-x}
         - refresh: {node: i-1}
           expect: {published_volumes: [vol-boot, vol-2, vol-x], effective_limit: 2}
