@@ -49,7 +49,7 @@ def test_every_cloud_api_accepts_only_its_own_errors() -> None:
             assert bool(problems(cloud_api=api, error=error)) == (error not in CLOUD_ERRORS[api])
 
 
-def test_wildcard_targets_only_rpcs_that_have_all_the_fields() -> None:
+def test_wildcard_fault_targets_only_rpcs_that_have_every_field_in_its_conditions() -> None:
     assert targets(rpc="*") == set(rpcs())
     assert targets(rpc="Controller*Volume", request={"node_id": "i-1"}) == {
         "ControllerPublishVolume",

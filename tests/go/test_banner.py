@@ -125,7 +125,7 @@ def test_banner_has_a_command_for_an_empty_cloud(grpcurl: Path, serve: Serve) ->
     assert info["name"] == "empty.example.com"
 
 
-def test_banner_shows_the_traditional_flow_without_the_kep(grpcurl: Path, serve: Serve) -> None:
+def test_banner_shows_node_get_info_when_kep_6011_is_disabled(grpcurl: Path, serve: Serve) -> None:
     node_info, created, published = run_grpcurl_lines(serve("--scenario", "csi-sanity"), grpcurl)
 
     assert node_info["nodeId"] == "i-sanity"

@@ -55,7 +55,7 @@ def test_worked_example_gives_the_numbers_in_the_kep(client: GoClient) -> None:
     assert client.call("Controller/ControllerPublishVolume", publish(volumes[13], NODE)) == {}
 
 
-def test_lookup_lists_csi_and_out_of_band_volumes(client: GoClient) -> None:
+def test_controller_get_node_info_lists_csi_and_out_of_band_volumes(client: GoClient) -> None:
     response = client.call("Controller/ControllerGetNodeInfo", {"node_id": NODE})
 
     assert {volume["volumeId"] for volume in response["publishedVolumes"]} == {

@@ -58,7 +58,7 @@ def test_failed_call_count_expectation_reports_the_actual_count(
 # ----------------------------------------------------------------------------------------- nearest
 
 
-def test_nearest_calls_are_ranked_by_conditions_met_then_recency() -> None:
+def test_closest_matches_are_ranked_by_conditions_met_then_recency() -> None:
     recorder = SmallJournal()
     recorder.call(delete("vol-1"))
     recorder.fail("ABORTED", delete("vol-2"))
@@ -85,7 +85,7 @@ def test_exceeding_the_maximum_call_count_lists_the_matching_calls() -> None:
     assert verdict.problem.endswith("found 2; nearest: call 3, Probe OK; call 1, Probe OK")
 
 
-def test_closest_matches_exclude_calls_before_the_after_position() -> None:
+def test_closest_matches_exclude_calls_that_precede_the_filtered_range() -> None:
     recorder = journal_of("Probe", "DeleteVolume", "DeleteVolume")
     verdict = check_count(recorder.journal, CallFilter(rpc="Probe", after=2), at_least=1)
     assert nearest_sequences(verdict) == [3]
@@ -171,6 +171,6 @@ def test_missing_calls_error_mentions_dropped_calls() -> None:
     assert "found none (the journal dropped 2 older calls" in verdict.problem
 
 
-def test_expectation_ignores_calls_dropped_before_the_after_position() -> None:
+def test_expectation_ignores_dropped_calls_that_precede_the_filtered_range() -> None:
     recorder = journal_of(*["Probe"] * 5, capacity=3)
     assert check_count(recorder.journal, CallFilter(rpc="Probe", after=2), at_most=3).met

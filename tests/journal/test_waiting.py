@@ -89,7 +89,7 @@ def test_wait_returns_once_enough_calls_match(seed: int) -> None:
 
 @pytest.mark.parametrize(("arrived", "ended_at"), [(False, 3), (True, 0)])
 @pytest.mark.parametrize("seed", SEEDS)
-def test_wait_counts_calls_on_completion_unless_arrived_is_set(
+def test_wait_counts_a_call_when_it_ends_or_optionally_when_it_arrives(
     seed: int, arrived: bool, ended_at: float
 ) -> None:
     race = WaitRace(seed)

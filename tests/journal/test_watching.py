@@ -98,7 +98,7 @@ def test_watch_from_start_delivers_existing_calls_first_and_once() -> None:
         (CallFilter(code="!OK"), [(2, "ABORTED")]),
     ],
 )
-def test_watch_filter_applies_to_the_call_state_at_each_event(
+def test_watch_filter_is_evaluated_separately_when_a_call_arrives_and_ends(
     call_filter: CallFilter, expected: list[Summary]
 ) -> None:
     recorder = SmallJournal()

@@ -49,7 +49,7 @@ def test_lockfiles_satisfy_the_declared_requirements(pyproject: dict[str, Any]) 
     assert _not_satisfied(pyproject["dependency-groups"]["dev"], "dev") == []
 
 
-def test_lowest_lock_pins_the_minor_version_of_each_lower_bound(pyproject):
+def test_lowest_versions_lockfile_pins_the_minor_version_of_each_lower_bound(pyproject):
     project, locked = pyproject["project"], read_lock("lowest")
     for text in chain(project["dependencies"], *project["optional-dependencies"].values()):
         requirement = Requirement(text)

@@ -25,7 +25,7 @@ def test_initially_published_volumes_are_recorded() -> None:
     )
 
 
-def test_failed_publish_is_recorded_until_unpublish() -> None:
+def test_volume_counts_as_csi_managed_from_a_failed_publish_until_unpublish() -> None:
     assert_passes(
         """
         - publish: {node: i-1, volume: vol-x}

@@ -89,7 +89,7 @@ def test_node_info_always_uses_the_node_side_flow() -> None:
     """)
 
 
-def test_publish_creates_volumes_in_the_node_zone_before_counting_cloud_calls() -> None:
+def test_publish_step_creates_volumes_and_excludes_that_from_its_cloud_call_counts() -> None:
     assert_passes("""
         - publish: {node: i-2, count: 3}
           expect: {OK: 3, cloud_calls: {create_disk: 0, describe_disks: 0, attach: 3}}
@@ -240,7 +240,9 @@ def test_publish_continues_with_the_volumes_that_were_created() -> None:
     assert failures[3][0].startswith("1 volume could not be created: UNAVAILABLE: ")
 
 
-def test_missing_controller_endpoint_is_a_mismatch(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_step_fails_if_the_server_has_no_controller_endpoint(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     def no_controller(target: PrivateTarget) -> CsiClient:
         raise MissingEndpoint("no controller here")
 

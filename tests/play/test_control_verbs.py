@@ -107,7 +107,7 @@ def test_attach_and_detach_wait_for_the_transition_unless_wait_is_false() -> Non
 @pytest.mark.parametrize(
     ("transition", "condition"), [("held", "it is released"), ("after 3 reads", "it is read")]
 )
-def test_step_that_would_block_forever_is_a_mismatch(transition: str, condition: str) -> None:
+def test_step_that_would_block_forever_fails(transition: str, condition: str) -> None:
     steps = """
         - attach: {instance: i-2, disk: vol-spare}
         - detach: {instance: i-1, disk: vol-manual}
@@ -255,7 +255,7 @@ def test_faults_apply_in_order_and_can_be_cleared() -> None:
     )
 
 
-def test_control_api_errors_are_reported_as_mismatches() -> None:
+def test_control_api_error_fails_the_step_with_its_message() -> None:
     failures = mismatches(
         """
         - add_fault: {name: a, rpc: Probe, code: ABORTED}
@@ -284,7 +284,7 @@ def test_delay_fault_takes_no_real_time() -> None:
     )
 
 
-def test_exit_fault_fails_only_the_call_in_a_story() -> None:
+def test_exit_fault_in_a_story_fails_the_call_but_leaves_the_driver_running() -> None:
     assert_passes(
         """
         - add_fault: {rpc: ControllerGetNodeInfo, times: 1, exit: 1}

@@ -93,7 +93,7 @@ def test_all_mismatches_of_a_step_are_reported() -> None:
     }
 
 
-def test_failed_call_has_no_response_fields() -> None:
+def test_expecting_response_fields_of_a_failed_call_fails_the_step() -> None:
     steps = """
         - refresh: {node: i-none}
           expect: {code: NOT_FOUND, max_volumes_per_node: 0, effective_limit: null}

@@ -157,7 +157,7 @@ def test_node_without_a_socket_is_reached_through_the_socket_of_another_node() -
         assert failures(server, story) == []
 
 
-def test_missing_node_endpoint_is_a_mismatch(tmp_path: Path) -> None:
+def test_node_step_fails_if_the_server_has_no_node_endpoint(tmp_path: Path) -> None:
     story = load_story("- node_info: {node: i-1}\n- refresh: {node: i-1}", "instances: [{id: i-1}]")
     with serving("--role", "controller") as server:
         results = play_remotely(server, story)

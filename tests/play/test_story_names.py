@@ -88,7 +88,7 @@ def test_story_that_uses_names_in_place_of_ids_passes_in_strict_mode(name):
     assert {item.step.line: item.mismatches for item in steps if not item.passed} == {}
 
 
-def test_filter_warns_about_a_name_that_two_volumes_had():
+def test_filter_warns_if_a_volume_name_was_reused():
     never = "- calls: {rpc: DeleteVolume, request: {volume_id: data}, never: true}"
 
     [warning] = results(CREATE + DELETE + CREATE + never, strict=False)[-1].warnings

@@ -189,7 +189,7 @@ def test_advance_wakes_only_waits_whose_deadline_has_passed() -> None:
     assert runtime.now() == 10
 
 
-def test_settle_waits_for_other_work_without_moving_the_clock() -> None:
+def test_settle_waits_until_other_threads_block_and_does_not_move_the_clock() -> None:
     runtime = VirtualRuntime()
     log: list[tuple[str, float]] = []
 

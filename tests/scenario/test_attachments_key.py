@@ -97,7 +97,7 @@ def test_count_from_sets_the_first_instance_number() -> None:
     assert "count_from requires count" in line
 
 
-def test_explicit_zones_are_fixed_overrides_the_default_implied_by_zones() -> None:
+def test_zones_are_fixed_key_decides_whether_unlisted_zones_are_allowed() -> None:
     lines = ("zones: [a, b]", "zones_are_fixed: false", "instances: [{id: i-1, zone: c}]")
     cloud = cloud_of(*lines)
     assert cloud.zones() == ["a", "b", "c"]

@@ -114,7 +114,7 @@ def test_instances_created_with_count_are_spread_over_the_listed_zones():
         ScenarioDriver(zones=["a"], instances=[{"count": 2, "zones": ["a", "b"]}])
 
 
-def test_a_story_can_still_define_a_disk_type_that_the_provider_has():
+def test_add_disk_type_can_redefine_a_provider_disk_type_once():
     driver = ScenarioDriver(provider="gcp")
     assert driver.control("AddDiskType", name="pd-extreme", replicas=2).replicas == 2
     with pytest.raises(AlreadyExists):
@@ -128,7 +128,7 @@ def test_misspelled_instance_type_in_a_control_request_gets_a_suggestion(rpc, id
         driver.control(rpc, id=id, type="m5.xlrge")
 
 
-def test_change_instance_may_repeat_a_type_that_was_removed():
+def test_change_instance_accepts_the_current_type_even_after_its_removal():
     driver = ScenarioDriver(instance_types={"old": {}}, instances=[{"id": "i-1", "type": "old"}])
     driver.control("RemoveInstanceType", name="old", force=True)
     assert driver.control("ChangeInstance", id="i-1", type="old").type == "old"

@@ -52,7 +52,7 @@ def test_unquoted_placeholder_gets_a_helpful_error(instance, value):
     assert str(raised.value).endswith(f"in {value} as a mapping; put the whole value in quotes")
 
 
-def test_written_yaml_causes_no_warning():
+def test_yaml_writer_output_loads_without_a_warning():
     data = {"cloud": {"zones": ["a b", "none", "${X}"], "region": "nil", "default_zone": ""}}
 
     assert read_document(format_yaml(data), "file") == (data, ())

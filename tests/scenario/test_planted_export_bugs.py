@@ -54,7 +54,9 @@ def omit_zones(patch: pytest.MonkeyPatch) -> None:
         omit_zones,
     ],
 )
-def test_export_machine_detects_planted_bug(plant: Plant, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_export_round_trip_test_detects_planted_bug(
+    plant: Plant, monkeypatch: pytest.MonkeyPatch
+) -> None:
     plant(monkeypatch)
 
     def run_machine() -> None:

@@ -58,7 +58,7 @@ def test_user_keys_and_values_are_not_rewritten():
         ("release: {barrier: }", "release:"),
     ],
 )
-def test_step_spelling_is_equivalent_to_canonical_form(step, canonical):
+def test_alternative_step_syntax_parses_like_the_canonical_form(step, canonical):
     first, second = loads(f"{HEAD}story:\n- {step}\n- {canonical}").story
     assert (first.arguments, first.requests) == (second.arguments, second.requests)
 
@@ -102,7 +102,7 @@ story:
 """)
 
 
-def test_the_kep_field_name_works_in_expectations_overrides_and_filters():
+def test_published_volume_ids_alias_works_in_expectations_overrides_and_filters():
     assert not failures("""
 story:
 - {refresh: {node: i-1}, expect: {published_volume_ids: [d]}}

@@ -148,7 +148,7 @@ def test_expect_accepts_every_status_code_spelling(code: str) -> None:
     assert step.expect.code == "RESOURCE_EXHAUSTED"
 
 
-def test_null_in_expect_is_checked_only_for_effective_limit() -> None:
+def test_null_expectation_is_ignored_except_for_effective_limit() -> None:
     (step,) = steps_of("{refresh: {node: i}, expect: {effective_limit: , node_id: , OK: }}")
     assert step.expect.data() == {"effective_limit": None}
 

@@ -78,7 +78,7 @@ def test_node_without_credentials_never_calls_the_cloud(server, tmp_path):
     assert sum(api.calls for api in server.cloud.ListApis().apis) == 0
 
 
-def test_rule_history_survives_a_driver_restart_but_not_a_reset(server, tmp_path):
+def test_verify_rules_remembers_calls_across_a_driver_restart_but_not_a_reset(server, tmp_path):
     load(server)
     server.fail("ControllerPublishVolume", reply={"publish_context": {"device": "sdb"}})
     attach(server)
@@ -94,7 +94,7 @@ def test_rule_history_survives_a_driver_restart_but_not_a_reset(server, tmp_path
     server.verify_rules()
 
 
-def test_story_step_fails_after_a_violation():
+def test_verify_rules_step_fails_after_a_co_rule_violation():
     story = """
     scenario: s
     cloud: {instances: [{id: i-1, attached: [v]}]}

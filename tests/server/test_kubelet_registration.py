@@ -69,7 +69,7 @@ def registrations_for(
     return plan_registrations(plan, directory=directory, csi_socket=csi_socket, driver_name=DRIVER)
 
 
-def test_index_placeholder_supports_ids_that_exceed_the_socket_path_limit():
+def test_index_placeholder_keeps_socket_paths_short_for_long_node_ids():
     long_id = "projects/" + "p" * 120
     assert registrations_for(
         multi_node_plan(long_id, "i-2"), "/kubelet-{index}", "/csi/{index}.sock"

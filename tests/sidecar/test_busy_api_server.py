@@ -183,14 +183,14 @@ def test_forbidden_csinode_patch_is_not_retried_until_the_next_refresh(cluster):
         (httpx.ConnectError("refused"), 0.5),
     ],
 )
-def test_failed_watch_resumes_without_a_list(cluster, response, delay):
+def test_failed_watch_resumes_without_a_relist(cluster, response, delay):
     cluster.responses[WATCH] = [response]
     cluster.run(50)
     assert (cluster.times[WATCH], cluster.times[LIST]) == ([0, delay], [0])
 
 
 @pytest.mark.parametrize(("response", "delay"), [(failure(410), 0.5), (failure(504, "3"), 3)])
-def test_unusable_resource_version_causes_a_list(cluster, response, delay):
+def test_watch_with_an_unusable_resource_version_causes_a_relist(cluster, response, delay):
     cluster.responses[WATCH] = [response]
     cluster.run(50)
     assert cluster.times[LIST] == [0, delay]

@@ -268,7 +268,9 @@ def test_concurrently_added_label_is_not_overwritten(server, reconcile):
     assert (server.labels, server.drivers) == ({"zone": "b"}, None)
 
 
-def test_node_conflict_is_retried_without_another_lookup(server, plugin, reconcile):
+def test_conflicting_node_patch_is_retried_without_calling_the_driver_again(
+    server, plugin, reconcile
+):
     server.after_get[NODE] = {"status": {"phase": "Running"}}
     reconcile()
 
@@ -277,7 +279,7 @@ def test_node_conflict_is_retried_without_another_lookup(server, plugin, reconci
 
 
 @pytest.mark.parametrize(("status", "attempts"), [(409, 5), (403, 1), (404, 1), (500, 1)])
-def test_only_node_conflicts_are_retried_up_to_five_attempts(
+def test_node_patch_is_retried_only_on_conflict_and_for_at_most_five_attempts(
     server, events, reconcile, status, attempts
 ):
     server.patch_errors[NODE] = [status] * 10

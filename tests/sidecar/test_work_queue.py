@@ -44,14 +44,14 @@ def test_pending_registration_is_retried_with_capped_backoff(harness):
     assert harness.times == [0, 1, 3, 7, 15, 23]
 
 
-def test_conflict_repeats_the_lookup_without_backoff(harness):
+def test_stale_lookup_is_repeated_without_backoff(harness):
     harness.errors = [StaleSnapshot()]
     harness.track("a", pending=True)
     harness.run(1000)
     assert harness.times == [0, 0]
 
 
-def test_unregistered_node_is_not_retried(harness):
+def test_failed_lookup_is_not_retried_after_the_node_leaves_the_queue(harness):
     harness.errors, harness.latency = [LookupFailed()], 2
     harness.track("a", pending=True)
     harness.run(1)
