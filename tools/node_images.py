@@ -123,7 +123,7 @@ def main(command_of: Callable[[str], list[str]] = lambda name: [str(BINARIES / n
 
 
 def extract_first_release(directory: Path) -> bool:
-    """Extract commit FIRST_RELEASE into `directory`. Return False if git lacks that commit."""
+    """Extract commit FIRST_RELEASE. Return False if git or that commit is unavailable."""
     if shutil.which("git") is None:
         return False
     command = ["git", "archive", FIRST_RELEASE]
