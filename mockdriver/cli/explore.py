@@ -44,9 +44,10 @@ It also copies --strict, which takes no value.
 
 
 def _option(flag: str, *names: str, **settings: Any) -> Callable[[_Function], _Function]:
-    """Declare an option with its own variable, such as MOCKDRIVER_EXPLORE_ENDPOINT.
+    """Declare an option whose environment variable starts with MOCKDRIVER_EXPLORE_.
 
-    The prefix keeps a MOCKDRIVER_ENDPOINT that is set for ctl from selecting a shared driver.
+    With the usual prefix, a MOCKDRIVER_ENDPOINT that the user set for `ctl` would also set
+    --endpoint. `explore` would then inject faults into that server instead of starting its own.
     """
     variable = f"MOCKDRIVER_EXPLORE_{flag.removeprefix('--').replace('-', '_').upper()}"
     return click.option(flag, *names, envvar=variable, **settings)

@@ -157,7 +157,7 @@ _UNCHANGED_OPTIONS = {"--endpoint": "--endpoint=", "--output": "--output=", "-o"
 
 
 def translate(args: Sequence[str], current: Collection[str]) -> list[list[str]]:
-    """Return the commands that replace `args`, or no commands if `args` is not deprecated.
+    """Return the commands that replace `args`, or an empty list if `args` is not deprecated.
 
     `current` holds the names of the commands that `ctl` has today. Raises UsageError.
     """

@@ -153,7 +153,8 @@ def subcommand(
 _POSITIONAL_FIELDS = {"CreateFault": ("rpc",)}
 """The fields that positional arguments set, for RPCs that do not use the default order.
 
-By default, they set the request's scalar fields, except booleans, in declaration order.
+By default, positional arguments set the request's scalar fields, except booleans, in declaration
+order.
 """
 
 

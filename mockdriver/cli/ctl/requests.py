@@ -202,9 +202,10 @@ _RESOURCE_KINDS = {
     "type": "InstanceType",
     "volume_id": "Disk",
 }
-"""The kind of resource whose IDs complete a field, where the field's name is not the kind.
+"""Maps a field name to the kind of resource whose IDs the shell offers as the field's values.
 
-For example, `node_id` is completed from ListInstances. A plural name uses its singular's entry.
+For example, `node_id` is completed from ListInstances. A field that is named after its kind, such
+as `disk`, needs no entry. A plural name uses its singular's entry.
 """
 
 
