@@ -121,9 +121,9 @@ class Calls:
     def count(self) -> int:
         """The number of matching calls, including calls in flight.
 
-        If the journal has dropped calls, the count may be too low, so reading it warns. Checks that
-        the dropped calls could disprove (`==`, `<`, `<=` and `not`) then raise EvidenceMissing
-        instead of returning True.
+        If the journal has dropped calls, the count may be too low, so reading it warns. The checks
+        `==`, `<`, `<=` and `not` then raise EvidenceMissing instead of returning True, because the
+        real count may be higher.
         """
         response = self._count()
         problem = self._warn_if_incomplete(response.incomplete)
@@ -163,8 +163,8 @@ class Calls:
         if not reason:
             return ""
         self._warnings.report([self._problem(reason)])
-        # A query for calls in flight, or without a filter, asks what the journal holds now,
-        # so comparisons on its result remain valid.
+        # Comparisons remain valid for a query that has no filter or selects calls in flight. Such a
+        # query is about the journal's current contents, so dropped calls do not matter.
         if self._filter.code == "RUNNING" or not self._filter.ListFields():
             return ""
         return self._problem(reason)

@@ -22,7 +22,7 @@ _Function = TypeVar("_Function", bound=Callable[..., Any])
 
 
 def _adapted(rpc: str, method: Callable[..., Any]) -> Attribute:
-    """Return a deprecated method that calls `method` with the RPC named `rpc` and its arguments."""
+    """Return a deprecated method that calls `method(<the RPC named rpc>, *args, **kwargs)`."""
     return Attribute(f"{rpc}()", lambda service: partial(method, getattr(service, rpc)))
 
 
