@@ -62,7 +62,7 @@ class AttachChecks:
         report.skip(["unlisted"], "the volume was never listed")
 
     def _check_published(self, volume: Volume) -> frozenset[str]:
-        """Check the node's info after a publish, and return the IDs new to `published_volumes`."""
+        """Check the node's info after a publish. Return the new IDs in `published_volumes`."""
         report, show = self._report, self._show
         if (info := self._checks.lookup()) is None:
             report.skip(("same-volume-id", "listed", "limit-is-total"), "a lookup failed")

@@ -204,7 +204,8 @@ class DefaultChecks:
 
     def _compare_flows(self, node: NodeInfo, controller: NodeInfo) -> None:
         report, show = self._report, self._show
-        # The limits may differ: the node subtracts non-CSI disks, and the controller lists them.
+        # The limits may differ. NodeGetInfo subtracts non-CSI disks from the limit, whereas
+        # ControllerGetNodeInfo lists them in `published_volumes` for the CO to subtract.
         observed = f"the node reports {node.limit}, the controller {controller.limit}"
         report.check("old-flow", node.limit or not controller.limit, observed)
         ours, theirs = node.topology, controller.topology

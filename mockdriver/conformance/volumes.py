@@ -209,8 +209,9 @@ class Volumes:
         id = self._plugin.show.text(created.volume_id)
         error = CallError("CreateVolume", "INVALID_RESPONSE", f"{id} {problem}")
         for suspect in self._volumes:
-            # Without ListVolumes, the existing IDs are unknown. An earlier test volume that got the
-            # same ID may then be an existing volume too, so it is not deleted either.
+            # Without ListVolumes, this run does not know which volumes existed before it began. If
+            # an earlier CreateVolume returned the same ID, that call may also have returned someone
+            # else's volume, so the cleanup must not delete it for either call.
             if suspect is volume or (suspect.id == created.volume_id and not self._can_list):
                 suspect.not_ours, suspect.problem = True, str(error)
         raise error
