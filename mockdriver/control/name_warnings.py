@@ -73,8 +73,8 @@ def _problems(rpc: str, request: Any, state: ServerState) -> Iterator[tuple[Path
         if problem := _note_problem(getattr(selector, "note", ""), state):
             yield (*path, "note"), problem
         # `after` can be a stale sequence number, from before the journal was cleared or the server
-        # restarted. An assertion with an upper bound then fails. Other assertions check only the
-        # retained calls, so they need a warning.
+        # restarted. An assertion with an upper bound, such as `never`, then fails with its own
+        # error. Other assertions check only the retained calls, so they need a warning.
         if rpc in ("ExpectCalls", "WaitForCalls") and (
             reason := state.journal.outside_window(selector.after)
         ):

@@ -114,7 +114,8 @@ class VerdictRpcs(JournalService):
 def _tolerated(request: pb.VerifyRulesRequest) -> set[str]:
     """Return the names of the findings to ignore, from the request's `ignore` and `preset`.
 
-    A preset can also name deviations: circumstances in which a CO is known to break a rule.
+    `ignore` names rules and warnings. A preset can also name a `Deviation`, which tolerates a
+    finding only in the circumstances in which a particular CO is known to cause it.
     """
     names = [item.value for item in (*Rule, *Hazard)]
     for index, name in enumerate(request.ignore):

@@ -108,7 +108,8 @@ class ChangeLog:
         """Invoke an RPC whose request sets `wait`, and record its change before it returns.
 
         Such an RPC applies its change and then blocks, so timelines must show the change meanwhile.
-        The record is removed if the RPC fails, unless only the waiting was interrupted.
+        If the RPC fails before it applies the change, the record is removed. If only the wait
+        fails, for example on a timeout, the record stays.
         """
         pending = replace(change, summary=_summary(to_dict(request)))
         self._append(pending)
