@@ -16,7 +16,8 @@ from mockdriver.driver.new_volumes import lowercase_keys
 class DiskAttempts:
     """The combinations of disk type and zone that CreateVolume has not yet ruled out.
 
-    Every disk type is tried in a more preferred zone before any is tried in a less preferred zone.
+    Zones are tried in order of preference, and all disk types are tried in one zone before the
+    next.
     """
 
     def __init__(
@@ -66,8 +67,8 @@ def _zones_for(
 ) -> Sequence[str]:
     """Return the zones that a new volume may be in, best first.
 
-    Some providers have a StorageClass parameter that lists zones. It restricts the result, but is
-    ignored if it names no allowed zone.
+    Some providers have a StorageClass parameter that lists zones. If the parameter names any of the
+    allowed zones, only those are returned. Otherwise, it is ignored.
     """
     key = context.region.provider.parameters.zones
     listed = lowercase_keys(request.parameters).get(key, "").split(",") if key else []

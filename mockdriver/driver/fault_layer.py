@@ -43,8 +43,9 @@ def _exit(acting: FaultState, reply: Any, caller: RpcContext) -> Any:
 
 def _error(acting: FaultState, reply: Any, caller: RpcContext) -> Any:
     error_type: type[CloudError] = getattr(errors, acting.fault.error or "")
-    # Create the error without calling __init__, whose arguments, such as resource IDs, only the
-    # cloud knows. Handlers do not require them, and `is_injected` relies on their absence.
+    # Create the error without calling __init__, which takes fields such as resource IDs that only
+    # the cloud knows. The code that catches these errors works without the fields, and
+    # `is_injected` recognizes an injected error by their absence.
     raise error_type.__new__(
         error_type, f"{error_type.__name__} injected by fault {acting.fault.name}"
     )

@@ -52,7 +52,7 @@ _CHECKS: Mapping[str, tuple[Callable[[Call, History, DriverContext], Findings], 
     "NodeExpandVolume": (ordering.expand_order, ordering.staging_path),
     "NodeGetVolumeStats": (ordering.staging_path,),
 }
-"""The checks that run before each RPC, so that no fault can hide a violation."""
+"""The checks of each RPC. They run before faults apply, so no fault can hide a violation."""
 
 
 class RuleChecker:

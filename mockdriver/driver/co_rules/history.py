@@ -42,9 +42,10 @@ class VolumeHistory:
     Set when ControllerExpandVolume starts, and kept across retries until one succeeds.
     """
     unexpanded: set[Step] | None = None
-    """The targets that were published after an expansion, while NodeExpandVolume was still due.
+    """The targets that were published between ControllerExpandVolume and NodeExpandVolume.
 
-    None if no NodeExpandVolume is due.
+    Unpublishing one of them before NodeExpandVolume is a violation. None if the volume is not
+    waiting for NodeExpandVolume.
     """
 
 

@@ -90,8 +90,9 @@ def detach_order(call: Call, history: History, driver: DriverContext) -> Finding
 
 
 def delete_order(call: Call, history: History, driver: DriverContext) -> Findings:
-    # If the driver attaches volumes, `detach_order` already checks the order of node calls, so
-    # deleting a volume that is in use is only a warning.
+    # Without PUBLISH_UNPUBLISH_VOLUME, deleting a mounted volume is a teardown order violation.
+    # With it, `detach_order` checks for leftover mounts, and deleting an attached volume is only a
+    # warning.
     attaches = can.PUBLISH_UNPUBLISH_VOLUME in driver.config.capabilities
     rule = Hazard.DELETE_IN_USE if attaches else Rule.TEARDOWN_ORDER
     yield from _report(rule, _uses(call.request.volume_id, history, driver), driver)

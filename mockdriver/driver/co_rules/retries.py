@@ -80,9 +80,9 @@ class Retries:
     def fail(self, call: Call, error: Exception, code: str) -> Findings:
         key, injected = _key(call), is_injected(error)
         yield from self._check(call, key, code, inconclusive=injected or code in UNKNOWN_OUTCOME)
-        # Two kinds of RESOURCE_EXHAUSTED may be retried unchanged: an injected one, because freeing
-        # resources cannot fix it, and the limit for one disk type, because CSI cannot report that
-        # limit to the CO.
+        # The CO may retry RESOURCE_EXHAUSTED unchanged in two cases. If a fault injected the error,
+        # freeing resources would not fix it. If the node reached its limit for one disk type, the
+        # CO could not have known, because CSI cannot report such a limit.
         if code == _EXHAUSTED and (injected or isinstance(error, DiskTypeLimitExceeded)):
             return
         if code in _FINAL_CODES or (call.rpc, code) in _REMEDIES:
@@ -98,9 +98,9 @@ class Retries:
         earlier = self._failures[call.rpc].get(key) if call.rpc in self._failures else None
         if earlier is None or call.sequence <= earlier.newest_call:
             return
-        # A retry is blind if the CO repeated the request while the cause of the error remained. A
-        # different status code shows that the cause was fixed, unless the earlier error was
-        # injected.
+        # A retry is blind if the CO repeated the request while the cause of the error remained. The
+        # same status code shows that the cause remained. A different code normally shows that it
+        # was fixed, but proves nothing if a fault injected the earlier error.
         is_blind = earlier.code == code or earlier.injected
         if is_blind and not self._was_remedied(call, earlier):
             rule = Rule.EXHAUSTED_RETRY if earlier.code == _EXHAUSTED else Rule.UNCHANGED_RETRY
@@ -148,5 +148,6 @@ def _subject(remedy: str, call: Call) -> str:
         return ""
     if remedy.startswith("Controller"):
         return str(call.request.volume_id)
-    # Any volume on the node may have caused the conflict.
+    # The remaining remedies free a slot or a path on a node. The volume that occupied it can differ
+    # from the one in the failed request, so a remedy for any volume on the node counts.
     return call.node_id

@@ -71,7 +71,7 @@ def step_of(call: Call) -> Step:
 class Doubt(NamedTuple):
     """A call with an unknown outcome, which may have set up or torn down a step.
 
-    `refused` is true if a later attempt failed with a final error.
+    `refused` is true if a retry of the call failed with a code that is not in UNKNOWN_OUTCOME.
     """
 
     sequence: int
@@ -334,8 +334,8 @@ class Steps:
 def _after_error(earlier: Doubt | None, failed: Doubt) -> Doubt | None:
     """Return the call whose outcome remains unknown after the attempt `failed`, if any.
 
-    `earlier` is a previous attempt with an unknown outcome. A final error does not reveal what that
-    attempt did, so it stays in doubt.
+    `earlier` is a previous attempt with an unknown outcome. Even if `failed` ended with a final
+    error, that error does not reveal what `earlier` did, so `earlier` stays in doubt.
     """
     if failed.code not in UNKNOWN_OUTCOME:
         return earlier and earlier._replace(refused=True)

@@ -58,8 +58,8 @@ class QueryRpcs(ControllerBase):
             return response
         response.confirmed.volume_context.update(request.volume_context)
         response.confirmed.volume_context.pop(SERVICE_ACCOUNT_TOKENS, None)  # Never echo a secret.
-        # Omit unknown fields. A CO compares the confirmed capabilities with its request to detect
-        # an older driver.
+        # Confirm only the fields that this driver understands. A CO compares the confirmed
+        # capabilities with its request to detect an older driver that ignored some fields.
         response.confirmed.volume_capabilities.extend(
             access.without_unknown_fields(item, self._capabilities)
             for item in request.volume_capabilities
