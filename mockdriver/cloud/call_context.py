@@ -45,7 +45,7 @@ class CallContext:
     def watch_peer(self) -> None:
         """Arrange for this call to be canceled when the peer disconnects.
 
-        `reserve` calls this only before the first wait, because most calls never block.
+        Most calls never block, so this is deferred until `reserve` sets up the first wait.
         """
         if self.peer is not None and not self.peer.add_callback(self.cancel):
             self.cancel()

@@ -109,8 +109,9 @@ class Cloud:
 
     def _replace_store(self, store: Store, snapshot: CloudSnapshot) -> None:
         previous = self.core.store
-        # Do not reuse the ids that the replaced state allocated. The exception is a seeded run
-        # (empty `run_id`) without a state file, which repeats its ids so that it is reproducible.
+        # Do not reuse the ids that the replaced state allocated. The exception is a server that has
+        # a seed (so `run_id` is empty) and no state file. It allocates the same ids again, so that
+        # test runs are reproducible.
         if self.core.run_id or self.core.persist is not None:
             store.last_id = max(store.last_id, previous.last_id)
         store.now_seconds, self.core.store = previous.now_seconds, store

@@ -49,7 +49,8 @@ class History(ExpiringLog[tuple[int, _Record | None]]):
     """A table index that remembers the previous version of each changed record, by instance.
 
     An entry is the record's table position and its previous version, or None if the record is new.
-    It expires after the read lag, which is how long a change stays invisible to describe calls.
+    An entry expires after the read lag, which is how long a change stays invisible to describe
+    calls.
     """
 
     def __init__(self, now_and_lag_seconds: Callable[[], tuple[float, float]]) -> None:

@@ -112,8 +112,8 @@ class Operator:
     def add_disk_type(self, type_: DiskType, *, replaces: DiskType | None = None) -> None:
         """Add a disk type.
 
-        If a type of that name exists, it is overwritten if it equals `replaces`, such as the
-        provider's unmodified default. Otherwise, this raises AlreadyExists.
+        Raises AlreadyExists if the name is taken, unless the existing type equals `replaces`. Pass
+        the provider's default as `replaces` to overwrite it only while it is unmodified.
         """
         with self._core as store:
             if store.disk_types.get(type_.name) == replaces:
@@ -153,9 +153,11 @@ class Operator:
         """Atomically add an instance with its network interfaces, boot disk and other disks.
 
         `network_interfaces` is a list of ids or a count. With a count, the ids are
-        `<instance>-eni-1` and so on. Missing disks are created. Disks are attached with no
-        transition, before the interfaces are added, and adding an interface never fails for lack of
-        a slot. Raises the same errors as an attach; `force` skips the slot and zone checks.
+        `<instance>-eni-1` and so on. Missing disks are created. All disks are attached immediately.
+        The interfaces are added last, even if no slot is free, so they cannot make an attach fail.
+
+        Raises the same errors as an attach. `force` skips the `max_attachments`, zone, disk type
+        and slot checks.
         """
         if isinstance(network_interfaces, int):
             network_interfaces = [
@@ -228,9 +230,10 @@ class Operator:
     def add_network_interfaces(
         self, instance: str, count: int = 1, id: str | None = None
     ) -> list[NetworkInterface]:
-        """Add the interface `id`, or `count` interfaces, even if no slot is free.
+        """Add `count` network interfaces, even if no slot is free.
 
-        Generated ids are `<instance>-eni-<n>`, using the next unused number.
+        If `id` is given, the first interface gets that id. The other ids are `<instance>-eni-<n>`,
+        using the next unused number.
         """
         with self._core as store:
             n = len(store.interfaces_on(store.instances[instance].id))
@@ -338,10 +341,11 @@ class Operator:
         make: bool = False,
         any_zone: bool = False,
     ) -> Attachment:
-        """Attach a disk out of band. Raises the same errors as the API, and AlreadyAttached.
+        """Attach a disk out of band. Raises the errors that `attaching.attach` lists.
 
-        `immediately` skips the attach transition. `force` skips the slot, zone and
-        `max_attachments` checks. With `make`, a missing disk is created in the instance's zone.
+        `immediately` skips the attach transition. `force` skips the `max_attachments`, zone, disk
+        type and slot checks, and replaces a detaching or busy attachment. With `make`, a missing
+        disk is created in the instance's zone.
         """
         with self._core as store:
             zone = store.instances[instance].zone
@@ -382,7 +386,10 @@ class Operator:
         set_tags: Mapping[str, str] = NO_TAGS,
         remove_tags: Collection[str] = (),
     ) -> Attachment:
-        """Change an attachment's tags, and optionally hold it in `state` until it is released."""
+        """Change an attachment's tags, and its state if `state` is given.
+
+        Setting ATTACHED ends any transition in progress. Any other state is held until `release`.
+        """
         with self._core as store:
             existing = store.attachments[disk, instance]
             tags = {**existing.tags, **set_tags}

@@ -257,7 +257,7 @@ class Store:
         return self._instance_totals["type", name]
 
     def has_topology_key(self, key: str) -> bool:
-        """Return whether any instance, instance type or disk type declares a topology key.
+        """Return whether any instance, instance type or disk type declares this topology key.
 
         `key` must be lowercase. The declared keys may be in any case.
         """
