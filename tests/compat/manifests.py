@@ -55,8 +55,9 @@ def object_facts(item: dict[str, Any]) -> Iterator[str]:
 
 def kustomization_facts(directory: Path) -> Iterator[str]:
     config = yaml.safe_load((directory / "kustomization.yaml").read_text())
-    # Adding one of these keys would change every name or selector. They are recorded as one list,
-    # even an empty one, so that a key added later shows up as a difference.
+    # Adding one of these keys would change every resource name or selector. The compatibility
+    # test allows new entries, so the keys share one entry, which is recorded even if none is set.
+    # Adding a key then changes that entry and fails the test.
     keys = ("namespace", "namePrefix", "nameSuffix", "commonLabels")
     renames = [{key: config[key]} for key in keys if key in config]
     renames += [it["pairs"] for it in config.get("labels", ()) if it.get("includeSelectors")]

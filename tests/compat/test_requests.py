@@ -38,7 +38,8 @@ def send(mockdriver, messages):
         ("AddInstance", "i", {"network_interface_count": 0}),
         ("AddInstance", "i", {"network_interfaces": ["eni-1", "eni-2"]}),
         ("AddInstance", "i", {"boot_disk": "vol-root"}),
-        # The bytes of "x1" are also a valid encoding of an Attachment message.
+        # "x1" is also a valid encoding of an Attachment message, so the server cannot rely on a
+        # parse error to detect the old request format.
         ("AddInstance", "i", {"boot_disk": "x1"}),
         ("AddInstance", "i", {"attached": ["vol-a"]}),
         ("AddInstance", "i", {"published": ["vol-p"]}),
@@ -47,7 +48,7 @@ def send(mockdriver, messages):
         ("AddDisk", "d", {"force": True}),
         ("ChangeDisk", "vol-boot", {"set_tags": {"a": "b"}}),
         ("ChangeDisk", "vol-boot", {"remove_tags": ["owner"]}),
-        # The bytes of "x1" are also a valid encoding of a map entry.
+        # Likewise, "x1" is a valid encoding of a map entry.
         ("ChangeDisk", "vol-boot", {"remove_tags": ["x1"]}),
         ("ChangeDisk", "vol-boot", {"size_gib": 99, "force": True}),
     ],

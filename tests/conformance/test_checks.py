@@ -78,7 +78,7 @@ def unknown(call):
 
 
 def omits(index, when):
-    """Return an override that omits attached volume number `index` from `published_volumes`.
+    """Return an override that omits the attached volume at `index` from `published_volumes`.
 
     It applies only to the calls for which `when(call)` is true.
     """

@@ -27,8 +27,8 @@ RPCS: list[tuple[str, str]] = sorted(
 )
 """The RPCs whose response size is checked.
 
-Those with "Re" in their name, such as Remove and Reset, run last because they discard the test
-data. ExportScenario is left out because its response is never truncated.
+RPCs that discard the test data, such as Reset and RemoveDisk, must run last, so the sort key looks
+for "Re" in the name. ExportScenario is left out because its response is never truncated.
 """
 
 

@@ -44,7 +44,7 @@ class Volume:
     node: str = "n1"
     publish_context: dict = field(default_factory=dict)
     steps: list = field(default_factory=list)
-    """One boolean for each SETUP RPC that has taken effect or may have, in SETUP order.
+    """The volume's progress through SETUP: one boolean per RPC that may have taken effect.
 
     True means that the RPC succeeded. False means that the RPC, or the TEARDOWN RPC that undoes it,
     returned an UNCERTAIN code, so its effect is unknown.

@@ -258,7 +258,10 @@ class SmallDriver:
         return response
 
     def node_info(self, node: str = "i-1", *, flagged: bool = False) -> csi_pb2.NodeGetInfoResponse:
-        """Call NodeGetInfo on a node, assert that it succeeds, and return the response."""
+        """Call NodeGetInfo on a node, assert that it succeeds, and return the response.
+
+        `flagged` sets the request's `controller_get_node_info` field.
+        """
         request = csi_pb2.NodeGetInfoRequest(controller_get_node_info=flagged)
         body = request.SerializeToString()
         response = assert_ok(self.call_with_bytes("NodeGetInfo", body, at_node=node))

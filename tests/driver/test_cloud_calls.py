@@ -59,8 +59,7 @@ def test_retries_of_a_throttled_call_are_recorded_too() -> None:
     *throttled, succeeded = recorded_calls(last_entry(driver))
     assert succeeded == ("describe_instances", ("i-1",), "")
     assert set(throttled) == {("describe_instances", ("i-1",), "Throttled")}
-    # The cloud counted two more calls than were throttled: one successful call for each of the two
-    # RPCs.
+    # The cloud received the throttled calls, plus one successful call from each of the two RPCs.
     assert len(throttled) + 2 == driver.cloud_calls()["describe_instances"]
 
 

@@ -66,8 +66,8 @@ def new_snapshot(co):
     return until("OK", co.send, "CreateSnapshot", name="s", source_volume_id=source)
 
 
-# The functions below prepare a rule violation. Preparing returns a function that makes the
-# offending call, so that a test can first check that nothing has been reported yet.
+# Each rule violation below has two phases. `prepare(co)` does the setup and returns a function
+# that makes the offending call. Between the two, a test can check that nothing has been reported.
 
 
 def on_new_volume(steps, rpc, **overrides):

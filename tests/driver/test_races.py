@@ -110,8 +110,8 @@ def test_mixed_workload_preserves_attachment_invariants(seed: int) -> None:
     assert set(driver.codes()) <= ALLOWED_CODES
     attached = [disk for node in ("i-1", "i-2") for disk in driver.region.attached(node)]
     assert max(Counter(attached).values(), default=1) == 1
-    # The workload adds a network interface to i-1 even if it is full, so i-1 may use one slot more
-    # than its 3.
+    # The workload adds a network interface to i-1 even if it is full, so i-1 may exceed its 3
+    # slots by one.
     assert driver.operator.slot_users("i-1") <= 4
     assert driver.operator.slot_users("i-2") <= 3
 

@@ -133,7 +133,7 @@ def test_node_rpcs_other_than_publish_change_no_files(template: str, node: Small
 def test_publish_rejects_common_path_traversal_patterns(
     template: str, node: SmallNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A driver that followed one of these paths would create `new` in the watched directory."""
+    """A driver that followed one of these paths would create `new` in the node's directory."""
     monkeypatch.chdir(node.directory)
     before = state_of(node.directory)
     with closing(os.open(node.directory, os.O_RDONLY)) as fd:

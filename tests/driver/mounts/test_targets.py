@@ -26,7 +26,7 @@ MOUNT = capability()
 def node(
     request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> SmallNode:
-    """Return a node with `vol-1` staged, with and without support for extended attributes."""
+    """Return a node with `vol-1` staged. Tests run both with and without extended attributes."""
     if request.param == "xattrs":
         xattrs.enable(monkeypatch, tmp_path)
     elif request.param == "no-xattrs":
