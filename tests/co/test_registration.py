@@ -113,7 +113,7 @@ def test_csi_managed_volumes_do_not_lower_the_effective_limit(co):
     assert co.result(*FLOW).view.effective_limit == 22
 
 
-def test_limit_and_topology_from_the_node_are_ignored(co):
+def test_controller_side_registration_ignores_the_limit_and_topology_from_the_node(co):
     co.register(until="NodeGetInfo")
     co.respond("NodeGetInfo", max_volumes_per_node=1, accessible_topology={"segments": {"a": "b"}})
 
@@ -144,7 +144,7 @@ def test_registration_fails_without_a_node_id(co, types):
 
 
 @pytest.mark.parametrize("types", [(), ("STAGE_UNSTAGE_VOLUME", 77)])
-def test_node_without_the_kep_capability_supplies_its_topology_and_limit(co, types):
+def test_node_without_the_kep_6011_capability_supplies_its_topology_and_limit(co, types):
     co.register()
     co.respond("NodeGetCapabilities", **capabilities(*types))
     topology = {"segments": ZONE}
@@ -193,7 +193,9 @@ def test_permanent_errors_are_not_retried(co, rpc, code):
 
 
 @pytest.mark.parametrize(("reported", "effective"), [(20, 20), (0, None)])
-def test_node_side_info_uses_the_reported_limit_unchanged(co, reported, effective):
+def test_node_side_lookup_uses_the_node_get_info_limit_without_subtracting_volumes(
+    co, reported, effective
+):
     co.node_side_info()
     request = co.respond("NodeGetInfo", max_volumes_per_node=reported)
 
@@ -203,7 +205,7 @@ def test_node_side_info_uses_the_reported_limit_unchanged(co, reported, effectiv
     assert lookup.view == NodeView("i-1", reported, {}, None, effective)
 
 
-def test_refresh_does_not_retry(co):
+def test_refreshing_node_info_does_not_retry_after_an_error(co):
     co.refresh()
     co.respond("ControllerGetNodeInfo", "UNAVAILABLE")
 

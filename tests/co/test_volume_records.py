@@ -35,7 +35,7 @@ def unpublishes(volume_id: str, node_id: str = "i-1") -> Change:
         ([publishes("a"), publishes("a", "i-2"), unpublishes("a", "i-2")], ["a"]),
     ],
 )
-def test_attempted_volumes_are_listed_after_published_volumes(
+def test_volumes_with_an_unconfirmed_publish_are_listed_after_published_volumes(
     changes: list[Change], known: list[str]
 ) -> None:
     records = VolumeRecords()
@@ -58,7 +58,7 @@ def test_attempted_volumes_are_listed_after_published_volumes(
         ([publishes("a"), unpublishes("a")], [], set()),
     ],
 )
-def test_volumes_recorded_before_or_during_a_lookup_are_managed(
+def test_volumes_recorded_before_or_during_a_node_info_lookup_count_as_csi_managed(
     before: list[Change], during: list[Change], managed: set[str]
 ) -> None:
     """A volume is CSI-managed if the CO had it published at any time during the lookup.
@@ -98,7 +98,7 @@ class _PublishedWhileRead(dict[str, bool]):
         return iter(known)
 
 
-def test_volume_published_while_records_are_read_is_managed() -> None:
+def test_volume_published_while_the_co_reads_its_records_counts_as_csi_managed() -> None:
     records = VolumeRecords()
     records._known["i-1"] = _PublishedWhileRead(records)
     with records.recording("i-1") as managed:

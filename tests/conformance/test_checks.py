@@ -180,7 +180,7 @@ def test_broken_driver_is_detected(stub, name, status, overrides):
     assert result.exit_code == int("fail" in result.problems.values())
 
 
-def test_slow_lookup_is_a_warning(stub, monkeypatch):
+def test_slow_controller_get_node_info_is_reported_as_a_warning(stub, monkeypatch):
     monkeypatch.setattr(default_checks, "SLOW_LOOKUP_SECONDS", 0)
 
     assert check(stub().endpoint).problems == {"latency": "warn"}
@@ -213,7 +213,7 @@ def test_controller_get_node_info_flag_is_not_sent_without_the_node_capability(s
     assert csi_pb2.NodeGetInfoRequest(controller_get_node_info=True) not in driver.requests
 
 
-def test_flow_comparison_is_skipped_if_the_node_has_no_credentials(stub):
+def test_node_and_controller_topology_keys_are_not_compared_if_the_node_has_no_credentials(stub):
     result = check(stub(NodeGetInfo=refuse("UNAUTHENTICATED", unflagged)).endpoint)
 
     assert (result.exit_code, result.checks["same-keys"]["status"]) == (0, "skip")

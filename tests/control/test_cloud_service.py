@@ -141,7 +141,7 @@ def test_list_instances_is_paginated(server: SmallServer) -> None:
     assert ([item.id for item in second.instances], second.next_page_token) == (["i-3"], "")
 
 
-def test_page_omits_an_instance_deleted_during_the_request(
+def test_list_instances_omits_an_instance_deleted_during_the_request(
     server: SmallServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cloud = server.cloud

@@ -192,7 +192,7 @@ def test_ctl_timeline_accepts_a_volume_or_a_node_and_escapes_its_output(mockdriv
     assert run("limit=-1").exit_code == 2
 
 
-def test_failure_message_selects_a_volume_by_its_name_or_snapshot(mockdriver):
+def test_volume_name_or_snapshot_id_in_a_failure_message_selects_the_volumes_timeline(mockdriver):
     volume = new_volume(mockdriver, "pvc-1")
     response = mockdriver.csi.controller.CreateSnapshot(name="s", source_volume_id=volume)
     new_volume(mockdriver, "pvc-2")
@@ -202,7 +202,7 @@ def test_failure_message_selects_a_volume_by_its_name_or_snapshot(mockdriver):
         assert timeline.original.title == f"volume {volume} (pvc-1)"
 
 
-def test_calls_can_be_searched_and_their_problems_are_grouped(mockdriver):
+def test_search_calls_filters_the_journal_and_list_problems_groups_repeated_errors(mockdriver):
     diagnostics, volume = mockdriver.control.diagnostics, new_volume(mockdriver, "PVC-data")
     for node in ("i-8", "i-9", "i-1"):
         try_publish(mockdriver, volume, node)

@@ -188,7 +188,7 @@ def test_wait_for_calls_defaults_to_one_call_and_a_ten_second_timeout() -> None:
     assert sequences(service.wait().calls) == [1]
 
 
-def test_wait_for_calls_honors_its_count_timeout_and_arrived_fields() -> None:
+def test_wait_for_calls_can_count_calls_in_flight_and_honors_count_and_timeout() -> None:
     service = Service()
     service.recorder.begin()
     assert sequences(service.wait(arrived=True).calls) == [1]

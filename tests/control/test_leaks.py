@@ -125,7 +125,9 @@ def test_leak_check_fails_after_a_reset_deletes_a_leaked_resource_until_the_jour
 
 
 @pytest.mark.parametrize(("after", "reason"), [(1, "was cleared"), (9, "there is no call 9")])
-def test_leak_check_fails_if_its_start_is_outside_the_retained_journal(co, after, reason):
+def test_leak_check_fails_if_its_starting_sequence_number_is_outside_the_retained_journal(
+    co, after, reason
+):
     co.send("ListVolumes")
     co.send("ListVolumes")
     co.control("Journal.ClearCalls")

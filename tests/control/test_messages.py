@@ -45,7 +45,7 @@ fields that the model and the message do not need to have.
 
 
 @pytest.mark.parametrize(("kind", "model", "proto", "unshared"), RESOURCES)
-def test_record_fields_exist_in_the_model_and_the_message(
+def test_cloud_record_fields_exist_in_the_scenario_model_and_the_proto_message(
     kind: type, model: type[Model], proto: type[Message], unshared: set[str]
 ) -> None:
     names = {field.name for field in fields(kind)} - unshared
@@ -67,7 +67,7 @@ def test_none_leaves_a_message_field_unset() -> None:
     assert converted.HasField("boot_disk_uses_slot")
 
 
-def test_message_field_missing_from_the_record_raises() -> None:
+def test_conversion_raises_if_the_cloud_record_lacks_a_field_of_the_proto_message() -> None:
     with pytest.raises(AttributeError):
         message(cloud_pb2.Instance, NetworkInterface("eni", "i-1"))
 

@@ -127,7 +127,9 @@ def test_misspelled_csi_name_in_a_filter_gets_a_suggestion(driver, name, suggest
 
 
 @pytest.mark.parametrize("lose_calls", ["reset", "restart"])
-def test_mark_before_the_first_call_detects_lost_calls(new_driver, lose_calls):
+def test_assertions_after_a_mark_on_an_empty_journal_fail_once_the_journal_is_cleared(
+    new_driver, lose_calls
+):
     driver = new_driver
     mark = driver.mark()
     driver.csi.controller.CreateVolume(create("data"))

@@ -129,7 +129,7 @@ def test_reset_after_a_restart_returns_to_the_scenario(server: PersistedServer) 
     assert after.data("State.ExportScenario")["yaml"] == initial
 
 
-def test_reset_state_discards_a_damaged_file(server: PersistedServer) -> None:
+def test_reset_state_option_discards_a_damaged_state_file(server: PersistedServer) -> None:
     initial = server.contents()
     server.call("Cloud.Attach", instance="i-2", disk="new")
     copy_path = server.crash()
@@ -212,7 +212,7 @@ def _foreign_database_in_its_log(path):
     "create_file",
     [_foreign_database, _foreign_database_in_its_log, lambda path: path.write_text("hi")],
 )
-def test_reset_state_does_not_overwrite_files_of_other_programs(tmp_path, create_file):
+def test_reset_state_option_does_not_overwrite_files_of_other_programs(tmp_path, create_file):
     create_file(tmp_path / "file")
     before = {path: path.read_bytes() for path in tmp_path.iterdir()}
     with pytest.raises(StateFileError, match="is not a mockdriver state file"):

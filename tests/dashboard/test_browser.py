@@ -78,7 +78,7 @@ def test_node_info_panel_matches_the_driver_response(tab: Tab) -> None:
         expect(info).to_contain_text(f"{key}: {value}")
 
 
-def test_edge_case_instances_are_rendered(open_tab: OpenTab) -> None:
+def test_instances_with_unusual_slot_limits_or_html_in_ids_are_rendered(open_tab: OpenTab) -> None:
     with serve_dashboard(scenario=EDGE_CASES) as dashboard:
         tab = open_tab(dashboard)
 

@@ -99,7 +99,7 @@ def test_violation_and_long_error_are_shown_in_full_as_text(tab, tmp_path):
     expect(page.locator("img[src=x]")).to_have_count(0)
 
 
-def test_slot_opens_the_card_and_its_timeline_follows_changes(tab):
+def test_clicking_a_slot_gives_access_to_a_node_timeline_that_updates_live(tab):
     tab.card("i-1").locator(".slot").first.click()
     tab.page.get_by_role("button", name="Node timeline").click()
     expect(tab.page.locator("#timeline-count")).to_have_text("0 events")

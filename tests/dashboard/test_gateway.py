@@ -158,7 +158,7 @@ def test_batch_returns_a_separate_result_per_call(shared_dashboard: Dashboard) -
 
 
 @pytest.mark.parametrize("calls", [{}, [{}] * (MAX_BATCH + 1)])
-def test_batch_must_be_a_list_within_the_size_limit(
+def test_batch_request_body_must_be_a_list_within_the_size_limit(
     calls: Any, shared_dashboard: Dashboard
 ) -> None:
     response = shared_dashboard.request(

@@ -115,7 +115,7 @@ LISTS: dict[str, tuple[Iterable[str], Iterable[str]]] = {
 
 
 @pytest.mark.parametrize("subject", LISTS)
-def test_documented_list_matches_the_code(subject: str) -> None:
+def test_documented_capabilities_rules_metrics_and_other_names_match_the_code(subject: str) -> None:
     documented, actual = LISTS[subject]
 
     assert sorted(documented) == sorted(actual)
@@ -161,7 +161,7 @@ def test_documented_ctl_call_is_a_valid_request(line: str) -> None:
     assert requests.read(Session("/nowhere.sock").rpc(name), words) is not None
 
 
-def test_documented_serve_options_exist_and_have_variables() -> None:
+def test_documented_serve_options_exist_and_have_environment_variables() -> None:
     options = {
         tuple(option.opts): option.envvar
         for name in ("serve", "wait")

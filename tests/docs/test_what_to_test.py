@@ -123,7 +123,7 @@ def test_capability_option_changes_the_advertised_capabilities(serve, command):
         assert (name in default, name in changed) == (state == "off", state == "on")
 
 
-def test_misleading_option_returns_a_wrong_limit_despite_controller_get_node_info(serve):
+def test_misleading_node_info_reply_makes_the_node_disagree_with_the_controller(serve):
     with serve("--node-info-reply", "misleading").connect() as client:
         node = call(*method_and_request(client, "flagged")).response
         controller = call(*method_and_request(client, "lookup")).response
@@ -153,7 +153,7 @@ def test_documented_fault_triggers_on_the_next_call(serve, command):
 
 
 @pytest.mark.parametrize("command", commands("ctl call", "ctl attach"))
-def test_cloud_command_changes_the_exported_state(serve, command):
+def test_documented_cloud_command_changes_the_exported_state(serve, command):
     server = serve()
     before = run(server, "ctl export").output
 
@@ -164,7 +164,9 @@ def test_cloud_command_changes_the_exported_state(serve, command):
 
 @pytest.mark.parametrize("command", commands("ctl expect"))
 @pytest.mark.parametrize("exit_code", [0, 1], ids=["satisfied", "violated"])
-def test_expectation_distinguishes_correct_from_incorrect_calls(serve, command, exit_code):
+def test_documented_ctl_expect_command_passes_correct_calls_and_fails_incorrect_calls(
+    serve, command, exit_code
+):
     server = serve("--node-mounts", "none")
     with server.connect() as client:
         for name in EXPECTATIONS[command.removeprefix("ctl expect ")][exit_code].split():

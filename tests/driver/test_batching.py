@@ -96,7 +96,7 @@ def test_lookup_never_joins_a_call_that_started_before_it(fleet):
 
 
 @pytest.mark.parametrize("cancel_at", [0.8, 1.5], ids=["queued", "sending"])
-def test_cancelled_sender_does_not_delay_its_batch(fleet, cancel_at):
+def test_canceling_the_lookup_that_sends_a_batch_does_not_delay_the_other_lookups(fleet, cancel_at):
     driver, peer = fleet(delay_seconds=1), Peer()
     codes = driver.run_for_codes(
         *lookups(driver, ["i-1"]),

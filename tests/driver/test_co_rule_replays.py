@@ -245,7 +245,7 @@ def test_skipping_unpublish_after_a_final_publish_error_is_not_a_violation(co):
 
 
 @pytest.mark.parametrize("rpc", ["StopInstance", "RebootInstance", "RemoveInstance"])
-def test_node_that_is_down_may_be_declared_out_of_service(co, rpc):
+def test_out_of_service_detach_from_a_node_that_is_down_is_not_a_violation(co, rpc):
     volume = new_volume(co, *SETUP)
     co.control(rpc, id="n1")
     assert_ok(co.step(DETACH, volume, reason="NODE_OUT_OF_SERVICE"))
@@ -283,7 +283,7 @@ def test_publish_retry_after_hitting_a_disk_type_limit_is_not_a_violation(tmp_pa
     assert co.findings() == NOTHING
 
 
-def test_topology_key_from_a_response_may_be_requested(co):
+def test_requesting_a_topology_key_that_the_driver_returned_is_not_a_violation(co):
     co.inject("NodeGetInfo", when="after", reply={"accessible_topology.segments.rack": "1"})
     topology = assert_ok(co.send("NodeGetInfo", "n1")).accessible_topology
     assert set(topology.segments) >= {"rack", ZONE_KEY}
@@ -313,13 +313,13 @@ def test_violation_is_reported_although_a_fault_replaces_its_error(co):
     assert co.verdict().violations == {"directory-exists": 1}
 
 
-def test_filtering_notes_by_a_warning_name_returns_a_hint(co):
+def test_filtering_violations_by_a_warning_name_returns_a_hint(co):
     verdict = co.control("Journal.ExpectCalls", filter={"note": "second-node"}, never=True)
 
     assert "is a warning, and warnings are not notes" in verdict.warnings[0]
 
 
-def test_rule_checker_history_is_empty_after_a_volume_lifecycle_with_errors(co):
+def test_rule_checker_keeps_no_state_for_a_volume_deleted_after_retried_calls(co):
     volume = new_volume(co)
     for rpc in (*SETUP, *reversed(TEARDOWN)):
         fail(co, volume, rpc, **TIMEOUT)
@@ -331,7 +331,7 @@ def test_rule_checker_history_is_empty_after_a_volume_lifecycle_with_errors(co):
     assert (history.volumes, history.steps._volumes, history.steps._volume_by_path) == ({}, {}, {})
 
 
-def test_rule_checker_history_of_abandoned_operations_is_bounded(co, monkeypatch):
+def test_rule_checker_remembers_a_limited_number_of_abandoned_operations(co, monkeypatch):
     monkeypatch.setattr(steps, "MAX_STEPS", 5)
     volume = new_volume(co, ATTACH, STAGE)
     for number in range(20):

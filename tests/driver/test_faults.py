@@ -137,7 +137,7 @@ def test_reply_fault_before_the_handler_replaces_the_whole_response() -> None:
 # ----------------------------------------------------------------------------------------- matching
 
 
-def test_node_id_matches_the_node_that_serves_the_rpc() -> None:
+def test_fault_with_a_node_id_applies_only_to_node_rpcs_served_by_that_node() -> None:
     driver = driver_with(make_fault(rpc="NodeGetInfo", node_id="i-2", code="ABORTED"))
     driver.region.add_instance("i-2", slots=3)
     assert driver.call_with_bytes("NodeGetInfo", b"", at_node="i-1").ok

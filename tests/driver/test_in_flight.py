@@ -97,7 +97,7 @@ def test_canceled_driver_stop_returns_without_waiting_for_calls() -> None:
     assert driver.call("Probe").code == "UNAVAILABLE"
 
 
-def test_driver_stop_interrupts_work_of_a_canceled_call() -> None:
+def test_driver_stop_interrupts_work_that_continues_after_its_call_was_canceled() -> None:
     caller = CallContext(VirtualRuntime())
     caller.cancel()
     caller.cancel(DriverStopped())

@@ -221,7 +221,7 @@ def test_node_rpc_on_a_boot_disk_returns_not_found(
 
 
 @pytest.mark.parametrize("mode", NEW_MODES, ids=Mode.Mode.Name)
-def test_new_single_node_modes_require_the_node_capability(
+def test_single_node_single_and_multi_writer_modes_require_the_node_capability(
     mode: AccessMode, tmp_path: Path
 ) -> None:
     node = SmallNode(tmp_path, switches={NODE_SINGLE_NODE_MULTI_WRITER: False})

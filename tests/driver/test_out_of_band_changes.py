@@ -52,7 +52,7 @@ def test_create_retry_returns_already_exists_if_stored_parameters_are_corrupt(
 
 
 @pytest.mark.parametrize("seed", seeds(8))
-def test_unpublish_is_aborted_if_the_operator_reverts_the_detach(seed: int) -> None:
+def test_unpublish_is_aborted_if_the_detach_is_reverted_out_of_band(seed: int) -> None:
     driver = RacingDriver(seed, detach=HELD)
     driver.region.add_instance("i-1")
     driver.region.add_disk("vol")

@@ -74,7 +74,7 @@ def test_regional_disk_replaces_a_full_zone_only_with_a_requisite_zone():
     assert zones_of(create(driver, "v", "mirror", "a", "b", "c")) == "ac"
 
 
-def test_gcp_selects_regional_disks_with_a_second_parameter():
+def test_gcp_replication_type_parameter_selects_a_regional_disk():
     parameters = {"type": "pd-ssd", "replication-type": "regional-pd"}
     volume = assert_ok(ScenarioDriver(provider="gcp").create("v", parameters=parameters)).volume
     assert len(volume.accessible_topology) == 2
@@ -83,7 +83,7 @@ def test_gcp_selects_regional_disks_with_a_second_parameter():
     assert one_zone.create("v", parameters=parameters).code == "RESOURCE_EXHAUSTED"
 
 
-def test_replicas_prefer_zones_in_use_to_the_providers_defaults():
+def test_regional_disk_prefers_zones_with_instances_to_the_providers_default_zones():
     driver = ScenarioDriver(provider="azure", instances=[{"id": z, "zone": z} for z in "ab"])
     volume = assert_ok(driver.create("v", parameters={"skuname": "Premium_ZRS"})).volume
     assert driver.publish(volume.volume_id, "b").code == "OK"

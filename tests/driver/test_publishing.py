@@ -86,7 +86,7 @@ def test_readonly_is_ignored_without_the_publish_readonly_capability() -> None:
 
 
 @pytest.mark.parametrize("mode", [Mode.SINGLE_NODE_SINGLE_WRITER, Mode.SINGLE_NODE_MULTI_WRITER])
-def test_new_single_node_modes_require_the_controller_capability(
+def test_single_node_single_and_multi_writer_modes_require_the_controller_capability(
     mode: AccessMode,
 ) -> None:
     driver, name = switched_off(SINGLE_NODE_MULTI_WRITER), Mode.Mode.Name(mode)

@@ -120,7 +120,7 @@ def mount_flags(*flags):
     return {"volume_capability": {"mount": {"mount_flags": flags}}}
 
 
-def test_mount_flags_can_be_matched_but_mismatches_hide_their_values():
+def test_filters_can_match_mount_flags_but_mismatch_messages_redact_their_values():
     driver, path = SmallDriver(), "volume_capability.mount.mount_flags[*]"
     rpc, request = "ControllerPublishVolume", with_secrets(**mount_flags(f"key={SECRET}", "ro"))
     driver.faults.create(FaultModel(rpc=rpc, request={path: "rw"}, code="INTERNAL"))

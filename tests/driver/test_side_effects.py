@@ -87,7 +87,7 @@ def test_accepted_cloud_operation_completes_after_the_caller_times_out(api):
     driver.assert_idle()
 
 
-def test_full_state_file_delays_an_accepted_attach():
+def test_accepted_attach_completes_once_the_state_file_is_writable_again():
     driver = racing_driver_with_disks(attach=TWO_SECONDS)
 
     def write(store):

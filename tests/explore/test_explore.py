@@ -117,7 +117,7 @@ def test_leaked_volume_whose_id_the_co_never_received_fails_only_in_strict_mode(
     assert explore(f"--only CreateVolume:1:outage {options}", "correct").returncode == exit_code
 
 
-def test_hang_and_unreached_fault_are_reported_in_junit(explore, tmp_path):
+def test_junit_report_shows_a_hang_as_failed_and_an_untriggered_fault_as_skipped(explore, tmp_path):
     options = "--only CreateVolume:1:hang --only CreateVolume:2:refused --timeout 8s --junit r.xml"
 
     result = explore(options, "correct")

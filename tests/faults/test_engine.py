@@ -36,7 +36,7 @@ def triggered_calls(faults: FaultEngine, calls: int) -> list[int]:
 # ----------------------------------------------------------------------------------------- matching
 
 
-def test_node_id_matches_the_request_field_or_the_serving_node() -> None:
+def test_fault_node_id_matches_the_request_field_or_the_serving_node() -> None:
     faults = engine(
         fault("controller", rpc="ControllerGetNodeInfo", node_id="i-1"),
         fault("node", rpc="NodeGetInfo", node_id="i-*"),
@@ -120,12 +120,12 @@ def test_fault_probability_is_deterministic_for_a_seed() -> None:
 # -------------------------------------------------------------------------------- changing the list
 
 
-def test_generated_name_avoids_the_names_of_later_faults() -> None:
+def test_generated_fault_name_differs_from_explicit_names_later_in_the_list() -> None:
     faults = engine(fault(), fault("fault-1"), fault("fault-2"))
     assert names(faults) == ["fault-3", "fault-1", "fault-2"]
 
 
-def test_invalid_fault_leaves_the_list_unchanged() -> None:
+def test_invalid_fault_leaves_the_existing_faults_unchanged() -> None:
     faults = engine(fault("a"))
     with pytest.raises(InvalidInput, match='unknown RPC "Prob"'):
         faults.create(fault(rpc="Prob"))

@@ -55,7 +55,9 @@ def test_copy_is_independent_of_later_writes(kind: str, node: BoundNode) -> None
     assert read(file) == "other"
 
 
-def test_repeated_copy_of_an_unused_volume_stays_empty(node: BoundNode) -> None:
+def test_retried_copy_of_an_empty_volume_omits_data_written_since_the_first_copy(
+    node: BoundNode,
+) -> None:
     node.contents.copy({"vol-1": "vol-2"})
     write(mount_volume(node, "directory"), "hello")
     node.contents.copy({"vol-1": "vol-2"})  # A retry of the same request.

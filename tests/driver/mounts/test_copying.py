@@ -39,7 +39,7 @@ def stored_volumes(node):
 
 
 @pytest.mark.parametrize("kind", ["directory", "block"])
-def test_copy_on_a_full_disk_leaves_nothing(tmp_path, kind):
+def test_snapshot_or_clone_on_a_full_host_disk_fails_and_leaves_no_partial_copy(tmp_path, kind):
     with private_mount_namespace():
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "none", tmp_path], check=True)
         node = BoundNode(tmp_path)
@@ -118,7 +118,9 @@ def test_snapshot_can_be_restored_from_file_system_to_block_and_back(node, kind)
         ("block", "ext4"),
     ],
 )
-def test_incompatible_capability_is_rejected_by_the_controller(node, source, kind):
+def test_controller_rejects_a_volume_capability_that_does_not_match_the_stored_data(
+    node, source, kind
+):
     write(mount_volume(node, source), "hello")
     assert clone(node, kind).code == "INVALID_ARGUMENT"
     response = call_ok(
@@ -148,7 +150,7 @@ def test_directory_snapshots_require_a_full_backup(node):
     assert (extent.byte_offset, extent.size_bytes) == (0, 3 * GIB)
 
 
-def test_unaligned_offset_returns_whole_blocks_inside_the_volume(node):
+def test_snapshot_delta_from_an_unaligned_offset_returns_whole_blocks_inside_the_volume(node):
     device, base = mount_volume(node, "block"), snapshot(node, "a")
     with device.open("r+b") as file:
         file.seek(3 * GIB - 1)
@@ -160,7 +162,7 @@ def test_unaligned_offset_returns_whole_blocks_inside_the_volume(node):
     assert (extent.byte_offset, extent.size_bytes) == (3 * GIB - 4096, 4096)
 
 
-def test_control_api_adds_no_snapshot_on_a_full_disk(tmp_path):
+def test_control_api_adds_no_snapshot_if_the_host_disk_is_full(tmp_path):
     with private_mount_namespace():
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m", "none", tmp_path], check=True)
         with start(serve_options=["--node-mounts=bind", f"--volumes-dir={tmp_path}/v"]) as mock:

@@ -29,7 +29,9 @@ echo "$@" >{log}
         ("nrext64=0 exchange=0 parent=0 metadir=0", "-q"),
     ],
 )
-def test_xfs_is_formatted_without_new_features(tmp_path, monkeypatch, unknown, options):
+def test_xfs_is_formatted_without_features_that_older_kernels_lack(
+    tmp_path, monkeypatch, unknown, options
+):
     (tmp_path / "mkfs.xfs").write_text(MKFS.format(unknown=unknown, log=tmp_path / "log"))
     (tmp_path / "mkfs.xfs").chmod(0o755)
     (tmp_path / "xfs").touch()
@@ -72,7 +74,9 @@ def error_of(operation, path, **fields):
         ("publish", "pods/uid/volumes/kubernetes.io~csi/pv/mount"),
     ],
 )
-def test_invisible_kubelet_directory_is_not_blamed_on_the_co(tmp_path, operation, path):
+def test_kubelet_directory_that_the_driver_cannot_see_is_reported_as_a_deployment_error(
+    tmp_path, operation, path
+):
     error = error_of(operation, tmp_path / "kubelet" / path)
     assert "deploy/components/kubelet-directory" in str(error)
     assert not error.missing
@@ -83,7 +87,9 @@ def test_invisible_kubelet_directory_is_not_blamed_on_the_co(tmp_path, operation
 
 @pytest.mark.mounts
 @pytest.mark.parametrize("create", [False, True])
-def test_directory_on_a_read_only_root_is_not_blamed_on_the_co(tmp_path, create):
+def test_missing_directory_on_a_read_only_file_system_is_reported_as_a_deployment_error(
+    tmp_path, create
+):
     with private_mount_namespace():
         subprocess.run(["mount", "-t", "tmpfs", "-o", "ro", "none", tmp_path], check=True)
         error = error_of("stage", tmp_path / "snap/x", create_missing_directories=create)
