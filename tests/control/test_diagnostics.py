@@ -131,6 +131,18 @@ def test_node_timeline_omits_a_fault_for_another_node(mockdriver):
     assert rpcs(mockdriver.timeline(node_id="i-2")) == ["CreateFault", "DeleteFault"]
 
 
+def test_timeline_omits_a_fault_for_an_rpc_that_was_not_called(mockdriver):
+    for rpc in ("CreateSnapshot", "ControllerGetNode*"):
+        mockdriver.control.faults.CreateFault(
+            fault={"rpc": rpc, "code": "INTERNAL", "calls": "9", "optional": True}
+        )
+    mockdriver.csi.controller.ControllerGetNodeInfo(node_id="i-1")
+
+    fault, call = mockdriver.timeline(node_id="i-1").events
+    assert "rpc=ControllerGetNode*" in fault.summary
+    assert call.rpc == "ControllerGetNodeInfo"
+
+
 def test_timeline_hides_polling_calls_unless_they_fail(mockdriver):
     mockdriver.csi.node.NodeGetCapabilities()
     mockdriver.csi.identity.Probe()

@@ -47,7 +47,7 @@ class Change:
     """A control API call that changed the server's state.
 
     A change that names no node, volume or instance type applies to the whole cloud. If the change
-    concerns a fault, `node` and `volume` are the patterns that the fault matches.
+    concerns a fault, `fault_rpc`, `node` and `volume` are the patterns that the fault matches.
     """
 
     rpc: str
@@ -59,6 +59,7 @@ class Change:
     volume: str = ""
     snapshot: str = ""
     fault: str = ""
+    fault_rpc: str = ""
     instance_type: str = ""
     affected_nodes: tuple[str, ...] = ()
     affected_volumes: tuple[str, ...] = ()
@@ -183,7 +184,9 @@ def _with_fault(change: Change, fault: Any) -> Change:
     volumes = (str(request[field]) for field in _FAULT_VOLUME_FIELDS if field in request)
     nodes = (str(request[field]) for field in ("node_id", "instance") if field in request)
     node = fault.node_id or next(nodes, "")
-    return replace(change, fault=fault.name, node=node, volume=next(volumes, ""))
+    return replace(
+        change, fault=fault.name, fault_rpc=fault.rpc, node=node, volume=next(volumes, "")
+    )
 
 
 def _with_resources(change: Change, request: Any, store: Store) -> Change:

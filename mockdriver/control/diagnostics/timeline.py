@@ -33,6 +33,7 @@ class Selection:
         self._full_nodes = {
             call.node for call in self.calls if call.entry.code == "RESOURCE_EXHAUSTED"
         } - {""}
+        self._rpcs = {call.entry.rpc for call in self.calls}
         self._fired = {name for call in self.calls for name in call.entry.faults}
 
         labels = (
@@ -90,6 +91,8 @@ class Selection:
         return bool(nodes & (self._full_nodes if change.volume else self._nodes))
 
     def _could_fire(self, fault: Change) -> bool:
+        if not fault.node and not fault.volume:
+            return _matches_any(fault.fault_rpc, self._rpcs)
         volumes = self._volumes | self._volume_names or {
             id for call in self.calls for id in call.volumes
         }
