@@ -80,5 +80,5 @@ def test_killed_driver_restarts_and_serves_a_new_pod(
     assert run.stop(signal.SIGINT) == 0
 
 
-def test_expected_documents_have_cluster_examples() -> None:
+def test_cluster_examples_are_found_in_the_pages_that_have_them() -> None:
     assert DOCUMENTS == ["docs/finding-bugs.md", "docs/real-kubernetes.md"]

@@ -31,9 +31,9 @@ class Detaching(TypedDict, total=False):
     """Options for `Cloud.detach`."""
 
     wait: bool
-    """Block until the transition finishes, for up to `wait_seconds`."""
+    """Block until the attach or detach finishes, for up to `wait_seconds`."""
     immediately: bool
-    """Skip the transition."""
+    """Finish at once, skipping the attaching or detaching state."""
     force: bool
     """Bypass the cloud's checks."""
 
@@ -50,7 +50,7 @@ class Cloud(control_rpcs.Cloud):
     """The simulated cloud. These calls bypass rate limits and do not count as cloud API calls.
 
     An invalid change raises ControlError, whose `error` names the cloud error, for example
-    "SlotsExhausted". Pass `force=True` to apply the change anyway.
+    "SlotsExhausted". Where a call accepts it, `force=True` skips checks such as the slot limit.
     """
 
     def __init__(self, connection: Connection) -> None:

@@ -125,8 +125,8 @@ class PrivateTarget(_Target):
         The driver could then reject that step's calls with ABORTED, or the virtual clock could
         advance too early.
         """
-        # The wait below subtracts one from the count of active work. This extra `working` block
-        # offsets that, so the virtual clock does not advance during the wait.
+        # The virtual clock advances when all work is blocked. This extra `working` block keeps the
+        # thread counted as busy during the wait below, so the clock does not advance.
         with self.runtime.working():
             while True:
                 self._call_ended.clear()

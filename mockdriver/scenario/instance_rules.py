@@ -20,7 +20,10 @@ largest key also applies to all larger sizes.
 # A provider's `instance_names` pattern splits an instance type's name into a family, a size and a
 # variant. A rule gives the attachment limits of the types whose family and variant it matches.
 class InstanceRule(Model):
-    """The limits of some families. Patterns are case-insensitive regular expressions."""
+    """The attachment limits of the instance types that match `family` and `variant`.
+
+    Patterns are case-insensitive regular expressions.
+    """
 
     family: str
     """A pattern for the `family` part of the name."""
@@ -31,7 +34,7 @@ class InstanceRule(Model):
     dedicated: bool = False
     """Whether network interfaces use no slots, even if they do on the provider's other types."""
     disk_types: tuple[str, ...] = ()
-    """The accepted disk types, each limited only by `slots`. Default: all types."""
+    """The disk types that can be attached. Each may use all of the slots. Default: all types."""
 
     def matches(self, parts: Mapping[str, str]) -> bool:
         """Return whether the rule covers a name, given its `family`, `size` and `variant`."""

@@ -58,9 +58,9 @@ Changes = dict[tuple[str, str], AgentRecord | DataLocation | None]
 class AgentRegistry(Contents):
     """Tracks volume data that is stored on the agents' nodes rather than by the controller.
 
-    `ledger` records which data belongs to this cloud's volumes. Each volume's DataLocation records
-    where it was last published, so that the controller can warn when it is mounted without its
-    data.
+    `ledger` records the volume directories that this server owns on each node. A DataLocation
+    records the node that last published a volume, so that the controller can warn if a node mounts
+    the volume but lacks the data.
     """
 
     def __init__(self, runtime: Runtime) -> None:
@@ -92,7 +92,8 @@ class AgentRegistry(Contents):
         """Record that a node has staged a volume or, with `published`, has published it.
 
         `had_data` is whether the agent found existing data for the volume. If data that was written
-        earlier is missing on this node, return the reason. Otherwise, return None.
+        earlier is missing on this node, return the reason. Otherwise, return None. Staging reports
+        only data that this same node lost. The other reasons are reported on publish.
         """
         with self._lock:
             location = self._locations.get(id, DataLocation())

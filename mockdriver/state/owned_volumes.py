@@ -1,7 +1,8 @@
-"""Lets a server in bind mode use and delete only the data of its own cloud's volumes.
+"""Stops a server in bind mode from using or deleting volume data that it does not own.
 
-A directory is "foreign" if it holds data without the ownership token that the ledger has for that
-volume ID. See mockdriver/driver/mounts/ownership.py.
+The server marks each volume directory with a token, and records that token in the OwnershipLedger.
+A directory that holds data but lacks the recorded token is "foreign".
+See mockdriver/driver/mounts/ownership.py.
 """
 
 from __future__ import annotations

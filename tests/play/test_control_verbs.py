@@ -140,7 +140,7 @@ def test_release_finishes_the_selected_transitions_or_all_of_them() -> None:
     )
 
 
-def test_add_instance_records_its_published_volumes_in_the_co() -> None:
+def test_co_can_unpublish_volumes_that_add_instance_created_as_published() -> None:
     assert_passes(
         """
         - add_instance:

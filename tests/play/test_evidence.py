@@ -203,7 +203,7 @@ def test_step_that_checks_little_or_nothing_gets_the_right_verdict(verdicts, ste
     assert text in message
 
 
-def test_lost_call_tests_cover_every_assertion_rpc():
+def test_every_assertion_rpc_has_a_test_for_dropped_calls():
     verbs = {verb for verb, rpc in RPCS.items() if "met" in rpc.output_type.fields_by_name}
 
     assert verbs == {"expect_calls", "verify_rules", "expect_no_leaks"}

@@ -92,8 +92,9 @@ COMMANDS: Mapping[str, Mapping[str, str]] = {
 }
 """Maps each old noun and verb to a template of the command that replaces it.
 
-If the user omits the verb, the noun's first verb applies. In a template, `field=` is filled with
-the next positional argument, and `field=...` runs the command once for each positional argument.
+If the user omits the verb, a singular noun uses `show`, and any other noun uses its first verb. In
+a template, `field=` is filled with the next positional argument, and `field=...` runs the command
+once for each positional argument.
 """
 
 REMOVED = {

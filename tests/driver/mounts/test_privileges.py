@@ -32,7 +32,7 @@ for block in (False, True):
         use = VolumeAccess(b"", 1, readonly=readonly, block=block)
         identity = DirectoryTargets().publish(Target(target, "vol-1", use))
         assert os.path.exists(target)
-        # Where xattrs are supported, the mark alone identifies the target, as after a restart.
+        # As after a restart, only the xattr that publish set identifies the target, if supported.
         assert DirectoryTargets().unpublish(Target(target, "vol-1", identity=identity)), target
         assert not os.path.exists(target)
 try:
