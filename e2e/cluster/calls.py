@@ -73,12 +73,14 @@ class Calls:
         """Return the names of the RPCs that succeeded for a volume, in order.
 
         First waits until the RPC named by `until` has succeeded for the volume. Sidecars and the
-        kubelet may repeat any RPC, so only the first success of each is listed.
+        kubelet may repeat any RPC, so only the first success of each is listed. Polling for
+        statistics and health is omitted, because it can happen at any time.
         """
 
         def poll() -> list[str] | None:
             rpcs = [call.rpc for call in self.matching(volume_id=volume_id, code="OK")]
-            return list(dict.fromkeys(rpcs)) if until in rpcs else None
+            steps = [rpc for rpc in rpcs if not rpc.endswith(("Stats", "Health"))]
+            return list(dict.fromkeys(steps)) if until in rpcs else None
 
         return wait_until(poll, f"{until} of {volume_id} is OK")
 
