@@ -98,10 +98,10 @@ def _secrets(path: str) -> dict[str, str]:
     help="The controller plugin: a Unix socket, or tcp://HOST:PORT on loopback.",
 )
 @option("--node-endpoint", read=parse_address, metavar="ENDPOINT", help="The node plugin.")
-@click.option(
+@option(
     "--node-id",
     # The default name, MOCKDRIVER_NODE_ID, is taken: it configures a node plugin.
-    envvar="MOCKDRIVER_CONFORMANCE_NODE_ID",
+    prefix="MOCKDRIVER_CONFORMANCE_",
     type=_node_id,
     metavar="ID",
     help="The node to look up, instead of --node-endpoint. Skips the node plugin's checks.",
@@ -120,15 +120,15 @@ def _secrets(path: str) -> dict[str, str]:
     help="Accept volume IDs up to this size, and node IDs too, up to 256 bytes.",
 )
 @option("--timeout", read=_timeout, default="1m", metavar="DURATION", help="Timeout of each call.")
-@click.option(
+@option(
     "--attach",
-    envvar="MOCKDRIVER_CONFORMANCE_ATTACH",
+    prefix="MOCKDRIVER_CONFORMANCE_",
     is_flag=True,
     help="Create, attach and delete one real volume. The node must be idle.",
 )
-@click.option(
+@option(
     "--fill",
-    envvar="MOCKDRIVER_CONFORMANCE_FILL",
+    prefix="MOCKDRIVER_CONFORMANCE_",
     type=click.IntRange(1),
     metavar="MAX",
     help="Like --attach, and then attach up to MAX real volumes until the node refuses one.",

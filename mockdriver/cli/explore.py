@@ -6,16 +6,17 @@ import json
 import shlex
 import signal
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
 from mockdriver import junit, testing
 from mockdriver.cli.explore_options import duration, pattern
+from mockdriver.cli.options import option
 from mockdriver.client import ControlClient, ControlError
 from mockdriver.explore import output
 from mockdriver.explore.explorer import Explorer, Plan, Report
@@ -25,8 +26,6 @@ from mockdriver.explore.runner import ExploreError, Runner, Settings
 from mockdriver.message_text import quoted
 
 FOUND, CANNOT_EXPLORE, INTERRUPTED = 1, 2, 130
-
-_Function = TypeVar("_Function", bound=Callable[..., Any])
 
 _REPEATED_OPTIONS = (
     "scenario",
@@ -43,17 +42,13 @@ It also copies --strict, which takes no value.
 """
 
 
-def _option(flag: str, *names: str, **settings: Any) -> Callable[[_Function], _Function]:
-    """Declare an option whose environment variable starts with MOCKDRIVER_EXPLORE_.
-
-    With the usual prefix, a MOCKDRIVER_ENDPOINT that the user set for `ctl` would also set
-    --endpoint. `explore` would then inject faults into that server instead of starting its own.
-    """
-    variable = f"MOCKDRIVER_EXPLORE_{flag.removeprefix('--').replace('-', '_').upper()}"
-    return click.option(flag, *names, envvar=variable, **settings)
+_option = partial(option, prefix="MOCKDRIVER_EXPLORE_")
+"""With the usual prefix, a MOCKDRIVER_ENDPOINT that the user set for `ctl` would also set
+--endpoint. `explore` would then inject faults into that server instead of starting its own.
+"""
 
 
-def _parse_injections(ctx: click.Context, _: click.Parameter, texts: Sequence[str]) -> Any:
+def _parse_injections(texts: Sequence[str]) -> list[Injection]:
     injections = []
     for text in texts:
         match text.split(":"):
@@ -62,7 +57,7 @@ def _parse_injections(ctx: click.Context, _: click.Parameter, texts: Sequence[st
             ):
                 injections.append(Injection(rpc, int(position), kind))
             case _:
-                raise click.BadParameter(
+                raise ValueError(
                     f"{quoted(text)} is not allowed; expected RPC:POSITION:KIND as the report "
                     "prints it, such as CreateVolume:1:timeout"
                 )
@@ -101,7 +96,7 @@ def _parse_injections(ctx: click.Context, _: click.Parameter, texts: Sequence[st
 @_option(
     "--only",
     multiple=True,
-    callback=_parse_injections,
+    read=_parse_injections,
     metavar="RPC:POSITION:KIND",
     help="Inject only this fault, to reproduce a finding. Repeatable.",
 )
@@ -124,9 +119,8 @@ def _parse_injections(ctx: click.Context, _: click.Parameter, texts: Sequence[st
     help="Tolerate a rule, a warning, or leaks of a kind: volume, snapshot, attachment or mount. "
     "Repeatable.",
 )
-@click.option(
+@option(
     "--strict",
-    envvar="MOCKDRIVER_STRICT",
     is_flag=True,
     help="Also fail on a new warning, and on a resource whose ID the command never received.",
 )

@@ -16,15 +16,16 @@ _Function = TypeVar("_Function", bound=Callable[..., Any])
 def option(
     flag: str,
     *names: str,
+    prefix: str = "MOCKDRIVER_",
     envvar: str | None = None,
     read: Callable[[Any], object] | None = None,
     **settings: Any,
 ) -> Callable[[_Function], _Function]:
     """Declare a click option that an environment variable can also set.
 
-    The variable is named after the flag: MOCKDRIVER_LOG_FORMAT sets --log-format. `envvar` adds a
-    second name. `read` parses the value. If it raises ValueError, the message becomes a usage
-    error.
+    The variable is `prefix` followed by the flag: MOCKDRIVER_LOG_FORMAT sets --log-format. `envvar`
+    adds a second name. `read` parses the value. If it raises ValueError, the message becomes a
+    usage error.
     """
 
     def read_value(ctx: click.Context, parameter: click.Parameter, value: Any) -> Any:
@@ -33,7 +34,7 @@ def option(
         except ValueError as error:
             raise click.BadParameter(str(error)) from None
 
-    default_variable = f"MOCKDRIVER_{flag.removeprefix('--').replace('-', '_').upper()}"
+    default_variable = f"{prefix}{flag.removeprefix('--').replace('-', '_').upper()}"
     variables = [default_variable, envvar] if envvar else default_variable
     return click.option(flag, *names, envvar=variables, callback=read_value, **settings)
 
