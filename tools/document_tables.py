@@ -1,7 +1,7 @@
 """Regenerate the tables in docs/ that are derived from the code.
 
 `python -m tools.document_tables` rewrites the table below each `<!-- keys of MODEL -->` marker,
-where MODEL is a scenario model. It changes nothing else.
+where MODEL is a scenario model, and the table below `<!-- RPCs -->`. It changes nothing else.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from mockdriver import durations
+from mockdriver.driver.rpcs import RPCS
 from mockdriver.story.schema import json_schema
 from mockdriver.validation.quantities import QUANTITY_PATTERN
 from mockdriver.validation.status_codes import STATUS_CODES
@@ -20,7 +21,7 @@ from mockdriver.validation.status_codes import STATUS_CODES
 DOCS = Path(__file__).resolve().parent.parent / "docs"
 SCHEMA = json_schema()
 
-_TABLE = re.compile(r"<!-- keys of (\w+) -->\n\n(?:\|.*\n)*\n*")
+_TABLE = re.compile(r"<!-- (RPCs|keys of (\w+)) -->\n\n(?:\|.*\n)*\n*")
 _UNBOUNDED = 2**40
 _PATTERNS = {durations.PATTERN: "duration", QUANTITY_PATTERN: "quantity"}
 _TYPE_NAMES = {
@@ -36,13 +37,25 @@ def with_updated_tables(text: str) -> str:
     """Return a document with its generated tables updated."""
 
     def render_table(match: re.Match[str]) -> str:
-        rows = _keys(match[1])
+        rows = _keys(match[2]) if match[2] else _rpcs()
         lines = "".join(f"| {' | '.join(cells)} |\n" for cells in rows)
         head, rest = lines.split("\n", 1)
         rule = "|" + "---|" * (head.count(" | ") + 1)
-        return f"<!-- keys of {match[1]} -->\n\n{head}\n{rule}\n{rest}\n"
+        return f"<!-- {match[1]} -->\n\n{head}\n{rule}\n{rest}\n"
 
     return _TABLE.sub(render_table, text)
+
+
+def _rpcs() -> Iterable[tuple[str, ...]]:
+    """Yield a header row, and a row for each capability with the RPCs that need it."""
+    by_capability: dict[str, list[str]] = {}
+    for rpc in RPCS:
+        fields = ", ".join(f"`{name}`" for name in rpc.required)
+        entries = by_capability.setdefault(f"`{rpc.needs}`" if rpc.needs else "None", [])
+        entries.append(f"{rpc.name} ({fields})" if fields else rpc.name)
+    yield "Capability", "RPCs and their required fields"
+    for capability, entries in by_capability.items():
+        yield capability, ", ".join(entries)
 
 
 def _keys(model: str) -> Iterable[tuple[str, ...]]:
