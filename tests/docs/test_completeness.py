@@ -132,7 +132,7 @@ def test_fault_keys_and_story_verbs_are_documented() -> None:
 def test_errors_are_documented_with_their_status_codes() -> None:
     documented = {
         error: cells[1]
-        for document, heading in ((STORIES, "expect"), (CONTROL, "Errors"))
+        for document, heading in ((FAULTS, "Status codes of cloud errors"), (CONTROL, "Errors"))
         for cells in rows(document, heading)
         for error in codes_in(cells[0])
     }
