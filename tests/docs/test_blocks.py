@@ -22,6 +22,7 @@ from tests.docs.blocks import (
     prose_of,
 )
 from tests.docs.transcripts import (
+    PAUSES,
     Command,
     commands_of,
     matches,
@@ -49,6 +50,12 @@ SCENARIOS = [
 VALID = [block for block in SCENARIOS if "invalid" not in block.attributes]
 INVALID = [block for block in SCENARIOS if "invalid" in block.attributes]
 SHELL_BLOCKS = [block for block in all_blocks() if block.language == "sh"]
+COMMANDS = [
+    command
+    for block in all_blocks()
+    if block.language == "console"
+    for command in commands_of(block)
+]
 SESSIONS = [
     pytest.param(name, marks=[pytest.mark.go] if programs_needed(session_of(name)) else [])
     for name in documents()
@@ -158,6 +165,23 @@ def test_documented_shell_commands_are_make_targets_or_name_their_test(block):
             assert re.search(pattern, makefile, re.MULTILINE), f"the Makefile has no {name}"
             if name == "SCENARIO" and "/" not in value:
                 load(value)
+
+
+def test_console_examples_have_no_test_scaffolding():
+    scaffolding = re.compile(r"/dev/null|> ?\S+\.txt|\b(kill|sleep|until|sed)\b")
+
+    assert [command for command in COMMANDS if scaffolding.search(command.text)] == []
+
+
+@pytest.mark.parametrize("start", PAUSES)
+def test_pause_belongs_to_one_documented_command(start):
+    assert len([command for command in COMMANDS if command.text.startswith(start)]) == 1
+
+
+def test_pause_runs_after_a_command_with_a_here_document(monkeypatch):
+    monkeypatch.setitem(PAUSES, "cat", "echo paused")
+
+    assert mismatches([Command("CHANGELOG.md", 1, "cat <<END\nhello\nEND", "hello\npaused")]) == []
 
 
 def test_unclosed_code_block_is_an_error() -> None:

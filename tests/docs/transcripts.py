@@ -7,7 +7,7 @@ in the commands, and substituted back in their output.
 
 Pages show only what a person would type, so commands that end in `&` run through the shell
 functions in `background.sh`. These wait until a background server is ready, and keep background
-output out of the transcript.
+output out of the transcript. Where a person would wait before the next command, `PAUSES` does.
 """
 
 from __future__ import annotations
@@ -34,6 +34,16 @@ SESSION_TIMEOUT_SECONDS = 300  # only stops a command that hangs
 ELLIPSIS = "..."
 _END_OF_COMMAND = "--- end of command, status"
 _BACKGROUND = Path(__file__).with_name("background.sh")
+PAUSES = {
+    # Longer than the update period, in which the traditional flow would recover.
+    "kubectl delete csinode": "sleep 15",
+    # Until a node without a fault has switched flows, and then long enough for a retry.
+    "kubectl replace --force": (
+        "until test -z \"$(kubectl get csinode i-a -o jsonpath='{.spec.driverRegistrations}')\"; "
+        "do sleep 1; done; sleep 10"
+    ),
+}
+"""Shell code to run after a command succeeds, by the start of that command."""
 
 
 @dataclass(frozen=True)
@@ -144,6 +154,9 @@ def run(commands: Sequence[Command], *, before: str = "") -> list[tuple[str, int
 def _shell_text(command: Command, socket: str) -> str:
     """Return the shell code for a command. Background commands go through `background.sh`."""
     text = command.text.replace(DEFAULT_SOCKET, socket)
+    for start, pause in PAUSES.items():
+        if text.startswith(start):
+            return f"{{\n{text}\n}} && {{ {pause}; }}"
     if not text.endswith(" &"):
         return text
     is_server = text.startswith(("mockdriver serve", "mockdriver agent"))
