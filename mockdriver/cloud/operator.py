@@ -166,9 +166,8 @@ class Operator:
         with self._core as store:
             if instance.type is not None:
                 _instance_type(store, instance.type, new_type)
-            self._core.require_zone_if_fixed(instance.zone)
+            self._register_zone(store, instance.zone)
             store.instances.add(instance)
-            store.zones.put(Zone(instance.zone))
             if boot_disk is not None:
                 if boot_disk in store.disks:
                     store.change_disk(replace(store.disks[boot_disk], boot=True))
@@ -288,9 +287,14 @@ class Operator:
     def _register(self, store: Store, disk: Disk) -> None:
         """Check the type and zones that a disk refers to, and add any new zones."""
         _require_disk_types(store, disk.type)
-        for zone in disk.zones:
+        for zone in (disk.zone, *disk.replica_zones):
+            self._register_zone(store, zone)
+
+    def _register_zone(self, store: Store, zone: str) -> None:
+        """Add a zone if it is new. Raises ZoneNotFound instead if the zones are fixed."""
+        if zone not in store.zones:
             self._core.require_zone_if_fixed(zone)
-            store.zones.put(Zone(zone))
+            store.zones.add(Zone(zone))
 
     def _check_disk_change(self, store: Store, previous: Disk, disk: Disk) -> None:
         instances = [item.instance for item in store.attachments_of(disk.id)]

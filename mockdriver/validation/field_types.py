@@ -111,10 +111,17 @@ def max_bytes(limit: int) -> AfterValidator:
 _CONTROL_CHARACTER = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028\u2029]")
 
 
-def _identifier(text: str) -> str:
-    if not text or _CONTROL_CHARACTER.search(text):
-        raise ValueError(not_allowed(text, "a non-empty string without control characters"))
-    return text
+def _identifier(limit: int) -> AfterValidator:
+    """Accept a non-empty string of at most `limit` bytes, without control characters."""
+
+    def validate(text: str) -> str:
+        if not text or (not text.isprintable() and _CONTROL_CHARACTER.search(text)):
+            raise ValueError(not_allowed(text, "a non-empty string without control characters"))
+        if len(text.encode()) > limit:
+            raise ValueError(not_allowed(text, f"at most {limit} bytes"))
+        return text
+
+    return AfterValidator(validate)
 
 
 def _status_code(value: object) -> str:
@@ -124,8 +131,8 @@ def _status_code(value: object) -> str:
     return name
 
 
-Id = Annotated[str, AfterValidator(_identifier), max_bytes(MAX_ID_BYTES)]
-DiskId = Annotated[str, AfterValidator(_identifier), max_bytes(MAX_VOLUME_ID_BYTES)]
+Id = Annotated[str, _identifier(MAX_ID_BYTES)]
+DiskId = Annotated[str, _identifier(MAX_VOLUME_ID_BYTES)]
 Tags = dict[Id, Annotated[str, max_bytes(MAX_TAG_BYTES)]]
 StatusCode = Annotated[
     str, BeforeValidator(_status_code), WithJsonSchema({"enum": list(STATUS_CODES)})

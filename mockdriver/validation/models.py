@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextvars import ContextVar
 from functools import cache
 from itertools import islice
-from typing import Any, TypeVar, overload
+from typing import Any, NamedTuple, TypeVar, overload
 
 from pydantic import BaseModel, ConfigDict, TypeAdapter, ValidationError, model_validator
 from pydantic_core import ErrorDetails, PydanticCustomError
@@ -37,6 +37,11 @@ class _Progress:
         self.errors = 0
         self.lists: list[list[Any]] = []
         """Copies of the lists that pydantic is iterating over. Emptying them stops validation."""
+        self.models: dict[tuple[type, int], tuple[object, Any]] = {}
+        """Each valid mapping and its model, by model class and `id` of the mapping.
+
+        YAML aliases repeat one mapping object, which is then validated only once.
+        """
 
 
 _progress: ContextVar[_Progress] = ContextVar("progress")
@@ -76,27 +81,34 @@ class Model(BaseModel):
             # error raised there would replace all the errors that have been collected.
             if data:
                 raise PydanticCustomError(_SKIPPED, "validation stopped")
+        key = cls, id(data)
+        if key in progress.models:
+            return progress.models[key][1]
         try:
-            data = cls._normalize_keys(data, progress)
-            if any(len(items) > _LONG_LIST for items in progress.lists[lists:]):
-                _validate_sample(data, handler)
+            normalized = cls._normalize_keys(data, progress)
+            if len(progress.lists) > lists and max(map(len, progress.lists[lists:])) > _LONG_LIST:
+                _validate_sample(normalized, handler)
                 progress.errors = errors
-            return handler(data)
+            model = handler(normalized)
         except ValidationError as error:
             progress.errors = max(progress.errors, errors + error.error_count())
             raise
         finally:
             del progress.lists[lists:]
+        progress.models[key] = data, model  # Keeping `data` alive keeps its `id` unique.
+        return model
 
     @classmethod
     def _normalize_keys(cls, data: Any, progress: _Progress) -> Any:
         """Accept camelCase keys, skip `x-` keys, and let null select a field's default."""
         if not isinstance(data, dict):
             return data
-        spellings, nullable = _key_table(cls)
+        spellings, canonical, nullable = _key_table(cls)
+        if not canonical.issuperset(data):
+            data = respell(data, spellings)
         result: dict[str, Any] = {}
-        for key, value in respell(data, spellings).items():
-            if fold(key) not in spellings:
+        for key, value in data.items():
+            if key not in canonical:
                 # pydantic's error includes the rejected value but not the valid keys. Replace the
                 # value with an object that lists them, so that the message can suggest a key.
                 known = tuple(dict.fromkeys(spellings.values()))
@@ -128,12 +140,20 @@ def _validate_sample(data: dict[str, Any], handler: Callable[[Any], Any]) -> Non
             raise
 
 
+class _KeyTable(NamedTuple):
+    spellings: Mapping[str, str]
+    """The canonical key for each `fold(key)`."""
+    canonical: frozenset[str]
+    nullable: frozenset[str]
+    """The keys that default to None."""
+
+
 @cache
-def _key_table(model: type[Model]) -> tuple[Mapping[str, str], frozenset[str]]:
-    """Return a map from `fold(key)` to the canonical key, and the keys that default to None."""
-    fields = model.model_fields.items()
-    return (
-        {fold(spelling): key for spelling, key in model.key_spellings().items()},
+def _key_table(model: type[Model]) -> _KeyTable:
+    spellings, fields = model.key_spellings(), model.model_fields.items()
+    return _KeyTable(
+        {fold(spelling): key for spelling, key in spellings.items()},
+        frozenset(spellings.values()),
         frozenset(field.alias or name for name, field in fields if field.default is None),
     )
 

@@ -23,7 +23,7 @@ QUANTITY_PATTERN = rf"^({_NUMBER}) ?({'|'.join(_UNITS)})B?$"
 
 def parse_integer(value: object) -> object:
     """Read `0x1f`, `0o17` and `1e+06`, which is how Helm prints large integers."""
-    if isinstance(value, str):
+    if isinstance(value, str) and not value.isdigit():
         if _OTHER_BASE.fullmatch(value):
             return int(value, 0)
         if _EXPONENT.fullmatch(value) and (number := Fraction(value)).denominator == 1:
@@ -49,7 +49,7 @@ def parse_gib(value: object) -> object:
 
 
 def _quantity(value: object) -> Fraction | None:
-    if not isinstance(value, str):
+    if not isinstance(value, str) or value.isdigit():
         return None
     if match := re.fullmatch(QUANTITY_PATTERN, value):
         return Fraction(match[1]) * int(_UNITS[match[2]])

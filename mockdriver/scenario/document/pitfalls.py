@@ -27,6 +27,12 @@ _KEYWORDS = _BOOLEANS | {"none", "nil", "undefined"}
 _SEPARATOR = re.compile(r"[\s,;]")
 _VARIABLE = re.compile(r"\$\{\w+\}|\$\(\w+\)|^\$[A-Z_]+$")
 
+ORDINARY_WORD = re.compile(rf"(?!(?i:null|{'|'.join(_KEYWORDS)})$)[A-Za-z][\w./-]*", re.ASCII)
+"""Matches text that is the same string with or without quotes, and never causes a warning.
+
+Most keys and IDs match, so the reader and the writer test for it before their other checks.
+"""
+
 
 def scalar_warning(event: Any, path: Sequence[str | int]) -> str | None:
     """Return a warning about the unquoted scalar at `path`, or None."""

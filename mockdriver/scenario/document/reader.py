@@ -9,11 +9,19 @@ from __future__ import annotations
 import sys
 from typing import Any, NamedTuple
 
-import yaml
+from yaml import (
+    AliasEvent,
+    CollectionStartEvent,
+    DocumentStartEvent,
+    Mark,
+    MappingEndEvent,
+    MappingStartEvent,
+    ScalarEvent,
+    SequenceEndEvent,
+)
 
 from mockdriver.message_text import quoted
-from mockdriver.scenario.document import pitfalls, syntax
-from mockdriver.scenario.document.limits import check_size, check_text
+from mockdriver.scenario.document import limits, pitfalls, syntax
 from mockdriver.scenario.document.tags import NULLS, apply_tag
 from mockdriver.validation.errors import MAX_ERRORS, InvalidInput, Path, Position, fatal_error
 from mockdriver.validation.keys import by_fold, fold
@@ -25,19 +33,25 @@ _PROSE = ["about"]
 _BARE_PLACEHOLDERS = ({"n": None}, {"node": None})
 """The mappings that YAML parses an unquoted `{n}` or `{node}` into."""
 
+_NOT_A_KEY = "a key must be a string"
+
 
 class _Mapping(dict[str, Any]):
-    __slots__ = ("positions",)
+    """A mapping, with the place in the text at which each key starts."""
 
-    def __init__(self) -> None:
-        self.positions: dict[str, Position] = {}
+    __slots__ = ("marks",)
+    marks: dict[str, Mark]
 
 
 class _Sequence(list[Any]):
-    __slots__ = ("positions",)
+    """A list, with the place in the text at which each item starts."""
 
-    def __init__(self) -> None:
-        self.positions: list[Position] = []
+    __slots__ = ("marks",)
+    marks: list[Mark]
+
+
+def _position(mark: Mark | None) -> Position:
+    return (1, 1) if mark is None else (mark.line + 1, mark.column + 1)
 
 
 class Document(NamedTuple):
@@ -57,15 +71,15 @@ class Document(NamedTuple):
         A missing key gets the position of its parent. Path elements that the file omits are
         skipped, such as the index 0 when `instances` is written as one mapping instead of a list.
         """
-        data, written, position = self.data, list[str | int](), (1, 1)
+        data, written, mark = self.data, list[str | int](), None
         for depth, part in enumerate(path, 1):
             key = _written_key(data, part)
             if key is not None:
                 written.append(key)
-                position, data = data.positions[key], data[key]
+                mark, data = data.marks[key], data[key]
             elif depth == len(path) and part != 0:
                 written.append(part)
-        return tuple(written), position
+        return tuple(written), _position(mark)
 
 
 def _written_key(data: object, part: str | int) -> str | int | None:
@@ -80,10 +94,10 @@ def read_document(text: str, file: str) -> Document:
     """Read the only non-empty document in `text`. Raises ScenarioErrors at the first error."""
     reader = _Reader(text, file)
     try:
-        check_text(text)
+        limits.check_text(text)
         return Document(reader.read(), tuple(reader.warnings))
     except InvalidInput as error:
-        raise fatal_error(file, str(error), reader.position, tuple(reader.path)) from None
+        raise fatal_error(file, str(error), _position(reader.mark), tuple(reader.path)) from None
 
 
 class _Anchor(NamedTuple):
@@ -101,11 +115,11 @@ class _Anchor(NamedTuple):
 class _Reader:
     """Builds data from parser events.
 
-    If reading raises InvalidInput, `position` and `path` say where the error is.
+    If reading raises InvalidInput, `mark` and `path` say where the error is.
     """
 
     def __init__(self, text: str, file: str) -> None:
-        self.position: Position = (1, 1)
+        self.mark: Mark | None = None
         self.path: list[str | int] = []
         self.warnings: list[tuple[Path, Position, str]] = []
         self._events = syntax.parse(text, file)
@@ -115,26 +129,24 @@ class _Reader:
     def read(self) -> Any:
         data = None
         for event in self._events:
-            if not isinstance(event, yaml.DocumentStartEvent):
+            if not isinstance(event, DocumentStartEvent):
                 continue
-            if (value := self._node(self._next())) not in (None, {}):
+            if (value := self._node(next(self._events))) not in (None, {}):
                 if data is not None:
                     raise InvalidInput((), "found a second document; a file holds one scenario")
                 data = value
         return data
 
-    def _next(self) -> Any:
-        """Return the next event, or None at the end of a collection."""
-        event = next(self._events)
-        if isinstance(event, yaml.CollectionEndEvent):
-            return None
-        self.position = event.start_mark.line + 1, event.start_mark.column + 1
-        return event
-
     def _node(self, event: Any, *, is_key: bool = False) -> Any:
+        """Return the value that starts with `event`."""
+        self.mark = event.start_mark
         if event.anchor is None:
+            is_untagged_scalar = type(event) is ScalarEvent and event.tag is None
+            if is_untagged_scalar and pitfalls.ORDINARY_WORD.fullmatch(event.value):
+                self._count(1, len(event.value))
+                return event.value
             return self._value(event, is_key=is_key)
-        if isinstance(event, yaml.AliasEvent):
+        if isinstance(event, AliasEvent):
             return self._alias(event.anchor)
         values, size, deepest = self._values, self._size, self._deepest
         self._deepest = 0
@@ -155,7 +167,7 @@ class _Reader:
 
     def _value(self, event: Any, *, is_key: bool) -> Any:
         value: Any
-        if isinstance(event, yaml.ScalarEvent):
+        if isinstance(event, ScalarEvent):
             self._count(1, len(event.value))
             is_plain = event.implicit[0] and event.tag is None
             value = self._plain_scalar(event.value) if is_plain else event.value
@@ -163,10 +175,10 @@ class _Reader:
                 self._warn(pitfalls.scalar_warning(event, self.path))
         else:
             self._count(1, 0)
-            start, is_mapping = self.position, isinstance(event, yaml.MappingStartEvent)
+            is_mapping = isinstance(event, MappingStartEvent)
             warnings = len(self.warnings)
             value = self._mapping() if is_mapping else self._sequence()
-            self.position = start
+            self.mark = event.start_mark
             if event.tag == "tag:yaml.org,2002:set":
                 del self.warnings[warnings:]  # the values of a set are always blank
             elif value in _BARE_PLACEHOLDERS and pitfalls.is_id(self.path):
@@ -175,7 +187,7 @@ class _Reader:
 
     def _warn(self, text: str | None) -> None:
         if text is not None and len(self.warnings) < MAX_ERRORS:
-            self.warnings.append((tuple(self.path), self.position, text))
+            self.warnings.append((tuple(self.path), _position(self.mark), text))
 
     def _plain_scalar(self, text: str) -> str | None:
         if text in NULLS:
@@ -186,46 +198,55 @@ class _Reader:
 
     def _sequence(self) -> _Sequence:
         items = _Sequence()
-        while event := self._next():
-            items.positions.append(self.position)
+        items.marks = []
+        for event in self._events:
+            if type(event) is SequenceEndEvent:
+                break
+            items.marks.append(event.start_mark)
             self.path.append(len(items))
             items.append(self._node(event))
             self.path.pop()
         return items
 
     def _mapping(self) -> _Mapping:
-        mapping, merged = _Mapping(), list[_Mapping]()
-        while event := self._next():
+        mapping = _Mapping()
+        mapping.marks = {}
+        merged: list[_Mapping] = []
+        for event in self._events:
+            if type(event) is MappingEndEvent:
+                break
             key = self._key(event)
             self.path.append(key)
             if key == "<<" and _is_merge_key(event):
                 merged += self._merge_sources()
             elif key in mapping:
-                line, column = mapping.positions[key]
+                line, column = _position(mapping.marks[key])
                 raise InvalidInput((), f"duplicate key, first set at {line}:{column}")
             else:
-                mapping.positions[key] = self.position
-                mapping[key] = self._node(self._next())
+                mapping.marks[key] = event.start_mark
+                mapping[key] = self._node(next(self._events))
             self.path.pop()
         for source in merged:
             for key, value in source.items():
-                mapping.setdefault(key, value)
-                mapping.positions.setdefault(key, source.positions[key])
+                if key not in mapping:
+                    mapping[key], mapping.marks[key] = value, source.marks[key]
         return mapping
 
     def _key(self, event: Any) -> str:
-        if isinstance(event, yaml.MappingStartEvent) and event.flow_style:
-            raise InvalidInput((), syntax.UNRENDERED_TEMPLATE)
-        is_collection = isinstance(event, yaml.CollectionStartEvent)
-        key = None if is_collection else self._node(event, is_key=True)
-        if key is None and isinstance(event, yaml.ScalarEvent):
+        if isinstance(event, CollectionStartEvent):
+            self.mark = event.start_mark
+            if isinstance(event, MappingStartEvent) and event.flow_style:
+                raise InvalidInput((), syntax.UNRENDERED_TEMPLATE)
+            raise InvalidInput((), _NOT_A_KEY)
+        key = self._node(event, is_key=True)
+        if key is None and isinstance(event, ScalarEvent):
             key = event.value  # `null` is an ordinary key
         if not isinstance(key, str):
-            raise InvalidInput((), "a key must be a string")
+            raise InvalidInput((), _NOT_A_KEY)
         return sys.intern(str(key))
 
     def _merge_sources(self) -> list[_Mapping]:
-        value = self._node(self._next())
+        value = self._node(next(self._events))
         sources = value if isinstance(value, list) else [value]
         if not all(isinstance(source, _Mapping) for source in sources):
             raise InvalidInput((), "a merge key requires a mapping or a list of mappings")
@@ -234,12 +255,16 @@ class _Reader:
     def _count(self, values: int, size: int, height: int = 0) -> None:
         self._values += values
         self._size += size
-        self._deepest = max(self._deepest, len(self.path) + height)
-        check_size(values=self._values, size=self._size, depth=self._deepest)
+        depth = len(self.path) + height
+        if depth > self._deepest:
+            self._deepest = depth
+            limits.check_size(depth=depth)
+        if self._values > limits.MAX_VALUES or self._size > limits.MAX_BYTES:
+            limits.check_size(values=self._values, size=self._size)
 
 
 def _is_merge_key(event: Any) -> bool:
     """Distinguish `<<` and `!!merge <<` from the string "<<"."""
-    return isinstance(event, yaml.ScalarEvent) and (
+    return isinstance(event, ScalarEvent) and (
         event.implicit[0] or event.tag == "tag:yaml.org,2002:merge"
     )

@@ -38,7 +38,10 @@ _JSON_TOKEN = re.compile(r'"(?:[^"\\]++|\\.)*+"|[][{}\n]|[^][{},:\s]+')
 def parse(text: str, file: str) -> Iterator[Any]:
     """Yield the events of a YAML stream or JSON object. Raises ScenarioErrors."""
     try:
-        yield from _json_events(text, file) if _is_json(text) else yaml.parse(text, _LOADER)
+        if _is_json(text):
+            yield from _json_events(text, file)
+        else:
+            yield from iter(_LOADER(text).get_event, None)
     except (yaml.YAMLError, UnicodeEncodeError) as error:
         raise _explain(error, text, file) from None
 
@@ -123,9 +126,11 @@ def _json_events(text: str, file: str) -> Iterator[yaml.Event]:
         elif lexeme == "[":
             yield yaml.SequenceStartEvent(None, None, True, mark)
         elif lexeme in "]}":
-            yield yaml.CollectionEndEvent(mark)
+            yield yaml.MappingEndEvent(mark) if lexeme == "}" else yaml.SequenceEndEvent(mark)
         elif not lexeme.startswith('"'):
             yield yaml.ScalarEvent(None, None, (True, False), lexeme, mark)
+        elif "\\" not in lexeme and lexeme.isascii():
+            yield yaml.ScalarEvent(None, None, (False, True), lexeme[1:-1], mark)
         elif re.search("[\ud800-\udfff]", value := json.loads(lexeme)):
             raise fatal_error(
                 file, "the string has an unpaired surrogate", (line + 1, mark.column + 1)
