@@ -13,30 +13,57 @@ from mockdriver.faults.engine import Snapshot
 from mockdriver.faults.fault_model import fault_to_dict
 from mockdriver.scenario.cloud_data import cloud_data
 from mockdriver.scenario.codec import data_without_defaults
-from mockdriver.scenario.document.source import decode
+from mockdriver.scenario.document.limits import check_size, check_text
+from mockdriver.scenario.document.reader import Document, read_document
 from mockdriver.scenario.document.writer import format_yaml
 from mockdriver.scenario.driver_model import DriverModel, TopologyKeysModel
-from mockdriver.scenario.loader import loads
+from mockdriver.scenario.garbage import collector_paused
+from mockdriver.scenario.loader import read_scenario
 from mockdriver.scenario.model import LoadedScenario
 from mockdriver.scenario.provider_model import provider
+from mockdriver.scenario.report import Report
 from mockdriver.state.server_state import StateSnapshot
 from mockdriver.validation.errors import InvalidInput, ScenarioErrors
 
 
+@collector_paused()
 def export(name: str, snapshot: StateSnapshot, loaded: LoadedScenario, config: DriverConfig) -> str:
     """Return the current state as a scenario file, with comments that list what it omits.
 
     Raises StateNotSayable if the file would not load, for example because it exceeds a limit.
     """
     try:
-        text = _file(name, snapshot, loaded, config)
-        loads(decode(text.encode(), "export"), "export")
-    except (InvalidInput, ScenarioErrors) as error:
-        raise StateNotSayable(f"the current state cannot be exported: {error}") from None
-    return text
+        data, comments = _contents(name, snapshot, loaded, config)
+        text = format_yaml(data, comments)
+        _verify(text, data)
+    except InvalidInput as error:
+        problems = [str(error)]
+    except ScenarioErrors as errors:
+        problems = [f"{item.path}: {item.text}" for item in errors.errors]
+    else:
+        return text
+    raise StateNotSayable(f"the current state cannot be exported: {'; '.join(problems)}")
 
 
-def _file(name: str, snapshot: StateSnapshot, loaded: LoadedScenario, config: DriverConfig) -> str:
+def _verify(text: str, data: dict[str, Any]) -> None:
+    """Load the export, and raise InvalidInput or ScenarioErrors if that fails.
+
+    Parsing the `cloud` section again would be slow, and cannot fail: it has a fixed structure, and
+    the writer enforces the limits and quotes ambiguous strings. Its data is therefore loaded as it
+    is. The other sections are parsed, because a fault can contain arbitrary JSON.
+    """
+    check_size(size=len(text.encode()))
+    check_text(text)
+    parsed = read_document(format_yaml(data | {"cloud": {}}), "export").data
+    report = Report(text, "export", Document(parsed | {"cloud": data.get("cloud")}))
+    if read_scenario(report) is None:
+        raise ScenarioErrors(report.errors)
+
+
+def _contents(
+    name: str, snapshot: StateSnapshot, loaded: LoadedScenario, config: DriverConfig
+) -> tuple[dict[str, Any], list[str]]:
+    """Return the file's data and the comments of its header."""
     omissions: list[str] = []
     cloud = cloud_data(snapshot.cloud, omissions)
     if (template := loaded.instance_template) is not None:
@@ -57,9 +84,7 @@ def _file(name: str, snapshot: StateSnapshot, loaded: LoadedScenario, config: Dr
         "disk order, the journal, state snapshots and the clock.",
         *(f"Not exported: {omission}." for omission in omissions),
     ]
-    return format_yaml(
-        {key: value for key, value in data.items() if value not in ("", {}, [])}, comments
-    )
+    return {key: value for key, value in data.items() if value not in ("", {}, [])}, comments
 
 
 def _driver(config: DriverConfig, provider_name: str) -> dict[str, Any]:

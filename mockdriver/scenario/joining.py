@@ -10,8 +10,9 @@ from mockdriver.cloud.errors import ChangeNotKept, CloudError
 from mockdriver.message_text import quoted
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario import instance_types
-from mockdriver.scenario.build import add_instance, plan_instance
+from mockdriver.scenario.build import add_instance
 from mockdriver.scenario.cloud_model import NODE_PLACEHOLDER, InstanceTemplate, NewInstance
+from mockdriver.scenario.plans import plan_instance
 from mockdriver.scenario.report import Report
 from mockdriver.validation.errors import InvalidInput, unknown_name_error
 from mockdriver.validation.field_types import Id

@@ -4,22 +4,37 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from mockdriver.cloud import Cloud
+from mockdriver.cloud.store import Store
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.matching import compile_fault
 from mockdriver.faults.node_references import node_references
 from mockdriver.message_text import quoted
-from mockdriver.scenario.build import NUMBER_PLACEHOLDER, build_from_model, resource_count
+from mockdriver.scenario.build import build_from_plan
+from mockdriver.scenario.cloud_model import CloudModel
 from mockdriver.scenario.document.source import read_text
 from mockdriver.scenario.driver_model import name_warnings
+from mockdriver.scenario.garbage import collector_paused
 from mockdriver.scenario.joining import check_template
 from mockdriver.scenario.model import LoadedScenario, ScenarioModel
+from mockdriver.scenario.plans import (
+    NUMBER_PLACEHOLDER,
+    CloudPlan,
+    InstancePlan,
+    plan_cloud,
+    resource_count,
+)
 from mockdriver.scenario.report import Report
+from mockdriver.scenario.sample import sample_instances
 from mockdriver.scenario.shipped import resolve
-from mockdriver.validation.errors import Problem, ScenarioErrors
+from mockdriver.validation.errors import InvalidInput, Problem, ScenarioErrors
 
-_LARGE_CLOUD = 2_000
-"""A cloud with more resources than this is slow to build, so it is built only if the rest of the
-file has no errors."""
+_LARGE_CLOUD = 10_000
+"""A cloud with more resources than this is slow to build, so it is built only if cheaper checks
+find no error."""
+
+CheckStory = Callable[[Report, Store | None], object]
+"""Adds the story's errors to a report. It checks names against the store, if there is one."""
 
 
 def load(file_or_name: str) -> LoadedScenario:
@@ -27,6 +42,7 @@ def load(file_or_name: str) -> LoadedScenario:
     return loads(*read_source(file_or_name))
 
 
+@collector_paused()
 def loads(text: str, file: str = "scenario") -> LoadedScenario:
     """Load a scenario from text. Raises ScenarioErrors."""
     report = Report(text, file)
@@ -43,28 +59,21 @@ def read_source(file_or_name: str) -> tuple[str, str]:
 
 
 def read_scenario(
-    report: Report, check_story: Callable[[], object] = lambda: None
+    report: Report, check_story: CheckStory = lambda report, store: None
 ) -> LoadedScenario | None:
     """Validate the report's document. Add its errors and return None if it is invalid.
 
     Cross-references are checked only once all keys and values are valid.
 
-    A large cloud is slow to build, so errors in the rest of the file are reported first. For such a
-    cloud, this calls `check_story`, which adds the story's errors to the report. If the report then
-    has any errors, this raises ScenarioErrors without building the cloud.
+    Before building a large cloud, this checks a sample of it and calls `check_story`. If the report
+    then has any errors, this raises ScenarioErrors.
     """
     model = report.validate(ScenarioModel, report.document.data, ())
     if model is None:
         return None
     _check_faults(report, model.faults)
-    if resource_count(model.cloud) > _LARGE_CLOUD:
-        check_story()
-        if report.errors:
-            raise ScenarioErrors(report.errors)
-    cloud = build_from_model(model.cloud, report)
-    if cloud is not None and not report.errors and model.cloud.instance_template is not None:
-        check_template(model.cloud.instance_template, cloud, report)
-    if cloud is None or report.errors:
+    cloud = _build_checked(model.cloud, report, check_story)
+    if cloud is None:
         return None
     report.nodes = dict.fromkeys(instance.id for instance in cloud.core.store.instances)
     name_warnings(report, model.driver, cloud)
@@ -84,6 +93,33 @@ def read_scenario(
         warnings=report.warnings(),
         instance_template=model.cloud.instance_template,
     )
+
+
+def _build_checked(model: CloudModel, report: Report, check_story: CheckStory) -> Cloud | None:
+    """Return the cloud, or None if the report has errors."""
+    try:
+        plan = plan_cloud(model)
+    except InvalidInput as error:
+        report.add_all(("cloud",), error.problems)
+        return None
+    if resource_count(model) > _LARGE_CLOUD:
+        trial = report.for_trial()
+        trial.nodes = dict.fromkeys(item.instance.id for item in plan.instances)
+        sample = None if report.errors else sample_instances(plan)
+        cloud = None if sample is None else _build(plan, trial, sample)
+        check_story(trial, None if cloud is None else cloud.core.store)
+        if report.errors:
+            raise ScenarioErrors(report.errors)
+    return _build(plan, report)
+
+
+def _build(
+    plan: CloudPlan, report: Report, sample: Sequence[InstancePlan] | None = None
+) -> Cloud | None:
+    cloud = build_from_plan(plan, report, sample)
+    if not report.errors and plan.model.instance_template is not None:
+        check_template(plan.model.instance_template, cloud, report)
+    return None if report.errors else cloud
 
 
 def _check_faults(report: Report, faults: Sequence[FaultModel]) -> None:

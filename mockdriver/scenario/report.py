@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
+from copy import copy
 from itertools import chain, islice
 from typing import TypeVar
 
 from mockdriver.faults.node_references import NodeReference, unknown_nodes
 from mockdriver.message_text import printable
-from mockdriver.scenario.document.reader import read_document
+from mockdriver.scenario.document.reader import Document, read_document
 from mockdriver.validation.errors import (
     MAX_ERRORS,
     Diagnostic,
@@ -32,15 +33,21 @@ class Report:
     They are compared only in `warnings`, because a fault may name a node that the story adds later.
     """
 
-    def __init__(self, text: str, file: str) -> None:
-        """Parse `text`. Raises ScenarioErrors for a syntax error."""
+    def __init__(self, text: str, file: str, document: Document | None = None) -> None:
+        """Parse `text`, unless `document` is given. Raises ScenarioErrors for a syntax error."""
         self.text = text
         self.file = printable(file)
-        self.document = read_document(text, file)
+        self.document = read_document(text, file) if document is None else document
         self.errors: list[Diagnostic] = []
         self.nodes: dict[str, None] = {}
         self.node_references: list[NodeReference] = []
         self._warnings: dict[tuple[Path, str], None] = {}
+
+    def for_trial(self) -> Report:
+        """Return a report that adds its errors to this one, and keeps everything else to itself."""
+        trial = copy(self)
+        trial.nodes, trial.node_references, trial._warnings = {}, [], {}
+        return trial
 
     def add(self, path: Path, text: str | UnknownName) -> None:
         """Add an error. Raises ScenarioErrors once there are MAX_ERRORS of them."""

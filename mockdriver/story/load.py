@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from mockdriver.scenario.garbage import collector_paused
 from mockdriver.scenario.loader import read_scenario, read_source
 from mockdriver.scenario.model import LoadedScenario
 from mockdriver.scenario.report import Report
@@ -24,10 +25,13 @@ def load(file_or_name: str, *, story: bool = True) -> PlayableScenario:
     return loads(*read_source(file_or_name), story=story)
 
 
+@collector_paused()
 def loads(text: str, file: str = "scenario", *, story: bool = True) -> PlayableScenario:
     """Load a scenario from text, without steps if `story` is false. Raises ScenarioErrors."""
     report = Report(text, file)
-    scenario = read_scenario(report, lambda: story and StoryReader(report, None).steps())
+    scenario = read_scenario(
+        report, lambda trial, store: story and StoryReader(trial, store).steps()
+    )
     store = scenario.start.store if scenario else None
     steps = StoryReader(report, store).steps() if story else ()
     if scenario is None or report.errors:

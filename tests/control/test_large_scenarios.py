@@ -7,6 +7,7 @@ from mockdriver.scenario.document import limits
 from mockdriver.scenario.loader import loads
 from mockdriver.testing import start
 from mockdriver.validation.errors import InvalidInput
+from tests.control.live_server import run_live_server
 
 
 def scenario(disks, tag):
@@ -27,3 +28,29 @@ def test_an_oversized_cloud_is_rejected_before_it_is_serialized(monkeypatch):
     monkeypatch.setattr(limits, "MAX_VALUES", 19)
     with pytest.raises(InvalidInput, match="limit of 19 keys"):
         cloud_data.cloud_data(snapshot, [])
+
+
+def export_error(tmp_path, monkeypatch, limit, value, **sections):
+    """Return the error of exporting a scenario after one of the document limits is lowered."""
+    with run_live_server(tmp_path) as server:
+        server.call("State.LoadScenario", yaml=json.dumps({"scenario": "s", **sections}))
+        monkeypatch.setattr(limits, limit, value)
+        code, message, _ = server.call_error("State.ExportScenario")
+    assert code == "FAILED_PRECONDITION"
+    return message
+
+
+def test_export_fails_if_its_encoded_text_exceeds_the_size_limit(tmp_path, monkeypatch):
+    cloud = {"disks": [{"id": "d", "tags": {"note": "é" * 5_000}}]}
+
+    error = export_error(tmp_path, monkeypatch, "MAX_BYTES", 9_000, cloud=cloud)
+
+    assert "the document exceeds the limit" in error
+
+
+def test_export_fails_if_a_fault_is_nested_too_deeply(tmp_path, monkeypatch):
+    faults = [{"rpc": "GetPluginInfo", "reply": {"manifest": {"a": "b"}}}]
+
+    error = export_error(tmp_path, monkeypatch, "MAX_DEPTH", 4, faults=faults)
+
+    assert "faults[0].reply.manifest.a: the document exceeds the limit of 4 nesting" in error

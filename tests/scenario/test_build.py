@@ -9,9 +9,10 @@ from mockdriver.cloud import CallContext, Cloud, Disk, InstanceType
 from mockdriver.cloud.errors import SlotsExhausted, Throttled, ZoneNotFound
 from mockdriver.driver.access import publish_tags
 from mockdriver.runtime import VirtualRuntime
-from mockdriver.scenario.build import PUBLISHED_TAGS, add_instance, build, plan_instance
+from mockdriver.scenario.build import PUBLISHED_TAGS, add_instance, build
 from mockdriver.scenario.cloud_model import NewInstance
 from mockdriver.scenario.loader import loads
+from mockdriver.scenario.plans import plan_instance
 from tests.cloud.small_region import InspectingOperator
 from tests.scenario.samples import EVERY_VERB, WORKED_EXAMPLE, errors_of
 from tests.seeded_runtime import SeededRuntime

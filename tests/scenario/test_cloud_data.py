@@ -206,3 +206,10 @@ def test_export_mentions_types_and_zones_that_were_removed_while_in_use() -> Non
     ]
     assert second.zones() == ["b", "a"]
     assert InspectingOperator(second.core).instance("i-1").type is None
+
+
+def test_changed_default_boot_disk_stays_in_the_zone_of_its_instance() -> None:
+    cloud = cloud_of("provider: aws\n  instances: [{id: a}, {id: b, zone: us-east-1b}]")
+    [attachment] = cloud.core.store.attachments_on("b")
+    cloud.operator.change_disk(attachment.disk, lambda disk: replace(disk, size_gib=50))
+    assert_round_trips(cloud)

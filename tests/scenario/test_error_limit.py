@@ -9,7 +9,7 @@ from __future__ import annotations
 import pytest
 from pydantic import ValidationError
 
-from mockdriver.scenario import loader
+from mockdriver.scenario import build
 from mockdriver.scenario.cloud_model import CloudModel
 from mockdriver.story import reader
 from mockdriver.story.load import loads
@@ -60,9 +60,10 @@ def test_aliased_step_is_validated_once_and_not_expanded(monkeypatch):
 def test_large_cloud_is_not_built_for_an_invalid_file(error, monkeypatch):
     text = f"cloud: {{instances: {{count: 50000}}}}\n{error}"
 
-    calls, errors = calls_while_refusing(text, monkeypatch, loader, "build_from_model")
+    calls, errors = calls_while_refusing(text, monkeypatch, build, "validate")
 
-    assert (calls, len(errors)) == ([], 1)
+    assert len(calls) <= 1  # Each instance that is built has its ID validated.
+    assert len(errors) == 1
 
 
 def test_invalid_step_is_found_without_expanding_earlier_yaml_aliases(monkeypatch):
@@ -92,3 +93,11 @@ def test_long_list_is_loaded_in_full_and_errors_near_its_end_are_reported():
     assert models.validate(CloudModel, {"zones": zones}).zones == tuple(zones)
     with pytest.raises(InvalidInput, match=r"zones\[0\].*zones\[20001\]"):
         models.validate(CloudModel, {"zones": ["", *zones, ""]})
+
+
+def test_mapping_that_aliases_repeat_is_validated_once(monkeypatch):
+    text = f"cloud: {{disks: [&a {{id: d, sizeGib: 1}}{', *a' * 1000}, {{}}]}}"
+
+    calls, errors = calls_while_refusing(text, monkeypatch, models, "respell")
+
+    assert (len(calls), [error.path for error in errors]) == (1, ["cloud.disks[1001].id"])

@@ -13,9 +13,9 @@ from yaml import (
     AliasEvent,
     CollectionStartEvent,
     DocumentStartEvent,
-    Mark,
     MappingEndEvent,
     MappingStartEvent,
+    Mark,
     ScalarEvent,
     SequenceEndEvent,
 )
@@ -76,16 +76,18 @@ class Document(NamedTuple):
             key = _written_key(data, part)
             if key is not None:
                 written.append(key)
-                mark, data = data.marks[key], data[key]
+                if hasattr(data, "marks"):  # Plain data has no positions.
+                    mark = data.marks[key]
+                data = data[key]
             elif depth == len(path) and part != 0:
                 written.append(part)
         return tuple(written), _position(mark)
 
 
 def _written_key(data: object, part: str | int) -> str | int | None:
-    if isinstance(data, _Mapping) and isinstance(part, str):
+    if isinstance(data, dict) and isinstance(part, str):
         return part if part in data else by_fold(data).get(fold(part))
-    if isinstance(data, _Sequence) and isinstance(part, int) and part < len(data):
+    if isinstance(data, list | tuple) and isinstance(part, int) and part < len(data):
         return part
     return None
 
@@ -233,8 +235,8 @@ class _Reader:
         return mapping
 
     def _key(self, event: Any) -> str:
+        self.mark = event.start_mark
         if isinstance(event, CollectionStartEvent):
-            self.mark = event.start_mark
             if isinstance(event, MappingStartEvent) and event.flow_style:
                 raise InvalidInput((), syntax.UNRENDERED_TEMPLATE)
             raise InvalidInput((), _NOT_A_KEY)

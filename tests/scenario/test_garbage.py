@@ -1,0 +1,22 @@
+import gc
+
+import pytest
+
+from mockdriver.scenario.garbage import collector_paused
+from mockdriver.scenario.loader import loads
+from mockdriver.validation.errors import ScenarioErrors
+
+
+def test_collector_resumes_after_a_failed_load():
+    with pytest.raises(ScenarioErrors):
+        loads("scenario: []")
+
+    assert gc.isenabled()
+
+
+def test_load_does_not_enable_a_disabled_collector():
+    with collector_paused():
+        loads("scenario: s")
+
+        assert not gc.isenabled()
+    assert gc.isenabled()
