@@ -28,10 +28,16 @@ from mockdriver.scenario.report import Report
 from mockdriver.scenario.sample import sample_instances
 from mockdriver.scenario.shipped import resolve
 from mockdriver.validation.errors import InvalidInput, Problem, ScenarioErrors
+from mockdriver.validation.models import validate
+from mockdriver.validation.repeats import Repeats
 
 _LARGE_CLOUD = 10_000
 """A cloud with more resources than this is slow to build, so it is built only if cheaper checks
 find no error."""
+
+_MANY_REPEATS = 500
+"""Faults are slow to compile if YAML aliases repeat more than this many of their fields. They are
+then checked without the repeats first, and in full after everything else."""
 
 CheckStory = Callable[[Report, Store | None], object]
 """Adds the story's errors to a report. It checks names against the store, if there is one."""
@@ -71,11 +77,23 @@ def read_scenario(
     model = report.validate(ScenarioModel, report.document.data, ())
     if model is None:
         return None
-    _check_faults(report, model.faults)
+    repeats = Repeats()
+    short_faults = repeats.shortened(report.document.section("faults"))
+    has_slow_faults = repeats.dropped > _MANY_REPEATS
+    if has_slow_faults:
+        _check_faults(report.for_trial(), validate(tuple[FaultModel, ...], short_faults))
+    else:
+        _check_faults(report, model.faults)
     cloud = _build_checked(model.cloud, report, check_story)
     if cloud is None:
         return None
     report.nodes = dict.fromkeys(instance.id for instance in cloud.core.store.instances)
+    if has_slow_faults:
+        check_story(report.for_trial(), cloud.core.store)
+        if not report.errors:
+            _check_faults(report, model.faults)
+        if report.errors:
+            raise ScenarioErrors(report.errors)
     name_warnings(report, model.driver, cloud)
     for index, instance in enumerate(model.cloud.instances):
         if instance.count is None and NUMBER_PLACEHOLDER in (instance.id or ""):

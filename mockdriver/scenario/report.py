@@ -46,7 +46,7 @@ class Report:
     def for_trial(self) -> Report:
         """Return a report that adds its errors to this one, and keeps everything else to itself."""
         trial = copy(self)
-        trial.nodes, trial.node_references, trial._warnings = {}, [], {}
+        trial.nodes, trial.node_references, trial._warnings = dict(self.nodes), [], {}
         return trial
 
     def add(self, path: Path, text: str | UnknownName) -> None:

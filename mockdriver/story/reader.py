@@ -41,6 +41,7 @@ from mockdriver.validation.errors import (
 from mockdriver.validation.field_types import Id
 from mockdriver.validation.keys import by_fold, respell
 from mockdriver.validation.models import validate
+from mockdriver.validation.repeats import Repeats
 from mockdriver.validation.scalars import as_json, as_text
 
 VERBS = (*CO_VERBS, *CONTROL_VERBS)
@@ -49,7 +50,7 @@ FAULT_VERBS = ("add_fault", "create_fault", "hold")
 _STEP_KEYS = by_fold((*VERBS, "name", "expect"))
 
 _MANY_ALIASES = 1_000
-"""If YAML aliases repeat more than this many steps, the story is validated in two passes.
+"""If YAML aliases repeat more than this many steps or entries, validation makes two passes.
 
 The first pass skips the repeats, so that errors are reported quickly.
 """
@@ -126,8 +127,11 @@ class StoryReader:
         story: list[Any] = []
         with self._report.catching(("story",)):
             story = validate(list[Any] | None, self._report.document.section("story")) or []
-        if len(story) - len(set(map(id, story))) > _MANY_ALIASES:
-            StoryReader(self._report, self._store).read(story, skip_aliases=True)
+        repeats, distinct = Repeats(), {id(step): step for step in story}
+        short = {key: repeats.shortened(step) for key, step in distinct.items()}
+        if len(story) - len(distinct) + repeats.dropped > _MANY_ALIASES:
+            first_pass = StoryReader(self._report.for_trial(), self._store)
+            first_pass.read([short[id(step)] for step in story], skip_aliases=True)
             if self._report.errors:
                 return ()
         return self.read(story)

@@ -28,8 +28,10 @@ def as_json(value: Any) -> Any:
     if isinstance(value, list):
         return [as_json(item) for item in value]
     if isinstance(value, Unquoted):
-        parsed = json.loads(value)
-        return parsed if as_text(parsed) == value else str(value)
+        if value in ("true", "false"):
+            return value == "true"
+        number = float(value) if "." in value else int(value)
+        return number if repr(number) == value else str(value)
     return value
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import pytest
 from pydantic import ValidationError
 
-from mockdriver.scenario import build
+from mockdriver.scenario import build, loader
 from mockdriver.scenario.cloud_model import CloudModel
 from mockdriver.story import reader
 from mockdriver.story.load import loads
@@ -101,3 +101,56 @@ def test_mapping_that_aliases_repeat_is_validated_once(monkeypatch):
     calls, errors = calls_while_refusing(text, monkeypatch, models, "respell")
 
     assert (len(calls), [error.path for error in errors]) == (1, ["cloud.disks[1001].id"])
+
+
+TAGS = "{" + ", ".join(f"k{n}: value" for n in range(100)) + "}"
+FIELDS = "{" + ", ".join(f"parameters.k{n}: value" for n in range(100)) + "}"
+
+
+@pytest.mark.parametrize("tags", ["*t", "{<<: *t, own: value}"], ids=["alias", "merge"])
+def test_invalid_step_is_found_without_converting_repeated_arguments(tags, monkeypatch):
+    steps = "".join(f"{{add_disk: {{id: d{n}, tags: {tags}}}}}, " for n in range(50))
+    text = f"x-tags: &t {TAGS}\nstory: [{steps}{{fly: }}]"
+
+    calls, errors = calls_while_refusing(text, monkeypatch, reader, "requests_of")
+
+    assert [error.path for error in errors] == ["story[50].fly"]
+    assert sum(len(arguments["tags"]) for _, arguments in calls) < 300
+
+
+def faults_with_repeated_fields(last=""):
+    fault = "{{name: f{}, rpc: CreateVolume, code: INTERNAL, request: *r}}, "
+    return f"x-fields: &r {FIELDS}\nfaults: [{''.join(map(fault.format, range(20)))}{last}]\n"
+
+
+@pytest.mark.parametrize(
+    ("text", "path"),
+    [
+        (faults_with_repeated_fields("{rpc: Fly, code: INTERNAL}"), "faults[20].rpc"),
+        (faults_with_repeated_fields() + "story: [{fly: }]", "story[0].fly"),
+    ],
+    ids=["fault", "story"],
+)
+def test_error_is_found_without_compiling_repeated_fault_fields(text, path, monkeypatch):
+    calls, errors = calls_while_refusing(text, monkeypatch, loader, "compile_fault")
+
+    assert [error.path for error in errors] == [path]
+    assert sum(len(fault.request) for (fault,) in calls) < 200
+
+
+def test_fault_is_refused_if_only_its_repeated_fields_make_it_invalid():
+    last = "{rpc: CreateVolume, code: INTERNAL, request: {name: a, <<: *r}}"
+
+    with pytest.raises(ScenarioErrors, match=r"faults\[20\].request"):
+        loads(f"scenario: s\n{faults_with_repeated_fields(last)}")
+
+
+def test_valid_file_keeps_all_its_repeated_entries():
+    steps = "".join(f"{{add_disk: {{id: d{n}, tags: *t}}}}, " for n in range(20))
+
+    loaded = loads(
+        f"scenario: s\nx-tags: &t {TAGS}\n{faults_with_repeated_fields()}story: [{steps}]"
+    )
+
+    assert {len(fault.request) for fault in loaded.faults} == {100}
+    assert {len(step.requests[0].message.tags) for step in loaded.story} == {100}
