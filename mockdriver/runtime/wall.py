@@ -12,6 +12,14 @@ from random import Random
 from mockdriver.runtime.contract import Event, Lock, Thread
 
 
+class _CurrentThread(threading.local):
+    before_wait: Callable[[], None] | None = None
+    """Called when this thread is about to wait, so that its pool can start another call."""
+
+
+current_thread = _CurrentThread()
+
+
 class _WallEvent:
     """An event with one wakeup signal per waiter, so a clock change wakes only timed waits."""
 
@@ -122,6 +130,8 @@ class WallRuntime:
                 remaining = None if until is None else until - self.now()
                 if remaining is not None and remaining <= 0:
                     break
+                if current_thread.before_wait is not None:
+                    current_thread.before_wait()
                 if remaining is None or self._stopped_at is not None:
                     waiter.wait()
                 else:

@@ -118,6 +118,7 @@ def running_server(config: ServerConfig) -> Iterator[RunningServer]:
             listeners.enter_context(item)
         if ready_file is not None:
             listening.announce(ready_file)
+        server.threads.limit_concurrency()
         server.threads.resume()
         yield RunningServer(server, plan, listening, urls)
 

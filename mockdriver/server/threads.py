@@ -5,16 +5,29 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import suppress
 from functools import partial
 from queue import SimpleQueue
 from typing import Any
 
 from mockdriver.endpoint import EndpointError
-from mockdriver.runtime import Runtime, Thread
+from mockdriver.runtime import Runtime, Thread, WallRuntime
+from mockdriver.runtime.wall import current_thread
+from mockdriver.server.call_queue import Call, CallQueue
 from mockdriver.validation.errors import plural
 
 CSI_THREADS = 1_000
 """The size of each CSI pool. A call keeps its thread while a fault or the cloud blocks it."""
+
+CSI_CONCURRENCY = 2
+"""The number of calls that a CSI pool runs at once while none is blocked.
+
+Python runs one thread at a time, so further calls would only compete for the GIL. The second call
+runs while gRPC delivers the request of the first.
+"""
+
+CHECK_SECONDS = 0.01
+"""How often a pool with queued calls checks whether its running calls are blocked."""
 
 CONTROL_THREADS = 200
 """The size of the control API's pool. Each waiting RPC and each stream occupies a thread."""
@@ -29,6 +42,9 @@ _STARTUP_THREADS = 32
 """The server refuses to start unless it can create this many threads. That is more than an idle
 server uses, even on a machine with many cores."""
 
+_DONE: Future[None] = Future()
+_DONE.set_result(None)
+
 _log = logging.getLogger("mockdriver")
 
 
@@ -40,8 +56,6 @@ class ThreadPool(ThreadPoolExecutor):
 
     def __init__(self, runtime: Runtime, name: str, max_threads: int, max_calls: int = 0) -> None:
         super().__init__(max_threads)
-        self.calls = 0
-        """The number of running and queued calls."""
         self.running = runtime.event()
         """While this event is cleared, new threads wait instead of running calls."""
         self.running.set()
@@ -51,8 +65,26 @@ class ThreadPool(ThreadPoolExecutor):
         self._max_calls = max(max_threads, max_calls)
         self._rejected = 0
         self._lock = runtime.lock()
-        self._queue: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
+        self._calls = CallQueue(max_threads)
+        self._started: SimpleQueue[Call | None] = SimpleQueue()
         self._workers: dict[object, Thread] = {}
+        self._clock = WallRuntime()  # Users can stop the server's clock.
+        self._has_queued = self._clock.event()
+
+    @property
+    def calls(self) -> int:
+        """The number of running and queued calls."""
+        return len(self._calls)
+
+    def limit_concurrency(self, concurrency: int) -> None:
+        """Run only this many calls at once, and more while some are blocked.
+
+        Queued calls still get a thread on arrival, so that they can always start later.
+        """
+        # Without the watcher, a blocked call could stall the queue.
+        with suppress(RuntimeError):
+            self._runtime.start(self._watch, f"{self._name}-watch")
+            self._calls.concurrency = concurrency
 
     def start_thread(self) -> bool:
         """Add a thread. Return False if the operating system refuses."""
@@ -78,20 +110,27 @@ class ThreadPool(ThreadPoolExecutor):
             return True
 
     def submit(self, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Future[Any]:
-        future: Future[Any] = Future()
+        """Queue a call, and return a future that is already done.
+
+        grpcio needs the future only for `maximum_concurrent_rpcs`, which is not set. A real one
+        would make each thread compete for the gRPC server's lock once more.
+        """
         with self._lock:
             self._grow()
-            self.calls += 1
-        self._queue.put(partial(_run, future, partial(function, *args, **kwargs)))
-        return future
+            self._calls.queued.append(partial(function, *args, **kwargs))
+            self._start_calls()
+        return _DONE
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """End the threads after all queued calls have run."""
         self.running.set()
         with self._lock:
             workers, self._workers = self._workers, {}
+            for call in self._calls.start_all():
+                self._started.put(call)
+            self._has_queued.set()
         for _ in workers:
-            self._queue.put(None)
+            self._started.put(None)
         if wait:
             for thread in workers.values():
                 thread.join()
@@ -101,25 +140,47 @@ class ThreadPool(ThreadPoolExecutor):
         count = len(self._workers)
         return count > self.calls or count >= self._max_threads or self.start_thread()
 
+    def _start_calls(self) -> None:
+        while call := self._calls.start_next(len(self._workers)):
+            self._started.put(call)
+        if self._calls.queued:
+            self._has_queued.set()
+
+    def _block(self, call: Call) -> None:
+        with self._lock:
+            self._calls.block(call)
+            self._start_calls()
+
+    def _watch(self) -> None:
+        """Find calls that are blocked outside the runtime, such as in a mount or by a client."""
+        while True:
+            self._clock.wait(self._has_queued)
+            with self._lock:
+                if not self._workers:
+                    return
+                self._has_queued.clear()
+                self._calls.check()
+                self._start_calls()
+            self._clock.wait(self._clock.event(), self._clock.now() + CHECK_SECONDS)
+
     def _work(self, key: object) -> None:
         if not self.running.is_set():
             self._runtime.wait(self.running)
-        while (call := self._queue.get()) is not None:
-            call()
-            del call  # An idle thread must not keep the request alive.
+        call = None
+        while call := call or self._started.get():
+            current_thread.before_wait = partial(self._block, call)
+            try:
+                call()
+            except Exception:
+                _log.exception("a call in the %s thread pool failed", self._name)
+            current_thread.before_wait = None  # An idle thread must not keep the request alive.
             with self._lock:
-                self.calls -= 1
-                if len(self._workers) - self.calls > MAX_IDLE_THREADS:
+                self._calls.finish(call)
+                # Taking the next call here avoids waking another thread.
+                call = self._calls.start_next(len(self._workers))
+                if call is None and len(self._workers) - self.calls > MAX_IDLE_THREADS:
                     del self._workers[key]
                     return
-
-
-def _run(future: Future[Any], function: Callable[[], Any]) -> None:
-    if future.set_running_or_notify_cancel():
-        try:
-            future.set_result(function())
-        except Exception as error:
-            future.set_exception(error)
 
 
 def require_threads(runtime: Runtime) -> None:
@@ -161,6 +222,11 @@ class ServerThreads:
         # thread.
         for pool in (self.control, self.identity, self.health):
             pool.start_thread()
+
+    def limit_concurrency(self) -> None:
+        """Run few CSI calls at once, which raises throughput. This needs a real-time runtime."""
+        for pool in (self.csi, self.lookups):
+            pool.limit_concurrency(CSI_CONCURRENCY)
 
     def pause(self) -> None:
         """Queue all RPCs until `resume`. Call this before the first listener opens."""
