@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from pathlib import Path
+
 import click
 
 from benchmarks import call_rate, explore, fixtures, startup, states
 
-BENCHMARKS = {
-    "startup": startup.main,
-    "lookups": call_rate.lookups,
-    "cycle": call_rate.cycle,
+COMPARISONS = {"startup": startup.main, "lookups": call_rate.lookups, "cycle": call_rate.cycle}
+BENCHMARKS: dict[str, Callable[..., None]] = {
+    **COMPARISONS,
     "faults": call_rate.faults,
     "burst": call_rate.burst,
     "explore": explore.main,
@@ -23,10 +25,18 @@ BENCHMARKS = {
     epilog="\b\n" + "\n".join(f"{name:10} {run.__doc__}" for name, run in BENCHMARKS.items()),
 )
 @click.argument("names", nargs=-1, type=click.Choice(list(BENCHMARKS)), metavar="[NAME]...")
-def main(names: tuple[str, ...]) -> None:
+@click.option(
+    "--baseline",
+    type=click.Path(exists=True, file_okay=False, path_type=Path),
+    help=f"Another checkout with its own .venv, to compare with in {', '.join(COMPARISONS)}.",
+)
+def main(names: tuple[str, ...], baseline: Path | None) -> None:
     for name in names or BENCHMARKS:
         print(f"\n{name}: {BENCHMARKS[name].__doc__}", flush=True)
-        BENCHMARKS[name]()
+        if name in COMPARISONS:
+            COMPARISONS[name](baseline)
+        else:
+            BENCHMARKS[name]()
 
 
 if __name__ == "__main__":

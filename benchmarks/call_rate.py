@@ -6,6 +6,7 @@ import json
 import subprocess
 from collections.abc import Mapping
 from contextlib import AbstractContextManager, ExitStack
+from pathlib import Path
 from statistics import median
 from typing import NamedTuple
 
@@ -14,9 +15,9 @@ from mockdriver.client import ControlClient
 from tools.go_programs import program
 
 CALLERS = 16
-ROUNDS = 3
+ROUNDS = 15
 LARGE_BURST = 50_000
-OPERATIONS = {"lookups": 2 * NODES, "cycle": 2_000}
+OPERATIONS = {"lookups": NODES, "cycle": 1_000}
 
 
 class Result(NamedTuple):
@@ -28,14 +29,14 @@ class Result(NamedTuple):
     cpu_seconds: float
 
 
-def lookups() -> None:
+def lookups(baseline: Path | None) -> None:
     """ControllerGetNodeInfo for 5,000 distinct nodes, with and without --state."""
-    _against_bare("lookups")
+    _against_others("lookups", baseline)
 
 
-def cycle() -> None:
+def cycle(baseline: Path | None) -> None:
     """Create, publish, unpublish and delete, with and without --state."""
-    _against_bare("cycle")
+    _against_others("cycle", baseline)
 
 
 def faults() -> None:
@@ -79,26 +80,32 @@ def burst() -> None:
         peak_mib = server.peak_mib()
         print(f"{'50,000 lookups':16}{result.seconds:9.2f}{result.failed:9}{'':13}{peak_mib:10.0f}")
         print(f"memory per queued call: {(peak_mib - idle_mib) * 1024 / LARGE_BURST:.0f} KiB")
-    print("targets: no failures; throttled within 1.5x of unlimited; at most 50 slow cloud calls")
 
 
-def _against_bare(workload: str) -> None:
-    servers = {
-        "bare": running(bare=True),
-        "in memory": running(scenario={"cloud": FLEET}),
-        "--state": running("--state", "state.db", scenario={"cloud": FLEET}),
-    }
-    bare, in_memory, persistent = _compare(servers, workload, OPERATIONS[workload])
-    print(f"in memory / bare: {in_memory / bare:.2f} (target: at least 0.6)")
-    print(f"--state / in memory: {persistent / in_memory:.2f} (target: at least 0.8)")
+def _against_others(workload: str, baseline: Path | None) -> None:
+    modes = {"in memory": (), "--state": ("--state", "state.db")}
+    servers = {"bare": running(bare=True)}
+    for mode, options in modes.items():
+        servers[mode] = running(*options, scenario={"cloud": FLEET})
+        if baseline:
+            servers[f"baseline {mode}"] = running(
+                *options, scenario={"cloud": FLEET}, checkout=baseline
+            )
+    rates = _compare(servers, workload, OPERATIONS[workload])
+    pairs = [("in memory", "bare"), ("--state", "in memory")]
+    pairs += [(mode, f"baseline {mode}") for mode in modes if baseline]
+    # The machine's speed drifts, so each ratio compares runs of the same round.
+    for name, other in pairs:
+        ratios = [ours / theirs for ours, theirs in zip(rates[name], rates[other], strict=True)]
+        print(f"{name} / {other}: {median(ratios):.2f}")
 
 
 def _compare(
     starters: Mapping[str, AbstractContextManager[Server]], workload: str, operations: int
-) -> list[float]:
+) -> dict[str, list[float]]:
     """Run the workload ROUNDS times on each server, and print the median measurements.
 
-    Returns each server's RPCs per second, in the order of `starters`.
+    Returns each server's RPCs per second in each round.
     """
     with ExitStack() as stack:
         servers = {name: stack.enter_context(start) for name, start in starters.items()}
@@ -109,13 +116,13 @@ def _compare(
                 if result.failed:
                     raise SystemExit(f"{name}: {result.failed} RPCs failed: {result.last_error}")
                 results[name].append(result)
-        print(f"{'':16}{'RPCs/s':>9}{'p99 ms':>9}{'CPU µs/RPC':>13}{'peak MiB':>10}")
-        rates = []
+        rates = {name: [run.rpcs / run.seconds for run in runs] for name, runs in results.items()}
+        print(f"{'':20}{'RPCs/s':>9}{'p99 ms':>9}{'CPU µs/RPC':>13}{'peak MiB':>10}")
         for name, runs in results.items():
-            rates.append(median(run.rpcs / run.seconds for run in runs))
             p99 = median(run.p99_seconds for run in runs) * 1e3
             cpu = median(run.cpu_seconds / run.rpcs for run in runs) * 1e6
-            print(f"{name:16}{rates[-1]:9.0f}{p99:9.1f}{cpu:13.0f}{servers[name].peak_mib():10.0f}")
+            memory = servers[name].peak_mib()
+            print(f"{name:20}{median(rates[name]):9.0f}{p99:9.1f}{cpu:13.0f}{memory:10.0f}")
         return rates
 
 

@@ -48,18 +48,27 @@ def peak_mib(pid: int) -> float:
     return int(status.partition("VmHWM:")[2].split()[0]) / 1024
 
 
+def python_of(checkout: Path | None) -> str:
+    """Return the interpreter of another checkout's environment, or else this one."""
+    return sys.executable if checkout is None else str(checkout.absolute() / ".venv/bin/python")
+
+
 @contextmanager
 def running(
-    *options: str, scenario: Mapping[str, object] | None = None, bare: bool = False
+    *options: str,
+    scenario: Mapping[str, object] | None = None,
+    bare: bool = False,
+    checkout: Path | None = None,
 ) -> Iterator[Server]:
     """Run mockdriver in a temporary directory, and log to a file there.
 
-    With `bare`, run the baseline server from bare_server.py instead.
+    With `bare`, run the baseline server from bare_server.py instead. With `checkout`, run the
+    mockdriver of that checkout.
     """
     with tempfile.TemporaryDirectory() as directory, Path(directory, "log").open("wb") as log:
         path = Path(directory, "csi.sock")
         program = [bare_server.__file__] if bare else ["-m", "mockdriver", "serve", "--endpoint"]
-        command = [sys.executable, *program, str(path), *options]
+        command = [python_of(checkout), *program, str(path), *options]
         if scenario is not None:
             file = Path(directory, "scenario.yaml")
             file.write_text(json.dumps({"scenario": "benchmark", **scenario}), "utf-8")
