@@ -12,6 +12,7 @@ from typing import Any
 import grpc
 
 from mockdriver.endpoint import TcpAddress
+from mockdriver.grpc_options import METADATA_LIMIT
 from mockdriver.relay import relay_pb2 as pb
 from mockdriver.relay.credentials import TokenFile, TokenFileError
 from mockdriver.relay.protocol import KEEPALIVE, NODE_KEY
@@ -27,6 +28,7 @@ _OPTIONS = (
     ("grpc.enable_http_proxy", 0),
     ("grpc.enable_retries", 0),
     ("grpc.max_receive_message_length", -1),
+    METADATA_LIMIT,
     ("grpc.initial_reconnect_backoff_ms", 200),
     ("grpc.max_reconnect_backoff_ms", 2_000),
     ("grpc.min_reconnect_backoff_ms", 10_000),  # Despite its name, this is the connect timeout.

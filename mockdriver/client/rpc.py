@@ -21,6 +21,7 @@ from mockdriver.endpoint import (
     grpc_target,
     parse_address,
 )
+from mockdriver.grpc_options import METADATA_LIMIT
 
 TRANSITION_SECONDS = 60.0
 """The default deadline of a call that waits for a transition."""
@@ -49,6 +50,7 @@ def open_channel(path: Address) -> grpc.Channel:
         options=[
             ("grpc.use_local_subchannel_pool", 1),
             ("grpc.max_receive_message_length", -1),
+            METADATA_LIMIT,
             ("grpc.initial_reconnect_backoff_ms", 100),
             # gRPC also uses the minimum backoff as its connect timeout, so this value must be long
             # enough for a busy server.

@@ -8,6 +8,7 @@ import grpc
 
 from csi_spec import csi_pb2, csi_pb2_grpc
 from mockdriver.endpoint import Address, grpc_target
+from mockdriver.grpc_options import METADATA_LIMIT
 
 
 def _connect(socket: Address) -> grpc.Channel:
@@ -18,6 +19,7 @@ def _connect(socket: Address) -> grpc.Channel:
         options=[
             ("grpc.use_local_subchannel_pool", 1),
             ("grpc.max_receive_message_length", -1),
+            METADATA_LIMIT,
             ("grpc.enable_http_proxy", 0),
         ],
     )

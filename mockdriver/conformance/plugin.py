@@ -12,6 +12,7 @@ from google.rpc import status_pb2
 from csi_spec import csi_pb2
 from mockdriver.conformance.redaction import Redactor
 from mockdriver.endpoint import Address, grpc_target
+from mockdriver.grpc_options import METADATA_LIMIT
 from mockdriver.runtime import Runtime
 
 _OPTIONS = (
@@ -24,8 +25,7 @@ _OPTIONS = (
     ("grpc.initial_reconnect_backoff_ms", 100),
     ("grpc.max_reconnect_backoff_ms", 500),
     ("grpc.max_receive_message_length", 64 << 20),
-    # Otherwise, grpcio turns an error with a message over 8 KiB into RESOURCE_EXHAUSTED.
-    ("grpc.max_metadata_size", 16 << 20),
+    METADATA_LIMIT,
 )
 _SERVICES = {
     method.name: service.full_name

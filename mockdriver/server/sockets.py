@@ -18,14 +18,13 @@ from mockdriver.endpoint import (
     TcpAddress,
     grpc_target,
 )
+from mockdriver.grpc_options import METADATA_LIMIT, QUEUE_LIMITS
 from mockdriver.server.router import Router
 from mockdriver.server.runtime_files import RuntimeFile
 
 MAX_RECEIVE_BYTES = 64 * 1024 * 1024
 """Set high so that oversized requests reach the driver, whose error names the offending field."""
 
-MAX_PENDING_CALLS = 1_000_000
-MAX_QUEUED_SECONDS = 2**31 - 1
 MAX_CONNECTIONS = 100_000
 
 
@@ -119,11 +118,8 @@ class GrpcServer:
                 # Limit connections to half of the file descriptors. If they ran out, no file could
                 # be opened, and gRPC would log a failed accept every second.
                 ("grpc.max_allowed_incoming_connections", min(descriptors // 2, MAX_CONNECTIONS)),
-                # With the default limits, gRPC cancels calls in a burst of thousands.
-                ("grpc.server.max_pending_requests", MAX_PENDING_CALLS),
-                ("grpc.server.max_pending_requests_hard_limit", MAX_PENDING_CALLS),
-                # By default, gRPC cancels a call after 30 s in its queue, whatever the deadline.
-                ("grpc.server_max_unrequested_time_in_server", MAX_QUEUED_SECONDS),
+                METADATA_LIMIT,
+                *QUEUE_LIMITS,
                 *options,
             ],
         )

@@ -14,6 +14,7 @@ from prometheus_client import CollectorRegistry, Histogram
 
 from csi_spec import csi_pb2
 from mockdriver.endpoint import grpc_target
+from mockdriver.grpc_options import METADATA_LIMIT
 from mockdriver.sidecar.errors import LookupFailed
 
 log = logging.getLogger(__name__)
@@ -27,18 +28,13 @@ _GO_CODE_NAMES = {code: code.name.title().replace("_", "") for code in grpc.Stat
     grpc.StatusCode.CANCELLED: "Canceled",
 }
 
-SIZE_LIMITS = {
-    # gRPC sends an error message as metadata. If the metadata exceeds this limit (8 KiB by
-    # default), grpcio replaces the error with RESOURCE_EXHAUSTED. 16 MiB is grpc-go's limit.
-    "grpc.max_metadata_size": 16 << 20,
-    "grpc.max_receive_message_length": -1,
-}
+SIZE_LIMITS = (METADATA_LIMIT, ("grpc.max_receive_message_length", -1))
 """Options for every gRPC channel and server of the sidecar."""
 
 
 def open_channel(socket: Path) -> grpc.aio.Channel:
     """Return a channel that reconnects within a second of a driver restart."""
-    options = SIZE_LIMITS | {
+    options = {
         # Some servers reject a socket path as the authority.
         "grpc.default_authority": "localhost",
         "grpc.initial_reconnect_backoff_ms": 100,
@@ -46,7 +42,7 @@ def open_channel(socket: Path) -> grpc.aio.Channel:
         # Disable the idle timeout, because the proxy would treat an idle channel as a driver crash.
         "grpc.client_idle_timeout_ms": 2**31 - 1,
     }
-    return grpc.aio.insecure_channel(grpc_target(socket), list(options.items()))
+    return grpc.aio.insecure_channel(grpc_target(socket), [*SIZE_LIMITS, *options.items()])
 
 
 class CsiPlugin:

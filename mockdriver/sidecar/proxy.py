@@ -18,6 +18,7 @@ import grpc
 
 from csi_spec import csi_pb2
 from mockdriver.endpoint import grpc_target
+from mockdriver.grpc_options import QUEUE_LIMITS
 from mockdriver.sidecar.csi_plugin import SIZE_LIMITS
 from mockdriver.sidecar.errors import ConfigurationError
 
@@ -59,7 +60,7 @@ class Proxy(grpc.GenericRpcHandler):
                 raise ConfigurationError(
                     f"--proxy-address {str(path)!r}: another process listens there; use a new path"
                 )
-        server = grpc.aio.server(handlers=[self], options=list(SIZE_LIMITS.items()))
+        server = grpc.aio.server(handlers=[self], options=[*SIZE_LIMITS, *QUEUE_LIMITS])
         try:
             server.add_insecure_port(grpc_target(path))
         except RuntimeError as error:

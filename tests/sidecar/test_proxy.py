@@ -10,6 +10,7 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from mockdriver.endpoint import socket_temp_root
+from mockdriver.grpc_options import QUEUE_LIMITS
 from mockdriver.sidecar.csi_plugin import CsiPlugin, open_channel
 from mockdriver.sidecar.errors import LookupFailed
 from mockdriver.sidecar.proxy import Proxy
@@ -30,7 +31,7 @@ class Driver(grpc.GenericRpcHandler):
         return grpc.unary_unary_rpc_method_handler(respond)
 
     async def start(self, socket):
-        self.server = grpc.aio.server(handlers=[self], options=LIMITS)
+        self.server = grpc.aio.server(handlers=[self], options=[*LIMITS, *QUEUE_LIMITS])
         self.server.add_insecure_port(f"unix:{socket}")
         await self.server.start()
 
@@ -92,3 +93,12 @@ def test_attacher_loses_its_connection_until_the_driver_is_back(sockets):
             return while_down, await echo(b"back", wait_for_ready=True)
 
     assert asyncio.run(restart()) == (grpc.StatusCode.UNAVAILABLE, b"back")
+
+
+def test_burst_of_requests_is_queued(sockets):
+    async def burst():
+        async with proxied(sockets) as (_, _, attacher):
+            calls = [attacher.unary_unary("/test/Echo")(b"") for _ in range(4_000)]
+            return {await call.code() for call in calls}
+
+    assert asyncio.run(burst()) == {grpc.StatusCode.OK}

@@ -1,0 +1,17 @@
+"""Options that lift gRPC's default limits, for all channels and servers."""
+
+METADATA_LIMIT = ("grpc.max_metadata_size", 16 << 20)
+"""Matches grpc-go's limit on metadata, which includes the error message.
+
+Above its default of 8 KiB, grpcio returns RESOURCE_EXHAUSTED, which a CO interprets as a full node.
+"""
+
+_MAX_PENDING_CALLS = 1_000_000
+
+QUEUE_LIMITS = (
+    # By default, a server cancels calls in a burst of thousands.
+    ("grpc.server.max_pending_requests", _MAX_PENDING_CALLS),
+    ("grpc.server.max_pending_requests_hard_limit", _MAX_PENDING_CALLS),
+    # By default, a server cancels a call after 30 s in its queue, whatever the deadline.
+    ("grpc.server_max_unrequested_time_in_server", 2**31 - 1),
+)
