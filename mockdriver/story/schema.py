@@ -5,10 +5,14 @@ pydantic generates it, except for control API steps, which come from the protobu
 
 from __future__ import annotations
 
+import ast
+import inspect
+from itertools import pairwise
 from typing import Any
 
 from google.protobuf.descriptor import FieldDescriptor
 from pydantic.json_schema import GenerateJsonSchema, models_json_schema
+from pydantic_core.core_schema import ModelSchema
 
 from mockdriver.descriptors import is_repeated
 from mockdriver.scenario.cloud_model import QuotaModel
@@ -39,7 +43,9 @@ _STEP_NAME = {
 def json_schema() -> dict[str, Any]:
     """Return the schema. It covers keys and types, but not cross-references."""
     models: list[type[Model]] = [ScenarioModel, Expect, StoryFault, *CO_VERBS.values()]
-    _, schema = models_json_schema([(model, "validation") for model in models])
+    _, schema = models_json_schema(
+        [(model, "validation") for model in models], schema_generator=_WithDescriptions
+    )
     definitions = schema["$defs"] | {"Step": _step()}
     for definition in definitions.values():
         if definition.get("additionalProperties") is False:
@@ -47,6 +53,33 @@ def json_schema() -> dict[str, Any]:
     root = definitions.pop(ScenarioModel.__name__) | {"title": "mockdriver scenario"}
     root["properties"]["story"] |= {"type": "array", "items": {"$ref": "#/$defs/Step"}}
     return {"$schema": DIALECT, **root, "$defs": definitions}
+
+
+class _WithDescriptions(GenerateJsonSchema):
+    """Describes each key with its attribute docstring.
+
+    pydantic's `use_attribute_docstrings` would parse the models' source at every startup.
+    """
+
+    def model_schema(self, schema: ModelSchema) -> dict[str, Any]:
+        result, model = super().model_schema(schema), schema["cls"]
+        docstrings = _attribute_docstrings(model)
+        for name, field in model.model_fields.items():
+            if name in docstrings:
+                result["properties"][field.alias or name]["description"] = docstrings[name]
+        return result
+
+
+def _attribute_docstrings(model: type[Model]) -> dict[str, str]:
+    docstrings = {}
+    for base in reversed(model.__mro__[: model.__mro__.index(Model)]):
+        [definition] = ast.parse(inspect.getsource(base)).body
+        assert isinstance(definition, ast.ClassDef)
+        for statements in pairwise(definition.body):
+            match statements:
+                case ast.AnnAssign(ast.Name(name)), ast.Expr(ast.Constant(str(text))):
+                    docstrings[name] = inspect.cleandoc(text)
+    return docstrings
 
 
 def _step() -> dict[str, Any]:

@@ -48,13 +48,12 @@ _progress: ContextVar[_Progress] = ContextVar("progress")
 
 
 class Model(BaseModel):
-    """A mapping in a scenario file. Attribute docstrings become JSON Schema descriptions."""
+    """A mapping in a scenario file. `story.schema` uses attribute docstrings as descriptions."""
 
     model_config = ConfigDict(
         frozen=True,
         extra="forbid",
         allow_inf_nan=False,
-        use_attribute_docstrings=True,
         serialize_by_alias=True,
         defer_build=True,
     )
