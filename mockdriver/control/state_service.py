@@ -17,6 +17,7 @@ from mockdriver.faults.pattern import Pattern
 from mockdriver.runtime.utc import LAST_SECOND
 from mockdriver.scenario import shipped
 from mockdriver.scenario.document.source import decode, read_text
+from mockdriver.scenario.garbage import collector_paused
 from mockdriver.scenario.loader import loads
 from mockdriver.scenario.model import LoadedScenario
 from mockdriver.state.server_state import ServerState, StateSnapshot
@@ -59,8 +60,9 @@ class StateService:
         if bool(request.name) == bool(request.yaml):
             actual = "both" if request.name else "neither"
             raise InvalidInput(("name",), f"exactly one of name and yaml is required, got {actual}")
-        loaded = _load_scenario(request)
-        self._state.load(loaded, caller)
+        with collector_paused():
+            loaded = _load_scenario(request)
+            self._state.load(loaded, caller)
         return pb.LoadScenarioResponse(name=loaded.name, warnings=self._warnings(loaded))
 
     def ExportScenario(self, request: pb.ExportScenarioRequest, caller: CallContext) -> pb.Scenario:

@@ -4,6 +4,8 @@ import gc
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+_MANY_OBJECTS = 50_000
+
 
 @contextmanager
 def collector_paused() -> Iterator[None]:
@@ -21,4 +23,8 @@ def collector_paused() -> Iterator[None]:
     try:
         yield
     finally:
+        # Python would resume with the young objects only, and keep replaced clouds for too long.
+        new_objects, _, _ = gc.get_count()
+        if new_objects > _MANY_OBJECTS:
+            gc.collect()
         gc.enable()

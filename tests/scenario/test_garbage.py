@@ -1,4 +1,5 @@
 import gc
+import weakref
 
 import pytest
 
@@ -12,6 +13,17 @@ def test_collector_resumes_after_a_failed_load():
         loads("scenario: []")
 
     assert gc.isenabled()
+
+
+def test_large_load_frees_the_cloud_that_it_replaces():
+    loaded = loads("scenario: s")
+    replaced = weakref.ref(loaded.start.store)
+    gc.collect()  # moves the cloud to the oldest generation
+
+    with collector_paused():
+        loaded = loads("scenario: s\ncloud: {instances: {count: 3000, attached: 10}}")
+
+    assert replaced() is None
 
 
 def test_load_does_not_enable_a_disabled_collector():
