@@ -1,6 +1,7 @@
 from __future__ import annotations
 
 import json
+import textwrap
 from itertools import pairwise
 
 import pytest
@@ -120,6 +121,30 @@ def test_value_limit_is_enforced_while_parsing(piece: str, low_value_limit: str)
 def test_oversized_text_is_rejected_before_parsing(low_value_limit):
     assert error_of("- {a: b}\n" * 500) == f"1:1: file: the document {low_value_limit}"
     assert data_of(f"'{',' * 1000}' # {',' * 1000}") == "," * 1000
+
+
+@pytest.mark.parametrize(
+    ("start", "piece", "end", "values"),
+    [
+        ("[", "[a],", "]", 2),
+        ("[", "{a: [b, ], c: {}},", "]", 6),
+        ("", "- a: i-{n}\n  b: c\n", "", 5),
+        ("", "- [[a]]\n", "", 3),
+    ],
+)
+def test_estimate_rejects_only_text_that_exceeds_the_limit(
+    start, piece, end, values, low_value_limit
+):
+    count = 899 // values
+
+    assert len(data_of(start + piece * count + end)) == count
+    assert error_of(start + piece * (count * 5 // 4) + end).startswith("1:1: file:")
+
+
+def test_punctuation_in_a_block_scalar_does_not_count_toward_the_value_limit(low_value_limit):
+    text = "- {a: [b]}\n\n" * 1000
+
+    assert data_of("yaml: |+\n" + textwrap.indent(text, "  ")) == {"yaml": text}
 
 
 def test_keys_count_toward_the_value_limit(low_value_limit: str) -> None:

@@ -10,20 +10,29 @@ MAX_VALUES = 2_000_000
 values that it expands to."""
 MAX_DEPTH = 40
 
-_STRING_OR_COMMENT = re.compile(r"""#.*|"(?:[^"\\\n]++|\\.?)*+"?|'[^'\n]*+'?""")
+_BLOCK_SCALAR = r"[|>][-+0-9]{0,2}\s*?\n( ++).*(?:\n\1.*|\n *+\r?$)*+"
+_STRING_OR_COMMENT = re.compile(
+    rf"""#.*|"(?:[^"\\\n]++|\\.?)*+"?|'[^'\n]*+'?|{_BLOCK_SCALAR}""", re.MULTILINE
+)
+_NO_ENTRY = re.compile(r"[\[{,](?=\s*+(?:[]}]|\Z))|[\[{](?<=[^\s\[{,:].)")
+"""A bracket or comma that no entry follows, as in `[]` and `[a,]`, or one inside a word."""
 
 
 def check_text(text: str) -> None:
     """Raise InvalidInput for text that is clearly too large, without parsing it."""
     check_size(size=len(text))
     if _estimate_values(text) > MAX_VALUES:
-        check_size(values=_estimate_values(_STRING_OR_COMMENT.sub('"', text)))
+        check_size(values=_estimate_values(_NO_ENTRY.sub("", _STRING_OR_COMMENT.sub('"', text))))
 
 
 def _estimate_values(text: str) -> int:
-    """Estimate the minimum number of values, counting each key, comma and list marker as one."""
+    """Estimate the minimum number of values from the punctuation that introduces them.
+
+    Each key has a value, and a list marker, an opening bracket and a comma each start an entry.
+    """
     keys = max(text.count(": ") + text.count(":\n"), text.count('":'))
-    return keys + max(keys, text.count(","), text.count("- "))
+    flow_entries = text.count(",") + text.count("[") + text.count("{")
+    return keys + max(keys, flow_entries) + text.count("- ")
 
 
 def check_size(*, values: int = 0, size: int = 0, depth: int = 0) -> None:
