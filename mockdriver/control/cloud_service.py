@@ -35,7 +35,7 @@ from mockdriver.driver import volume_limits
 from mockdriver.driver.access import is_out_of_band
 from mockdriver.driver.errors import DriverError
 from mockdriver.scenario import instance_types
-from mockdriver.scenario.build import PUBLISHED_TAGS, add_instance, add_snapshot, plan_instance
+from mockdriver.scenario.build import PUBLISHED_TAGS, add_instance, add_snapshot
 from mockdriver.scenario.cloud_model import (
     ApiName,
     CloudSettingsModel,
@@ -49,6 +49,7 @@ from mockdriver.scenario.cloud_model import (
 )
 from mockdriver.scenario.codec import data, data_without_defaults, record
 from mockdriver.scenario.driver_model import reason_problems
+from mockdriver.scenario.plans import plan_instance
 from mockdriver.scenario.provider_model import provider
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import InvalidInput
