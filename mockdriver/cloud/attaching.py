@@ -161,13 +161,13 @@ def _others(store: Store, disk_id: str, instance_id: str) -> list[Attachment]:
 def _check_other_attachments(
     store: Store, disk: Disk, instance: Instance, precondition: Precondition | None
 ) -> None:
-    others = _others(store, disk.id, instance.id)
     if precondition is not None:
-        precondition(disk, others)
+        precondition(disk, _others(store, disk.id, instance.id))
     # A boot disk belongs to one instance and is deleted with it. EC2 likewise does not allow
     # Multi-Attach on a boot volume.
     allowed = 1 if disk.boot else disk.max_attachments
-    if len(others) >= allowed:
+    if store.attachments_of.size(disk.id) >= allowed:
+        others = _others(store, disk.id, instance.id)
         raise TooManyAttachments(disk.id, allowed, [other.instance for other in others])
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import pytest
 from pydantic import ValidationError
 
+from mockdriver.cloud import attaching
 from mockdriver.scenario import build, loader
 from mockdriver.scenario.cloud_model import CloudModel
 from mockdriver.story import reader
@@ -154,3 +155,12 @@ def test_valid_file_keeps_all_its_repeated_entries():
 
     assert {len(fault.request) for fault in loaded.faults} == {100}
     assert {len(step.requests[0].message.tags) for step in loaded.story} == {100}
+
+
+def test_attachments_of_a_shared_disk_are_listed_only_for_the_error(monkeypatch):
+    text = "cloud: {disks: [{id: d, max_attachments: 99}], instances: {count: 100, attached: [d]}}"
+
+    calls, errors = calls_while_refusing(text, monkeypatch, attaching, "_others")
+
+    assert len(calls) == 1
+    assert "has reached max_attachments (99)" in str(errors[0])
