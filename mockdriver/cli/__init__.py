@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import sys
 from importlib import import_module
+from types import ModuleType
 from typing import Any, NamedTuple
 
 import click
@@ -50,6 +52,21 @@ COMMANDS = {
 _LISTED = {name: entry.summary for name, entry in COMMANDS.items() if entry.summary}
 
 
+def _import(name: str) -> ModuleType:
+    """Import a module, and exempt the objects that this creates from garbage collection.
+
+    They live until the process exits, so scanning them would only delay the startup and later RPCs.
+    """
+    if name in sys.modules:
+        return sys.modules[name]
+    gc.disable()
+    try:
+        return import_module(name)
+    finally:
+        gc.freeze()
+        gc.enable()
+
+
 class _LazyCommands(click.Group):
     """Imports commands on demand, because gRPC is slow to import and not every command uses it."""
 
@@ -64,7 +81,7 @@ class _LazyCommands(click.Group):
         entry = COMMANDS.get(cmd_name)
         if entry is None:
             return None
-        command = getattr(import_module(f"{__name__}.{entry.module}"), cmd_name.replace("-", "_"))
+        command = getattr(_import(f"{__name__}.{entry.module}"), cmd_name.replace("-", "_"))
         assert isinstance(command, click.Command)
         return command
 
