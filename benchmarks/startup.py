@@ -54,5 +54,10 @@ def _serve(*, bare: bool = False, checkout: Path | None = None) -> float:
 
 def _command(checkout: Path | None, directory: Path, *arguments: str) -> float:
     started = time.perf_counter()
-    subprocess.check_output([python_of(checkout), "-m", "mockdriver", *arguments], cwd=directory)
+    subprocess.run(
+        [python_of(checkout), "-m", "mockdriver", *arguments],
+        cwd=directory,
+        capture_output=True,
+        check=True,
+    )
     return time.perf_counter() - started
