@@ -133,7 +133,7 @@ def _generic_view(response: Data) -> None:
         rows = [[_text(item.get(key, "")) for key in columns] for item in items]
         table([key.upper().replace("_", " ") for key in columns], rows)
     if not rest and not lists:
-        _hint("no results" if response else "done")
+        _hint("no results" if [] in response.values() else "done")
 
 
 def _text(value: Any) -> str:

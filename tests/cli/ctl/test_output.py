@@ -272,3 +272,9 @@ def test_help_has_a_line_for_each_command() -> None:
     for name in ctl_command.commands:
         [line] = [line for line in lines if re.match(rf"  {name} ", line)]
         assert re.search(r"[^.]\.$", line), f"too long: {line}"
+
+
+def test_response_without_a_list_is_not_reported_as_no_results(capsys):
+    views._generic_view({"publish_context": {}})
+
+    assert capsys.readouterr().err == "done\n"
