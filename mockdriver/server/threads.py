@@ -36,7 +36,7 @@ MAX_CALLS = 100_000
 """The maximum number of running and queued RPCs per pool."""
 
 MAX_IDLE_THREADS = 32
-"""The number of idle threads that each pool keeps. Extra threads exit when their RPC ends."""
+"""The number of idle threads that each pool keeps. Extra threads exit when an RPC ends."""
 
 _STARTUP_THREADS = 32
 """The server refuses to start unless it can create this many threads. That is more than an idle
@@ -68,6 +68,8 @@ class ThreadPool(ThreadPoolExecutor):
         self._calls = CallQueue(max_threads)
         self._started: SimpleQueue[Call | None] = SimpleQueue()
         self._workers: dict[object, Thread] = {}
+        self._size = 0
+        """The number of workers that have not been told to exit."""
         self._clock = WallRuntime()  # Users can stop the server's clock.
         self._has_queued = self._clock.event()
 
@@ -93,6 +95,7 @@ class ThreadPool(ThreadPoolExecutor):
             self._workers[key] = self._runtime.start(partial(self._work, key), self._name)
         except RuntimeError:
             return False
+        self._size += 1
         return True
 
     def admits(self) -> bool:
@@ -125,23 +128,26 @@ class ThreadPool(ThreadPoolExecutor):
         """End the threads after all queued calls have run."""
         self.running.set()
         with self._lock:
-            workers, self._workers = self._workers, {}
+            workers = list(self._workers.values())
             for call in self._calls.start_all():
                 self._started.put(call)
+            self._shrink_to(0)
             self._has_queued.set()
-        for _ in workers:
-            self._started.put(None)
         if wait:
-            for thread in workers.values():
+            for thread in workers:
                 thread.join()
 
     def _grow(self) -> bool:
         """Start a thread if none is idle and the limit allows it. Return False if that fails."""
-        count = len(self._workers)
-        return count > self.calls or count >= self._max_threads or self.start_thread()
+        return self._size > self.calls or self._size >= self._max_threads or self.start_thread()
+
+    def _shrink_to(self, size: int) -> None:
+        while self._size > size:
+            self._size -= 1
+            self._started.put(None)
 
     def _start_calls(self) -> None:
-        while call := self._calls.start_next(len(self._workers)):
+        while call := self._calls.start_next(self._size):
             self._started.put(call)
         if self._calls.queued:
             self._has_queued.set()
@@ -156,7 +162,7 @@ class ThreadPool(ThreadPoolExecutor):
         while True:
             self._clock.wait(self._has_queued)
             with self._lock:
-                if not self._workers:
+                if not self._size:
                     return
                 self._has_queued.clear()
                 self._calls.check()
@@ -177,10 +183,10 @@ class ThreadPool(ThreadPoolExecutor):
             with self._lock:
                 self._calls.finish(call)
                 # Taking the next call here avoids waking another thread.
-                call = self._calls.start_next(len(self._workers))
-                if call is None and len(self._workers) - self.calls > MAX_IDLE_THREADS:
-                    del self._workers[key]
-                    return
+                call = self._calls.start_next(self._size)
+                self._shrink_to(self.calls + MAX_IDLE_THREADS)
+        with self._lock:
+            del self._workers[key]
 
 
 def require_threads(runtime: Runtime) -> None:
