@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 import sqlite3
+import weakref
 from collections.abc import Callable
 from contextlib import closing
 from itertools import count
@@ -33,6 +34,8 @@ class PersistedServer(SmallServer):
         self.path = path
         self.state = StatePersister(path, self.server.state, reset=reset)
         self.state.open()
+        # Python 3.13 and newer warn about a connection that is collected while it is open.
+        weakref.finalize(self.state._file, self.state._file._database.close)
         self.state.start()
         self._crashes = count(1)
 
@@ -176,12 +179,14 @@ def test_damaged_state_file_yields_an_earlier_state_or_is_rejected(server: Persi
 
 
 def _foreign_database(path: Path) -> None:
-    sqlite3.connect(path).execute("create table t (x)").connection.commit()
+    with closing(sqlite3.connect(path)) as database:
+        database.execute("create table t (x)")
 
 
 def _newer_format(path: Path) -> None:
     PersistedServer(path).state.close()
-    sqlite3.connect(path).execute(f"pragma user_version = {FORMAT + 1}").connection.commit()
+    with closing(sqlite3.connect(path)) as database:
+        database.execute(f"pragma user_version = {FORMAT + 1}")
 
 
 @pytest.mark.parametrize(
