@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 from collections.abc import Callable
 from pathlib import Path
@@ -71,7 +72,10 @@ def test_call_is_cancelled_after_the_grace_period(serve: Serve) -> None:
         assert publishing.code() in (Code.CANCELLED, Code.UNAVAILABLE)
     assert server.exit_code() == 0
     assert not server.path.exists()
-    assert "ControllerPublishVolume CANCELLED" in server.log()
+    # The driver stops right after gRPC cancels the call, and the handler can notice either first.
+    assert re.search(
+        "ControllerPublishVolume (CANCELLED|UNAVAILABLE .*the driver stopped)", server.log()
+    )
 
 
 def test_journal_watcher_does_not_delay_shutdown(serve: Serve) -> None:
