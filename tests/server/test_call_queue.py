@@ -151,17 +151,3 @@ def test_server_responds_while_calls_are_held_or_lack_their_request(serve, tmp_p
 
         assert len(published_ids(client, "i-1")) == 10
         assert not any(call.done() for call in silent + held)
-
-
-def test_threads_that_never_got_a_call_exit_after_a_burst(no_checks):
-    def alive():
-        return sum(thread.name == "limited" for thread in threading.enumerate())
-
-    release = threading.Event()
-    with limited_pool(WallRuntime()) as pool:
-        for _ in range(100):
-            pool.submit(release.wait)
-        peak = alive()
-        release.set()
-        assert peak == 100
-        wait_until(lambda: alive() == threads.MAX_IDLE_THREADS, "surplus threads to exit")

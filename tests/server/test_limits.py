@@ -22,6 +22,7 @@ from mockdriver.co.csi_client import CsiClient
 from mockdriver.endpoint import EndpointError, grpc_target
 from mockdriver.runtime import Thread, WallRuntime
 from mockdriver.server import threads
+from mockdriver.server.call_queue import CallQueue
 from tests.conftest import Serve
 from tests.dashboard.client import serve_dashboard
 from tests.requests import begin_publish, is_ready, published_ids
@@ -191,12 +192,18 @@ def test_calls_beyond_the_thread_limit_are_queued(kind: str) -> None:
     assert len(done) == 1_500
 
 
-def test_pool_releases_threads_after_a_burst():
+@pytest.mark.parametrize("is_limited", [False, True])
+def test_pool_releases_threads_after_a_burst(is_limited, monkeypatch):
     def alive():
         return sum(thread.name == "burst" for thread in threading.enumerate())
 
     release = threading.Event()
     with threads.ThreadPool(WallRuntime(), "burst", 200) as pool:
+        if is_limited:
+            # Without checks, only two calls run at once, so most threads never get one.
+            monkeypatch.setattr(CallQueue, "check", lambda self: None)
+            pool.start_thread()
+            pool.limit_concurrency(2)
         for _ in range(200):
             pool.submit(release.wait)
         peak = alive()
