@@ -287,7 +287,7 @@ class Operator:
     def _register(self, store: Store, disk: Disk) -> None:
         """Check the type and zones that a disk refers to, and add any new zones."""
         _require_disk_types(store, disk.type)
-        for zone in (disk.zone, *disk.replica_zones):
+        for zone in disk.zones:
             self._register_zone(store, zone)
 
     def _register_zone(self, store: Store, zone: str) -> None:
