@@ -88,12 +88,6 @@ class FullNode:
         self.driver.control.cloud.attach("i-1", "vol-by-hand")
         self.namespace.start_pod("late", claims=["vol-late"])
 
-    def attach_error(self) -> Json | None:
-        """Return the attach error of vol-late, the disk that does not fit, if there is one yet."""
-        attachment = self.namespace.attachment_of("vol-late") or {}
-        error: Json | None = attachment.get("status", {}).get("attachError")
-        return error
-
 
 @pytest.fixture(scope="session")
 def full_node_environment(cluster: Cluster) -> Iterator[DriverEnvironment]:
@@ -114,7 +108,7 @@ def full_node(full_node_environment: DriverEnvironment) -> FullNode:
 
 @pytest.mark.early
 def test_attach_to_full_node_reports_resource_exhausted(full_node: FullNode) -> None:
-    error = wait_until(full_node.attach_error, "the VolumeAttachment has an error")
+    error = full_node.namespace.wait_for_attach_error("vol-late")["status"]["attachError"]
 
     assert error["errorCode"] == 8, error  # RESOURCE_EXHAUSTED
     rejected = full_node.driver.control.calls(
@@ -130,7 +124,7 @@ def test_kubelet_refreshes_limit_and_fails_pod_after_attach_timeout(
     full_node: FullNode,
 ) -> None:
     driver, namespace = full_node.driver, full_node.namespace
-    wait_until(full_node.attach_error, "the VolumeAttachment has an error")
+    namespace.wait_for_attach_error("vol-late")
 
     pod = wait_until(
         lambda: failed_status(namespace, "late"), "pod late has failed", POD_FAILURE_TIMEOUT_SECONDS

@@ -66,13 +66,13 @@ def test_attach_succeeds_after_two_failures(
     gate = node("i-1").gate
     namespace.claim_disk("vol-1")
     namespace.start_pod("pod", claims=["vol-1"])
-    error = wait_until(lambda: attach_error(namespace, "vol-1"), "the attach has failed")
+    failed = namespace.wait_for_attach_error("vol-1")
     namespace.wait_until_ready("pod")
 
-    assert "no luck" in error
+    assert "no luck" in failed["status"]["attachError"]["message"]
     driver.control.calls("ControllerPublishVolume", fault="twice").expect(exactly=2)
     assert attached_disks(driver) == ["vol-1"]
-    assert attach_error(namespace, "vol-1") is None
+    assert "attachError" not in namespace.wait_for_attachment("vol-1")["status"]
     namespace.delete(POD, "pod")
     namespace.wait_until_nothing_is_attached()
     assert attached_disks(driver) == []
@@ -209,13 +209,6 @@ def test_attach_resumes_after_driver_restart(
     assert attached_disks(driver) == []
     driver.control.cloud.SetTransitions(attach="immediately")
     assert total_attachments(driver) == 1
-
-
-def attach_error(namespace: Namespace, disk: str) -> str | None:
-    """Return the message of the VolumeAttachment's current error, if any."""
-    attachment = namespace.attachment_of(disk) or {}
-    message: str | None = attachment.get("status", {}).get("attachError", {}).get("message")
-    return message
 
 
 def has_get_node_info(driver: MockDriver) -> bool:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from e2e.cluster.api import Api
@@ -93,14 +93,21 @@ class Namespace:
         created = self.create(volume_attachment(volume, driver=self.driver, disk=disk, node=node))
         return str(created["metadata"]["name"])
 
-    def wait_for_attachment(self, disk: str, field: str = "attached") -> Json:
-        """Return the disk's VolumeAttachment, after waiting until its `status.<field>` is set."""
+    def wait_for_attachment(self, disk: str) -> Json:
+        """Return the disk's VolumeAttachment, after waiting until it is attached."""
+        return self._wait_for_status(disk, lambda status: status.get("attached"), "is attached")
 
-        def poll() -> Json | None:
-            attachment = self.attachment_of(disk)
-            return attachment if attachment and attachment["status"].get(field) else None
+    def wait_for_attach_error(self, disk: str, containing: str = "rpc error") -> Json:
+        """Return the disk's VolumeAttachment, once its attach error contains this text.
 
-        return wait_until(poll, f"the VolumeAttachment of {disk} has status.{field}")
+        The default matches any failed CSI call. The first error is not always from the driver:
+        csi-attacher starts before its CSINode cache has synced, and then reports a missing CSINode.
+        """
+        return self._wait_for_status(
+            disk,
+            lambda status: containing in status.get("attachError", {}).get("message", ""),
+            f"has an attach error that contains {containing!r}",
+        )
 
     def start_pod(self, name: str, *, claims: Sequence[str], **spec: Any) -> None:
         """Create a pod that uses these claims and runs on this test's nodes, without waiting."""
@@ -181,6 +188,13 @@ class Namespace:
                 self.api.delete(NODE, item["metadata"]["name"], force=True)
         self.api.delete(CSI_DRIVER, self.driver)
         self.api.delete(NAMESPACE, self.name)
+
+    def _wait_for_status(self, disk: str, matches: Callable[[Json], object], state: str) -> Json:
+        def poll() -> Json | None:
+            attachment = self.attachment_of(disk)
+            return attachment if attachment and matches(attachment["status"]) else None
+
+        return wait_until(poll, f"the VolumeAttachment of {disk} {state}")
 
     def _namespace_for(self, kind: Kind) -> str | None:
         return self.name if kind.namespaced else None

@@ -60,7 +60,7 @@ def test_resource_exhausted_does_not_refresh_the_limit_without_an_update_period(
 
     namespace.attach("vol-1", node.name)
 
-    namespace.wait_for_attachment("vol-1", "attachError")
+    namespace.wait_for_attach_error("vol-1", "ResourceExhausted")
     assert node.allocatable_count(kep.name) == 3
 
 
@@ -74,7 +74,7 @@ def test_failed_or_slow_refresh_does_not_hide_resource_exhausted(kep, namespace,
 
     namespace.attach("vol-1", node.name)
 
-    attachment = namespace.wait_for_attachment("vol-1", "attachError")
+    attachment = namespace.wait_for_attach_error("vol-1")
     assert attachment["status"]["attachError"]["errorCode"] == 8
     assert failing.acted >= 1
     assert node.allocatable_count(kep.name) == 3
@@ -154,8 +154,7 @@ def test_new_kubelet_stays_pending_until_the_attacher_is_upgraded(set_up, cluste
         old_attacher = old.start_sidecar("csi-attacher")
         node = kep.pending_node()
         old.namespace.attach("vol-1", node.name)
-        attachment = old.namespace.wait_for_attachment("vol-1", "attachError")
-        assert "does not contain driver" in attachment["status"]["attachError"]["message"]
+        old.namespace.wait_for_attach_error("vol-1", "does not contain driver")
         assert kep.zone_key not in node.labels()
 
         old_attacher.stop()
@@ -190,5 +189,5 @@ def test_attacher_works_with_the_mock_driver_from_kubernetes(
         csi_pb2_grpc.ControllerStub(channel).ControllerPublishVolume(out_of_band, timeout=60)
     namespace.attach("3", node.name)
 
-    namespace.wait_for_attachment("3", "attachError")
+    namespace.wait_for_attach_error("3", "ResourceExhausted")
     assert node.allocatable_count(name) == 1

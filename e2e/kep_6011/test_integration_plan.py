@@ -154,7 +154,7 @@ def test_csinode_count_is_updated_before_resource_exhausted_is_reported(kep, nam
 
     namespace.attach("vol-1", node.name)
 
-    attachment = namespace.wait_for_attachment("vol-1", "attachError")
+    attachment = namespace.wait_for_attach_error("vol-1")
     csinode = namespace.get(CSI_NODE, node.name)
     assert attachment["status"]["attachError"]["errorCode"] == 8
     assert csinode["spec"]["drivers"][0]["allocatable"] == {"count": 0}
