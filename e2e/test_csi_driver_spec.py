@@ -27,6 +27,7 @@ cloud:
     - {id: filler, size_gib: 1}
 """
 TOKENS = "csi.storage.k8s.io/serviceAccount.tokens"
+POD_NAME = "csi.storage.k8s.io/pod.name"
 JWT_PREFIX = "eyJhbGci"
 CAPACITY = Kind("CSIStorageCapacity", "storage.k8s.io/v1", "csistoragecapacities", namespaced=True)
 
@@ -60,13 +61,6 @@ def configure(environment, **spec):
     environment.namespace.api.patch(CSI_DRIVER, environment.driver_name, {"spec": spec})
 
 
-def wait_until_unschedulable(namespace, name, reason):
-    wait_until(
-        lambda: reason in namespace.pod_conditions(name).get("PodScheduled", {}).get("message", ""),
-        f"the scheduler reports: {reason}",
-    )
-
-
 @pytest.mark.parametrize("pod_info", [False, True])
 def test_inline_volume_lives_as_long_as_its_pod(shared, pod_info):
     configure(shared, podInfoOnMount=pod_info)
@@ -83,6 +77,13 @@ def test_inline_volume_lives_as_long_as_its_pod(shared, pod_info):
         lambda: list(shared.directory.glob("*.volumes/*.inline/files/hello")), "the pod has written"
     )
     data = file.parent.parent
+    wait_until(  # The kubelet republishes, so it soon applies the changed CSIDriver.
+        lambda: any(
+            (POD_NAME in call.request.get("volume_context", {})) == pod_info
+            for call in shared.driver.calls.matching("NodePublishVolume", volume_id=data.stem)
+        ),
+        f"NodePublishVolume names the pod: {pod_info}",
+    )
 
     shared.namespace.delete_and_wait(POD, "inline")
 
@@ -122,7 +123,7 @@ def test_storage_capacity_keeps_a_pod_out_of_a_full_zone(shared, monkeypatch):
     namespace.create(claim_of_class("new", shared.name))
     namespace.start_pod("new", claims=["new"])
 
-    wait_until_unschedulable(namespace, "new", "did not have enough free storage")
+    namespace.wait_until_unschedulable("new", "did not have enough free storage")
     assert shared.driver.calls.matching("CreateVolume") == []
 
     shared.driver.control.cloud.RemoveDisk(id="filler")
@@ -136,7 +137,7 @@ def test_pod_is_not_scheduled_while_the_driver_is_missing(shared):
     namespace.claim_disk("early")
     namespace.start_pod("early", claims=["early"])
 
-    wait_until_unschedulable(namespace, "early", "CSI driver is not installed on the node")
+    namespace.wait_until_unschedulable("early", "CSI driver is not installed on the node")
 
     shared.driver.start()
     shared.start_sidecar("csi-attacher")  # The old attacher exits when it loses the driver.

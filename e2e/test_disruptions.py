@@ -21,7 +21,7 @@ cloud:
   disks: [{id: vol-1}]
 """
 
-SLOW_ATTACH = SCENARIO + "  transitions: {attach: after 3s}\n"
+HELD_ATTACH = SCENARIO + "  transitions: {attach: held}\n"
 
 OUT_OF_SERVICE = {"key": "node.kubernetes.io/out-of-service", "effect": "NoExecute"}
 
@@ -76,9 +76,9 @@ def test_restarted_kubelet_tears_down_previously_published_volume(
     namespace.start_pod("pod", claims=["vol-1"])
     namespace.wait_until_ready("pod")
 
-    worker.kill()
-    worker.start()
-    worker.wait_until_registered(driver.name)
+    with driver.calls.registering_again():
+        worker.kill()
+        worker.start()
     namespace.delete(POD, "pod")
 
     namespace.wait_until_nothing_is_attached()
@@ -86,19 +86,22 @@ def test_restarted_kubelet_tears_down_previously_published_volume(
     assert driver.calls.wait_for("NodeUnstageVolume")
 
 
-@pytest.mark.scenario(SLOW_ATTACH)
+@pytest.mark.scenario(HELD_ATTACH)
 def test_attach_completes_after_driver_is_killed_and_restarted(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:
     node("i-1")
     namespace.claim_disk("vol-1")
     namespace.start_pod("pod", claims=["vol-1"])
-    attacher.process.wait_for_log("Starting attach operation")
+    wait_until(lambda: driver.control.cloud.GetCloud().attachments, "the cloud is attaching vol-1")
 
     driver.kill()
     attacher.restart_after_exit()
     assert driver.calls.matching("ControllerPublishVolume") == []
     driver.start()
+    (attachment,) = driver.control.cloud.ListAttachments().attachments
+    assert attachment.disk == "vol-1"
+    driver.control.cloud.Release()
 
     namespace.wait_until_ready("pod")
     namespace.delete(POD, "pod")

@@ -65,11 +65,11 @@ def test_attach_succeeds_after_two_failures(
     )
     gate = node("i-1").gate
     namespace.claim_disk("vol-1")
-    namespace.start_pod("pod", claims=["vol-1"])
-    failed = namespace.wait_for_attach_error("vol-1")
+    with driver.control.faults.hold("ControllerPublishVolume"):  # Success would clear the error.
+        namespace.start_pod("pod", claims=["vol-1"])
+        namespace.wait_for_attach_error("vol-1", "no luck")
     namespace.wait_until_ready("pod")
 
-    assert "no luck" in failed["status"]["attachError"]["message"]
     driver.control.calls("ControllerPublishVolume", fault="twice").expect(exactly=2)
     assert attached_disks(driver) == ["vol-1"]
     assert "attachError" not in namespace.wait_for_attachment("vol-1")["status"]
@@ -135,8 +135,8 @@ def test_lost_create_volume_response_creates_only_one_disk(
 def test_claim_deleted_after_create_volume_timeout_leaks_no_disk(
     driver: MockDriver, provisioner: Sidecar, node: StartNode, namespace: Namespace
 ) -> None:
-    driver.control.faults.add(
-        name="lost", rpc="CreateVolume", when="after", calls=1, code="DEADLINE_EXCEEDED"
+    lost = driver.control.faults.add(
+        name="lost", rpc="CreateVolume", when="after", code="DEADLINE_EXCEEDED"
     )
     node("i-1")
     namespace.create(storage_class(namespace.name, driver=driver.name, wait=False))
@@ -145,6 +145,7 @@ def test_claim_deleted_after_create_volume_timeout_leaks_no_disk(
     assert len(disks(driver)) == 1
 
     namespace.delete_and_wait(CLAIM, "claim")
+    lost.remove()
 
     wait_until(lambda: not disks(driver), "no disk is left")
     driver.control.calls().expect(in_this_order=["CreateVolume", "CreateVolume", "DeleteVolume"])
@@ -157,16 +158,18 @@ def test_hung_attach_is_undone_after_pod_and_claim_deletion(
     node: StartNode,
     namespace: Namespace,
 ) -> None:
-    driver.control.faults.add(rpc="ControllerPublishVolume", hold="attaching")
-    node("i-1")
+    driver.control.faults.add(rpc="ControllerPublishVolume", when="after", hold="attaching")
+    worker = node("i-1")
     namespace.create(storage_class(namespace.name, driver=driver.name))
     namespace.create(claim_of_class("claim", namespace.name))
     namespace.start_pod("pod", claims=["claim"])
     driver.control.faults.WaitForHeld(barrier="attaching", timeout="60s")
     volume = namespace.get(CLAIM, "claim")["spec"]["volumeName"]
+    wait_until(worker.volumes_in_use, "the kubelet waits for the volume")
 
     namespace.delete(CLAIM, "claim")
     namespace.delete_and_wait(POD, "pod")
+    wait_until(lambda: not worker.volumes_in_use(), "the kubelet no longer needs the volume")
     driver.control.faults.ClearFaults()
 
     namespace.wait_until_nothing_is_attached()

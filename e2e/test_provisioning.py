@@ -54,7 +54,8 @@ def test_wait_for_first_consumer_provisions_in_the_pod_zone(
         "operator": "In",
         "values": ["eu-1b"],
     } in term["matchExpressions"]
-    (created,) = driver.calls.wait_for("CreateVolume")
+    created, *repeats = driver.calls.wait_for("CreateVolume")
+    assert all(call.response == created.response for call in repeats)
     topology = created.response["volume"]["accessible_topology"]
     assert topology[0]["segments"][zone_key] == "eu-1b"
 

@@ -76,8 +76,9 @@ def test_killed_driver_registers_again_after_restart(driver: MockDriver, node: S
     small = node("i-small")
     calls_before = len(driver.calls.wait_for("NodeGetInfo"))
 
-    driver.kill()
-    driver.start()
+    with driver.calls.registering_again():
+        driver.kill()
+        driver.start()
 
     driver.calls.wait_for("NodeGetInfo", more_than=calls_before)
     assert small.wait_until_registered(driver.name)["nodeID"] == "i-small"
@@ -87,8 +88,9 @@ def test_restarted_kubelet_registers_the_driver_again(driver: MockDriver, node: 
     small = node("i-small")
     calls_before = len(driver.calls.wait_for("NodeGetInfo"))
 
-    small.kill()
-    small.start()
+    with driver.calls.registering_again():
+        small.kill()
+        small.start()
 
     driver.calls.wait_for("NodeGetInfo", more_than=calls_before)
     assert small.wait_until_registered(driver.name)["nodeID"] == "i-small"

@@ -7,7 +7,6 @@ import pytest
 from e2e.cluster.mock_driver import MockDriver
 from e2e.cluster.namespace import Namespace
 from e2e.cluster.sidecars import Sidecar
-from e2e.cluster.waiting import wait_until
 from e2e.fixtures import StartNode, StartNodes
 from e2e.objects.kinds import POD
 from e2e.objects.volumes import node_affinity
@@ -34,13 +33,6 @@ cloud:
 """
 
 
-def scheduling_error(namespace: Namespace, pod: str) -> str | None:
-    """Return the scheduler's message if the pod is unschedulable."""
-    scheduled = namespace.pod_conditions(pod).get("PodScheduled", {})
-    message: str | None = scheduled.get("message") if scheduled.get("status") == "False" else None
-    return message
-
-
 @pytest.mark.scenario(ONE_SLOT)
 def test_pod_over_the_volume_limit_waits_for_a_free_slot(
     driver: MockDriver, attacher: Sidecar, node: StartNode, namespace: Namespace
@@ -52,8 +44,7 @@ def test_pod_over_the_volume_limit_waits_for_a_free_slot(
     namespace.wait_until_ready("first")
     namespace.start_pod("second", claims=["vol-2"])
 
-    message = wait_until(lambda: scheduling_error(namespace, "second"), "the pod is unschedulable")
-    assert "exceed max volume count" in message
+    namespace.wait_until_unschedulable("second", "exceed max volume count")
     assert driver.calls.matching("ControllerPublishVolume", volume_id="vol-2") == []
 
     namespace.delete(POD, "first")
@@ -90,6 +81,6 @@ def test_pod_with_volumes_in_two_zones_is_unschedulable(
         namespace.claim_disk(disk, nodeAffinity=node_affinity(zone_key, zone))
     namespace.start_pod("pod", claims=["vol-a", "vol-b"])
 
-    message = wait_until(lambda: scheduling_error(namespace, "pod"), "the pod is unschedulable")
+    namespace.wait_until_unschedulable("pod", "didn't match PersistentVolume's node affinity")
 
-    assert "didn't match PersistentVolume's node affinity" in message
+    assert namespace.node_of("pod") is None

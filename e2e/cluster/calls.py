@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -68,6 +69,22 @@ class Calls:
             return calls if len(calls) > more_than else None
 
         return wait_until(poll, f"{rpc} with {code}, more than {more_than} times")
+
+    @contextmanager
+    def registering_again(self) -> Iterator[None]:
+        """After the block, wait until the only kubelet reports another successful registration.
+
+        The CSINode cannot show this, because it keeps its entry during a restart. The kubelet sends
+        its report after it has written the CSINode.
+        """
+
+        def registrations() -> int:
+            calls = self.matching("NotifyRegistrationStatus")
+            return sum(bool(call.request.get("plugin_registered")) for call in calls)
+
+        before = wait_until(registrations, "the kubelet reports the first registration")
+        yield
+        wait_until(lambda: registrations() > before, "the kubelet reports another registration")
 
     def order(self, volume_id: str, *, until: str) -> list[str]:
         """Return the names of the RPCs that succeeded for a volume, in order.

@@ -130,6 +130,13 @@ class Namespace:
             f"Ready: {', '.join(names)}",
         )
 
+    def wait_until_unschedulable(self, name: str, reason: str) -> None:
+        """Wait until the scheduler gives this reason. It can give others while its caches lag."""
+        wait_until(
+            lambda: reason in self.pod_conditions(name).get("PodScheduled", {}).get("message", ""),
+            f"the scheduler reports: {reason}",
+        )
+
     def node_of(self, name: str) -> str | None:
         """Return the node that a pod is scheduled on, if any."""
         node: str | None = self.get(POD, name)["spec"].get("nodeName")

@@ -112,6 +112,11 @@ class Node:
         count: int | None = entry.get("allocatable", {}).get("count")
         return count
 
+    def volumes_in_use(self) -> list[str]:
+        """Return the volumes that the kubelet has mounted or is about to mount."""
+        volumes: list[str] = self._api.get(NODE, self.name)["status"].get("volumesInUse", [])
+        return volumes
+
     def labels(self) -> dict[str, str]:
         labels: dict[str, str] = self._api.get(NODE, self.name)["metadata"]["labels"]
         return labels

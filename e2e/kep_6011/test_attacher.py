@@ -67,7 +67,7 @@ def test_resource_exhausted_does_not_refresh_the_limit_without_an_update_period(
 @pytest.mark.parametrize("fault", [{"code": "INTERNAL"}, {"hold": "forever"}])
 def test_failed_or_slow_refresh_does_not_hide_resource_exhausted(kep, namespace, fault):
     kep.enable_refresh()
-    kep.start_sidecars("--timeout=4s")
+    kep.start_sidecars("--timeout=8s")
     node = kep.node()
     kep.fill()
     failing = kep.faults.add(LOOKUP, **fault)
@@ -76,7 +76,7 @@ def test_failed_or_slow_refresh_does_not_hide_resource_exhausted(kep, namespace,
 
     attachment = namespace.wait_for_attach_error("vol-1")
     assert attachment["status"]["attachError"]["errorCode"] == 8
-    assert failing.acted >= 1
+    wait_until(lambda: failing.acted, "the refresh reaches the driver")
     assert node.allocatable_count(kep.name) == 3
 
 

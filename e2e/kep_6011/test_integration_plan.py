@@ -35,7 +35,8 @@ def test_toggling_the_kubelet_gate_keeps_the_csinode_entry_without_a_controller_
     entry = node.registered(kep.name)
 
     for restarts, gate in enumerate((True, True, False), start=1):
-        node.restart(gate=gate)
+        with kep.driver.calls.registering_again():
+            node.restart(gate=gate)
         kep.driver.calls.wait_for("NodeGetInfo", more_than=restarts)
         kep.wait_for_flow(node, controller_side=gate)
         assert node.registered(kep.name) == entry
