@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import signal
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
@@ -10,10 +11,13 @@ from pathlib import Path
 import pytest
 
 from csi_spec import csi_pb2
+from mockdriver.client import ControlClient
+from mockdriver.server.router import NODE_KEY
 from tests.control.test_persistence import PersistedServer
 from tests.driver.mounts.bound_node import capability_for, private_mount_namespace, read, write
 from tests.requests import call_ok, create, publish
 from tests.serving import ServerHandle, serving
+from tests.waiting import TIMEOUT_SECONDS
 
 pytestmark = pytest.mark.mounts
 
@@ -24,7 +28,7 @@ def _own_mounts() -> Iterator[None]:
         yield
 
 
-def start(state: Path, *flags: str) -> AbstractContextManager[ServerHandle]:
+def start(state: Path, *flags: str, **variables: str) -> AbstractContextManager[ServerHandle]:
     """Start a server in this process's mount namespace.
 
     Setting PYTHONIOENCODING makes `serving` start a new interpreter. By default, it forks the
@@ -33,7 +37,7 @@ def start(state: Path, *flags: str) -> AbstractContextManager[ServerHandle]:
     return serving(
         *("--state", state, "--node-mounts", "bind", "--capability", "STAGE_UNSTAGE_VOLUME=off"),
         *flags,
-        variables={"PYTHONIOENCODING": "utf-8"},
+        variables={"PYTHONIOENCODING": "utf-8", **variables},
     )
 
 
@@ -71,6 +75,40 @@ def test_volume_data_survives_a_killed_server(kind: str, tmp_path: Path) -> None
     with start(state, "--reset-state"):
         assert [path.name for path in (tmp_path / "state.db.volumes").iterdir()] == [".mockdriver"]
         assert str(target) not in Path("/proc/self/mountinfo").read_text()
+
+
+@pytest.mark.usefixtures("_own_mounts")
+def test_slow_mount_delays_neither_the_controller_nor_other_nodes(tmp_path):
+    mkfs = tmp_path / "mkfs.ext4"
+    mkfs.write_text(f"#!/bin/sh\nuntil [ -e {tmp_path}/fail ]; do sleep 0.05; done\nexit 1\n")
+    mkfs.chmod(0o755)
+    search_path = f"{tmp_path}:{os.environ['PATH']}"
+    with (
+        start(tmp_path / "state.db", PATH=search_path) as server,
+        server.connect() as csi,
+        ControlClient(server.path) as control,
+    ):
+
+        def begin_mount(node, number, kind):
+            request = csi_pb2.NodePublishVolumeRequest(
+                volume_id=f"{node}-published-{number}",
+                target_path=str(tmp_path / f"{node}-{number}"),
+                volume_capability=capability_for(kind),
+            )
+            options = {"metadata": [(NODE_KEY, node)], "timeout": TIMEOUT_SECONDS}
+            return csi.node.NodePublishVolume.future(request, **options)
+
+        try:
+            slow = [begin_mount("i-worker-1", number, "ext4") for number in range(1, 9)]
+            running = control.calls("NodePublishVolume", code="RUNNING")
+            running.wait(8, timeout_seconds=TIMEOUT_SECONDS)
+
+            call_ok(csi.controller.CreateVolume, create("pvc"))
+            assert begin_mount("i-worker-2", 1, "directory").exception() is None
+            assert not any(call.done() for call in slow)
+        finally:
+            (tmp_path / "fail").touch()
+        assert all("mkfs.ext4 failed" in call.details() for call in slow)
 
 
 @pytest.mark.parametrize(
