@@ -9,6 +9,7 @@ from typing import Any, get_args
 from mockdriver import junit
 from mockdriver.explore.explorer import Group, Outcome, Report, Result
 from mockdriver.explore.kinds import Injection
+from mockdriver.validation.errors import plural
 
 Reproduce = Callable[[Injection | None], str]
 """Returns the command line that repeats one run."""
@@ -35,9 +36,14 @@ def text_lines(report: Report, reproduce: Reproduce) -> Iterator[str]:
             yield from _group_lines(group, reproduce)
             yield ""
     counts = Counter(result.outcome for result in report.results)
-    summary = ", ".join(f"{counts[name]} {name}" for name in get_args(Outcome) if counts[name])
+    summary = ", ".join(_counted(counts[name], name) for name in get_args(Outcome) if counts[name])
     omitted = report.planned + 1 - len(report.results)
-    yield f"{len(report.results)} runs: {summary}" + (f"; {omitted} not run" if omitted else "")
+    runs = plural(len(report.results), "run")
+    yield f"{runs}: {summary}" + (f"; {omitted} not run" if omitted else "")
+
+
+def _counted(count: int, outcome: Outcome) -> str:
+    return plural(count, outcome) if outcome == "finding" else f"{count} {outcome}"
 
 
 def _group_lines(group: Group, reproduce: Reproduce) -> Iterator[str]:

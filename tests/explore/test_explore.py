@@ -94,6 +94,21 @@ def test_planted_bug_is_found_confirmed_and_reproducible(
     assert f"FINDING: {fault}\n" in again.stdout
 
 
+@pytest.mark.parametrize(
+    ("options", "bug", "summary"),
+    [
+        ("--max-runs 0", "correct", "1 run: 1 passed; 44 not run"),
+        (
+            "--rpc CreateVolume --kind lost --kind timeout",
+            "new-name-on-retry",
+            "3 runs: 1 passed, 2 findings",
+        ),
+    ],
+)
+def test_summary_counts_the_runs_by_outcome(explore, options, bug, summary):
+    assert explore(options, bug).stdout.splitlines()[-1] == summary
+
+
 def test_saved_scenario_reproduces_the_finding(explore, mockdriver_factory, tmp_path):
     explore("--only NodeUnstageVolume:1:twice", "ignores-failed-unstage")
     driver = mockdriver_factory(tmp_path / "findings/NodeUnstageVolume-1-twice/scenario.yaml")
