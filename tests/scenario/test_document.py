@@ -99,7 +99,8 @@ def test_key_path_resolves_to_its_line_and_column():
         ("a: !OK\n", '1:4: a: unsupported tag "!OK"; quote'),
         ("a: !!map [b]\n", "1:4: a: a list is not a valid !!map"),
         ("a: !!int b\n", '1:4: a: "b" is not a valid !!int'),
-        ("a: &b [*b]\n", '1:8: a[0]: undefined alias "*b"'),
+        ("a: [*b]\n", '1:5: a[0]: undefined alias "*b"'),
+        ("a: &b [*b]\n", '1:8: a[0]: the alias "*b" is inside the value that it refers to'),
     ],
 )
 def test_yaml_error_names_its_cause_and_position(text, line):

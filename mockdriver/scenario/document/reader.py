@@ -125,7 +125,8 @@ class _Reader:
         self.path: list[str | int] = []
         self.warnings: list[tuple[Path, Position, str]] = []
         self._events = syntax.parse(text, file)
-        self._anchors: dict[str, _Anchor] = {}
+        self._anchors: dict[str, _Anchor | None] = {}
+        """The anchors by name. An anchor is None while its first value is being read."""
         self._values = self._size = self._deepest = 0
 
     def read(self) -> Any:
@@ -152,6 +153,7 @@ class _Reader:
             return self._alias(event.anchor)
         values, size, deepest = self._values, self._size, self._deepest
         self._deepest = 0
+        self._anchors.setdefault(event.anchor, None)
         value = self._value(event, is_key=is_key)
         self._anchors[event.anchor] = _Anchor(
             value, self._values - values, self._size - size, self._deepest - len(self.path)
@@ -163,7 +165,9 @@ class _Reader:
         if name not in self._anchors:
             text = f'undefined alias {quoted(f"*{name}")}; quote values that start with "*"'
             raise InvalidInput((), text)
-        anchor = self._anchors[name]
+        if (anchor := self._anchors[name]) is None:
+            text = f"the alias {quoted(f'*{name}')} is inside the value that it refers to"
+            raise InvalidInput((), text)
         self._count(anchor.values, anchor.size, anchor.height)
         return anchor.value
 
