@@ -25,6 +25,11 @@ cloud:
 #> 7: cloud.instances[8]: instance 'same' already exists; with count, IDs must contain {n}
     - {id: "j-{n}", zone: zone-1, count: 500, attached: [f]}
 #> 7: cloud.instances[9]: disk 'f' has reached max_attachments (1); it is attached to 'j-1'
+    - {id: "k-{n}", zone: zone-1, count: 3}
+    - {id: "k-{n}", zone: zone-1, count: 3}
+#> 7: cloud.instances[11]: instance 'k-1' already exists; set count_from to use other numbers
+    - {id: "l-{n}", zone: zone-1, count: 2, boot_disk: root}
+#> 7: cloud.instances[12]: disk 'root' has reached max_attachments (1); it is attached to 'l-1'
   disks:
     - {id: e, zone: zone-1}
     - {id: e}
