@@ -99,7 +99,8 @@ def test_key_path_resolves_to_its_line_and_column():
         ("a: !OK\n", '1:4: a: unsupported tag "!OK"; quote'),
         ("a: !!map [b]\n", "1:4: a: a list is not a valid !!map"),
         ("a: !!int b\n", '1:4: a: "b" is not a valid !!int'),
-        ("a: [*b]\n", '1:5: a[0]: undefined alias "*b"'),
+        ("a: *Volume\n", '1:4: a: undefined alias "*Volume"; define its anchor earlier, or quote'),
+        ("a: &base 1\nb: *bsae\n", '2:4: b: undefined alias "*bsae", did you mean "*base"?'),
         ("a: &b [*b]\n", '1:8: a[0]: the alias "*b" is inside the value that it refers to'),
     ],
 )

@@ -20,7 +20,7 @@ from yaml import (
     SequenceEndEvent,
 )
 
-from mockdriver.message_text import quoted
+from mockdriver.message_text import nearest, quoted
 from mockdriver.scenario.document import limits, pitfalls, syntax
 from mockdriver.scenario.document.tags import NULLS, apply_tag
 from mockdriver.validation.errors import MAX_ERRORS, InvalidInput, Path, Position, fatal_error
@@ -162,14 +162,18 @@ class _Reader:
         return value
 
     def _alias(self, name: str) -> Any:
-        if name not in self._anchors:
-            text = f'undefined alias {quoted(f"*{name}")}; quote values that start with "*"'
-            raise InvalidInput((), text)
-        if (anchor := self._anchors[name]) is None:
-            text = f"the alias {quoted(f'*{name}')} is inside the value that it refers to"
-            raise InvalidInput((), text)
+        if (anchor := self._anchors.get(name)) is None:
+            raise InvalidInput((), self._alias_error(name))
         self._count(anchor.values, anchor.size, anchor.height)
         return anchor.value
+
+    def _alias_error(self, name: str) -> str:
+        alias = quoted(f"*{name}")
+        if name in self._anchors:
+            return f"the alias {alias} is inside the value that it refers to"
+        if similar := nearest(name, self._anchors):
+            return f"undefined alias {alias}, did you mean {quoted(f'*{similar}')}?"
+        return f"undefined alias {alias}; define its anchor earlier, or quote it if it is a string"
 
     def _value(self, event: Any, *, is_key: bool) -> Any:
         value: Any
