@@ -132,10 +132,12 @@ class Namespace:
 
     def wait_until_unschedulable(self, name: str, reason: str) -> None:
         """Wait until the scheduler gives this reason. It can give others while its caches lag."""
-        wait_until(
-            lambda: reason in self.pod_conditions(name).get("PodScheduled", {}).get("message", ""),
-            f"the scheduler reports: {reason}",
-        )
+
+        def is_reported() -> bool:
+            scheduled = self.pod_conditions(name).get("PodScheduled", {})
+            return scheduled.get("status") == "False" and reason in scheduled.get("message", "")
+
+        wait_until(is_reported, f"the scheduler reports: {reason}")
 
     def node_of(self, name: str) -> str | None:
         """Return the node that a pod is scheduled on, if any."""

@@ -2,7 +2,6 @@
 
 import pytest
 
-from e2e.cluster.waiting import wait_until
 from e2e.objects.kinds import CLAIM, POD
 from e2e.objects.volumes import claim_of_class, csi_driver, storage_class
 from e2e.running import needs_containers
@@ -89,10 +88,7 @@ def test_scheduler_stops_after_the_volume_limit_is_reached(kep, namespace):
     namespace.claim_disk("vol-2")
     namespace.start_pod("second", claims=["vol-2"])
 
-    def scheduler_message():
-        return namespace.pod_conditions("second").get("PodScheduled", {}).get("message", "")
-
-    wait_until(lambda: "exceed max volume count" in scheduler_message(), "the pod is unschedulable")
+    namespace.wait_until_unschedulable("second", "exceed max volume count")
     assert namespace.node_of("second") is None
 
 
