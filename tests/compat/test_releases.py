@@ -25,7 +25,7 @@ def test_public_api_of_each_earlier_release_still_exists():
 
     missing = [
         (release, section, line)
-        for release in ("fe80cd3", "fbde1f3")
+        for release in ("fe80cd3", "fbde1f3", "cef37169")
         for section, lines in json.loads((HERE / release / "surface.json").read_text()).items()
         for line in lines
         if line not in current[section]
@@ -52,9 +52,10 @@ def test_state_file_of_release_fe80cd3_gives_the_recorded_responses(tmp_path):
         assert changed_responses("fe80cd3", server.call) == []
 
 
-def test_state_file_of_release_fbde1f3_gives_the_recorded_csi_and_agent_responses(tmp_path):
-    state = shutil.copyfile(HERE / "fbde1f3" / "state.db", tmp_path / "state.db")
-    scenario, address = HERE / "fbde1f3" / "state.yaml", free_address()
+@pytest.mark.parametrize("release", ["fbde1f3", "cef37169"])
+def test_state_file_with_agents_gives_the_recorded_csi_and_agent_responses(release, tmp_path):
+    state = shutil.copyfile(HERE / release / "state.db", tmp_path / "state.db")
+    scenario, address = HERE / release / "state.yaml", free_address()
 
     with (
         reflected_server("--state", state, "--scenario", scenario, "--agents", address) as server,
@@ -67,9 +68,10 @@ def test_state_file_of_release_fbde1f3_gives_the_recorded_csi_and_agent_response
             metadata = [("mockdriver-node-bin", node.encode())]
             return call(agents, relay_pb2.DESCRIPTOR.pool, path, request, metadata)
 
-        assert changed_responses("fbde1f3", send) == []
+        assert changed_responses(release, send) == []
 
 
+# The scenarios of cef37169 are the same as those of fbde1f3.
 @pytest.mark.parametrize("release", ["ae3c9b1", "fe80cd3", "fbde1f3"])
 def test_scenarios_of_earlier_releases_still_pass(release):
     files = sorted(map(str, (HERE / release / "scenarios").iterdir()))
