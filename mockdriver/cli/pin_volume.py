@@ -46,7 +46,8 @@ SCHEDULER_SECONDS = 2.0
 @option("--pod", metavar="NAME", help="This pod. It is deleted if the state is on another node.")
 @option(
     "--state-file",
-    type=click.Path(path_type=Path),
+    # The file may belong to another user. Only its existence matters.
+    type=click.Path(path_type=Path, readable=False),
     help="The state file on the volume. With this and --pod, the node is recorded for reinstalls.",
 )
 @option("--driver-name", metavar="NAME", help="Warn if this driver has volumes but no state.")

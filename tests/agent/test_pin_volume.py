@@ -4,6 +4,7 @@ The tests use an in-memory Kubernetes API.
 """
 
 import copy
+import os
 from types import SimpleNamespace
 
 import pytest
@@ -137,6 +138,14 @@ def test_controller_starts_on_a_recreated_node_only_if_the_state_file_exists(clu
 
     assert not result.started
     assert AFRESH in result.output
+
+
+def test_state_file_need_not_be_readable(cluster, monkeypatch):
+    """With shared-data, the file belongs to another user, and pin-volume has no capabilities."""
+    monkeypatch.setattr(os, "access", lambda *_: False)
+
+    assert cluster.start("a").started
+    assert cluster.events == []
 
 
 def test_deleted_state_file_is_reported(cluster, tmp_path):
