@@ -13,6 +13,21 @@ from typing import NamedTuple
 MAX_OUTPUT_BYTES = 1024 * 1024
 _GRACE_SECONDS = 2.0
 
+_OTHER_ENDPOINT_VARIABLES = {
+    "MOCKDRIVER_CONTROL_ENDPOINT": "MOCKDRIVER_ENDPOINT",
+    "MOCKDRIVER_EXPLORE_ENDPOINT": "MOCKDRIVER_ENDPOINT",
+    "MOCKDRIVER_PLAY_ENDPOINT": "MOCKDRIVER_ENDPOINT",
+    "MOCKDRIVER_CONTROLLER_ENDPOINT": "CSI_ENDPOINT",
+    "MOCKDRIVER_NODE_ENDPOINT": "CSI_ENDPOINT",
+    "MOCKDRIVER_CSI_ADDRESS": "CSI_ENDPOINT",
+    "MOCKDRIVER_CONTROLLER": None,
+}
+"""Other variables that tell a mockdriver command which server to use.
+
+An inherited value may name another server. It is replaced with the value of the variable on the
+right, or removed.
+"""
+
 
 class Exit(NamedTuple):
     """The result of a command.
@@ -36,7 +51,7 @@ def finished(
     with tempfile.TemporaryFile() as log:
         process = subprocess.Popen(  # noqa: S603 - running this command is the purpose
             command,
-            env={**os.environ, **variables},
+            env=_environment(variables),
             stdin=subprocess.DEVNULL,
             stdout=log,
             stderr=subprocess.STDOUT,
@@ -52,6 +67,14 @@ def finished(
             yield Exit(code, output.decode(errors="replace"))
         finally:
             _stop_group(process)
+
+
+def _environment(variables: Mapping[str, str]) -> dict[str, str]:
+    environment = {**os.environ, **variables}
+    for name, replacement in _OTHER_ENDPOINT_VARIABLES.items():
+        if environment.pop(name, None) and replacement in variables:
+            environment[name] = variables[replacement]
+    return environment
 
 
 def _stop_group(process: subprocess.Popen[bytes]) -> None:

@@ -196,3 +196,28 @@ def test_interrupting_explore_removes_the_fault_and_stops_the_command(mockdriver
     assert fault.lifetime, "the fault must expire if the explorer is killed"
     assert mockdriver.control.faults.ListFaults().faults == []
     wait_until(lambda: not command.is_running(), "the command's exit")
+
+
+def test_command_gets_the_explored_driver_in_every_endpoint_variable(tmp_path):
+    names = [
+        "CSI_ENDPOINT",
+        *(f"MOCKDRIVER_{part}ENDPOINT" for part in ("", "CONTROL_", "CONTROLLER_", "NODE_")),
+        *("MOCKDRIVER_PLAY_ENDPOINT", "MOCKDRIVER_CSI_ADDRESS"),
+    ]
+    kept = {"KUBECONFIG": "/my/config", "MOCKDRIVER_STRICT": "1"}
+    other = dict.fromkeys([*names, "MOCKDRIVER_CONTROLLER"], f"unix://{tmp_path}/other.sock")
+    script = f"env -0 >env; {shlex.quote(sys.executable)} -m mockdriver ctl call NodeGetInfo"
+
+    result = subprocess.run(
+        [*EXPLORE, "--max-runs=0", "--", "sh", "-c", script],
+        cwd=tmp_path,
+        env=environment() | other | kept,
+        capture_output=True,
+        check=False,
+    )
+
+    assert result.returncode == 0, result.stderr
+    seen = dict(item.split("=", 1) for item in (tmp_path / "env").read_text().split("\0")[:-1])
+    assert {seen[name] for name in names} == {seen["CSI_ENDPOINT"]} != {other["CSI_ENDPOINT"]}
+    assert "MOCKDRIVER_CONTROLLER" not in seen
+    assert kept.items() <= seen.items()

@@ -39,6 +39,8 @@ OUTCOMES = {
 def run(directory, *command):
     mockdriver = Path(sys.executable).parent / "mockdriver"
     variables = {**environment(), **go_environment(), "MOCKDRIVER": str(mockdriver)}
+    # The user's shell may name another server. The helpers' server must not inherit that.
+    variables["MOCKDRIVER_CONTROL_ENDPOINT"] = str(directory / "other.sock")
     return subprocess.run(
         command, cwd=directory, env=variables, capture_output=True, text=True, check=False
     )
