@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import os
 import re
 import subprocess
 import sys
@@ -18,7 +19,7 @@ from pathlib import Path
 
 from e2e.cluster.cluster import Cluster, running_cluster
 from e2e.cluster.installation import DRIVER_NAME, Installation
-from e2e.cluster.processes import UnexpectedExit
+from e2e.cluster.processes import UnexpectedExit, without_cluster_variables
 from e2e.cluster.programs import ProgramNotFound, Programs
 from e2e.cluster.run_directory import run_directory
 from e2e.cluster.signals import handle_termination_signals
@@ -129,7 +130,7 @@ def _run(
         f"--kubectl-path={cluster.programs.command('kubectl')[0]}",
         f"--storage.testdriver={Path(options.testdriver).absolute()}",
     )
-    subprocess.run(command, check=False)  # noqa: S603
+    subprocess.run(command, env=without_cluster_variables(os.environ), check=False)  # noqa: S603
     report = logs / "storage-suite.json"
     return _results(report) if report.exists() else []  # ginkgo has printed the error
 

@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
+import json
+from pathlib import Path
+
 import pytest
 
+from e2e.cluster.cluster import Cluster
+from e2e.cluster.driver_environment import DriverEnvironment
 from e2e.cluster.mock_driver import MockDriver
 from e2e.cluster.namespace import Namespace
 from e2e.cluster.sidecars import Sidecar
@@ -106,3 +111,25 @@ def test_immediate_binding_provisions_without_a_pod(
         "the claim is bound",
     )
     assert driver.calls.matching("ControllerPublishVolume") == []
+
+
+def test_provisioner_ignores_the_users_kubeconfig(
+    cluster: Cluster,
+    environment: DriverEnvironment,
+    nodes: StartNodes,
+    monkeypatch: pytest.MonkeyPatch,
+    tmp_path: Path,
+) -> None:
+    """The user's file names this cluster too, but with a token that cannot provision anything."""
+    config = json.loads(cluster.kubeconfig.read_text())
+    config["users"][0]["user"] = {"token": "invalid"}
+    (tmp_path / "config").write_text(json.dumps(config))
+    monkeypatch.setenv("KUBECONFIG", str(tmp_path / "config"))
+    namespace = environment.namespace
+    nodes("i-a")
+
+    environment.start_sidecar("csi-provisioner")
+    namespace.create(storage_class(namespace.name, driver=environment.driver_name, wait=False))
+    namespace.create(claim_of_class("claim", namespace.name))
+
+    wait_until(lambda: namespace.get(CLAIM, "claim")["spec"].get("volumeName"), "it is bound")

@@ -19,6 +19,13 @@ STOP_SECONDS = 10.0
 
 _EXIT_WITH_PARENT = Path(__file__).with_name("exit_with_parent.py")
 
+_CLUSTER_VARIABLES = ("KUBECONFIG", "KUBERNETES_", "ETCD_")
+"""Prefixes of the variables that could connect a child to one of the user's own clusters.
+
+csi-provisioner prefers KUBECONFIG to its flag. If the tests run in a pod, KUBERNETES_SERVICE_HOST
+names the cluster around them.
+"""
+
 
 class UnexpectedExit(AssertionError):
     """A process exited although it should be running."""
@@ -42,7 +49,7 @@ class Process:
                 stdout=output,
                 stderr=output,
                 start_new_session=True,
-                env=None if variables is None else dict(variables),
+                env=without_cluster_variables(os.environ if variables is None else variables),
             )
         self._exit_expected = False
 
@@ -127,6 +134,12 @@ class Processes:
         with signals_blocked():
             while self._all:
                 self._all.pop().stop()
+
+
+def without_cluster_variables(variables: Mapping[str, str]) -> dict[str, str]:
+    return {
+        name: value for name, value in variables.items() if not name.startswith(_CLUSTER_VARIABLES)
+    }
 
 
 def command_lines() -> Iterator[tuple[psutil.Process, list[str]]]:
