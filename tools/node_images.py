@@ -31,11 +31,10 @@ DEBIAN = "localhost/debian:e2e"
 DRIVER = "docker.io/library/mockdriver:dev"
 """The full name of `mockdriver:dev`, which the manifests use."""
 
-FIRST_RELEASE = "fbde1f3"
-FIRST_RELEASE_DRIVER = f"localhost/mockdriver:{FIRST_RELEASE}"
-"""The driver image of the first release, which the upgrade test starts from.
+RELEASE_DRIVERS = {commit: f"localhost/mockdriver:{commit}" for commit in ("fbde1f3", "cef37169")}
+"""The driver image of each release that an upgrade test starts from.
 
-It is built only if the git history contains the commit FIRST_RELEASE.
+An image is built only if the git history contains its commit.
 """
 
 _AGNHOST = "localhost/agnhost:e2e"
@@ -106,14 +105,10 @@ def main(command_of: Callable[[str], list[str]] = lambda name: [str(BINARIES / n
             _BASH: _build(_BASH, IMAGES, _BASH_FILE),
             DRIVER: _build(DRIVER, ROOT, (ROOT / "Dockerfile").read_text(encoding="utf-8")),
         }
-        with tempfile.TemporaryDirectory() as release:
-            if extract_first_release(Path(release)):
-                # The Dockerfile copies all of requirements/, so a different dev.lock would
-                # invalidate the cached pip layers. The image does not use dev.lock, so replace
-                # the release's copy with the current one.
-                shutil.copy(ROOT / "requirements/dev.lock", Path(release, "requirements"))
-                file = Path(release, "Dockerfile").read_text(encoding="utf-8")
-                built[FIRST_RELEASE_DRIVER] = _build(FIRST_RELEASE_DRIVER, Path(release), file)
+        for commit, image in RELEASE_DRIVERS.items():
+            with tempfile.TemporaryDirectory() as release:
+                if extract_release(commit, Path(release)):
+                    built[image] = _build_release(image, Path(release))
         for program in programs():
             if program.name.startswith("csi-"):
                 image = f"registry.k8s.io/sig-storage/{program.name}:{program.version}"
@@ -122,11 +117,11 @@ def main(command_of: Callable[[str], list[str]] = lambda name: [str(BINARIES / n
         print(f"node_images: ready after {time.monotonic() - started:.0f} s", flush=True)
 
 
-def extract_first_release(directory: Path) -> bool:
-    """Extract commit FIRST_RELEASE. Return False if git or that commit is unavailable."""
+def extract_release(commit: str, directory: Path) -> bool:
+    """Extract a release's source tree. Return False if git or that commit is unavailable."""
     if shutil.which("git") is None:
         return False
-    command = ["git", "archive", FIRST_RELEASE]
+    command = ["git", "archive", commit]
     archive = subprocess.run(command, cwd=ROOT, capture_output=True, check=False)
     if archive.returncode == 0:
         subprocess.run(["tar", "--extract"], cwd=directory, input=archive.stdout, check=True)
@@ -176,6 +171,13 @@ def _build(image: str, context: Path, file: str) -> str:
             *(f"--tag={image}", f"--file={dockerfile.name}", str(context)),
         )
     return output.split()[-1]
+
+
+def _build_release(image: str, source: Path) -> str:
+    # The Dockerfile copies all of requirements/, so a different dev.lock would invalidate the
+    # cached pip layers. The image does not use dev.lock, so replace it with the current one.
+    shutil.copy(ROOT / "requirements/dev.lock", source / "requirements")
+    return _build(image, source, (source / "Dockerfile").read_text(encoding="utf-8"))
 
 
 def _build_sidecar(image: str, path: str, *flags: str) -> str:

@@ -12,6 +12,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+import yaml
+
 from e2e.cluster.cluster import Cluster
 from e2e.cluster.driver_environment import DriverEnvironment
 from e2e.cluster.node import Node
@@ -22,12 +24,13 @@ from tools.bootstrap import ROOT
 DRIVER_NAME = "mock.csi.example.com"
 CONTROLLER, AGENT = "mockdriver-controller", "mockdriver-node"
 AGENT_PORT = 9809
+MICROK8S_DIRECTORY = "/var/snap/microk8s/common/var/lib/kubelet"
 
 _START_SECONDS = 300
 
 
 class Installation:
-    """A driver that is installed from deploy/base and the Kustomize `components`.
+    """A driver that is installed from deploy/base or an `overlay`, and the Kustomize `components`.
 
     Start its nodes with `DriverEnvironment.start_standard_nodes`.
     """
@@ -39,6 +42,7 @@ class Installation:
         components: Sequence[str] = (),
         scenario: str | None = None,
         *,
+        overlay: str | None = None,
         control_on_socket: bool = False,
     ) -> None:
         """Write the Kustomize overlay. Nothing is installed until `apply` is called.
@@ -47,7 +51,10 @@ class Installation:
         a TCP port.
         """
         self._control_on_socket = control_on_socket
-        second = "second-driver" in components
+        self._base = "base" if overlay is None else f"overlays/{overlay}"
+        self.features = {*components, *_components_of(self._base)}
+        """The names of all components, including those of the overlay."""
+        second = "second-driver" in self.features
         self.namespace = "mockdriver-2" if second else "mockdriver"
         self.driver_name = "mock-2.csi.example.com" if second else DRIVER_NAME
         self.address = "10.0.0.12" if second else "10.0.0.11"
@@ -149,7 +156,7 @@ class Installation:
         if self._control_on_socket:
             unset = {"name": "MOCKDRIVER_CONTROL_ENDPOINT", "$patch": "delete"}
             patches.append(_patch_containers("Deployment", {"name": "mockdriver", "env": [unset]}))
-        if self._cluster.programs.attacher is not None and "kep-6011" in components:
+        if self._cluster.programs.attacher is not None and "kep-6011" in self.features:
             direct = {"name": "CSI_ADDRESS", "value": "/csi/csi.sock"}
             patches.append(
                 _patch_containers(
@@ -159,7 +166,7 @@ class Installation:
                 )
             )
         kustomization: Json = {
-            "resources": [f"{deploy}/base"],
+            "resources": [f"{deploy}/{self._base}"],
             "components": [f"{deploy}/components/{name}" for name in components],
             "patches": patches,
         }
@@ -172,6 +179,11 @@ class Installation:
         for key, items in additions.items():
             kustomization[key] = [*kustomization.get(key, ()), *items]
         (self.directory / "kustomization.yaml").write_text(json.dumps(kustomization, indent=1))
+
+
+def _components_of(directory: str) -> list[str]:
+    text = (ROOT / "deploy" / directory / "kustomization.yaml").read_text(encoding="utf-8")
+    return [Path(path).name for path in yaml.safe_load(text).get("components", ())]
 
 
 def _patch(manifest: Json) -> Json:

@@ -127,6 +127,11 @@ class RealNodes:
 
         wait_until(killed, f"{program} is running and can be killed")
 
+    @property
+    def shared_directory(self) -> Path:
+        """The host directory that all nodes see as /var/lib/mockdriver-shared."""
+        return self._directory / "shared" / "data"
+
     def data_directory(self, node: Node) -> Path:
         """Return the host directory that a node sees as /var/lib/mockdriver."""
         return self._machine_directory(node) / "data"
@@ -148,7 +153,7 @@ class RealNodes:
             self.kubelet_directory or KUBELET_DIRECTORY: node.directory,
             "/var/log": self._processes.logs / node.name,
             "/var/lib/mockdriver": self.data_directory(node),
-            "/var/lib/mockdriver-shared": self._directory / "shared" / "data",
+            "/var/lib/mockdriver-shared": self.shared_directory,
         }
         for source in bind_mounts.values():
             source.mkdir(parents=True, exist_ok=True)

@@ -1,6 +1,7 @@
 """Each module gets its own cluster, because a DaemonSet would also run on other tests' nodes."""
 
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -13,6 +14,16 @@ from tools.real_node import unavailable_reason
 
 @pytest.fixture(scope="module")
 def cluster(request, run):
+    yield from _cluster(request, run)
+
+
+@pytest.fixture
+def new_cluster(request, run):
+    """A cluster for one test."""
+    yield from _cluster(request, run)
+
+
+def _cluster(request, run):
     if missing := unavailable_reason():
         pytest.skip(f"no real node: {missing}")
     programs = Programs.from_environment()
@@ -20,7 +31,7 @@ def cluster(request, run):
         programs = replace(programs, gate=False)
     with run_directory() as directory:
         # Log below the session's log directory, which is saved if a test fails.
-        directory.logs = run.logs / request.path.stem
+        directory.logs = run.logs / Path(request.node.name).stem
         directory.logs.mkdir()
         with running_cluster(directory, programs) as cluster:
             yield cluster

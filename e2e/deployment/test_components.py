@@ -6,7 +6,13 @@ from contextlib import closing
 import grpc
 import pytest
 
-from e2e.cluster.installation import AGENT_PORT, CONTROLLER, DRIVER_NAME, Installation
+from e2e.cluster.installation import (
+    AGENT_PORT,
+    CONTROLLER,
+    DRIVER_NAME,
+    MICROK8S_DIRECTORY,
+    Installation,
+)
 from e2e.deployment.port_forward import port_forward
 from e2e.deployment.workloads import Workloads
 from e2e.objects.kinds import POD
@@ -14,13 +20,11 @@ from e2e.objects.volumes import storage_class
 from tests.agent.certificates import self_signed
 from tools.bootstrap import ROOT
 
-KUBELET_DIRECTORY = "/var/snap/microk8s/common/var/lib/kubelet"
-
 
 @pytest.fixture(scope="module")
 def environment(cluster):
     with cluster.driver_environment("test", driver_name=DRIVER_NAME) as environment:
-        environment.start_standard_nodes(["node-a"], KUBELET_DIRECTORY)
+        environment.start_standard_nodes(["node-a"], MICROK8S_DIRECTORY)
         yield environment
 
 

@@ -6,9 +6,10 @@ import pytest
 
 from e2e.cluster.installation import AGENT, CONTROLLER, DRIVER_NAME, Installation
 from e2e.cluster.waiting import wait_until
+from e2e.deployment.releases import release_image
 from e2e.deployment.workloads import Workloads
 from e2e.objects.kinds import CLAIM, NODE, POD
-from tools.node_images import FIRST_RELEASE, FIRST_RELEASE_DRIVER, extract_first_release
+from tools.node_images import RELEASE_DRIVERS
 
 MANUAL_AGENT_UPDATES = {
     "target": {"kind": "DaemonSet"},
@@ -28,10 +29,7 @@ def images(installation, app):
 
 
 def test_upgrade_keeps_running_pods_and_their_data(cluster, environment, installation, tmp_path):
-    if not extract_first_release(tmp_path):
-        pytest.skip(f"the git history does not have the commit {FIRST_RELEASE}")
-    name, _, tag = FIRST_RELEASE_DRIVER.partition(":")
-    old_image = {"name": "mockdriver", "newName": name, "newTag": tag}
+    old_image = release_image("fbde1f3", tmp_path)
     installation.customize(tmp_path, images=[old_image], patches=[MANUAL_AGENT_UPDATES])
     installation.apply()
     namespace, (first, second) = environment.namespace, environment.nodes
@@ -56,7 +54,7 @@ def test_upgrade_keeps_running_pods_and_their_data(cluster, environment, install
     workloads.create("during", second)
     write("during")
     assert images(installation, CONTROLLER) == {"mockdriver:dev"}
-    assert images(installation, AGENT) == {FIRST_RELEASE_DRIVER}
+    assert images(installation, AGENT) == {RELEASE_DRIVERS["fbde1f3"]}
     assert_data(*files)
 
     installation.kubectl("delete", "pods", f"--selector=app.kubernetes.io/name={AGENT}")
