@@ -134,6 +134,14 @@ def _secrets(path: str) -> dict[str, str]:
     help="Like --attach, and then attach up to MAX real volumes until the node refuses one.",
 )
 @option(
+    "--list-wait",
+    read=_timeout,
+    default="30s",
+    metavar="DURATION",
+    help="How long to wait for published_volumes to show an attached volume. Choose more than the "
+    "lifetime of the driver's caches.",
+)
+@option(
     "--volume-gib",
     type=click.IntRange(1, 65536),
     default=20,

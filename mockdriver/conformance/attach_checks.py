@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from mockdriver.conformance.default_checks import DefaultChecks, NodeInfo
-from mockdriver.conformance.plugin import CallError
-from mockdriver.conformance.redaction import Redactor
+from mockdriver.conformance.plugin import EXHAUSTED, CallError, Plugin
 from mockdriver.conformance.report import Report
 from mockdriver.conformance.requirements import ATTACH, FILL
-from mockdriver.conformance.volumes import Volume, Volumes
+from mockdriver.conformance.volumes import QuotaExceeded, Volume, Volumes
 
 _LOOKUPS_AFTER_UNPUBLISH = 5
+_FIRST_POLL_SECONDS = 0.05
+_MAX_POLL_SECONDS = 1.0
 
 
 class AttachChecks:
@@ -24,31 +25,36 @@ class AttachChecks:
         volumes: Volumes,
         idle: NodeInfo,
         report: Report,
-        show: Redactor,
+        controller: Plugin,
     ) -> None:
         self._checks = checks
         self._volumes = volumes
         self._idle = idle
         self._report = report
-        self._show = show
+        self._controller = controller
+        self._show = controller.show
         self._published: set[str] = set()
         """The IDs of the test volumes that fill the node."""
 
-    def run(self, fill: int | None) -> None:
+    def run(self, fill: int | None, list_wait_seconds: float) -> None:
         try:
             volume = self._volumes.create()
-            self._check_one_volume(volume)
+            self._check_one_volume(volume, list_wait_seconds)
             if fill:
                 self._check_full_node(volume, fill)
+        except QuotaExceeded as error:
+            self._report.add("test-volumes", "warn", str(error))
+            self._report.skip((*ATTACH, *FILL), "no volume could be created")
         except CallError as error:
             self._report.check("test-volumes", False, str(error))
             self._report.skip((*ATTACH, *FILL), "test-volumes failed")
 
-    def _check_one_volume(self, volume: Volume) -> None:
+    def _check_one_volume(self, volume: Volume, list_wait_seconds: float) -> None:
         report, show = self._report, self._show
         self._volumes.publish(volume)
-        entries = self._check_published(volume)
-        self._volumes.unpublish(volume)
+        entries = self._check_published(volume, list_wait_seconds)
+        # If the driver has a cache, these lookups keep it filled during a slow unpublish.
+        self._volumes.unpublish(volume, meanwhile=self._checks.unchecked_lookup)
         report.check("test-volumes", True, f"volume_id {show.text(volume.id)}")
         for number in range(1, _LOOKUPS_AFTER_UNPUBLISH + 1):
             if (info := self._checks.lookup()) is None:
@@ -59,24 +65,46 @@ class AttachChecks:
                 return
         if entries:
             report.check("unlisted", True, f"{_LOOKUPS_AFTER_UNPUBLISH} lookups omit it")
-        report.skip(["unlisted"], "the volume was never listed")
+        report.skip(
+            ["unlisted"], f"the volume was not listed within {list_wait_seconds:g} s (--list-wait)"
+        )
 
-    def _check_published(self, volume: Volume) -> frozenset[str]:
+    def _check_published(self, volume: Volume, wait_seconds: float) -> frozenset[str]:
         """Check the node's info after a publish. Return the new IDs in `published_volumes`."""
         report, show = self._report, self._show
-        if (info := self._checks.lookup()) is None:
+        info, lookups = self._wait_for_new_entry(wait_seconds)
+        if info is None:
             report.skip(("same-volume-id", "listed", "limit-is-total"), "a lookup failed")
             return frozenset()
-        self._check_rest_is_unchanged(info)
         published = f"published {show.text(volume.id)}"
         if new := info.volumes - self._idle.volumes:
             observed = f"{published}, new entries {show.items(new)}"
             report.check("same-volume-id", new == {volume.id}, observed)
+            if lookups > 1:
+                report.check("listed", False, f"{published}, first listed by lookup {lookups}")
         if info.volumes:
             observed = f"{published}, listed {show.items(info.volumes)}"
             report.check("listed", volume.id in info.volumes, observed)
         report.skip(("same-volume-id", "listed"), "published_volumes has no new entry")
         return new
+
+    def _wait_for_new_entry(self, seconds: float) -> tuple[NodeInfo | None, int]:
+        """Repeat the lookup until the list grows. Return the last info and the number of lookups.
+
+        A list that lags or is cached can only be stale after the unpublish if it had the volume.
+        """
+        now = self._controller.runtime.now
+        deadline, pause, lookups = now() + seconds, _FIRST_POLL_SECONDS, 0
+        while True:
+            is_last = now() >= deadline
+            lookups += 1
+            if (info := self._checks.lookup()) is None:
+                return None, lookups
+            self._check_rest_is_unchanged(info)
+            if is_last or info.volumes - self._idle.volumes:
+                return info, lookups
+            self._controller.pause(pause)
+            pause = min(1.5 * pause, _MAX_POLL_SECONDS)
 
     def _check_listed(self, info: NodeInfo, attached: frozenset[str]) -> None:
         if info.volumes and (missing := attached - info.volumes):
@@ -95,7 +123,11 @@ class AttachChecks:
 
     def _check_full_node(self, first: Volume, maximum: int) -> None:
         report, limit, listed = self._report, self._idle.limit, len(self._idle.volumes)
-        count, refusal = self._publish_until_refused(first, maximum)
+        try:
+            count, refusal = self._publish_until_refused(first, maximum)
+        except QuotaExceeded as error:
+            report.skip(FILL, f"{len(self._published)} published; {error}")
+            return
         if (info := self._checks.lookup()) is not None:
             self._check_rest_is_unchanged(info)
             self._check_listed(info, frozenset(self._published))
@@ -113,7 +145,7 @@ class AttachChecks:
             report.skip(FILL, f"all {count} volumes were published{hint}")
             return
         self._checks.check_error_format(refusal)
-        exhausted = refusal.code == "RESOURCE_EXHAUSTED"
+        exhausted = refusal.code == EXHAUSTED
         if exhausted or 0 < free <= count:
             report.check("exhausted-code", exhausted, str(refusal))
         elif limit <= 0:
@@ -123,10 +155,11 @@ class AttachChecks:
 
     def _publish_until_refused(self, first: Volume, maximum: int) -> tuple[int, CallError | None]:
         """Return the number of published volumes, and the error from the publish that failed."""
+        free = self._idle.limit - len(self._idle.volumes)
         for count in range(maximum):
             volume = self._volumes.create() if count else first
             try:
-                self._volumes.publish(volume)
+                self._volumes.publish(volume, node_is_full=0 < free <= count)
             except CallError as error:
                 return count, error
             self._published.add(volume.id)

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 from csi_spec import csi_pb2
@@ -16,6 +16,7 @@ SLOW_LOOKUP_SECONDS = 10.0
 _MAX_INT32 = 2**31 - 1
 _CONTROLLER = csi_pb2.ControllerServiceCapability.RPC
 _NODE = csi_pb2.NodeServiceCapability.RPC
+_SERVICE = csi_pb2.PluginCapability.Service
 _TOPOLOGY_CHECKS = ("topology-capability", "topology-syntax", "one-prefix")
 
 
@@ -53,7 +54,7 @@ class DefaultChecks:
             self._check_idempotency(info)
             if node_side is not None:
                 self._compare_flows(node_side, info)
-        self._check_errors()
+        self._check_empty_id()
         return info
 
     def lookup(self, check: str = "lookup") -> NodeInfo | None:
@@ -64,7 +65,9 @@ class DefaultChecks:
         report, now = self._report, self._controller.runtime.now
         start = now()
         try:
-            response = self._controller.call("ControllerGetNodeInfo", node_id=self.node_id)
+            response = self._controller.call_with_retries(
+                "ControllerGetNodeInfo", node_id=self.node_id
+            )
         except CallError as error:
             report.check(check, False, str(error))
             self.check_error_format(error)
@@ -79,6 +82,21 @@ class DefaultChecks:
         fits = info.limit <= 0 or len(info.volumes) <= info.limit <= _MAX_INT32
         report.check("limit-range", fits, f"limit {info.limit}, {len(info.volumes)} listed")
         return info
+
+    def unchecked_lookup(self) -> None:
+        with suppress(CallError):
+            self._controller.call("ControllerGetNodeInfo", node_id=self.node_id)
+
+    def outcome(self, node_id: str) -> tuple[str, str]:
+        """Look up an ID that should be rejected. Return the status code and a description."""
+        try:
+            self._controller.call_with_retries("ControllerGetNodeInfo", node_id=node_id)
+            code = text = "OK"
+            self._report.skip(["error-format"], "the driver returned no error")
+        except CallError as error:
+            self.check_error_format(error)
+            code, text = error.code, str(error).removeprefix("ControllerGetNodeInfo: ")
+        return code, f"node_id {self._show.text(node_id)}: {text}"
 
     def check_error_format(self, error: CallError) -> None:
         problems = ["no message"] * (not error.has_message) + ["has details"] * error.has_details
@@ -110,17 +128,21 @@ class DefaultChecks:
             publishes = _CONTROLLER.PUBLISH_UNPUBLISH_VOLUME in self.capabilities
             observed = _presence("PUBLISH_UNPUBLISH_VOLUME", publishes)
             report.check("needs-publish", publishes, observed)
-        self._topology_error = self._missing_topology_capability()
+        self._check_plugin_capabilities()
         return has_flag
 
-    def _missing_topology_capability(self) -> str:
+    def _check_plugin_capabilities(self) -> None:
         try:
-            response = self._controller.call("GetPluginCapabilities")
+            response = self._controller.call_with_retries("GetPluginCapabilities")
         except CallError as error:
-            return str(error)
-        wanted = csi_pb2.PluginCapability.Service.VOLUME_ACCESSIBILITY_CONSTRAINTS
-        present = any(item.service.type == wanted for item in response.capabilities)
-        return "" if present else _presence("VOLUME_ACCESSIBILITY_CONSTRAINTS", present)
+            self._report.check("controller-service", False, str(error))
+            self._topology_error = str(error)
+            return
+        services = {item.service.type for item in response.capabilities}
+        present = _SERVICE.CONTROLLER_SERVICE in services
+        self._report.check("controller-service", present, _presence("CONTROLLER_SERVICE", present))
+        if _SERVICE.VOLUME_ACCESSIBILITY_CONSTRAINTS not in services:
+            self._topology_error = _presence("VOLUME_ACCESSIBILITY_CONSTRAINTS", False)
 
     def _check_node(self, node: Plugin, *, has_flag: bool) -> NodeInfo | None:
         """Check NodeGetInfo and record the node's ID.
@@ -131,7 +153,7 @@ class DefaultChecks:
         report, show = self._report, self._show
         try:
             # The spec allows `controller_get_node_info` only if the node has the capability.
-            response = node.call("NodeGetInfo", controller_get_node_info=has_flag)
+            response = node.call_with_retries("NodeGetInfo", controller_get_node_info=has_flag)
         except CallError as error:
             report.check("node-id", False, str(error))
             self.check_error_format(error)
@@ -141,7 +163,7 @@ class DefaultChecks:
             first_id = response.node_id
             self._check_limit_and_topology("NodeGetInfo", response)
             try:
-                response = node.call("NodeGetInfo")
+                response = node.call_with_retries("NodeGetInfo")
             except CallError as error:
                 # A node without cloud credentials may be unable to report its topology.
                 report.check("old-flow", False, str(error))
@@ -221,38 +243,17 @@ class DefaultChecks:
         ]
         report.check("same-values", not differences, f"differences: {show.items(differences)}")
 
-    def _check_errors(self) -> None:
-        self._expect_error("empty-id", "", "INVALID_ARGUMENT")
-        unknown = self._settings.unknown_node_id or _similar_id(self.node_id)
-        self._expect_error("unknown-node", unknown, "NOT_FOUND")
-
-    def _expect_error(self, check: str, node_id: str, expected: str) -> None:
-        try:
-            self._controller.call("ControllerGetNodeInfo", node_id=node_id)
-            code = outcome = "OK"
-        except CallError as error:
-            self.check_error_format(error)
-            code, outcome = error.code, str(error).removeprefix("ControllerGetNodeInfo: ")
-        observed = f"node_id {self._show.text(node_id)}: {outcome}"
-        if node_id and code in {"OK", "INVALID_ARGUMENT"} and not self._settings.unknown_node_id:
-            observed += " (if this ID exists or is malformed, pass --unknown-node-id)"
-        self._report.check(check, code == expected, observed)
-        self._report.skip(["error-format"], "the driver returned no error")
+    def _check_empty_id(self) -> None:
+        code, observed = self.outcome("")
+        self._report.check("empty-id", code == "INVALID_ARGUMENT", observed)
 
 
 def _capabilities(plugin: Plugin, rpc: str) -> set[int]:
     try:
-        return {capability.rpc.type for capability in plugin.call(rpc).capabilities}
+        return {capability.rpc.type for capability in plugin.call_with_retries(rpc).capabilities}
     except CallError as error:
         raise CannotCheck(str(error)) from None
 
 
 def _presence(capability: str, present: bool) -> str:
     return f"{capability} is {'present' if present else 'missing'}"
-
-
-def _similar_id(node_id: str) -> str:
-    """Return an ID that is unlikely to exist, in a format that the driver is likely to accept."""
-    digits = "98989898" if node_id.endswith("99999999") else "99999999"
-    stem = re.sub(r"[0-9a-fA-F]{8}\Z", "", node_id).encode()[: MAX_NODE_ID_BYTES - len(digits)]
-    return stem.decode(errors="ignore") + digits

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Callable, Collection
+from typing import Any, TypeVar
 
 import grpc
 from google.protobuf.message import DecodeError
@@ -33,6 +33,19 @@ _SERVICES = {
     for method in service.methods
 }
 _POLL_SECONDS = 0.05
+_POLLS_PER_CALLBACK = 10
+
+_BACKOFF_SECONDS = (0.0, 0.5, 1.0, 2.0, 4.0)
+"""The delay before each attempt."""
+
+ATTEMPTS = len(_BACKOFF_SECONDS)
+TIMEOUT, EXHAUSTED = "DEADLINE_EXCEEDED", "RESOURCE_EXHAUSTED"
+TRANSIENT = frozenset({"ABORTED", "UNAVAILABLE", EXHAUSTED, TIMEOUT})
+"""The codes of errors that may go away. Drivers report throttling with any of the first three."""
+
+_MAX_TIMEOUTS = 2
+
+_Result = TypeVar("_Result")
 
 
 class Interrupted(Exception):
@@ -73,15 +86,40 @@ class Plugin:
     def close(self) -> None:
         self._channel.close()
 
-    def call(self, rpc: str, **fields: Any) -> Any:
-        """Return the response. Raises CallError or Interrupted."""
+    def call(self, rpc: str, meanwhile: Callable[[], None] | None = None, **fields: Any) -> Any:
+        """Make one attempt, and return the response. Raises CallError or Interrupted.
+
+        `meanwhile` runs twice a second while the call is in flight.
+        """
+        return self.finish(rpc, self.start(rpc, **fields), meanwhile)
+
+    def call_with_retries(self, rpc: str, **fields: Any) -> Any:
+        return self.retry(lambda: self.call(rpc, **fields))
+
+    def retry(self, call: Callable[[], _Result], codes: Collection[str] = TRANSIENT) -> _Result:
+        """Repeat a call with backoff while it fails with one of `codes`, as a CO would."""
+        timeouts = 0
+        for attempt in range(1, ATTEMPTS):
+            try:
+                return call()
+            except CallError as error:
+                timeouts += error.code == TIMEOUT
+                if error.code not in codes or timeouts == _MAX_TIMEOUTS:
+                    raise
+            self.back_off(attempt)
+        return call()
+
+    def start(self, rpc: str, **fields: Any) -> Any:
+        """Send a request, and return a future for `finish`."""
         if self.interrupted():
             raise Interrupted
         request = getattr(csi_pb2, f"{rpc}Request")(**fields).SerializeToString()
         method: Any = self._channel.unary_unary(f"/{_SERVICES[rpc]}/{rpc}")
-        future = method.future(request, timeout=self._timeout_seconds)
+        return method.future(request, timeout=self._timeout_seconds)
+
+    def finish(self, rpc: str, future: Any, meanwhile: Callable[[], None] | None = None) -> Any:
         try:
-            return getattr(csi_pb2, f"{rpc}Response").FromString(self._result(future))
+            return getattr(csi_pb2, f"{rpc}Response").FromString(self._result(future, meanwhile))
         except grpc.RpcError as error:
             message = self.show.redact(error.details() or "")
             details = _has_details(error)
@@ -90,6 +128,10 @@ class Plugin:
             # A TypeError means that the driver sent no response message.
             raise CallError(rpc, "INVALID_RESPONSE", f"not a valid {rpc}Response") from None
 
+    def back_off(self, attempt: int) -> None:
+        """Pause before the given attempt. Attempt 0 starts at once."""
+        self.pause(_BACKOFF_SECONDS[attempt])
+
     def pause(self, seconds: float) -> None:
         end = self.runtime.now() + seconds
         while self.runtime.now() < end:
@@ -97,13 +139,17 @@ class Plugin:
                 raise Interrupted
             self.runtime.wait(self.runtime.event(), self.runtime.now() + _POLL_SECONDS)
 
-    def _result(self, future: Any) -> Any:
+    def _result(self, future: Any, meanwhile: Callable[[], None] | None) -> Any:
+        polls = 0
         while True:
             try:
                 return future.result(_POLL_SECONDS)
             except grpc.FutureTimeoutError:
                 if self.interrupted() and future.cancel():
                     raise Interrupted from None
+            polls += 1
+            if meanwhile is not None and polls % _POLLS_PER_CALLBACK == 0:
+                meanwhile()
 
 
 def _has_details(error: Any) -> bool:

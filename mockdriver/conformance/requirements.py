@@ -24,6 +24,9 @@ _ERRORS = "CSI Error Scheme"
 _TOPOLOGY = "CSI Topology"
 
 DEFAULT = {
+    "controller-service": Requirement(
+        "fail", "The plugin advertises CONTROLLER_SERVICE", "CSI GetPluginCapabilities"
+    ),
     "needs-controller": Requirement(
         "fail", "NODE_INFO_FROM_CONTROLLER requires GET_NODE_INFO", "CSI NodeGetCapabilities"
     ),
@@ -71,6 +74,9 @@ DEFAULT = {
     "no-duplicates": Requirement("warn", "No volume is listed twice", f"implied by {_LOOKUP}"),
     "empty-id": Requirement("fail", "An empty node ID returns INVALID_ARGUMENT", _ERRORS),
     "unknown-node": Requirement("fail", "An unknown node ID returns NOT_FOUND", _LOOKUP),
+    "concurrent-lookups": Requirement(
+        "fail", "An unknown node does not affect concurrent lookups", f"implied by {_LOOKUP}"
+    ),
     "error-format": Requirement("warn", "Errors have a message and no details", _ERRORS),
 }
 

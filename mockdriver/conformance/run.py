@@ -13,6 +13,7 @@ from mockdriver.conformance.redaction import Redactor
 from mockdriver.conformance.report import Report
 from mockdriver.conformance.requirements import ATTACH, FILL, REQUIREMENTS
 from mockdriver.conformance.settings import Settings
+from mockdriver.conformance.unknown_node_checks import UnknownNodeChecks
 from mockdriver.conformance.volumes import Volumes
 from mockdriver.endpoint import Address
 from mockdriver.runtime import Runtime
@@ -53,9 +54,7 @@ class Run:
             node = self._connect(stack, settings.node_endpoint) if settings.node_endpoint else None
             checks = DefaultChecks(settings, controller, node, report)
             try:
-                idle = checks.run()
-                if idle is not None and (settings.attach or settings.fill):
-                    self._attach(checks, controller, idle)
+                self._check(checks, controller)
                 has_lookup = _CAPABILITY.GET_NODE_INFO in checks.capabilities
                 reason = "requires a successful lookup" if has_lookup else "requires GET_NODE_INFO"
             except CannotCheck as error:
@@ -64,6 +63,23 @@ class Run:
                 reason = "interrupted"
         report.skip(REQUIREMENTS, reason)
         return report
+
+    def _check(self, checks: DefaultChecks, controller: Plugin) -> None:
+        settings, report = self._settings, self._report
+        idle = checks.run()
+        if _CAPABILITY.GET_NODE_INFO not in checks.capabilities:
+            return
+        unknown_node = UnknownNodeChecks(checks, controller, report)
+        unknown_id = unknown_node.check_alone(settings.unknown_node_id)
+        if idle is None:
+            return
+        if settings.attach or settings.fill:
+            self._attach(checks, controller, idle)
+        if unknown_id is None:
+            report.skip(["concurrent-lookups"], "requires an ID that the driver rejects")
+        else:
+            # This comes last, because its bursts can use up the driver's rate limit.
+            unknown_node.check_concurrently(unknown_id, idle)
 
     def _connect(self, stack: ExitStack, address: Address) -> Plugin:
         plugin = Plugin(address, self._settings.timeout, self._show, self._runtime, self._stopped)
@@ -91,12 +107,15 @@ class Run:
             settings, controller, checks.node_id, idle, self._notify, can_list=can_list
         )
         try:
-            AttachChecks(checks, volumes, idle, report, self._show).run(settings.fill)
+            AttachChecks(checks, volumes, idle, report, controller).run(
+                settings.fill, settings.list_wait
+            )
         finally:
             self._cleaning = True
             if self._interrupts():
                 self._notify("Interrupted. Deleting the test volumes; interrupt again to give up.")
             volumes.clean_up(report)
+            self._cleaning = False
 
 
 def _obstacle(capabilities: set[int], idle: NodeInfo) -> str:

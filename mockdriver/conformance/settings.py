@@ -13,7 +13,7 @@ MAX_NODE_ID_BYTES = 256
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """Each field is an option of `mockdriver conformance`. `timeout` is in seconds."""
+    """Each field is an option of `mockdriver conformance`. Durations are in seconds."""
 
     controller_endpoint: Address
     node_endpoint: Address | None
@@ -21,6 +21,7 @@ class Settings:
     unknown_node_id: str | None
     max_id_bytes: int
     timeout: float
+    list_wait: float
     attach: bool
     fill: int | None
     volume_gib: int

@@ -9,23 +9,29 @@ from typing import Any
 
 from csi_spec import csi_pb2
 from mockdriver.conformance.default_checks import NodeInfo
-from mockdriver.conformance.plugin import CallError, Interrupted, Plugin
+from mockdriver.conformance.plugin import (
+    ATTEMPTS,
+    EXHAUSTED,
+    TIMEOUT,
+    TRANSIENT,
+    CallError,
+    Interrupted,
+    Plugin,
+)
 from mockdriver.conformance.report import Leftover, Report
 from mockdriver.conformance.settings import Settings
 from mockdriver.runtime.secret_generation import new_secret
 
-BACKOFF_SECONDS = (0.0, 0.5, 1.0, 2.0, 4.0)
-"""The delay before each attempt of a call, and before each round of the cleanup."""
-
-_TIMEOUT = "DEADLINE_EXCEEDED"
-_TRANSIENT = {"ABORTED", "UNAVAILABLE", _TIMEOUT}
-_MAX_CALL_TIMEOUTS = 2
 _MAX_CLEANUP_TIMEOUTS = 4
 """After this many timeouts in a row, the cleanup gives up on the driver."""
 
 _PAGE_SIZE = 500
 _MAX_PAGES = 200
 _GIB = 1 << 30
+
+
+class QuotaExceeded(Exception):
+    """CreateVolume keeps returning RESOURCE_EXHAUSTED, which CSI prescribes for a full quota."""
 
 
 @dataclass(slots=True)
@@ -41,7 +47,8 @@ class Volume:
     may_have_other_id: bool = False
     """Whether the driver may have created this volume under an ID that this run does not know.
 
-    Set if CreateVolume fails or returns no ID, or if ControllerPublishVolume returns NOT_FOUND.
+    Set if CreateVolume fails other than with RESOURCE_EXHAUSTED or returns no ID, or if
+    ControllerPublishVolume returns NOT_FOUND.
     """
     problem: str = "the cleanup did not reach it"
     """The reason why the volume may still exist. Empty once the volume is deleted."""
@@ -49,6 +56,11 @@ class Volume:
     @property
     def needs_cleanup(self) -> bool:
         return self.needs_unpublish if self.not_ours else bool(self.problem)
+
+    @property
+    def was_refused(self) -> bool:
+        """Whether every CreateVolume returned RESOURCE_EXHAUSTED, so the volume does not exist."""
+        return not (self.id or self.may_have_other_id or self.not_ours)
 
 
 class Volumes:
@@ -80,40 +92,49 @@ class Volumes:
         self._volumes: list[Volume] = []
 
     def create(self) -> Volume:
+        """Create a test volume. Raises QuotaExceeded or CallError."""
         if not self._volumes:
             # Record the IDs of the existing volumes. If a faulty CreateVolume returns one of them,
             # the cleanup must not delete that volume.
-            self._known_ids |= self._retry(self._list)
+            self._known_ids |= self._list()
         volume = Volume(f"{self._prefix}-{len(self._volumes) + 1}")
         self._notify(f"Creating volume {volume.name}")
         self._volumes.append(volume)
-        self._retry(lambda: self._create(volume))
+        try:
+            self._plugin.retry(lambda: self._create(volume))
+        except CallError as error:
+            if error.code == EXHAUSTED:
+                raise QuotaExceeded(f"check the account's volume quota: {error}") from None
+            raise
         return volume
 
-    def publish(self, volume: Volume) -> None:
+    def publish(self, volume: Volume, *, node_is_full: bool = False) -> None:
+        """Unless `node_is_full`, RESOURCE_EXHAUSTED may mean throttling, and is retried."""
         volume.needs_unpublish = True
         fields = {"volume_capability": self._capability, "volume_context": volume.context}
         try:
-            self._retry(
+            self._plugin.retry(
                 lambda: self._call(
                     "ControllerPublishVolume", volume, node_id=self._node_id, **fields
-                )
+                ),
+                TRANSIENT - {EXHAUSTED} if node_is_full else TRANSIENT,
             )
         except CallError as error:
             volume.may_have_other_id |= error.code == "NOT_FOUND"
             raise
 
-    def unpublish(self, volume: Volume) -> None:
-        self._retry(lambda: self._unpublish(volume))
+    def unpublish(self, volume: Volume, meanwhile: Callable[[], None]) -> None:
+        self._plugin.retry(lambda: self._unpublish(volume, meanwhile))
 
     def clean_up(self, report: Report) -> None:
         """Delete every volume, and report those that may remain."""
-        if not self._volumes:
-            report.skip(["cleanup"], "no volume was created")
-            return
         with suppress(Interrupted):
             self._delete_all()
-        remaining = [volume for volume in self._volumes if volume.problem]
+        created = [volume for volume in self._volumes if not volume.was_refused]
+        if not created:
+            report.skip(["cleanup"], "no volume was created")
+            return
+        remaining = [volume for volume in created if volume.problem]
         redact = self._plugin.show.redact
         report.leftovers = [Leftover(v.name, redact(v.id), v.problem) for v in remaining]
         if remaining:
@@ -125,22 +146,22 @@ class Volumes:
                 f"may remain: {', '.join(volume.name for volume in remaining)}",
             )
         else:
-            report.add("cleanup", "pass", f"{len(self._volumes)} deleted")
+            report.add("cleanup", "pass", f"{len(created)} deleted")
 
     def _delete_all(self) -> None:
         timeouts = 0
-        for seconds in BACKOFF_SECONDS:
+        for attempt in range(ATTEMPTS):
             pending = [v for v in reversed(self._volumes) if v.needs_cleanup]
             if not pending:
                 return
-            self._plugin.pause(seconds)
+            self._plugin.back_off(attempt)
             for volume in pending:
                 try:
                     self._delete(volume)
                     timeouts = 0
                 except CallError as error:
                     volume.problem = str(error)
-                    timeouts = timeouts + 1 if error.code == _TIMEOUT else 0
+                    timeouts = timeouts + 1 if error.code == TIMEOUT else 0
                     if timeouts == _MAX_CLEANUP_TIMEOUTS:
                         return
             self._confirm_deletions([volume for volume in pending if not volume.problem])
@@ -188,7 +209,10 @@ class Volumes:
                 secrets=self._settings.secrets,
                 accessibility_requirements=requirements if self._topology else None,
             ).volume
-        except (CallError, Interrupted):
+        except CallError as error:
+            volume.may_have_other_id |= error.code != EXHAUSTED
+            raise
+        except Interrupted:
             volume.may_have_other_id = True
             raise
         if not created.volume_id:
@@ -216,9 +240,15 @@ class Volumes:
                 suspect.not_ours, suspect.problem = True, str(error)
         raise error
 
-    def _unpublish(self, volume: Volume) -> None:
+    def _unpublish(self, volume: Volume, meanwhile: Callable[[], None] | None = None) -> None:
         reason = csi_pb2.ControllerUnpublishVolumeRequest.NODE_CLEANUP_SUCCEEDED
-        self._call("ControllerUnpublishVolume", volume, node_id=self._node_id, reason=reason)
+        self._call(
+            "ControllerUnpublishVolume",
+            volume,
+            meanwhile=meanwhile,
+            node_id=self._node_id,
+            reason=reason,
+        )
 
     def _call(self, rpc: str, volume: Volume, **fields: Any) -> None:
         self._plugin.call(rpc, volume_id=volume.id, secrets=self._settings.secrets, **fields)
@@ -229,21 +259,10 @@ class Volumes:
             return ids
         token = ""
         for _ in range(_MAX_PAGES):
-            page = self._plugin.call("ListVolumes", max_entries=_PAGE_SIZE, starting_token=token)
+            page = self._plugin.call_with_retries(
+                "ListVolumes", max_entries=_PAGE_SIZE, starting_token=token
+            )
             ids.update(entry.volume.volume_id for entry in page.entries)
             if not (token := page.next_token):
                 return ids
         raise CallError("ListVolumes", "INVALID_RESPONSE", f"more than {_MAX_PAGES} pages")
-
-    def _retry(self, call: Callable[[], Any]) -> Any:
-        """Repeat a call after transient errors, as a CO would."""
-        timeouts = 0
-        for seconds in BACKOFF_SECONDS[1:]:
-            try:
-                return call()
-            except CallError as error:
-                timeouts += error.code == _TIMEOUT
-                if error.code not in _TRANSIENT or timeouts == _MAX_CALL_TIMEOUTS:
-                    raise
-            self._plugin.pause(seconds)
-        return call()

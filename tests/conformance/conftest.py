@@ -2,13 +2,14 @@ from contextlib import ExitStack
 
 import pytest
 
-from mockdriver.conformance import volumes
+from mockdriver.conformance import plugin
 from tests.conformance.stub_driver import StubDriver
 
 
 @pytest.fixture(autouse=True)
-def _no_backoff(monkeypatch):
-    monkeypatch.setattr(volumes, "BACKOFF_SECONDS", (0,) * len(volumes.BACKOFF_SECONDS))
+def _short_waits(monkeypatch):
+    monkeypatch.setattr(plugin, "_BACKOFF_SECONDS", (0,) * plugin.ATTEMPTS)
+    monkeypatch.setenv("MOCKDRIVER_LIST_WAIT", "10ms")
 
 
 @pytest.fixture

@@ -7,6 +7,7 @@ import json
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from threading import Lock
 from types import SimpleNamespace
 
 import grpc
@@ -28,8 +29,25 @@ def capabilities(*names):
     return {"capabilities": [{"rpc": {"type": name}} for name in names]}
 
 
+def services(*names):
+    return {"capabilities": [{"service": {"type": name}} for name in names]}
+
+
 def volumes(*ids):
     return [{"volume_id": id} for id in ids]
+
+
+def reply(when=lambda call: True, **fields):
+    return lambda call: call.normal() | (fields if when(call) else {})
+
+
+def refuse(code, when=lambda call: True, **status):
+    def respond(call):
+        if when(call):
+            raise Refuse(code, **status)
+        return call.normal()
+
+    return respond
 
 
 class StubDriver(grpc.GenericRpcHandler):
@@ -47,15 +65,17 @@ class StubDriver(grpc.GenericRpcHandler):
         self.attached = ["boot"]
         self.requests = []
         self.counts = Counter()
+        self._lock = Lock()
 
     def service(self, details):
         rpc = details.method.rpartition("/")[2]
 
         def handle(data, context):
             request = getattr(csi_pb2, f"{rpc}Request").FromString(data)
-            self.requests.append(request)
-            self.counts[rpc] += 1
-            call = SimpleNamespace(request=request, number=self.counts[rpc], driver=self)
+            with self._lock:
+                self.requests.append(request)
+                self.counts[rpc] += 1
+                call = SimpleNamespace(request=request, number=self.counts[rpc], driver=self)
             call.context, call.normal = context, lambda: getattr(self, rpc)(request) or {}
             try:
                 response = self.overrides[rpc](call) if rpc in self.overrides else call.normal()
@@ -69,7 +89,7 @@ class StubDriver(grpc.GenericRpcHandler):
         return grpc.unary_unary_rpc_method_handler(handle)
 
     def GetPluginCapabilities(self, request):
-        return {"capabilities": [{"service": {"type": "VOLUME_ACCESSIBILITY_CONSTRAINTS"}}]}
+        return services("CONTROLLER_SERVICE", "VOLUME_ACCESSIBILITY_CONSTRAINTS")
 
     def ControllerGetCapabilities(self, request):
         return capabilities(*CONTROLLER)
@@ -86,7 +106,7 @@ class StubDriver(grpc.GenericRpcHandler):
     def ControllerGetNodeInfo(self, request):
         if not request.node_id:
             raise Refuse("INVALID_ARGUMENT")
-        if request.node_id.endswith("99999999"):
+        if not request.node_id.startswith("n") or request.node_id.endswith("99999999"):
             raise Refuse("NOT_FOUND")
         return {
             "max_volumes_per_node": 4,
@@ -126,7 +146,7 @@ class StubDriver(grpc.GenericRpcHandler):
 
     @contextmanager
     def listening(self, path):
-        with ThreadPoolExecutor(4) as pool:
+        with ThreadPoolExecutor(16) as pool:
             server = grpc.server(pool, [self])
             server.add_insecure_port(f"unix:{path}")
             server.start()

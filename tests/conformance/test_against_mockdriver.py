@@ -28,7 +28,7 @@ CALLS = {
     "ControllerUnpublishVolume": 4,
     "DeleteVolume": 3,
 }
-"""The number of calls to each RPC in a run without faults."""
+"""The number of calls to each RPC in a run without faults, up to the end of the cleanup."""
 
 MUTATIONS = ["CreateVolume", "ControllerPublishVolume", "ControllerUnpublishVolume", "DeleteVolume"]
 
@@ -86,7 +86,10 @@ def test_conformance_run_without_faults_makes_the_expected_calls_and_cleans_up(d
     assert check(driver.endpoint, "--fill=9").problems == {}
     assert remaining_names(driver) == set()
     for rpc, count in CALLS.items():
-        driver.calls(rpc).expect(exactly=count)
+        if rpc == "ControllerGetNodeInfo":  # There are more lookups if the unpublish is slow.
+            driver.calls(rpc).expect(at_least=count)
+        else:
+            driver.calls(rpc).expect(exactly=count)
 
 
 @pytest.mark.parametrize(

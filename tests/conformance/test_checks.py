@@ -15,30 +15,19 @@ from mockdriver.conformance.requirements import REQUIREMENTS
 from tests.conformance.stub_driver import (
     CONTROLLER,
     TOPOLOGY,
-    Refuse,
     StubDriver,
     capabilities,
     check,
     invoke,
+    refuse,
+    reply,
+    services,
     volumes,
 )
 
 RPCS = [name for name in vars(StubDriver) if name[0].isupper()]
 MOVED = TOPOLOGY | {"example.com/zone": "b"}
 DETAILS = status_pb2.Status(details=[{"type_url": "example.com/Info"}]).SerializeToString()
-
-
-def reply(when=lambda call: True, **fields):
-    return lambda call: call.normal() | (fields if when(call) else {})
-
-
-def refuse(code, when=lambda call: True, **status):
-    def respond(call):
-        if when(call):
-            raise Refuse(code, **status)
-        return call.normal()
-
-    return respond
 
 
 def hang(call):
@@ -99,6 +88,12 @@ def lags(call):
 
 
 BROKEN = [
+    (
+        "controller-service",
+        "fail",
+        {"GetPluginCapabilities": reply(**services("VOLUME_ACCESSIBILITY_CONSTRAINTS"))},
+    ),
+    ("concurrent-lookups", "fail", lookup(refuse("NOT_FOUND", lambda call: call.number > 11))),
     ("needs-controller", "fail", without("GET_NODE_INFO")),
     ("needs-publish", "fail", without("PUBLISH_UNPUBLISH_VOLUME")),
     ("node-capability", "warn", {"NodeGetCapabilities": reply(capabilities=[])}),
@@ -239,7 +234,7 @@ def test_max_id_bytes_option_allows_longer_ids(stub):
         NodeGetInfo=reply(node_id="n" * 200), **lookup(reply(published_volumes=volumes("v" * 200)))
     )
 
-    assert check(driver.endpoint, "--max-id-bytes=200").problems == {}
+    assert check(driver.endpoint, "--max-id-bytes=200", "--unknown-node-id=x").problems == {}
 
 
 def test_conformance_exits_with_2_if_the_driver_lacks_kep_6011(stub, tmp_path):
@@ -265,7 +260,7 @@ def test_text_and_junit_reports_show_the_requirement_and_observed_values(stub, t
     requirement = "max_volumes_per_node is not negative (CSI ControllerGetNodeInfo)"
     observed = "ControllerGetNodeInfo reports -1"
     assert f"FAIL  limit-sign: {requirement}\n      {observed}\n" in result.stdout
-    assert result.stdout.endswith("21 pass, 0 warn, 1 fail, 9 skip\n")
+    assert result.stdout.endswith("23 pass, 0 warn, 1 fail, 9 skip\n")
     (failure,) = ElementTree.parse(tmp_path / "junit.xml").iter("failure")
     assert failure.text == f"{requirement}: {observed}"
 
