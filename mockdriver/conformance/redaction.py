@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import json
-from base64 import b64encode
-from collections.abc import Collection, Iterable, Mapping
+import math
+from base64 import b64encode, urlsafe_b64encode
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from itertools import groupby, islice
 from urllib.parse import quote, quote_plus
 
@@ -22,6 +23,18 @@ _SHOWN_CHARACTERS = 300
 _SHOWN_ITEMS = 8
 
 
+def _base64_parts(data: bytes) -> Iterator[str]:
+    """Yield the characters that encode `data` inside a longer text, such as `user:password`.
+
+    Base64 encodes three bytes at a time, so they depend on the offset of `data` modulo three. The
+    characters that also depend on a neighboring byte are left out.
+    """
+    for offset in range(3):
+        start, end = math.ceil(offset * 8 / 6), (offset + len(data)) * 8 // 6
+        for encode in (b64encode, urlsafe_b64encode):
+            yield encode(bytes(offset) + data)[start:end].decode()
+
+
 def _encodings(secret: str) -> set[str]:
     data = secret.encode()
     return {
@@ -33,6 +46,7 @@ def _encodings(secret: str) -> set[str]:
         quote(secret, safe=""),
         quote_plus(secret),
         b64encode(data).decode(),
+        *_base64_parts(data),
         data.hex(),
     } - {""}
 
