@@ -13,10 +13,10 @@ from types import FrameType
 from typing import Any
 
 import click
-import yaml
 
 from mockdriver import junit
 from mockdriver.cli.options import option
+from mockdriver.cli.secrets_file import is_utf8, read_secrets
 from mockdriver.conformance.report import Report, Result, Status
 from mockdriver.conformance.requirements import REQUIREMENTS
 from mockdriver.conformance.run import Run
@@ -26,7 +26,6 @@ from mockdriver.endpoint import parse_address
 from mockdriver.message_text import quoted
 from mockdriver.runtime import Runtime, WallRuntime
 
-_MAX_SECRETS_BYTES = 65536
 _DEBOUNCE_SECONDS = 0.5
 """Signals within this interval count as one, because timeout(1) sends its signal twice."""
 
@@ -44,12 +43,8 @@ def _timeout(text: str) -> float:
     raise ValueError(f"{quoted(text)} must be greater than zero and {ALLOWED}")
 
 
-def _is_utf8(text: object) -> bool:
-    return isinstance(text, str) and text.encode(errors="ignore").decode() == text
-
-
 def _node_id(text: str) -> str:
-    if _is_utf8(text) and 0 < len(text.encode()) <= MAX_NODE_ID_BYTES:
+    if is_utf8(text) and 0 < len(text.encode()) <= MAX_NODE_ID_BYTES:
         return text
     raise ValueError(f"{quoted(text)} must be 1 to {MAX_NODE_ID_BYTES} bytes of UTF-8")
 
@@ -58,35 +53,22 @@ def _parameters(items: tuple[str, ...]) -> dict[str, str]:
     parameters = {}
     for item in items:
         key, equals, value = item.partition("=")
-        if not (key and equals and _is_utf8(item)):
+        if not (key and equals and is_utf8(item)):
             raise ValueError(f"{quoted(item)} must be KEY=VALUE in UTF-8, such as type=gp3")
         parameters[key] = value
     return parameters
 
 
-def _secrets(path: str) -> dict[str, str]:
-    """Read the --secrets file, a YAML or JSON map of strings.
-
-    Errors never include the file's contents. They omit its name too, in case the user passed a
-    secret instead of a path.
-    """
+def _secrets(path: str | None) -> dict[str, str]:
+    if path is None:
+        return {}
     try:
-        with Path(path).open("rb") as file:
-            data = file.read(_MAX_SECRETS_BYTES + 1)
-    except OSError as error:
-        raise ValueError(f"cannot read the file: {error.strerror}") from None
-    if len(data) > _MAX_SECRETS_BYTES:
-        raise ValueError(f"the file must have at most {_MAX_SECRETS_BYTES} bytes")
-    secrets = None
-    try:
-        # Try JSON first, because the YAML parser rejects JSON that is indented with tabs.
-        secrets = json.loads(data)
-    except (ValueError, RecursionError):
-        with suppress(yaml.YAMLError, ValueError, OverflowError, RecursionError):
-            secrets = yaml.load(data, yaml.BaseLoader)  # noqa: S506 - every scalar is a string
-    if isinstance(secrets, dict) and all(map(_is_utf8, (*secrets, *secrets.values()))):
-        return secrets
-    raise ValueError("the file must be a YAML or JSON map of strings, such as `password: example`")
+        secrets, warnings = read_secrets(path)
+    except ValueError as error:
+        raise click.BadParameter(str(error), param_hint="'--secrets'") from None
+    for warning in warnings:
+        _notify(f"warning: --secrets: {warning}")
+    return secrets
 
 
 @click.command()
@@ -164,7 +146,6 @@ def _secrets(path: str) -> dict[str, str]:
 )
 @option(
     "--secrets",
-    read=_secrets,
     metavar="FILE",
     help="A YAML or JSON map of secrets for creating, attaching and deleting volumes.",
 )
@@ -181,16 +162,14 @@ def _secrets(path: str) -> dict[str, str]:
     metavar="FILE",
     help="Also write the results to this file as JUnit XML.",
 )
-def conformance(
-    output: str, junit_file: Path | None, secrets: dict[str, str] | None, **options: Any
-) -> None:
+def conformance(output: str, junit_file: Path | None, secrets: str | None, **options: Any) -> None:
     """Check any CSI driver against KEP-6011.
 
     Creates and attaches nothing unless you pass --attach or --fill. Exits with 0 if no check fails,
     1 if one fails, 2 if nothing could be checked, and 128 plus the signal number if interrupted.
     The first Ctrl-C deletes the test volumes, and a second one only lists them.
     """
-    settings = Settings(secrets=secrets or {}, **options)
+    settings = Settings(secrets=_secrets(secrets), **options)
     if (settings.node_endpoint is None) == (settings.node_id is None):
         raise click.UsageError("pass exactly one of --node-endpoint and --node-id")
     if junit_file:
