@@ -25,7 +25,9 @@ class Case(NamedTuple):
 
 def to_xml(suites: Mapping[str, Sequence[Case]]) -> bytes:
     """Return a report with one test suite for each key."""
-    root = Element("testsuites", _totals([case for cases in suites.values() for case in cases]))
+    totals = _totals([case for cases in suites.values() for case in cases])
+    del totals["skipped"]  # Jenkins' xUnit plugin allows it only on a test suite.
+    root = Element("testsuites", totals)
     for name, cases in suites.items():
         suite = SubElement(root, "testsuite", _totals(cases), name=printable(name))
         for case in cases:

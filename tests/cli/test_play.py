@@ -315,7 +315,7 @@ def test_junit_report_has_every_kind_of_result(directory: Path) -> None:
     play("--junit", "out/junit.xml", ".")
 
     root = ElementTree.parse("out/junit.xml").getroot()
-    assert root.attrib == {"tests": "12", "failures": "1", "errors": "1", "skipped": "1"}
+    assert root.attrib == {"tests": "12", "failures": "1", "errors": "1"}
     assert root.findtext("*[@name='broken.yaml']/*/error").startswith("broken.yaml:2:")
     assert root.findtext("*/*[@name='1. no lookups']/system-out") == f"warning: {WARNINGS[0]}"
     assert root.find("*/*/failure").get("message") == "effective_limit is 3, expected 7"

@@ -140,7 +140,8 @@ def test_junit_report_shows_a_hang_as_failed_and_an_untriggered_fault_as_skipped
     assert result.returncode == 1
     assert "The fault was not reached:\n  CreateVolume:2:refused" in result.stdout
     report = ElementTree.parse(tmp_path / "r.xml").getroot()
-    assert report.attrib == {"tests": "3", "failures": "1", "errors": "0", "skipped": "1"}
+    assert report.attrib == {"tests": "3", "failures": "1", "errors": "0"}
+    assert report.find("testsuite").get("skipped") == "1"
     assert report.find(".//failure").get("message").startswith("hang: the command did not exit")
 
 
