@@ -15,7 +15,8 @@ from typing import Any
 import click
 
 from mockdriver import junit
-from mockdriver.cli.options import option
+from mockdriver.cli.options import junit_option, option
+from mockdriver.cli.output_files import open_junit
 from mockdriver.cli.secrets_file import is_utf8, read_secrets
 from mockdriver.conformance.report import Report, Result, Status
 from mockdriver.conformance.requirements import REQUIREMENTS
@@ -155,13 +156,7 @@ def _secrets(path: str | None) -> dict[str, str]:
     default="text",
     help="Output format. json prints one object per check.",
 )
-@option(
-    "--junit",
-    "junit_file",
-    type=click.Path(dir_okay=False, path_type=Path),
-    metavar="FILE",
-    help="Also write the results to this file as JUnit XML.",
-)
+@junit_option("Also write the results to this file as JUnit XML.")
 def conformance(output: str, junit_file: Path | None, secrets: str | None, **options: Any) -> None:
     """Check any CSI driver against KEP-6011.
 
@@ -172,25 +167,26 @@ def conformance(output: str, junit_file: Path | None, secrets: str | None, **opt
     settings = Settings(secrets=_secrets(secrets), **options)
     if (settings.node_endpoint is None) == (settings.node_id is None):
         raise click.UsageError("pass exactly one of --node-endpoint and --node-id")
-    if junit_file:
-        # If the report is not writable, fail now, before any volume is created.
-        _write(junit_file, b"")
+    write_junit = open_junit(junit_file, [("--secrets", secrets)])
     runtime = WallRuntime()
     with _recorded_signals(runtime) as signals:
         report = Run(settings, runtime, _notify, signals.__len__).execute()
-        _print_report(report, output, junit_file)
+        _print_problems(report)
+        write_junit({"kep-6011": _junit_cases(report)})
+        _print_results(report, output)
     if signals:
         sys.exit(128 + signals[0])
     sys.exit(2 if report.error else int(any(r.status == "fail" for r in report.results())))
 
 
-def _print_report(report: Report, output: str, junit_file: Path | None) -> None:
+def _print_problems(report: Report) -> None:
     for name, volume_id, reason in report.leftovers:
         _notify(f"Volume {name} (ID {volume_id or 'unknown'}) may remain: {reason}")
     if report.error:
         _notify(f"Error: nothing could be checked: {report.error}")
-    if junit_file:
-        _write(junit_file, junit.to_xml({"kep-6011": _junit_cases(report)}))
+
+
+def _print_results(report: Report, output: str) -> None:
     if output == "json":
         click.echo("\n".join(_json_line(result, report) for result in report.results()))
     elif not report.error:
@@ -200,14 +196,6 @@ def _print_report(report: Report, output: str, junit_file: Path | None) -> None:
 def _notify(message: str) -> None:
     with suppress(OSError):  # A closed terminal or pipe must not stop the cleanup.
         click.echo(message, err=True)
-
-
-def _write(path: Path, data: bytes) -> None:
-    try:
-        path.write_bytes(data)
-    except OSError as error:
-        message = f"cannot write {quoted(str(path))}: {error.strerror}"
-        raise click.BadParameter(message, param_hint="'--junit'") from None
 
 
 @contextmanager

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import json
+import os
+import re
 import shlex
+import shutil
 import signal
 import sys
 from collections.abc import Iterator, Sequence
@@ -16,7 +19,8 @@ import click
 
 from mockdriver import junit, testing
 from mockdriver.cli.explore_options import duration, pattern
-from mockdriver.cli.options import option
+from mockdriver.cli.options import junit_option, option
+from mockdriver.cli.output_files import Files, open_junit, require_distinct, scenario_path
 from mockdriver.client import ControlClient, ControlError
 from mockdriver.explore import output
 from mockdriver.explore.explorer import Explorer, Plan, Report
@@ -42,10 +46,16 @@ It also copies --strict, which takes no value.
 """
 
 
-_option = partial(option, prefix="MOCKDRIVER_EXPLORE_")
+_PREFIX = "MOCKDRIVER_EXPLORE_"
 """With the usual prefix, a MOCKDRIVER_ENDPOINT that the user set for `ctl` would also set
 --endpoint. `explore` would then inject faults into that server instead of starting its own.
 """
+
+_option = partial(option, prefix=_PREFIX)
+
+_FINDING_DIRECTORIES = ("without-faults", "[A-Z]*-[0-9]*-*")
+_FINDING_FILES = ("calls.txt", "timeline.txt", "output.txt", "scenario.yaml")
+_PATH_IN_WORD = re.compile(r"""[^\s=:,;'"<>|&()@]+""")
 
 
 def _parse_injections(texts: Sequence[str]) -> list[Injection]:
@@ -133,13 +143,7 @@ def _parse_injections(texts: Sequence[str]) -> list[Injection]:
     help="Save the calls, output and scenario of each finding here.",
 )
 @_option("--output", "-o", "format", type=click.Choice(["text", "json"]), default="text")
-@_option(
-    "--junit",
-    "junit_file",
-    type=click.File("wb", lazy=False),
-    metavar="FILE",
-    help="Also write a JUnit XML report.",
-)
+@junit_option("Also write a JUnit XML report.", prefix=_PREFIX)
 @click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED)
 def explore(**options: Any) -> None:
     """Rerun a test with each kind of fault at each CSI call.
@@ -152,6 +156,9 @@ def explore(**options: Any) -> None:
     """
     if options["endpoint"] and (options["scenario"] or options["serve_option"]):
         raise click.UsageError("--scenario and --serve-option do not apply to --endpoint")
+    inputs = _inputs(options)
+    require_distinct(_earlier_findings(options["directory"]), inputs)
+    write_junit = open_junit(options["junit_file"], inputs)
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
     plan = Plan(
@@ -173,8 +180,39 @@ def explore(**options: Any) -> None:
         error, exit_code = "interrupted", INTERRUPTED
     except (ExploreError, ControlError, testing.StartFailed, OSError) as failure:
         error, exit_code = str(failure), CANNOT_EXPLORE
-    _print_report(report, error, options)
+    reproduce = partial(_reproduce, options)
+    _print_report(report, error, options["format"], reproduce)
+    cases = [output.junit_case(result, reproduce) for result in report.results]
+    cases += [junit.Case("exploration", "error", error)] if error else []
+    write_junit({"mockdriver explore": cases})
+    if error:
+        click.echo(f"Error: {error}", err=True)
     sys.exit(exit_code or (FOUND if any(g.is_finding for g in report.groups.values()) else 0))
+
+
+def _inputs(options: dict[str, Any]) -> Files:
+    """Return the scenario, and the existing files that the command or a --serve-option names."""
+    command = options["command"]
+    inputs = [
+        ("--scenario", scenario_path(options["scenario"])),
+        ("the command", shutil.which(command[0])),
+    ]
+    for name, words in (("the command", command), ("--serve-option", options["serve_option"])):
+        for word in words:
+            # A path may be part of a word, as in --config=FILE, FILE::test or a shell script.
+            parts = {word, word.partition("=")[2], *_PATH_IN_WORD.findall(word)}
+            inputs += [(name, part) for part in parts if os.path.isfile(part)]  # noqa: PTH113 - Path raises for long names
+    return inputs
+
+
+def _earlier_findings(directory: Path) -> Files:
+    """Return the existing files that saving a finding can overwrite."""
+    return [
+        ("--findings", path)
+        for pattern in _FINDING_DIRECTORIES
+        for name in _FINDING_FILES
+        for path in Path(os.path.realpath(directory)).glob(f"{pattern}/{name}")
+    ]
 
 
 @contextmanager
@@ -216,18 +254,11 @@ def _show_progress(report: Report) -> None:
     click.echo(output.progress_line(report), err=True)
 
 
-def _print_report(report: Report, error: str, options: dict[str, Any]) -> None:
-    reproduce = partial(_reproduce, options)
-    if options["format"] == "json":
+def _print_report(report: Report, error: str, format: str, reproduce: output.Reproduce) -> None:
+    if format == "json":
         click.echo(json.dumps(output.to_dict(report, reproduce) | {"error": error}, indent=2))
     elif report.results:
         click.echo("\n".join(output.text_lines(report, reproduce)))
-    if options["junit_file"]:
-        cases = [output.junit_case(result, reproduce) for result in report.results]
-        cases += [junit.Case("exploration", "error", error)] if error else []
-        options["junit_file"].write(junit.to_xml({"mockdriver explore": cases}))
-    if error:
-        click.echo(f"Error: {error}", err=True)
 
 
 def _reproduce(options: dict[str, Any], injection: Injection | None) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any, TypeVar
 
 import click
@@ -44,6 +45,12 @@ def tcp_address(text: str) -> TcpAddress:
     if address.port == 0:
         raise ValueError(f"{quoted(text)}: the port must be between 1 and 65535")
     return address
+
+
+def junit_option(help: str, prefix: str = "MOCKDRIVER_") -> Callable[[_Function], _Function]:
+    """Declare --junit. Pass its value to `output_files.open_junit`."""
+    path = click.Path(dir_okay=False, path_type=Path)
+    return option("--junit", "junit_file", prefix=prefix, type=path, metavar="FILE", help=help)
 
 
 health_option = option(

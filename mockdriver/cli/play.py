@@ -10,12 +10,13 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from types import FrameType
-from typing import BinaryIO
 
 import click
 
 from mockdriver import junit
 from mockdriver.cli import scenario_files
+from mockdriver.cli.options import junit_option
+from mockdriver.cli.output_files import open_junit, scenario_path
 from mockdriver.cli.shutdown import STOP_SIGNALS, exit_immediately
 from mockdriver.client import ControlError
 from mockdriver.control import name_warnings
@@ -56,14 +57,7 @@ _HIDDEN = "skipped because it is hidden; pass it as an argument to play it"
     envvar="MOCKDRIVER_KEEP_STATE",
     help="With --endpoint, keep the server's state instead of loading the scenario.",
 )
-@click.option(
-    "--junit",
-    "junit_file",
-    envvar="MOCKDRIVER_JUNIT",
-    type=click.Path(dir_okay=False, path_type=Path),
-    metavar="FILE",
-    help="Also write a JUnit XML report, with a test suite per file and a test case per step.",
-)
+@junit_option("Also write a JUnit XML report, with a test suite per file and a test case per step.")
 @click.option(
     "--strict",
     is_flag=True,
@@ -91,13 +85,14 @@ def play(
     # Each step's result includes its warnings. Keep the in-process server from logging them again.
     logging.getLogger(name_warnings.__name__).addHandler(logging.NullHandler())
     report = _Report(output, strict=strict)
-    with _open_report(junit_file) as junit_output:
-        scenarios = list(_load_all(files, report))
-        with _exit_on_signal():
-            for loaded in scenarios:
-                _play_scenario(loaded, endpoint, report, keep_state=keep_state, strict=strict)
-        if junit_output is not None:
-            junit_output.write(junit.to_xml(report.suites))
+    names = (name for argument in files for name in _files_in(argument)[0])
+    inputs = [("a scenario", scenario_path(name)) for name in names] if junit_file else []
+    write_junit = open_junit(junit_file, inputs)
+    scenarios = list(_load_all(files, report))
+    with _exit_on_signal():
+        for loaded in scenarios:
+            _play_scenario(loaded, endpoint, report, keep_state=keep_state, strict=strict)
+    write_junit(report.suites)
     report.summarize()
     sys.exit(report.exit_code)
 
@@ -147,30 +142,6 @@ class _Report:
         unplayed = self._unplayed_files
         files = f", {plural(unplayed, 'file')} could not be played" if unplayed else ""
         click.echo(f"{plural(self._passed, 'step')} passed, {self._failed} failed{files}")
-
-
-@contextmanager
-def _open_report(path: Path | None) -> Iterator[BinaryIO | None]:
-    """Open and truncate the JUnit file, or yield None if there is no --junit option.
-
-    This happens before any story runs, so that an interrupted run does not leave the report of an
-    earlier run in place.
-    """
-    if path is None:
-        yield None
-        return
-    # A mistyped command such as `--junit *.yaml` would overwrite a scenario.
-    if scenario_files.has_scenario_suffix(path.name):
-        problem = f"{printable(str(path))} looks like a scenario; expected a name such as junit.xml"
-        raise click.BadParameter(problem, param_hint="--junit")
-    try:
-        path.parent.mkdir(parents=True, exist_ok=True)
-        file = path.open("wb")
-    except OSError as error:
-        problem = f"cannot write {printable(str(path))}: {error.strerror}"
-        raise click.BadParameter(problem, param_hint="--junit") from None
-    with file:
-        yield file
 
 
 def _load_all(arguments: Iterable[str], report: _Report) -> Iterator[PlayableScenario]:
