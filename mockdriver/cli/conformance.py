@@ -15,14 +15,13 @@ from typing import Any
 import click
 
 from mockdriver import junit
-from mockdriver.cli.options import junit_option, option
+from mockdriver.cli.options import Duration, junit_option, option
 from mockdriver.cli.output_files import open_junit
 from mockdriver.cli.secrets_file import is_utf8, read_secrets
 from mockdriver.conformance.report import Report, Result, Status
 from mockdriver.conformance.requirements import REQUIREMENTS
 from mockdriver.conformance.run import Run
 from mockdriver.conformance.settings import MAX_NODE_ID_BYTES, MAX_STRING_BYTES, Settings
-from mockdriver.durations import ALLOWED, parse_duration
 from mockdriver.endpoint import parse_address
 from mockdriver.message_text import quoted
 from mockdriver.runtime import Runtime, WallRuntime
@@ -36,12 +35,6 @@ _OUTCOMES: Mapping[Status, junit.Outcome] = {
     "fail": "failure",
     "skip": "skipped",
 }
-
-
-def _timeout(text: str) -> float:
-    if seconds := parse_duration(text):
-        return seconds
-    raise ValueError(f"{quoted(text)} must be greater than zero and {ALLOWED}")
 
 
 def _node_id(text: str) -> str:
@@ -102,7 +95,7 @@ def _secrets(path: str | None) -> dict[str, str]:
     metavar="BYTES",
     help="Accept volume IDs up to this size, and node IDs too, up to 256 bytes.",
 )
-@option("--timeout", read=_timeout, default="1m", metavar="DURATION", help="Timeout of each call.")
+@option("--timeout", type=Duration(positive=True), default="1m", help="Timeout of each call.")
 @option(
     "--attach",
     prefix="MOCKDRIVER_CONFORMANCE_",
@@ -118,9 +111,8 @@ def _secrets(path: str | None) -> dict[str, str]:
 )
 @option(
     "--list-wait",
-    read=_timeout,
+    type=Duration(positive=True),
     default="30s",
-    metavar="DURATION",
     help="How long to wait for published_volumes to show an attached volume. Choose more than the "
     "lifetime of the driver's caches.",
 )

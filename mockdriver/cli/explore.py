@@ -18,8 +18,7 @@ from typing import Any
 import click
 
 from mockdriver import junit, testing
-from mockdriver.cli.explore_options import duration, pattern
-from mockdriver.cli.options import junit_option, option
+from mockdriver.cli.options import Duration, junit_option, option, pattern
 from mockdriver.cli.output_files import Files, open_junit, require_distinct, scenario_path
 from mockdriver.client import ControlClient, ControlError
 from mockdriver.explore import output
@@ -113,12 +112,12 @@ def _parse_injections(texts: Sequence[str]) -> list[Injection]:
 @_option("--max-runs", type=click.IntRange(0), metavar="N", help="Stop after N faults.")
 @_option(
     "--timeout",
-    type=duration,
+    type=Duration(),
     help="Report a hang if the command runs longer.  [default: 30s plus ten times the first run]",
 )
 @_option(
     "--settle",
-    type=duration,
+    type=Duration(),
     help="Wait this long for cleanup after the command exits.  [default: 0s]",
 )
 @_option("--preset", metavar="NAME", help="Tolerate the known deviations of: kubernetes.")

@@ -12,18 +12,10 @@ from typing import Any
 
 import click
 
-from mockdriver.cli.options import option
-from mockdriver.durations import ALLOWED, parse_duration
+from mockdriver.cli.options import Duration, option
 from mockdriver.endpoint import EndpointError, TcpAddress, parse_endpoint, parse_host_port
 from mockdriver.message_text import quoted
 from mockdriver.sidecar.errors import ConfigurationError
-
-
-def _duration(text: str) -> float:
-    seconds = parse_duration(text)
-    if not seconds:
-        raise ValueError(f"{quoted(text)} must be greater than zero and {ALLOWED}")
-    return seconds
 
 
 def _host_and_port(text: str) -> TcpAddress:
@@ -64,22 +56,18 @@ def _host_and_port(text: str) -> TcpAddress:
     metavar="[HOST]:PORT",
     help="Address for /metrics and /healthz. An empty host serves IPv4 and IPv6.",
 )
-@option(
-    "--timeout", read=_duration, default="15s", metavar="DURATION", help="Timeout of a CSI request."
-)
+@option("--timeout", type=Duration(positive=True), default="15s", help="Timeout of a CSI request.")
 @option(
     "--retry-interval-start",
-    read=_duration,
+    type=Duration(positive=True),
     default="1s",
-    metavar="DURATION",
     help="Initial backoff for a failed registration, and for a refresh while the API server is "
     "unavailable. It doubles after each failure.",
 )
 @option(
     "--retry-interval-max",
-    read=_duration,
+    type=Duration(positive=True),
     default="1m",
-    metavar="DURATION",
     help="Maximum backoff.",
 )
 @option(

@@ -1,15 +1,19 @@
-"""Options that several commands share."""
+"""Options, option types and help layout for the commands."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import fnmatch
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, TypeVar
 
 import click
 
+from mockdriver.durations import ALLOWED, parse_duration
 from mockdriver.endpoint import TcpAddress, parse_host_port
+from mockdriver.explore.rpcs import RPCS
 from mockdriver.message_text import quoted
+from mockdriver.validation.errors import not_allowed, unknown_name
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
@@ -38,6 +42,56 @@ def option(
     default_variable = f"{prefix}{flag.removeprefix('--').replace('-', '_').upper()}"
     variables = [default_variable, envvar] if envvar else default_variable
     return click.option(flag, *names, envvar=variables, callback=read_value, **settings)
+
+
+class GroupedCommand(click.Command):
+    """A command whose help lists options under headings.
+
+    `groups` maps each heading to its flags, in order. The remaining options come last.
+    """
+
+    def __init__(
+        self, *arguments: Any, groups: Mapping[str, Sequence[str]], **settings: Any
+    ) -> None:
+        super().__init__(*arguments, **settings)
+        self.groups = groups
+
+    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        rows = {
+            option.opts[0]: row
+            for option in self.get_params(ctx)
+            if (row := option.get_help_record(ctx))
+        }
+        sections = {title: list(map(rows.pop, flags)) for title, flags in self.groups.items()}
+        for title, section in {**sections, "Other options": list(rows.values())}.items():
+            with formatter.section(title):
+                formatter.write_dl(section)
+
+
+class Duration(click.ParamType):
+    """A duration such as `1m30s`, converted to seconds."""
+
+    name = "duration"
+
+    def __init__(self, *, positive: bool = False) -> None:
+        self._positive = positive
+
+    def convert(
+        self, value: str, param: click.Parameter | None, ctx: click.Context | None
+    ) -> float:
+        seconds = parse_duration(value)
+        if self._positive and not seconds:
+            self.fail(f"{quoted(value)} must be greater than zero and {ALLOWED}", param, ctx)
+        if seconds is None:
+            self.fail(not_allowed(value, ALLOWED), param, ctx)
+        return seconds
+
+
+def pattern(text: str) -> str:
+    """Check an RPC name or wildcard. click shows this function's name in --help, as PATTERN."""
+    if not fnmatch.filter(RPCS, text):
+        raise click.BadParameter(unknown_name("RPC", text, RPCS))
+    return text
 
 
 def tcp_address(text: str) -> TcpAddress:

@@ -11,7 +11,7 @@ import click
 
 from mockdriver.cli.ctl.framework import Args, output_format, subcommand
 from mockdriver.cli.ctl.session import Session
-from mockdriver.cli.explore_options import duration, pattern
+from mockdriver.cli.options import Duration, pattern
 from mockdriver.message_text import printable
 
 _LINES = {
@@ -24,7 +24,7 @@ _LINES = {
 
 
 @subcommand("", "ctl chaos --seed 1 --duration 5m", "ctl chaos --duration 30s --rpc 'Node*'")
-@click.option("--duration", type=duration, required=True, help="How long to inject faults.")
+@click.option("--duration", type=Duration(), required=True, help="How long to inject faults.")
 @click.option("--seed", type=click.IntRange(0), default=0, help="Selects the calls that fail.")
 @click.option(
     "--probability",
@@ -39,10 +39,10 @@ _LINES = {
     help="Inject faults only into these RPCs. Repeatable.  [default: all that change state, and "
     "the node lookups]",
 )
-@click.option("--max-delay", type=duration, default="20s", help="The longest delay; 0 for none.")
+@click.option("--max-delay", type=Duration(), default="20s", help="The longest delay; 0 for none.")
 @click.option(
     "--attach-interval",
-    type=duration,
+    type=Duration(),
     default="10s",
     help="How often to attach or remove a disk out of band; 0 for never.",
 )
