@@ -9,7 +9,6 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from types import FrameType
 from typing import Any
 
 import click
@@ -18,6 +17,7 @@ from mockdriver import junit
 from mockdriver.cli.options import Duration, junit_option, option
 from mockdriver.cli.output_files import open_junit
 from mockdriver.cli.secrets_file import is_utf8, read_secrets
+from mockdriver.cli.shutdown import DEBOUNCE_SECONDS, handling_signals
 from mockdriver.conformance.report import Report, Result, Status
 from mockdriver.conformance.requirements import REQUIREMENTS
 from mockdriver.conformance.run import Run
@@ -25,9 +25,6 @@ from mockdriver.conformance.settings import MAX_NODE_ID_BYTES, MAX_STRING_BYTES,
 from mockdriver.endpoint import parse_address
 from mockdriver.message_text import quoted
 from mockdriver.runtime import Runtime, WallRuntime
-
-_DEBOUNCE_SECONDS = 0.5
-"""Signals within this interval count as one, because timeout(1) sends its signal twice."""
 
 _OUTCOMES: Mapping[Status, junit.Outcome] = {
     "pass": "passed",
@@ -196,22 +193,18 @@ def _recorded_signals(runtime: Runtime) -> Iterator[list[int]]:
     received: list[int] = []
     debounce_end = float("-inf")
 
-    def record(number: int, frame: FrameType | None) -> None:
+    def record(number: int) -> None:
         nonlocal debounce_end
         if runtime.now() >= debounce_end:
-            debounce_end = runtime.now() + _DEBOUNCE_SECONDS
+            debounce_end = runtime.now() + DEBOUNCE_SECONDS
             received.append(number)
 
     numbers = [signal.SIGINT, signal.SIGTERM]
     # Under nohup, SIGHUP is ignored and must stay ignored.
     if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:
         numbers.append(signal.SIGHUP)
-    previous = {number: signal.signal(number, record) for number in numbers}
-    try:
+    with handling_signals(record, numbers):
         yield received
-    finally:
-        for number, handler in previous.items():
-            signal.signal(number, handler)
 
 
 def _requirement(result: Result) -> str:

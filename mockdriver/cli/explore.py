@@ -7,7 +7,6 @@ import os
 import re
 import shlex
 import shutil
-import signal
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -20,6 +19,7 @@ import click
 from mockdriver import junit, testing
 from mockdriver.cli.options import Duration, junit_option, option, pattern
 from mockdriver.cli.output_files import Files, open_junit, require_distinct, scenario_path
+from mockdriver.cli.shutdown import interrupt_on_signals
 from mockdriver.client import ControlClient, ControlError
 from mockdriver.explore import output
 from mockdriver.explore.explorer import Explorer, Plan, Report
@@ -158,8 +158,6 @@ def explore(**options: Any) -> None:
     inputs = _inputs(options)
     require_distinct(_earlier_findings(options["directory"]), inputs)
     write_junit = open_junit(options["junit_file"], inputs)
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, signal.default_int_handler)
     plan = Plan(
         directory=options["directory"],
         rpcs=options["rpc"] or ("*",),
@@ -171,7 +169,7 @@ def explore(**options: Any) -> None:
     )
     report, error, exit_code = Report(), "", 0
     try:
-        with _runner(options) as runner:
+        with interrupt_on_signals(), _runner(options) as runner:
             explorer = Explorer(runner, plan, _show_progress)
             report = explorer.report
             explorer.explore()

@@ -4,12 +4,9 @@ from __future__ import annotations
 
 import logging
 import os
-import signal
 import sys
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
 from pathlib import Path
-from types import FrameType
 
 import click
 
@@ -17,7 +14,7 @@ from mockdriver import junit
 from mockdriver.cli import scenario_files
 from mockdriver.cli.options import junit_option
 from mockdriver.cli.output_files import open_junit, scenario_path
-from mockdriver.cli.shutdown import STOP_SIGNALS, exit_immediately
+from mockdriver.cli.shutdown import exit_immediately, handling_signals
 from mockdriver.client import ControlError
 from mockdriver.control import name_warnings
 from mockdriver.message_text import printable
@@ -89,7 +86,9 @@ def play(
     inputs = [("a scenario", scenario_path(name)) for name in names] if junit_file else []
     write_junit = open_junit(junit_file, inputs)
     scenarios = list(_load_all(files, report))
-    with _exit_on_signal():
+    # An exception could deadlock: the signal may arrive while this thread holds a lock that the
+    # cleanup needs.
+    with handling_signals(exit_immediately):
         for loaded in scenarios:
             _play_scenario(loaded, endpoint, report, keep_state=keep_state, strict=strict)
     write_junit(report.suites)
@@ -202,22 +201,3 @@ def _play_scenario(
     except ControlError as error:
         problem = printable(f"{loaded.file}: {error.message}")
         report.add(FileResult(loaded.file, "error", (problem,)))
-
-
-@contextmanager
-def _exit_on_signal() -> Iterator[None]:
-    """Remove runtime files and exit immediately on SIGTERM, SIGINT or SIGHUP.
-
-    Raising an exception instead could deadlock: the signal may arrive while this thread holds a
-    lock that the cleanup needs.
-    """
-
-    def handle(number: int, frame: FrameType | None) -> None:
-        exit_immediately(number)
-
-    previous = {number: signal.signal(number, handle) for number in STOP_SIGNALS}
-    try:
-        yield
-    finally:
-        for number, handler in previous.items():
-            signal.signal(number, handler)

@@ -1,4 +1,4 @@
-"""Supervises a server: stops it on a signal, when stdin closes, or when a socket is removed."""
+"""Stops a command on a signal, and a server also when stdin closes or a socket is removed."""
 
 from __future__ import annotations
 
@@ -7,19 +7,21 @@ import logging
 import os
 import signal
 import stat
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
-from typing import NoReturn
+from typing import TYPE_CHECKING, NoReturn
 
 from mockdriver.runtime import Runtime, WallRuntime
-from mockdriver.server.config import ServerConfig
-from mockdriver.server.listening import Listening
 from mockdriver.server.runtime_files import remove_runtime_files
+
+if TYPE_CHECKING:  # Commands that only handle signals need not import the server.
+    from mockdriver.server.config import ServerConfig
+    from mockdriver.server.listening import Listening
 
 STOP_SIGNALS = {signal.SIGTERM, signal.SIGINT, signal.SIGHUP}
 """The signals that stop a server. SIGHUP is included because closing the terminal sends it."""
 
-_DEBOUNCE_SECONDS = 0.5
+DEBOUNCE_SECONDS = 0.5
 """Signals within this interval count as one, because timeout(1) sends its signal twice."""
 
 _STDIN = 0
@@ -39,6 +41,28 @@ def blocked_signals() -> Iterator[None]:
         yield
     finally:
         signal.pthread_sigmask(signal.SIG_SETMASK, previous_mask)
+
+
+@contextlib.contextmanager
+def handling_signals(
+    callback: Callable[[int], object], numbers: Iterable[int] = STOP_SIGNALS
+) -> Iterator[None]:
+    """Pass each signal's number to `callback` in the main thread, until the block ends."""
+    previous = {n: signal.signal(n, lambda number, frame: callback(number)) for n in numbers}
+    try:
+        yield
+    finally:
+        for number, handler in previous.items():
+            signal.signal(number, handler)
+
+
+def interrupt_on_signals() -> contextlib.AbstractContextManager[None]:
+    """Make SIGTERM and SIGHUP raise KeyboardInterrupt, as Ctrl-C does."""
+
+    def interrupt(number: int) -> NoReturn:
+        raise KeyboardInterrupt
+
+    return handling_signals(interrupt, (signal.SIGTERM, signal.SIGHUP))
 
 
 def serve_until_stopped(listening: Listening, config: ServerConfig) -> int:
@@ -88,7 +112,7 @@ def on_signals(runtime: Runtime) -> Callable[[], signal.Signals]:
         stopping.set()
         while signal.sigpending() & STOP_SIGNALS:
             signal.sigwait(STOP_SIGNALS)
-        debounce_end = runtime.now() + _DEBOUNCE_SECONDS
+        debounce_end = runtime.now() + DEBOUNCE_SECONDS
         number = signal.sigwait(STOP_SIGNALS)
         while runtime.now() < debounce_end:
             number = signal.sigwait(STOP_SIGNALS)

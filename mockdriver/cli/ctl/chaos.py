@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import signal
 from functools import partial
 from typing import Any
 
@@ -52,14 +51,13 @@ def chaos(session: Session, args: Args, seed: int, **options: Any) -> None:
     The faults are errors, lost responses, delays and out-of-band attachments. They are removed at
     the end, also after Ctrl-C. Then run `ctl verify` and `ctl leaks`.
     """
+    from mockdriver.cli.shutdown import interrupt_on_signals  # noqa: PLC0415 - keeps --help fast
     from mockdriver.client import ControlClient  # noqa: PLC0415 - keeps --help fast
     from mockdriver.explore.chaos import Chaos  # noqa: PLC0415 - keeps --help fast
 
     if args:
         raise click.UsageError("expected no arguments")
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, signal.default_int_handler)
-    with ControlClient(session.endpoint) as control:
+    with interrupt_on_signals(), ControlClient(session.endpoint) as control:
         Chaos(control, seed, partial(_print, output_format())).run(
             options["duration"],
             rpcs=options["rpc"] or ("*",),
