@@ -65,9 +65,11 @@ class AttachChecks:
                 return
         if entries:
             report.check("unlisted", True, f"{_LOOKUPS_AFTER_UNPUBLISH} lookups omit it")
-        report.skip(
-            ["unlisted"], f"the volume was not listed within {list_wait_seconds:g} s (--list-wait)"
-        )
+        else:
+            report.skip(
+                ["unlisted"],
+                f"the volume was not listed within {list_wait_seconds:g} s (--list-wait)",
+            )
 
     def _check_published(self, volume: Volume, wait_seconds: float) -> frozenset[str]:
         """Check the node's info after a publish. Return the new IDs in `published_volumes`."""
@@ -119,7 +121,8 @@ class AttachChecks:
         if before > 0:
             observed = f"{before} before, {info.limit} after"
             self._report.check("limit-is-total", info.limit >= before, observed)
-        self._report.skip(["limit-is-total"], "the driver reports no limit")
+        else:
+            self._report.skip(["limit-is-total"], "the driver reports no limit")
 
     def _check_full_node(self, first: Volume, maximum: int) -> None:
         report, limit, listed = self._report, self._idle.limit, len(self._idle.volumes)
