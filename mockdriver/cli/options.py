@@ -68,7 +68,7 @@ class GroupedCommand(click.Command):
                 formatter.write_dl(section)
 
 
-class Duration(click.ParamType):
+class Duration(click.ParamType):  # type: ignore[type-arg]  # not generic in click 8.2
     """A duration such as `1m30s`, converted to seconds."""
 
     name = "duration"

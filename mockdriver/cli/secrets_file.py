@@ -53,8 +53,8 @@ def read_secrets(path: str) -> tuple[dict[str, str], list[str]]:
     if yaml_text is None:
         pairs, warnings = json.loads(data, object_pairs_hook=list), []
     else:
-        pairs = yaml.compose(yaml_text, yaml.BaseLoader).value
-        warnings = list(_yaml_warnings(yaml_text))
+        root: Any = yaml.compose(yaml_text, yaml.BaseLoader)
+        pairs, warnings = root.value, list(_yaml_warnings(yaml_text))
     return secrets, [*warnings, _REPEATED_KEY] if len(pairs) > len(secrets) else warnings
 
 
@@ -62,9 +62,8 @@ def _yaml_warnings(text: str) -> Iterator[str]:
     """Yield a warning for each scalar that YAML changes. Raises ValueError for a tag."""
     events: list[Any] = list(yaml.parse(text, yaml.BaseLoader))
     aliases = {event.anchor for event in events if isinstance(event, yaml.AliasEvent)}
-    for event in events:
-        if not isinstance(event, yaml.ScalarEvent):
-            continue
+    scalars: list[Any] = [event for event in events if isinstance(event, yaml.ScalarEvent)]
+    for event in scalars:
         line = f"line {event.start_mark.line + 1}"
         if event.tag not in {None, _STRING_TAG}:
             raise ValueError(f'{line}: YAML reads a leading "!" as a tag; {_ADVICE}')

@@ -48,7 +48,8 @@ def similar_ids(node_id: str) -> list[str]:
 
 def may_be_neighbor(node_id: str, other: str) -> bool:
     """Return whether `other` is so close to `node_id` that it may exist, as node-6 is to node-1."""
-    return sum(ours != theirs for ours, theirs in zip_longest(node_id, other)) < _MIN_DISTANCE
+    differences = [ours != theirs for ours, theirs in zip_longest(node_id, other)]
+    return differences.count(True) < _MIN_DISTANCE
 
 
 def _shift(text: str, positions: list[int], steps: int) -> str:
