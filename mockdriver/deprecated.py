@@ -43,6 +43,9 @@ MODULES: Mapping[str, tuple[str, ...]] = {
     "scenario.story_checks": ("story.reader",),
     "scenario.story_model": ("story.model",),
     "scenario.validation": ("scenario.report",),
+    # Modules of the release at commit cef37169
+    "cli.explore_options": ("cli.options",),
+    "cli.option_groups": ("cli.options",),
     # Modules of release 0.1.0 (commit fbde1f3)
     "cli.ending": ("cli.shutdown",),
     "cli.first_steps": ("cli.banner",),
