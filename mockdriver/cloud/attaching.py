@@ -192,8 +192,7 @@ def check_disk_type(store: Store, instance: Instance, disk: Disk) -> None:
     if not limit:
         supported = [name for name, count in type_.disk_types.items() if count]
         raise DiskTypeNotSupported(instance.id, disk.type, ", ".join(supported))
-    attached = store.describe(instance.id).attachments_using_slots(type_)
-    if sum(store.disks[item.disk].type == disk.type for item in attached) >= limit:
+    if store.disk_type_users(instance, disk.type) >= limit:
         raise DiskTypeLimitExceeded(instance.id, disk.type, limit)
 
 

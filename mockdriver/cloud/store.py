@@ -98,12 +98,14 @@ class Store:
         """
 
         self._instance_totals = Sums[Instance](_instance_sums)
+        self._topology_keys = _TopologyKeys()
         self.instances = Table[str, Instance](
             Instance,
             attrgetter("id"),
             lambda key: InstanceNotFound([key]),
             undo,
             self._instance_totals,
+            self._topology_keys,
             self._descriptions,
         )
 
@@ -118,6 +120,8 @@ class Store:
             self._descriptions,
         )
 
+        self.attachments_of = Groups[Attachment](lambda item: (item.disk,))
+        self._attached_types = Sums[Attachment](self._attachment_sums)
         self._disk_totals = Sums[Disk](_disk_sums)
         self.disks_tagged = Groups[Disk](lambda item: item.tags.items())
         self.disks = Table[str, Disk](
@@ -127,11 +131,11 @@ class Store:
             undo,
             self._disk_totals,
             self.disks_tagged,
+            _TypeChanges(self._attached_types, self.attachments_of),
             self.disk_pages,
         )
 
         self.attachments_on = Groups[Attachment](lambda item: (item.instance,))
-        self.attachments_of = Groups[Attachment](lambda item: (item.disk,))
         self._boot_disks = Groups[Attachment](lambda item: (item.instance,) if item.boot else ())
         self.in_transition = Groups[Attachment](
             lambda item: (item.instance,) if item.pending else ()
@@ -144,6 +148,7 @@ class Store:
             undo,
             self.attachments_on,
             self.attachments_of,
+            self._attached_types,
             self._past_attachments,
             self._boot_disks,
             self.in_transition,
@@ -261,7 +266,7 @@ class Store:
 
         `key` must be lowercase. The declared keys may be in any case.
         """
-        return bool(self._instance_totals["topology", key]) or any(
+        return bool(self._topology_keys[key]) or any(
             key in map(str.lower, type_.topology)
             for types in (self.instance_types, self.disk_types)
             for type_ in types
@@ -295,6 +300,16 @@ class Store:
             boot_disks=self._boot_disks.size(instance.id),
             network_interfaces=self.interfaces_on.size(instance.id),
         )
+
+    def disk_type_users(self, instance: Instance, disk_type: str) -> int:
+        """Return how many disks of a type use a slot of the instance."""
+        boot_disks = self._attached_types[instance.id, disk_type, True]
+        disks = boot_disks + self._attached_types[instance.id, disk_type, False]
+        return slots.disks_using_slots(self.type_of(instance), disks=disks, boot_disks=boot_disks)
+
+    def _attachment_sums(self, item: Attachment) -> Iterator[tuple[Hashable, int]]:
+        if (disk := self.disks.get(item.disk)) and disk.type:
+            yield (item.instance, disk.type, item.boot), 1
 
     def describe(self, instance: str) -> InstanceDescription:
         """Describe an instance. The result is cached until the instance or its devices change."""
@@ -424,6 +439,44 @@ class _Cache(dict[Any, _Value]):
         self.clear()
 
 
+class _TopologyKeys(Sums[Instance]):
+    """An index of the lowercase topology keys that instances declare.
+
+    The instances of a scenario's `count` or template share one mapping. Its keys are counted once,
+    for as long as any instance has it.
+    """
+
+    def __init__(self) -> None:
+        super().__init__(lambda instance: ((key.lower(), 1) for key in instance.topology))
+
+    def replace(self, position: int, previous: Instance | None, record: Instance | None) -> None:
+        if record is not None:
+            if not self[id(record.topology)]:
+                super().replace(position, None, record)
+            self.add(id(record.topology), 1)
+        if previous is not None:
+            self.add(id(previous.topology), -1)
+            if not self[id(previous.topology)]:
+                super().replace(position, previous, None)
+
+
+class _TypeChanges:
+    """An index of disks that updates the totals of attached disk types when a type changes."""
+
+    def __init__(self, totals: Sums[Attachment], attachments_of: Groups[Attachment]) -> None:
+        self._totals = totals
+        self._attachments_of = attachments_of
+
+    def replace(self, position: int, previous: Disk | None, record: Disk | None) -> None:
+        for disk, sign in ((previous, -1), (record, 1)):
+            if disk is not None and disk.type:
+                for item in self._attachments_of(disk.id):
+                    self._totals.add((item.instance, disk.type, item.boot), sign)
+
+    def copy_from(self, other: object) -> None:
+        """Do nothing, because the totals are copied with the attachments."""
+
+
 class _Quotas(dict[str, Quota]):
     """An index of the region's rate limits, which every API call reads."""
 
@@ -463,8 +516,6 @@ class _DueHeap(list[tuple[float, int, bool]]):
 def _instance_sums(instance: Instance) -> Iterator[tuple[Hashable, int]]:
     yield ("zone", instance.zone), 1
     yield ("type", instance.type), 1
-    for key in instance.topology:
-        yield ("topology", key.lower()), 1
 
 
 def _disk_sums(disk: Disk) -> Iterator[tuple[Hashable, int]]:

@@ -60,7 +60,7 @@ class Groups(Generic[_Record]):
         return len(self._groups.get(key, ()))
 
     def replace(self, position: int, previous: _Record | None, record: _Record | None) -> None:
-        keys = () if record is None else tuple(self._keys_of(record))
+        keys = () if record is None else dict.fromkeys(self._keys_of(record))
         for key in () if previous is None else self._keys_of(previous):
             if key not in keys:
                 group = self._writable_group(key)
@@ -96,9 +96,12 @@ class Sums(Generic[_Record]):
     def replace(self, position: int, previous: _Record | None, record: _Record | None) -> None:
         for item, sign in ((previous, -1), (record, 1)):
             for key, number in () if item is None else self._amounts_of(item):
-                total = self._sums[key] = self._sums.get(key, 0) + sign * number
-                if not total:
-                    del self._sums[key]
+                self.add(key, sign * number)
+
+    def add(self, key: Hashable, number: int) -> None:
+        total = self._sums[key] = self._sums.get(key, 0) + number
+        if not total:
+            del self._sums[key]
 
     def copy_from(self, other: Sums[_Record]) -> None:
         self._sums = other._sums.copy()
