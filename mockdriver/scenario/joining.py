@@ -77,7 +77,6 @@ def _create(cloud: Cloud, template: InstanceTemplate, node: str) -> None:
     zones = template.zones or (cloud.inspect(lambda store: store.region.default_zone),)
     fields: dict[str, object] = {
         "type": template.type,
-        "topology": template.topology,
         "network_interfaces": template.network_interfaces,
         "attached": [f"{prefix}-attached-{n + 1}" for n in range(template.attached)],
     }
@@ -89,6 +88,8 @@ def _create(cloud: Cloud, template: InstanceTemplate, node: str) -> None:
     if boot_disk is not None:
         fields["boot_disk"] = boot_disk
     zone = zones[int(digest, 16) % len(zones)]
-    plan = plan_instance(validate(NewInstance, fields), node, zone=zone)
+    # Validation would copy the topology for each node.
+    model = validate(NewInstance, fields).model_copy(update={"topology": template.topology})
+    plan = plan_instance(model, node, zone=zone)
     resolved = cloud.inspect(lambda store: instance_types.resolve(store, template.type))
     add_instance(cloud, plan, new_type=resolved.type)

@@ -25,6 +25,9 @@ from mockdriver.validation.models import Model, validate
 
 _Model = TypeVar("_Model", bound=Model)
 
+_MAX_NODE_COMPARISONS = 10_000_000
+"""The limit on node patterns times nodes. Further patterns are not checked for warnings."""
+
 
 class Report:
     """A parsed file with its errors and warnings.
@@ -80,8 +83,7 @@ class Report:
             self._warnings[path, text] = None
 
     def warnings(self) -> tuple[Diagnostic, ...]:
-        references = dict.fromkeys(self.node_references)
-        unknown = islice(unknown_nodes(references, self.nodes), MAX_ERRORS)
+        unknown = islice(self._unknown_nodes(), MAX_ERRORS)
         pitfalls = {
             format_path(path): Diagnostic(self.file, position, format_path(path), text)
             for path, position, text in self.document.warnings
@@ -90,6 +92,16 @@ class Report:
         # If YAML may have misread a value, report only that. It is the likely cause of any other
         # warning about the same value.
         return (*pitfalls.values(), *(item for item in others if item.path not in pitfalls))
+
+    def _unknown_nodes(self) -> Iterator[Problem]:
+        """Yield a warning for each reference that matches no node. A pattern is checked once."""
+        patterns = {text: None for _, text in self.node_references if text not in self.nodes}
+        checked = islice(patterns, _MAX_NODE_COMPARISONS // max(1, len(self.nodes)))
+        problems = unknown_nodes((((text,), text) for text in checked), self.nodes)
+        unknown = {text: problem for (text,), problem in islice(problems, MAX_ERRORS)}
+        for path, text in dict.fromkeys(self.node_references):
+            if text in unknown:
+                yield path, unknown[text]
 
     def located(self, path: Path, text: str | UnknownName) -> Diagnostic:
         written, position = self.document.locate(path)
