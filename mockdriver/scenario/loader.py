@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 from mockdriver.cloud import Cloud
-from mockdriver.cloud.store import Store
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.matching import compile_fault
 from mockdriver.faults.node_references import node_references
@@ -17,30 +16,10 @@ from mockdriver.scenario.driver_model import name_warnings
 from mockdriver.scenario.garbage import collector_paused
 from mockdriver.scenario.joining import check_template
 from mockdriver.scenario.model import LoadedScenario, ScenarioModel
-from mockdriver.scenario.plans import (
-    NUMBER_PLACEHOLDER,
-    CloudPlan,
-    InstancePlan,
-    plan_cloud,
-    resource_count,
-)
+from mockdriver.scenario.plans import NUMBER_PLACEHOLDER, plan_cloud
 from mockdriver.scenario.report import Report
-from mockdriver.scenario.sample import sample_instances
 from mockdriver.scenario.shipped import resolve
 from mockdriver.validation.errors import InvalidInput, Problem, ScenarioErrors
-from mockdriver.validation.models import validate
-from mockdriver.validation.repeats import Repeats
-
-_LARGE_CLOUD = 10_000
-"""A cloud with more resources than this is slow to build, so it is built only if cheaper checks
-find no error."""
-
-_MANY_REPEATS = 500
-"""Faults are slow to compile if YAML aliases repeat more than this many of their fields. They are
-then checked without the repeats first, and in full after everything else."""
-
-CheckStory = Callable[[Report, Store | None], object]
-"""Adds the story's errors to a report. It checks names against the store, if there is one."""
 
 
 def load(file_or_name: str) -> LoadedScenario:
@@ -64,36 +43,21 @@ def read_source(file_or_name: str) -> tuple[str, str]:
     return read_text(path, name), name
 
 
-def read_scenario(
-    report: Report, check_story: CheckStory = lambda report, store: None
-) -> LoadedScenario | None:
+def read_scenario(report: Report) -> LoadedScenario | None:
     """Validate the report's document. Add its errors and return None if it is invalid.
 
-    Cross-references are checked only once all keys and values are valid.
-
-    Before building a large cloud, this checks a sample of it and calls `check_story`. If the report
-    then has any errors, this raises ScenarioErrors.
+    The phases run from the cheapest to the most expensive: keys and values, faults, the size of the
+    cloud, and building the cloud. The later phases run only if all keys and values are valid.
+    As always, the report raises ScenarioErrors once it is full.
     """
     model = report.validate(ScenarioModel, report.document.data, ())
     if model is None:
         return None
-    repeats = Repeats()
-    short_faults = repeats.shortened(report.document.section("faults"))
-    has_slow_faults = repeats.dropped > _MANY_REPEATS
-    if has_slow_faults:
-        _check_faults(report.for_trial(), validate(tuple[FaultModel, ...], short_faults))
-    else:
-        _check_faults(report, model.faults)
-    cloud = _build_checked(model.cloud, report, check_story)
+    _check_faults(report, model.faults)
+    cloud = _build_checked(model.cloud, report)
     if cloud is None:
         return None
     report.nodes = dict.fromkeys(instance.id for instance in cloud.core.store.instances)
-    if has_slow_faults:
-        check_story(report.for_trial(), cloud.core.store)
-        if not report.errors:
-            _check_faults(report, model.faults)
-        if report.errors:
-            raise ScenarioErrors(report.errors)
     name_warnings(report, model.driver, cloud)
     for index, instance in enumerate(model.cloud.instances):
         if instance.count is None and NUMBER_PLACEHOLDER in (instance.id or ""):
@@ -113,28 +77,14 @@ def read_scenario(
     )
 
 
-def _build_checked(model: CloudModel, report: Report, check_story: CheckStory) -> Cloud | None:
+def _build_checked(model: CloudModel, report: Report) -> Cloud | None:
     """Return the cloud, or None if the report has errors."""
     try:
         plan = plan_cloud(model)
     except InvalidInput as error:
         report.add_all(("cloud",), error.problems)
         return None
-    if resource_count(model) > _LARGE_CLOUD:
-        trial = report.for_trial()
-        trial.nodes = dict.fromkeys(item.instance.id for item in plan.instances)
-        sample = None if report.errors else sample_instances(plan)
-        cloud = None if sample is None else _build(plan, trial, sample)
-        check_story(trial, None if cloud is None else cloud.core.store)
-        if report.errors:
-            raise ScenarioErrors(report.errors)
-    return _build(plan, report)
-
-
-def _build(
-    plan: CloudPlan, report: Report, sample: Sequence[InstancePlan] | None = None
-) -> Cloud | None:
-    cloud = build_from_plan(plan, report, sample)
+    cloud = build_from_plan(plan, report)
     if not report.errors and plan.model.instance_template is not None:
         check_template(plan.model.instance_template, cloud, report)
     return None if report.errors else cloud

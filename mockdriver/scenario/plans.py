@@ -61,7 +61,7 @@ def plan_cloud(model: CloudModel) -> CloudPlan:
     """Return the plan for a `cloud` section. Raises InvalidInput if it exceeds a limit."""
     for count, limit, noun in (
         (sum(item.count or 1 for item in model.instances), MAX_INSTANCES, "instances"),
-        (resource_count(model), MAX_RESOURCES, "resources"),
+        (_resource_count(model), MAX_RESOURCES, "resources"),
     ):
         if count > limit:
             raise InvalidInput((), f"the cloud has {count} {noun}; the limit is {limit}")
@@ -110,7 +110,7 @@ def default_zone(cloud: CloudModel) -> str:
     return cloud.default_zone or (cloud.zones[0] if cloud.zones else f"{cloud.region}a")
 
 
-def resource_count(cloud: CloudModel) -> int:
+def _resource_count(cloud: CloudModel) -> int:
     """Count the resources that a `cloud` section describes, without creating them."""
     count = len(cloud.disks) + len(cloud.snapshots) + len(cloud.attachments)
     default_boot_disk = provider(cloud.provider).id_formats.boot_disk

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Mapping
-from contextvars import ContextVar
+from contextvars import ContextVar, copy_context
 from functools import cache
 from itertools import islice
 from typing import Any, NamedTuple, TypeVar, overload
@@ -30,21 +30,8 @@ _SKIPPED = "skipped"
 """The pydantic error type for a mapping that was skipped because MAX_ERRORS had been reached."""
 
 
-class _Progress:
-    """Counts the errors of one `validate` call, because pydantic has no limit on errors."""
-
-    def __init__(self) -> None:
-        self.errors = 0
-        self.lists: list[list[Any]] = []
-        """Copies of the lists that pydantic is iterating over. Emptying them stops validation."""
-        self.models: dict[tuple[type, int], tuple[object, Any]] = {}
-        """Each valid mapping and its model, by model class and `id` of the mapping.
-
-        YAML aliases repeat one mapping object, which is then validated only once.
-        """
-
-
-_progress: ContextVar[_Progress] = ContextVar("progress")
+_errors_found: ContextVar[int | None] = ContextVar("errors_found", default=None)
+"""The number of errors so far in the current `validate` call, because pydantic has no limit."""
 
 
 class Model(BaseModel):
@@ -71,34 +58,24 @@ class Model(BaseModel):
     @classmethod
     def _validate_within_limit(cls, data: Any, handler: Callable[[Any], Any]) -> Any:
         """Validate a mapping, unless MAX_ERRORS errors have been found."""
-        progress = _progress.get(None) or _Progress()
-        errors, lists = progress.errors, len(progress.lists)
-        if errors >= MAX_ERRORS:
-            for items in progress.lists:
-                items.clear()
-            # Let empty data through. A field's default factory validates an empty model, and an
-            # error raised there would replace all the errors that have been collected.
-            if data:
-                raise PydanticCustomError(_SKIPPED, "validation stopped")
-        key = cls, id(data)
-        if key in progress.models:
-            return progress.models[key][1]
+        errors_before = _errors_found.get()
+        if errors_before is None:  # The model was created directly, and not through `validate`.
+            return handler(cls._normalize_keys(data))
+        # Let empty data through. A field's default factory validates an empty model, and an error
+        # raised there would replace all the errors that have been collected.
+        if errors_before >= MAX_ERRORS and data:
+            raise PydanticCustomError(_SKIPPED, "validation stopped")
         try:
-            normalized = cls._normalize_keys(data, progress)
-            if len(progress.lists) > lists and max(map(len, progress.lists[lists:])) > _LONG_LIST:
-                _validate_sample(normalized, handler)
-                progress.errors = errors
-            model = handler(normalized)
+            normalized = cls._normalize_keys(data)
+            _check_start_of_long_lists(normalized, handler)
+            return handler(normalized)
         except ValidationError as error:
-            progress.errors = max(progress.errors, errors + error.error_count())
+            # The count includes the errors of nested mappings.
+            _errors_found.set(errors_before + error.error_count())
             raise
-        finally:
-            del progress.lists[lists:]
-        progress.models[key] = data, model  # Keeping `data` alive keeps its `id` unique.
-        return model
 
     @classmethod
-    def _normalize_keys(cls, data: Any, progress: _Progress) -> Any:
+    def _normalize_keys(cls, data: Any) -> Any:
         """Accept camelCase keys, skip `x-` keys, and let null select a field's default."""
         if not isinstance(data, dict):
             return data
@@ -114,28 +91,27 @@ class Model(BaseModel):
                 result[key] = UnknownName("unknown key", key, known)
                 if len(result) > len(known) + MAX_ERRORS:
                     break
-            elif isinstance(value, list):
-                result[key] = list(value)
-                progress.lists.append(result[key])
             elif value is not None or key in nullable:
                 result[key] = value
         return result
 
 
-def _validate_sample(data: dict[str, Any], handler: Callable[[Any], Any]) -> None:
-    """Raise ValidationError if the first items of the lists in `data` have MAX_ERRORS errors.
+def _check_start_of_long_lists(data: Any, handler: Callable[[Any], Any]) -> None:
+    """Raise ValidationError if the first items of long lists in `data` reach MAX_ERRORS errors.
 
-    pydantic validates a list of scalars in native code, where `_validate_within_limit` cannot stop
-    it. Checking a sample first avoids collecting an error for every item of a huge list.
+    pydantic cannot be stopped inside a list, and needs about 2 kB for each invalid item.
     """
-    sample = {
-        key: value[: 2 * MAX_ERRORS] if isinstance(value, list) else value
-        for key, value in data.items()
+    starts = {
+        key: value[: 2 * MAX_ERRORS]
+        for key, value in (data.items() if isinstance(data, dict) else ())
+        if isinstance(value, list) and len(value) > _LONG_LIST
     }
+    if not starts:
+        return
     try:
-        handler(sample)
+        copy_context().run(handler, data | starts)  # A copy, so that no error is counted twice.
     except ValidationError as error:
-        if _progress.get(_Progress()).errors >= MAX_ERRORS or error.error_count() >= MAX_ERRORS:
+        if error.error_count() >= MAX_ERRORS:
             raise
 
 
@@ -166,7 +142,7 @@ def validate(type_: Any, value: object, *path: str | int) -> Any:
 
     Raises InvalidInput, with `path` prepended to the location of each error.
     """
-    token = _progress.set(_Progress())
+    token = _errors_found.set(0)
     try:
         return _adapter(type_).validate_python(value)
     except ValidationError as error:
@@ -175,7 +151,7 @@ def validate(type_: Any, value: object, *path: str | int) -> Any:
         first, *others = islice(problems, MAX_ERRORS)
         raise InvalidInput(*first, *others).inside(*path) from None
     finally:
-        _progress.reset(token)
+        _errors_found.reset(token)
 
 
 @cache

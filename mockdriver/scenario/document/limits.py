@@ -10,29 +10,45 @@ MAX_VALUES = 2_000_000
 values that it expands to."""
 MAX_DEPTH = 40
 
-_BLOCK_SCALAR = r"[|>][-+0-9]{0,2}\s*?\n( ++).*(?:\n\1.*|\n *+\r?$)*+"
+_COMMENT = r"\#.*"
+_DOUBLE_QUOTED = r'"(?:[^"\\\n]++|\\.?)*+"?'
+_SINGLE_QUOTED = r"'[^'\n]*+'?"
+_BLOCK_SCALAR = r"""
+    [|>][-+0-9]{0,2}\s*?\n      # the header, such as `|-`
+    ([ ]++).*                   # the first line, which sets the indentation
+    (?:\n\1.*|\n[ ]*+\r?$)*+    # further lines that are indented as far, or blank
+"""
 _STRING_OR_COMMENT = re.compile(
-    rf"""#.*|"(?:[^"\\\n]++|\\.?)*+"?|'[^'\n]*+'?|{_BLOCK_SCALAR}""", re.MULTILINE
+    f"{_COMMENT}|{_DOUBLE_QUOTED}|{_SINGLE_QUOTED}|{_BLOCK_SCALAR}", re.MULTILINE | re.VERBOSE
 )
 _NO_ENTRY = re.compile(r"[\[{,](?=\s*+(?:[]}]|\Z))|[\[{](?<=[^\s\[{,:].)")
 """A bracket or comma that no entry follows, as in `[]` and `[a,]`, or one inside a word."""
 
 
 def check_text(text: str) -> None:
-    """Raise InvalidInput for text that is clearly too large, without parsing it."""
+    """Raise InvalidInput for text that is clearly too large.
+
+    The reader enforces the exact limits, but takes seconds to reach them.
+    """
     check_size(size=len(text))
-    if _estimate_values(text) > MAX_VALUES:
-        check_size(values=_estimate_values(_NO_ENTRY.sub("", _STRING_OR_COMMENT.sub('"', text))))
+    if _estimate_values(text) <= MAX_VALUES:
+        return
+    # The estimate may be too high, because it includes punctuation that introduces no value.
+    # Removing that is slower, so it is done only now.
+    without_strings = _STRING_OR_COMMENT.sub('"', text)
+    structure = _NO_ENTRY.sub("", without_strings)
+    check_size(values=_estimate_values(structure))
 
 
 def _estimate_values(text: str) -> int:
-    """Estimate the minimum number of values from the punctuation that introduces them.
-
-    Each key has a value, and a list marker, an opening bracket and a comma each start an entry.
-    """
-    keys = max(text.count(": ") + text.count(":\n"), text.count('":'))
+    """Estimate the minimum number of keys and values from the punctuation that introduces them."""
+    yaml_keys = text.count(": ") + text.count(":\n")
+    json_keys = text.count('":')
+    keys = max(yaml_keys, json_keys)  # `"a": 1` is in both counts.
     flow_entries = text.count(",") + text.count("[") + text.count("{")
-    return keys + max(keys, flow_entries) + text.count("- ")
+    values = max(keys, flow_entries)  # The value in `{a: 1}` follows a key and is a flow entry.
+    block_list_items = text.count("- ")
+    return keys + values + block_list_items
 
 
 def check_size(*, values: int = 0, size: int = 0, depth: int = 0) -> None:
