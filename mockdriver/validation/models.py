@@ -6,8 +6,8 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from contextvars import ContextVar, copy_context
 from functools import cache
-from itertools import islice
-from typing import Any, NamedTuple, TypeVar, overload
+from itertools import islice, takewhile
+from typing import Any, NamedTuple, TypeVar, get_args, get_origin, overload
 
 from pydantic import BaseModel, ConfigDict, TypeAdapter, ValidationError, model_validator
 from pydantic_core import ErrorDetails, PydanticCustomError
@@ -66,13 +66,37 @@ class Model(BaseModel):
         if errors_before >= MAX_ERRORS and data:
             raise PydanticCustomError(_SKIPPED, "validation stopped")
         try:
-            normalized = cls._normalize_keys(data)
-            _check_start_of_long_lists(normalized, handler)
-            return handler(normalized)
+            return handler(cls._bound_long_lists(cls._normalize_keys(data), handler))
         except ValidationError as error:
             # The count includes the errors of nested mappings.
             _errors_found.set(errors_before + error.error_count())
             raise
+
+    @classmethod
+    def _bound_long_lists(cls, data: Any, handler: Callable[[Any], Any]) -> Any:
+        """Keep pydantic from collecting an error of about 2 kB for every item of a long list.
+
+        A list of mappings is replaced with an iterator that ends at MAX_ERRORS. The errors of
+        scalars cannot be counted as they occur, so the start of each list is validated first.
+        """
+        long_lists = {
+            key: value
+            for key, value in (data.items() if isinstance(data, dict) else ())
+            if isinstance(value, list) and len(value) > _LONG_LIST
+        }
+        if not long_lists:
+            return data
+        starts = {key: items[: 2 * MAX_ERRORS] for key, items in long_lists.items()}
+        try:
+            copy_context().run(handler, data | starts)  # A copy, so that no error counts twice.
+        except ValidationError as error:
+            if error.error_count() >= MAX_ERRORS:
+                raise
+        return data | {
+            key: takewhile(_is_below_error_limit, long_lists[key])
+            for key, field in cls.model_fields.items()
+            if key in long_lists and _is_list_of_models(field.annotation)
+        }
 
     @classmethod
     def _normalize_keys(cls, data: Any) -> Any:
@@ -96,23 +120,13 @@ class Model(BaseModel):
         return result
 
 
-def _check_start_of_long_lists(data: Any, handler: Callable[[Any], Any]) -> None:
-    """Raise ValidationError if the first items of long lists in `data` reach MAX_ERRORS errors.
+def _is_list_of_models(type_: object) -> bool:
+    item = get_args(type_)[0] if get_origin(type_) is tuple else None
+    return isinstance(item, type) and issubclass(item, Model)
 
-    pydantic cannot be stopped inside a list, and needs about 2 kB for each invalid item.
-    """
-    starts = {
-        key: value[: 2 * MAX_ERRORS]
-        for key, value in (data.items() if isinstance(data, dict) else ())
-        if isinstance(value, list) and len(value) > _LONG_LIST
-    }
-    if not starts:
-        return
-    try:
-        copy_context().run(handler, data | starts)  # A copy, so that no error is counted twice.
-    except ValidationError as error:
-        if error.error_count() >= MAX_ERRORS:
-            raise
+
+def _is_below_error_limit(_: object) -> bool:
+    return (_errors_found.get() or 0) < MAX_ERRORS
 
 
 class _KeyTable(NamedTuple):

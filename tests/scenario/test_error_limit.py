@@ -3,6 +3,7 @@
 import pytest
 
 from mockdriver.scenario.cloud_model import CloudModel
+from mockdriver.scenario.model import ScenarioModel
 from mockdriver.story.load import loads
 from mockdriver.validation.errors import MAX_ERRORS, InvalidInput
 from mockdriver.validation.models import validate
@@ -86,8 +87,19 @@ def test_count_reports_the_error_of_its_instances_once():
     assert "has reached max_attachments (9)" in error
 
 
-def test_long_list_of_invalid_scalars_is_not_validated_to_its_end():
+@pytest.mark.parametrize(
+    "cloud",
+    [{"zones": [""] * 20_000}, {"disks": [{"id": "d"}] * 300 + [{}] * 20_000}],
+    ids=["scalars", "mappings"],
+)
+def test_long_invalid_list_is_not_validated_to_its_end(cloud):
     with pytest.raises(InvalidInput) as raised:
-        validate(CloudModel, {"zones": [""] * 20_000})
+        validate(CloudModel, cloud)
 
-    assert raised.value.__context__.error_count() <= 2 * MAX_ERRORS
+    assert MAX_ERRORS <= raised.value.__context__.error_count() <= 2 * MAX_ERRORS
+
+
+def test_long_list_of_mappings_is_loaded_in_full_up_to_its_limit():
+    assert len(validate(CloudModel, {"instances": [{}] * 10_001}).instances) == 10_001
+    with pytest.raises(InvalidInput, match="faults: the list has more than 1000 items"):
+        validate(ScenarioModel, {"scenario": "s", "faults": [{}] * 10_001})
