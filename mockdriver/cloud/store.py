@@ -266,7 +266,7 @@ class Store:
 
         `key` must be lowercase. The declared keys may be in any case.
         """
-        return bool(self._topology_keys[key]) or any(
+        return bool(self._topology_keys.totals[key]) or any(
             key in map(str.lower, type_.topology)
             for types in (self.instance_types, self.disk_types)
             for type_ in types
@@ -439,7 +439,7 @@ class _Cache(dict[Any, _Value]):
         self.clear()
 
 
-class _TopologyKeys(Sums[Instance]):
+class _TopologyKeys:
     """An index of the lowercase topology keys that instances declare.
 
     The instances of a scenario's `count` or template share one mapping. Its keys are counted once,
@@ -447,17 +447,19 @@ class _TopologyKeys(Sums[Instance]):
     """
 
     def __init__(self) -> None:
-        super().__init__(lambda instance: ((key.lower(), 1) for key in instance.topology))
+        self.totals = Sums[Instance](lambda item: ((key.lower(), 1) for key in item.topology))
+        self._users = Sums[Instance](lambda item: ((id(item.topology), 1),))
 
     def replace(self, position: int, previous: Instance | None, record: Instance | None) -> None:
-        if record is not None:
-            if not self[id(record.topology)]:
-                super().replace(position, None, record)
-            self.add(id(record.topology), 1)
-        if previous is not None:
-            self.add(id(previous.topology), -1)
-            if not self[id(previous.topology)]:
-                super().replace(position, previous, None)
+        if record is not None and not self._users[id(record.topology)]:
+            self.totals.replace(position, None, record)
+        self._users.replace(position, previous, record)
+        if previous is not None and not self._users[id(previous.topology)]:
+            self.totals.replace(position, previous, None)
+
+    def copy_from(self, other: _TopologyKeys) -> None:
+        self.totals.copy_from(other.totals)
+        self._users.copy_from(other._users)
 
 
 class _TypeChanges:

@@ -9,6 +9,8 @@ from mockdriver.cloud.tables import Groups, Sums
 
 def assert_consistent(store: Store) -> None:
     """Compare each index with one rebuilt from the records, and check cross-references."""
+    keys = {key.lower() for instance in store.instances for key in instance.topology}
+    assert store._topology_keys.totals._sums.keys() == keys
     for table in store.tables:
         assert len({table.position(table._key_of(record)) for record in table}) == len(table)
         for index in table._indexes:
