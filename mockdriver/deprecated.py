@@ -97,8 +97,10 @@ REMOVED: Mapping[str, str] = {
     "driver.mounts.bound_files": "serve --node-mounts bind",
     "driver.mounts.files": "mockdriver.driver.mounts.targets and .contents",
     "driver.notes": "mockdriver.driver.co_rules",
+    "scenario.sample": "mockdriver.scenario.loader",
     "server.answers": "mockdriver.server.router",
     "testing.running": "the Driver objects that start() returns",
+    "validation.repeats": "mockdriver.validation.models",
 }
 """Modules and names that cannot be forwarded, with their replacements."""
 

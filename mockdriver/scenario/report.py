@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from copy import copy
 from itertools import chain, islice
 from typing import TypeVar
 
@@ -45,12 +44,6 @@ class Report:
         self.nodes: dict[str, None] = {}
         self.node_references: list[NodeReference] = []
         self._warnings: dict[tuple[Path, str], None] = {}
-
-    def for_trial(self) -> Report:
-        """Return a report that adds its errors to this one, and keeps everything else to itself."""
-        trial = copy(self)
-        trial.nodes, trial.node_references, trial._warnings = dict(self.nodes), [], {}
-        return trial
 
     def add(self, path: Path, text: str | UnknownName) -> None:
         """Add an error. Raises ScenarioErrors once there are MAX_ERRORS of them."""

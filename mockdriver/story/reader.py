@@ -41,19 +41,12 @@ from mockdriver.validation.errors import (
 from mockdriver.validation.field_types import Id
 from mockdriver.validation.keys import by_fold, respell
 from mockdriver.validation.models import validate
-from mockdriver.validation.repeats import Repeats
 from mockdriver.validation.scalars import as_json, as_text
 
 VERBS = (*CO_VERBS, *CONTROL_VERBS)
 FAULT_VERBS = ("add_fault", "create_fault", "hold")
 
 _STEP_KEYS = by_fold((*VERBS, "name", "expect"))
-
-_MANY_ALIASES = 1_000
-"""If YAML aliases repeat more than this many steps or entries, validation makes two passes.
-
-The first pass skips the repeats, so that errors are reported quickly.
-"""
 
 _CALL = ("cloud_calls", "code")
 _NODE = ("max_volumes_per_node", "accessible_topology", "effective_limit", "node_id")
@@ -127,29 +120,10 @@ class StoryReader:
         story: list[Any] = []
         with self._report.catching(("story",)):
             story = validate(list[Any] | None, self._report.document.section("story")) or []
-        repeats, distinct = Repeats(), {id(step): step for step in story}
-        short = {key: repeats.shortened(step) for key, step in distinct.items()}
-        if len(story) - len(distinct) + repeats.dropped > _MANY_ALIASES:
-            first_pass = StoryReader(self._report.for_trial(), self._store)
-            first_pass.read([short[id(step)] for step in story], skip_aliases=True)
-            if self._report.errors:
-                return ()
-        return self.read(story)
-
-    def read(self, story: list[Any], *, skip_aliases: bool = False) -> tuple[Step, ...]:
-        """Validate the steps in order, and return them.
-
-        With `skip_aliases`, a step that a YAML alias repeats is read only once, because the repeats
-        cannot add errors. Background steps and `collect` steps are always read, because they must
-        pair up.
-        """
-        steps, skipped = [], set[int]()
+        steps = []
         for index, data in enumerate(story):
-            if id(data) not in skipped:
-                with self._report.catching(("story", index)):
-                    steps.append(self._step(("story", index), data))
-                    if skip_aliases and not steps[-1].background_name:
-                        skipped.add(id(data))
+            with self._report.catching(("story", index)):
+                steps.append(self._step(("story", index), data))
         for _, path in self._background.values():
             self._report.add((*path, "wait"), "no later step collects this background step")
         return tuple(steps)
