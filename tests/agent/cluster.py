@@ -40,8 +40,8 @@ class Cluster:
         self.serve, self.directory, self.stack = serve, directory, stack
         self.address = free_address()
 
-    def start(self, *flags, scenario=SCENARIO):
-        self.server = self.serve("--agents", self.address, *flags, scenario=scenario)
+    def start(self, *flags, scenario=SCENARIO, **settings):
+        self.server = self.serve("--agents", self.address, *flags, scenario=scenario, **settings)
         self.controller = self.stack.enter_context(self.server.connect()).controller
         self.control = self.stack.enter_context(ControlClient(self.server.path))
 
