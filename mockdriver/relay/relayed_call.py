@@ -33,26 +33,73 @@ class RemoteTargets(Targets):
     operation names are part of the wire protocol.
     """
 
-    def __init__(self, call: RelayedContext) -> None:
+    def __init__(self, call: RelayedContext, guard: DataGuard, registry: AgentRegistry) -> None:
         self._call = call
+        self._guard = guard
+        self._registry = registry
 
     def stage(self, target: Target) -> None:
-        self._call.perform("stage", target)
+        result = self._call.run("stage", target, self._claim(target))
+        self._record_location(target, result, published=False)
 
     def publish(self, target: Target) -> Identity | None:
-        return cast("Identity | None", self._call.perform("publish", target))
+        # An ephemeral inline volume needs no ownership record, because unpublishing removes its
+        # data.
+        if target.use.ephemeral:
+            return cast("Identity | None", self._perform("publish", target))
+        guard, token = self._guard, self._claim(target)
+        # Record the mount first, because the agent may mount the volume even if its result is lost.
+        previous = guard.ledger.set_mount(guard.node, target.path, target.volume_id)
+        try:
+            result = self._call.run("publish", target, token)
+        except errors.DriverError as error:
+            if not isinstance(error, errors.NodeUnavailable):
+                guard.ledger.set_mount(guard.node, target.path, previous)
+            raise
+        self._record_location(target, result, published=True)
+        return cast("Identity | None", RESULTS["publish"].validate_json(result.value))
 
     def unpublish(self, target: Target) -> bool:
-        return cast("bool", self._call.perform("unpublish", target))
+        guard, removed = self._guard, self._perform("unpublish", target)
+        if guard.ledger.mounted_at(guard.node, target.path) == target.volume_id:
+            # Ignore a failure to write the state file. The stale mount record only delays the
+            # removal of the volume's data.
+            with suppress(ChangeNotKept):
+                guard.ledger.set_mount(guard.node, target.path, None)
+        return cast("bool", removed)
 
     def is_published(self, target: Target) -> bool | None:
-        return cast("bool | None", self._call.perform("is_published", target))
+        return cast("bool | None", self._perform("is_published", target))
 
     def usage(self, target: Target) -> list[Amount]:
-        return cast("list[Amount]", self._call.perform("usage", target))
+        return cast("list[Amount]", self._perform("usage", target))
 
     def grow(self, target: Target) -> None:
-        self._call.perform("grow", target)
+        self._perform("grow", target)
+
+    def _perform(self, name: str, target: Target) -> Any:
+        """Run an operation that stores no new data, and return its value."""
+        result = self._call.run(name, target, self._guard.token(target.volume_id))
+        return RESULTS[name].validate_json(result.value)
+
+    def _claim(self, target: Target) -> str:
+        return self._guard.claim(
+            target.volume_id, lambda: self._call.run("is_published", target).had_data
+        )
+
+    def _record_location(self, target: Target, result: pb.Result, *, published: bool) -> None:
+        """Record that the node has the volume's data, and warn if earlier data is missing there."""
+        if self._guard.is_shared:
+            return
+        id, node = target.volume_id, self._guard.node
+        reason = self._registry.record_mount(
+            id, node, had_data=result.had_data, published=published
+        )
+        if reason is not None:
+            self._call.entry.warnings = (
+                *self._call.entry.warnings,
+                f"volume {quoted(id)} came up on node {quoted(node)} without its data: {reason}",
+            )
 
 
 class RelayedContext(RpcContext):
@@ -70,10 +117,8 @@ class RelayedContext(RpcContext):
         self._messages = messages
         self._send = send
         self._node = guard.node
-        self._guard = guard
-        self._registry = registry
         self._awaits_agent = False
-        self.targets = RemoteTargets(self)
+        self.targets = RemoteTargets(self, guard, registry)
         self.end_process = self._end_agent
 
     def bind(self, entry: Entry, waiting: WaitingCalls) -> None:
@@ -88,48 +133,8 @@ class RelayedContext(RpcContext):
     def _end_agent(self, fault: str, exit_code: int) -> None:
         self._send(pb.ControllerMessage(exit=pb.Exit(fault=fault, code=exit_code)))
 
-    def perform(self, name: str, target: Target) -> Any:
+    def run(self, name: str, target: Target, token: str = "") -> pb.Result:
         """Run an operation on the agent, and return its result or raise its error."""
-        # An ephemeral inline volume needs no ownership record, because unpublishing removes its
-        # data.
-        stores_data = name in ("stage", "publish") and not target.use.ephemeral
-        guard, id = self._guard, target.volume_id
-        if stores_data:
-            token = guard.claim(id, lambda: self._run("is_published", target).had_data)
-        else:
-            token = guard.token(id)
-        if stores_data and name == "publish":
-            result = self._publish(target, token)
-        else:
-            result = self._run(name, target, token)
-        if name == "unpublish" and guard.ledger.mounted_at(self._node, target.path) == id:
-            # Ignore a failure to write the state file. The stale mount record only delays the
-            # removal of the volume's data.
-            with suppress(ChangeNotKept):
-                guard.ledger.set_mount(self._node, target.path, None)
-        if stores_data and not guard.is_shared:
-            reason = self._registry.record_mount(
-                id, self._node, had_data=result.had_data, published=name == "publish"
-            )
-            if reason is not None:
-                self._warn_of_missing_data(id, reason)
-        return RESULTS[name].validate_json(result.value)
-
-    def _publish(self, target: Target, token: str) -> pb.Result:
-        """Record the mount, then run the publish operation on the agent.
-
-        The record comes first because the agent may mount the volume even if its result is lost.
-        """
-        ledger = self._guard.ledger
-        previous = ledger.set_mount(self._node, target.path, target.volume_id)
-        try:
-            return self._run("publish", target, token)
-        except errors.DriverError as error:
-            if not isinstance(error, errors.NodeUnavailable):
-                ledger.set_mount(self._node, target.path, previous)
-            raise
-
-    def _run(self, name: str, target: Target, token: str = "") -> pb.Result:
         result = self._exchange(
             pb.Operation(name=name, target=TARGET.dump_json(target), token=token)
         )
@@ -155,10 +160,3 @@ class RelayedContext(RpcContext):
             ) from None
         finally:
             self._awaits_agent = False
-
-    def _warn_of_missing_data(self, volume_id: str, reason: str) -> None:
-        warning = (
-            f"volume {quoted(volume_id)} came up on node {quoted(self._node)} without its data: "
-            f"{reason}"
-        )
-        self.entry.warnings = (*self.entry.warnings, warning)

@@ -74,7 +74,7 @@ class Machine:
 
         context, messages = Mock(**{"time_remaining.return_value": 60}), iter(results.get, None)
         relayed = RelayedContext(self.runtime, context, messages, send, self.guard, self.registry)
-        return relayed.perform(name, target)
+        return getattr(relayed.targets, name)(target)
 
     def create(self, id):
         self.volumes.setdefault(id, next(self.labels))
