@@ -62,7 +62,9 @@ class DataGuard:
         tokens = self.ledger.deletions(SERVER if self.is_shared else self.node)
         mounted = self.ledger.mounted(self.node)
         if self.is_shared:
-            return {id: tokens[id] for id in tokens.keys() & mounted if self._checks_tokens}
+            if not self._checks_tokens:
+                return {}  # An agent from an older release cannot report that it has unmounted.
+            return {id: tokens[id] for id in tokens.keys() & mounted}
         if self._checks_tokens:
             return tokens
         # An agent from an older release unmounts and deletes every listed volume without checking,
