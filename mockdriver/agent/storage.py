@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import logging
 from collections.abc import Callable, Iterable
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from pathlib import Path, PurePosixPath
 
 from csi_spec import csi_pb2
@@ -16,6 +16,7 @@ from mockdriver.driver.mounts import ownership
 from mockdriver.driver.mounts.bind_targets import BindTargets
 from mockdriver.driver.mounts.directory_targets import DirectoryTargets
 from mockdriver.driver.mounts.targets import Target, Targets
+from mockdriver.driver.mounts.volume_data import locked
 from mockdriver.driver.mounts.volume_mounts import (
     CannotMount,
     VolumeMounts,
@@ -96,11 +97,8 @@ class NodeStorage:
                 return
             if self._volumes is not None:
                 ownership.acquire(directory, id, token)
-            elif token != (ownership.stored_token(directory) or ownership.LEGACY):
-                raise NotUsable(
-                    f"{quoted(str(directory.parent))} is not the directory that the controller "
-                    "uses; check the agent's --volumes-dir"
-                )
+            else:
+                _require_shared(directory, token)
 
     def _is_data_of_a_server(self, directory: Path) -> bool:
         """Return whether a volume's directory holds data from an older `mockdriver serve --state`.
@@ -111,7 +109,7 @@ class NodeStorage:
         """
         return (
             self._volumes is not None
-            and ownership.stored_token(directory) is None
+            and not ownership.stored_token(directory)
             and ownership.is_foreign(directory, None)
             and self._volumes.owner() not in ("", TEMPORARY)
         )
@@ -131,34 +129,34 @@ class NodeStorage:
         """Remove the data of deleted volumes, and return the deletions that are complete."""
         completed, problems = [], set()
         for deletion in deletions:
-            try:
-                with reporting_errors(deletion.volume_id):
-                    self._remove(deletion.volume_id, deletion.token)
+            kept = self._remove(deletion.volume_id, deletion.token)
+            if kept is not None:
+                problems.add(str(kept))
+            if kept is None or kept.is_foreign:
                 completed.append(deletion)
-            except DriverError as error:
-                problems.add(str(error))
         for problem in sorted(problems - self._logged_problems):
-            _log.warning("cannot remove the data of a deleted volume yet: %s", problem)
+            _log.warning("%s", problem)
         self._logged_problems = problems
         return completed
 
-    def _remove(self, id: str, token: str) -> None:
+    def _remove(self, id: str, token: str) -> ownership.Kept | None:
         if self._mounts is None or not id:  # An empty ID would name the whole directory.
-            return
+            return None
         directory = self._mounts.data(id).directory
-        if ownership.is_foreign(directory, token) or self._is_data_of_a_server(directory):
-            _log.warning("keeping %s, which holds the data of another volume", directory)
-            return
-        with self._changing:
-            self._mounts.release_unmounted_devices()
-            # With --shared-volumes, check only this node's mounts and ignore loop devices. The loop
-            # devices may belong to other nodes, and each of those nodes reports separately when it
-            # has stopped using the volume.
-            is_in_use = self._mounts.is_in_use if self._volumes else self._mounts.mounts_of
-            if is_in_use(directory):
-                raise NotUsable(f"volume {quoted(id)} is still mounted")
-        if self._volumes is not None:
-            ownership.release(directory, token)
+        try:
+            with reporting_errors(id):
+                if self._volumes is not None:
+                    proof = None if self._is_data_of_a_server(directory) else token
+                    return ownership.delete(directory, proof, self._mounts)
+                # The controller deletes shared data. This node only confirms that it has no mounts.
+                _require_shared(directory, token)
+                with suppress(FileNotFoundError), locked(directory):
+                    self._mounts.release_unmounted_devices(directory)
+                    for mount in self._mounts.mounts_of(directory).values():
+                        return ownership.Kept(directory, f"it is still mounted at {mount.point}")
+        except DriverError as error:
+            return ownership.Kept(directory, str(error))
+        return None
 
     def abandon(self) -> None:
         """Release the volumes directory after a failed start, if it was never used."""
@@ -177,7 +175,7 @@ def open_storage(config: AgentConfig, runtime: Runtime) -> NodeStorage:
         require_mounts()
     if not config.shared_volumes:
         with option_errors("--volumes-dir", CannotMount):
-            volumes = VolumesDirectory(directory)
+            volumes = VolumesDirectory(directory, config.node)
         return NodeStorage(runtime, BindTargets(volumes.mounts), volumes.mounts, volumes)
     if not is_claimed(directory):
         raise OptionError(
@@ -185,8 +183,17 @@ def open_storage(config: AgentConfig, runtime: Runtime) -> NodeStorage:
             f"{directory} is not the directory that the controller uses; all nodes must share "
             "that directory and one kernel",
         )
-    mounts = VolumeMounts(directory)
+    mounts = VolumeMounts(directory, config.node)
     return NodeStorage(runtime, BindTargets(mounts), mounts)
+
+
+def _require_shared(directory: Path, token: str) -> None:
+    """Raise NotUsable unless a volume's directory has the token that the controller wrote."""
+    if token != (ownership.stored_token(directory) or ownership.LEGACY):
+        raise NotUsable(
+            f"{quoted(str(directory.parent))} is not the directory that the controller uses; "
+            "check the agent's --volumes-dir"
+        )
 
 
 def _require_requested(target: Target, call: pb.Call) -> None:

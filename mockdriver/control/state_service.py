@@ -62,15 +62,15 @@ class StateService:
             raise InvalidInput(("name",), f"exactly one of name and yaml is required, got {actual}")
         with collector_paused():
             loaded = _load_scenario(request)
-            self._state.load(loaded, caller)
-        return pb.LoadScenarioResponse(name=loaded.name, warnings=self._warnings(loaded))
+            kept = self._state.load(loaded, caller)
+        return pb.LoadScenarioResponse(name=loaded.name, warnings=self._warnings(loaded) + kept)
 
     def ExportScenario(self, request: pb.ExportScenarioRequest, caller: CallContext) -> pb.Scenario:
         name = request.name or self._state.loaded.name
         return pb.Scenario(name=name, yaml=export(name, *self._state.current()))
 
-    def Reset(self, request: pb.ResetRequest, caller: CallContext) -> None:
-        self._state.reset(request.parts, caller)
+    def Reset(self, request: pb.ResetRequest, caller: CallContext) -> pb.ResetResponse:
+        return pb.ResetResponse(warnings=self._state.reset(request.parts, caller))
 
     def SaveSnapshot(self, request: pb.SaveSnapshotRequest, caller: CallContext) -> pb.Snapshot:
         required(request, "name")

@@ -8,9 +8,12 @@ so the controller does the checking on their behalf.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 
-from mockdriver.cloud.errors import quoted
+from mockdriver.cloud.errors import ChangeNotKept, quoted
+from mockdriver.driver.mounts import mount_records
 from mockdriver.driver.mounts.ownership import LEGACY, foreign_data_error
+from mockdriver.driver.mounts.volume_mounts import reporting_errors
 from mockdriver.state.owned_volumes import OwnedVolumes
 from mockdriver.state.ownership_ledger import SERVER, OwnershipLedger
 
@@ -57,13 +60,38 @@ class DataGuard:
         token = self.ledger.token(SERVER if self.is_shared else self.node, id)
         return NO_CLAIM if token is None else token
 
+    def record_mount(self, path: str, id: str) -> str | None:
+        """Record that the agent may mount a volume. Return the ID that the path had before."""
+        if self._shared is not None:  # Agents from older releases write no mount records.
+            with reporting_errors(id):
+                directory = self._shared.directory.path_of(id)
+                mount_records.add(directory, self.node, path, on_behalf=True)
+        return self.ledger.set_mount(self.node, path, id)
+
+    def record_unmount(self, path: str, id: str, previous: str | None = None) -> None:
+        """Undo `record_mount`. A mount record that the agent wrote itself is left to the agent."""
+        if self._shared is not None and previous != id:
+            mount_records.remove(
+                self._shared.directory.path_of(id),
+                lambda item: (item.node, item.path) == (self.node, path) and not item.view,
+            )
+        if self.ledger.mounted_at(self.node, path) == id:
+            # Ignore a failure to write the state file. The stale record only delays the removal of
+            # the volume's data.
+            with suppress(ChangeNotKept):
+                self.ledger.set_mount(self.node, path, previous)
+
     def deletions(self) -> dict[str, str]:
         """Return the deleted volumes that the agent must still clean up, as tokens by volume ID."""
         tokens = self.ledger.deletions(SERVER if self.is_shared else self.node)
         mounted = self.ledger.mounted(self.node)
-        if self.is_shared:
+        if self._shared is not None:
             if not self._checks_tokens:
                 return {}  # An agent from an older release cannot report that it has unmounted.
+            for id in tokens:
+                with suppress(OSError):  # The deletion reports this error.
+                    records = mount_records.read(self._shared.directory.path_of(id)).values()
+                    mounted |= {id for record in records if record.node == self.node}
             return {id: tokens[id] for id in tokens.keys() & mounted}
         if self._checks_tokens:
             return tokens
@@ -75,5 +103,9 @@ class DataGuard:
         if self._shared is None:
             self.ledger.confirm_removed(self.node, tokens)
         else:
+            for id, token in tokens.items():
+                if self.ledger.deletion(SERVER, id) == token:
+                    directory = self._shared.directory.path_of(id)
+                    mount_records.remove(directory, lambda item: item.node == self.node)
             self.ledger.confirm_unmounted(self.node, tokens)
             self._shared.remove_deleted()

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 from typing import Any, cast
 
 import grpc
 
-from mockdriver.cloud.errors import CallerGone, ChangeNotKept, quoted
+from mockdriver.cloud.errors import CallerGone, quoted
 from mockdriver.driver import errors
 from mockdriver.driver.in_flight import RpcContext, WaitingCalls
 from mockdriver.driver.mounts.targets import Amount, Identity, Target, Targets
@@ -49,23 +48,19 @@ class RemoteTargets(Targets):
             return cast("Identity | None", self._perform("publish", target))
         guard, token = self._guard, self._claim(target)
         # Record the mount first, because the agent may mount the volume even if its result is lost.
-        previous = guard.ledger.set_mount(guard.node, target.path, target.volume_id)
+        previous = guard.record_mount(target.path, target.volume_id)
         try:
             result = self._call.run("publish", target, token)
         except errors.DriverError as error:
             if not isinstance(error, errors.NodeUnavailable):
-                guard.ledger.set_mount(guard.node, target.path, previous)
+                guard.record_unmount(target.path, target.volume_id, previous)
             raise
         self._record_location(target, result, published=True)
         return cast("Identity | None", RESULTS["publish"].validate_json(result.value))
 
     def unpublish(self, target: Target) -> bool:
-        guard, removed = self._guard, self._perform("unpublish", target)
-        if guard.ledger.mounted_at(guard.node, target.path) == target.volume_id:
-            # Ignore a failure to write the state file. The stale mount record only delays the
-            # removal of the volume's data.
-            with suppress(ChangeNotKept):
-                guard.ledger.set_mount(guard.node, target.path, None)
+        removed = self._perform("unpublish", target)
+        self._guard.record_unmount(target.path, target.volume_id)
         return cast("bool", removed)
 
     def is_published(self, target: Target) -> bool | None:

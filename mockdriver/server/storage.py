@@ -41,8 +41,7 @@ class Storage:
             _log.info("using %s instead of the cloud of scenario %s", path, state.loaded.name)
         if isinstance(contents, OwnedVolumes):
             self._claim = VolumeClaim(
-                contents.directory,
-                contents.ledger,
+                contents,
                 owner=TEMPORARY if path is None else os.path.realpath(path),
                 ids=state.content_ids(),
                 resumes=resumes,

@@ -157,6 +157,15 @@ class AgentRegistry(Contents):
         with self._lock:
             self._forget(self._locations.keys() - ids)
 
+    def reset(self, ids: Collection[str]) -> list[str]:
+        self.keep_only(ids)
+        return [
+            f"node {quoted(node)} keeps the data of volume {quoted(id)} in its --volumes-dir while "
+            f"it is mounted at {path}"
+            for node, path, id in self.ledger.mounts()
+            if self.ledger.deletion(node, id) is not None
+        ]
+
     def _forget(self, ids: Iterable[str]) -> None:
         self.apply({(LOCATION, id): None for id in ids})
 

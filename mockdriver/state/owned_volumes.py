@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
 from pathlib import Path
 
 from csi_spec import csi_pb2
-from mockdriver.driver.errors import DriverError
 from mockdriver.driver.mounts import ownership
 from mockdriver.driver.mounts.bind_targets import BindTargets
 from mockdriver.driver.mounts.contents import Contents
@@ -34,6 +34,7 @@ class OwnedVolumes(Contents):
         self.directory = directory
         self.ledger = ledger
         self._removing = runtime.lock()
+        self._logged: dict[str, ownership.Kept] = {}
 
     def acquire(self, id: str) -> str:
         """Prepare a volume's directory for use, and return its ownership token.
@@ -41,8 +42,7 @@ class OwnedVolumes(Contents):
         Raises DriverError.
         """
         with reporting_errors(id):
-            if self.ledger.token(SERVER, id) is None:
-                self._remove_if_deleted(id)
+            self.remove_if_deleted(id)
             token = self.ledger.claim(SERVER, id)
             ownership.acquire(self.directory.path_of(id), id, token)
         return token
@@ -65,36 +65,45 @@ class OwnedVolumes(Contents):
 
     def copy(self, copies: Mapping[str, str]) -> None:
         for id in (*copies, *copies.values()):
+            self.remove_if_deleted(id)
             self.require_not_foreign(id)
         tokens = {id: self.ledger.claim(SERVER, id) for id in copies.values()}
         self.directory.copy(copies, tokens)
 
     def remove(self, id: str) -> None:
         self.ledger.delete([id])
-        self._remove_if_deleted(id)
+        self.remove_deleted()
 
     def keep_only(self, ids: Collection[str]) -> None:
         self.ledger.keep_only(ids)
         self.remove_deleted()
 
-    def remove_deleted(self) -> None:
-        """Remove the data of the deleted volumes that no agent has mounted."""
-        for id in self.ledger.deletions(SERVER).keys() - self.ledger.mounted():
-            try:
-                self._remove_if_deleted(id)
-            except DriverError as error:
-                _log.warning("cannot remove the data of a deleted volume: %s", error)
+    def reset(self, ids: Collection[str]) -> list[str]:
+        self.ledger.keep_only(ids)
+        for id in self.ledger.deletions(SERVER):
+            with suppress(OSError):  # The deletion then reports the mount.
+                self.directory.mounts.unmount_own(self.directory.path_of(id))
+        return self.remove_deleted()
 
-    def _remove_if_deleted(self, id: str) -> None:
-        path = self.directory.path_of(id)
-        with self._removing, reporting_errors(id):
-            token = self.ledger.deletions(SERVER).get(id)
-            if token is None or id in self.ledger.mounted():
-                return
-            if not ownership.is_foreign(path, token):
-                self.directory.mounts.unmount_all(path)
-                ownership.release(path, token)
-            self.ledger.confirm_removed(SERVER, {id: token})
+    def remove_deleted(self) -> list[str]:
+        """Remove the data of the deleted volumes, and describe the data that had to be kept."""
+        results = map(self.remove_if_deleted, self.ledger.deletions(SERVER))
+        return [str(kept) for kept in results if kept]
+
+    def remove_if_deleted(self, id: str) -> ownership.Kept | None:
+        if self.ledger.deletion(SERVER, id) is None:  # Do not wait for other volumes' deletions.
+            return None
+        with self._removing:
+            if (token := self.ledger.deletion(SERVER, id)) is None:
+                return None
+            kept = ownership.delete(self.directory.path_of(id), token, self.directory.mounts)
+            if self._logged.pop(id, None) != kept and kept:
+                _log.warning("%s", kept)
+            if kept is None or kept.is_foreign:
+                self.ledger.confirm_removed(SERVER, {id: token})
+            else:
+                self._logged[id] = kept
+            return kept
 
     def _is_foreign(self, id: str) -> bool:
         with reporting_errors(id):
@@ -116,6 +125,11 @@ class OwnedTargets(BindTargets):
         if not target.use.ephemeral:
             self._owned.acquire(target.volume_id)
         return super().publish(target)
+
+    def unpublish(self, target: Target) -> bool:
+        removed = super().unpublish(target)
+        self._owned.remove_if_deleted(target.volume_id)
+        return removed
 
     def grow(self, target: Target) -> None:
         self._owned.require_not_foreign(target.volume_id)

@@ -99,6 +99,20 @@ class OwnershipLedger:
                 (node, id) for node, claims in self._claims.items() for id in claims.keys() - ids
             )
 
+    def claims(self) -> list[tuple[str, str, str]]:
+        """Return the node, volume ID and token of each claim, including deleted volumes."""
+        with self._lock:
+            return [
+                (node, id, claim.token)
+                for node, table in self._claims.items()
+                for id, claim in table.items()
+            ]
+
+    def deletion(self, node: str, id: str) -> str | None:
+        """Return the token of a deleted volume, or None unless it still has data on the node."""
+        claim = self._claims.get(node, {}).get(id)
+        return claim.token if claim is not None and claim.deleted else None
+
     def deletions(self, node: str) -> dict[str, str]:
         """Return the tokens of the deleted volumes that still have data, by ID."""
         with self._lock:
@@ -109,7 +123,10 @@ class OwnershipLedger:
         """Forget deleted volumes whose data is gone."""
         with self._lock:
             ids = self._still_deleted(node, tokens)
-            self.apply(self._unmounted(node, ids) | {(CLAIM, node, id): None for id in ids})
+            changes: LedgerChanges = {(CLAIM, node, id): None for id in ids}
+            for user in self._mounts if node == SERVER else [node]:
+                changes |= self._unmounted(user, ids)
+            self.apply(changes)
 
     def confirm_unmounted(self, node: str, tokens: Mapping[str, str]) -> None:
         """Record that an agent with --shared-volumes has unmounted these deleted volumes.
@@ -132,11 +149,19 @@ class OwnershipLedger:
         mount = self._mounts.get(node, {}).get(path)
         return None if mount is None else mount.volume_id
 
-    def mounted(self, node: str | None = None) -> set[str]:
-        """Return the volumes that may be mounted by a node's agent, or by any agent."""
+    def mounted(self, node: str) -> set[str]:
+        """Return the volumes that may be mounted by a node's agent."""
         with self._lock:
-            tables = self._mounts.values() if node is None else [self._mounts.get(node, {})]
-            return {mount.volume_id for table in tables for mount in table.values()}
+            return {mount.volume_id for mount in self._mounts.get(node, {}).values()}
+
+    def mounts(self) -> list[tuple[str, str, str]]:
+        """Return the node, target path and volume ID of each mount that an agent may have."""
+        with self._lock:
+            return [
+                (node, path, mount.volume_id)
+                for node, table in self._mounts.items()
+                for path, mount in table.items()
+            ]
 
     def records(self) -> LedgerChanges:
         with self._lock:

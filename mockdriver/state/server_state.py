@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 
 from mockdriver.cloud import CallContext, Cloud, CloudSnapshot
 from mockdriver.cloud.errors import quoted
+from mockdriver.cloud.store import Store
 from mockdriver.driver.context import DriverConfig
 from mockdriver.driver.driver import Driver
 from mockdriver.driver.mounts.mount_table import MountRecord, MountsState, MountTables
@@ -137,8 +138,11 @@ class ServerState:
                 self._missed_nodes.discard(node)
                 self._ensure_instance(self.loaded, node)
 
-    def load(self, loaded: LoadedScenario, caller: CallContext) -> None:
-        """Load a scenario, replacing all state and deleting all state snapshots."""
+    def load(self, loaded: LoadedScenario, caller: CallContext) -> list[str]:
+        """Load a scenario, replacing all state and deleting all state snapshots.
+
+        Returns a warning for each volume whose data had to be kept.
+        """
         gone = self._departed_nodes()
         self._require_no_agent_mounts()
         with self._changing, self._driver_stopped(loaded, caller):
@@ -146,25 +150,27 @@ class ServerState:
                 self.cloud.load(loaded.start)
             self.driver.rules.reset()
             self.mounts.restore({}, self.driver.targets)
-            self.driver.contents.keep_only(())
+            kept = self.driver.contents.reset(())
             self.faults.load(loaded.faults)
             self.journal.clear()
             self.runtime.start_clock()
             self._initial = self._snapshot()
             self._snapshots.clear()
             self._rejoin(loaded, gone)
+        return kept
 
-    def reset(self, parts: Collection[str], caller: CallContext) -> None:
+    def reset(self, parts: Collection[str], caller: CallContext) -> list[str]:
         """Reset `parts`, or all parts, to the loaded scenario. Raises InvalidInput.
 
         The mount tables are reset with the cloud. Resetting the clock resumes it if it is stopped,
-        but never moves it backwards.
+        but never moves it backwards. Returns a warning for each volume whose data had to be kept.
         """
         for index, part in enumerate(parts):
             if part not in PARTS:
                 raise InvalidInput(("parts", index), unknown_name_error("part", part, PARTS))
         selected = frozenset(parts or PARTS)
         gone: Collection[str] = ()
+        kept: list[str] = []
         if "cloud" in selected:
             gone = self._departed_nodes()
             self._require_no_agent_mounts()
@@ -172,14 +178,14 @@ class ServerState:
             if "driver" in selected:
                 stack.enter_context(self._driver_stopped(self.loaded, caller))
             if "cloud" in selected:  # This comes first, because writing the state file can fail.
-                self.restore_cloud(self._initial.cloud, self._initial.mounts, gone)
-                self.driver.contents.keep_only(())
+                kept = self._restore_cloud(self._initial, gone, keep=())
             if "faults" in selected:
                 self.faults.restore(self._initial.faults)
             if "journal" in selected:
                 self.journal.clear()
             if "clock" in selected:
                 self.runtime.start_clock()
+        return kept
 
     def save(self, name: str) -> StateSnapshot:
         """Save the current state as a named snapshot. Raises TooManySnapshots."""
@@ -201,7 +207,9 @@ class ServerState:
             gone = self._departed_nodes()
             self._require_no_agent_mounts()
             with self._driver_stopped(self.loaded, caller):
-                self.restore_cloud(snapshot.cloud, snapshot.mounts, gone)
+                # An ID can since have been reused, so compare positions, which never are.
+                same = self.cloud.inspect(_with_data) & _with_data(snapshot.cloud.store)
+                self._restore_cloud(snapshot, gone, keep={id for id, _, _ in same})
                 self.agents.mark_deleted_since(snapshot.data_locations)
                 self.faults.restore(snapshot.faults)
                 self.journal.clear()
@@ -222,20 +230,27 @@ class ServerState:
             self._find_snapshot(name)
             del self._snapshots[name]
 
-    def restore_cloud(
-        self, cloud: CloudSnapshot, mounts: MountsState, gone: Collection[str] = ()
-    ) -> None:
-        """Replace the cloud and the mount tables.
+    def _restore_cloud(
+        self, snapshot: StateSnapshot, gone: Collection[str], keep: Collection[str]
+    ) -> list[str]:
+        """Replace the cloud and the mount tables, and remove the data of all IDs not in `keep`.
 
         Recreates the instance of each node that was passed to `join`, unless it is in `gone`.
+        Returns a warning for each volume whose data had to be kept.
         """
         with self.driver.origins.discarding():
-            self.cloud.restore(cloud)
+            self.cloud.restore(snapshot.cloud)
         self.driver.rules.reset()
         self._rejoin(self.loaded, gone)
-        local = {node: table for node, table in mounts.items() if node not in self.agents.nodes}
-        self.mounts.restore(local, self.driver.targets, self.driver.size_of)
-        self.remove_orphaned_data()
+        targets, remote = self.driver.targets, self.agents.nodes
+        # Remove the old data and its targets first, so that no restored target shows that data.
+        for record in self.mounts.records():
+            if record.volume_id not in keep and not self.mounts.is_inline(record):
+                self.mounts.forget(record, targets)
+        kept = self.driver.contents.reset(keep)
+        local = {node: table for node, table in snapshot.mounts.items() if node not in remote}
+        self.mounts.restore(local, targets, self.driver.size_of)
+        return kept
 
     def remove_orphaned_data(self) -> None:
         """Remove the data of disks and snapshots that no longer exist in the cloud."""
@@ -350,3 +365,12 @@ class ServerState:
             self.driver = driver
             for switch in self._switch_callbacks:
                 switch(self.driver, self.loaded)
+
+
+def _with_data(store: Store) -> set[tuple[str, str, int]]:
+    """Return the ID, kind and table position of each disk and disk snapshot."""
+    return {
+        (item.id, table.kind, position)
+        for table in (store.disks, store.snapshots)
+        for position, item in table.items()
+    }

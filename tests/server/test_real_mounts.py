@@ -122,6 +122,7 @@ def test_slow_mount_delays_neither_the_controller_nor_other_nodes(tmp_path):
         ("deleted.db", "--state deleted.db", False, True),
         ("", "", False, True),
         ("", "--state a.db", True, True),
+        ("", "--state a.db --reset-state", True, True),
         ("a.db", "--state a.db", True, True),
         ("a.db", "--state a.db --reset-state", True, False),
     ],
@@ -143,8 +144,8 @@ def test_startup_deletes_volume_data_only_on_request(tmp_path, owner, flags, sta
             assert server.exit_code() == (1 if "--metrics" in flags else 2)
     assert (volumes / "vol-1/files").exists() == keeps
     assert (volumes / "notes/mine").exists()
-    expected_owner = "a.db" if starts and flags else owner
-    assert (volumes / ".mockdriver").read_text() == resolved(expected_owner)
+    # A directory without an owner gets none, because its volume may belong to an agent.
+    assert (volumes / ".mockdriver").read_text() == resolved(owner)
 
 
 @pytest.mark.parametrize("state", [(), ("--state", "new.db")])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import os
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
@@ -9,7 +10,14 @@ from contextlib import ExitStack, contextmanager, suppress
 from csi_spec import csi_pb2
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.errors import DriverError, InvalidField
-from mockdriver.driver.mounts import file_systems, loop_devices, mount_api, mount_options
+from mockdriver.driver.mounts import (
+    file_systems,
+    loop_devices,
+    mount_api,
+    mount_options,
+    mount_records,
+    ownership,
+)
 from mockdriver.driver.mounts.directory_targets import DirectoryTargets, parse_group_id, real_path
 from mockdriver.driver.mounts.file_tree import grant_group_access
 from mockdriver.driver.mounts.safe_path import PathEntry, closing, opened
@@ -20,9 +28,10 @@ from mockdriver.driver.mounts.volume_data import (
     INLINE_SUFFIX,
     VolumeData,
     check_fs_type,
-    remove,
 )
 from mockdriver.driver.mounts.volume_mounts import VolumeMounts, reporting_errors
+
+_log = logging.getLogger("mockdriver.driver")
 
 
 class BindTargets(DirectoryTargets):
@@ -43,9 +52,13 @@ class BindTargets(DirectoryTargets):
 
     def publish(self, target: Target) -> Identity | None:
         if self.is_published(target):
+            with suppress(OSError):  # An earlier release may have mounted it without a record.
+                self._record(target)
             return target.identity
         try:
             with self._mounted(target) as (mount, attributes), ExitStack() as undo:
+                undo.callback(self._forget, target)
+                self._record(target)
                 identity = super().publish(
                     target._replace(use=VolumeAccess(b"", 0, block=target.use.block))
                 )
@@ -54,13 +67,17 @@ class BindTargets(DirectoryTargets):
                 self._attach(target, mount, attributes)
                 undo.pop_all()
         except DriverError:
-            if target.use.ephemeral:
-                # Remove the new inline volume's data directory. If an earlier call created the
-                # volume, the directory is not empty, so rmdir fails and the data is kept.
-                with suppress(OSError):
-                    self._data(target).directory.rmdir()
+            # If an earlier call created the inline volume, it has data, which is kept.
+            if target.use.ephemeral and self._data(target).kind is None:
+                self._delete_inline(target)
             raise
         return identity
+
+    def _record(self, target: Target) -> None:
+        mount_records.add(self._data(target).directory, self._volumes.node, real_path(target))
+
+    def _forget(self, target: Target) -> None:
+        self._volumes.forget(real_path(target), self._data(target).directory)
 
     def _attach(self, target: Target, mount: int, attributes: int) -> None:
         path, access = real_path(target), target.use
@@ -85,10 +102,13 @@ class BindTargets(DirectoryTargets):
         unmounted = self._volumes.unmount(real_path(target), directory)
         removed = super().unpublish(target)
         if directory.suffix == INLINE_SUFFIX:
-            with reporting_errors(target.volume_id):
-                if not self._volumes.mounts_of(directory):
-                    remove(directory)
+            self._delete_inline(target)
         return removed or unmounted
+
+    def _delete_inline(self, target: Target) -> None:
+        """Delete an inline volume's data. It has no token, because the cloud does not know it."""
+        if kept := ownership.delete(self._data(target).directory, ownership.LEGACY, self._volumes):
+            _log.warning("%s", kept)
 
     def usage(self, target: Target) -> list[Amount]:
         volume = self._data(target)

@@ -35,6 +35,14 @@ class Contents:
     def keep_only(self, ids: Collection[str]) -> None:
         """Remove the data of every disk and snapshot that is not in `ids`."""
 
+    def reset(self, ids: Collection[str]) -> list[str]:
+        """Like `keep_only`, but first unmount this server's own mounts of the data to remove.
+
+        Returns a warning for each volume whose data had to be kept.
+        """
+        self.keep_only(ids)
+        return []
+
     def image(self, id: str) -> Path | None:
         """Return the image file of a block volume or file system, if there is one."""
         return None

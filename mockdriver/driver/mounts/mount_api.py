@@ -14,7 +14,7 @@ import os
 import re
 import struct
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -132,14 +132,29 @@ def unmount(directory: int, name: bytes, *, in_use: bool = False) -> None:
     _checked(_libc.umount2(path, flags))
 
 
-def mounts() -> list[Mount]:
-    """Return the kernel's mount table."""
-    table = Path("/proc/self/mountinfo").read_bytes().splitlines()
+def mounts(process: str = "self") -> list[Mount]:
+    """Return the kernel's mount table, as a process sees it."""
+    table = Path(f"/proc/{process}/mountinfo").read_bytes().splitlines()
     fields = [list(map(_unescaped, line.split(b" "))) for line in table]
     return [
         Mount(id, device, Path(root), point, options)
         for id, _, device, root, point, *_, options in fields
     ]
+
+
+def visible_mounts() -> list[Mount]:
+    """Return the mounts of every process in /proc, including those in other mount namespaces."""
+    tables: dict[object, list[Mount]] = {}
+    others = (path for path in Path("/proc").iterdir() if path.name.isdigit())
+    for process in (Path("/proc/self"), *others):
+        try:
+            key: object = (process / "ns/mnt").readlink(), (process / "root").readlink()
+        except OSError:  # These links need permission to trace the process. The table does not.
+            key = process
+        if key not in tables:
+            with suppress(OSError):  # The process has exited.
+                tables[key] = mounts(process.name)
+    return [mount for table in tables.values() for mount in table]
 
 
 def mount_at(directory: int, name: bytes) -> str | None:

@@ -3,21 +3,37 @@
 The controller issues a random token for each pair of a volume and a volumes directory
 (`--volumes-dir`). The server or agent that stores the volume writes this token to a file next to
 the data. It later uses or deletes the data only if the stored token matches.
+
+`delete` is the only function that deletes the data of a volume or snapshot.
 """
 
 from __future__ import annotations
 
 import os
 from pathlib import Path
+from typing import NamedTuple
 
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.errors import NotUsable
-from mockdriver.driver.mounts.volume_data import discard, remove
+from mockdriver.driver.mounts import mount_records
+from mockdriver.driver.mounts.volume_data import discard, locked, remove
+from mockdriver.driver.mounts.volume_mounts import VolumeMounts, describe_error
 
 TOKEN_FILE = "owner"  # noqa: S105
 
 LEGACY = ""
 """The token for volumes that predate ownership tokens. It matches a directory that has no token."""
+
+
+class Kept(NamedTuple):
+    """Data that `delete` refused to delete. If it `is_foreign`, a retry cannot succeed."""
+
+    directory: Path
+    reason: str
+    is_foreign: bool = False
+
+    def __str__(self) -> str:
+        return f"keeping {self.directory}: {self.reason}"
 
 
 def stored_token(directory: Path) -> str | None:
@@ -28,6 +44,8 @@ def stored_token(directory: Path) -> str | None:
 
 
 def store_token(directory: Path, token: str) -> None:
+    if token != LEGACY:  # The volume is new, so it has no unrecorded mounts.
+        mount_records.enable(directory)
     with (directory / TOKEN_FILE).open("w", encoding="ascii") as file:
         file.write(token)
         file.flush()
@@ -65,19 +83,31 @@ def acquire(directory: Path, id: str, token: str) -> None:
         store_token(directory, token)
 
 
-def release(directory: Path, token: str) -> None:
-    """Remove a volume's directory, unless another volume owns it.
+def delete(directory: Path, token: str | None, mounts: VolumeMounts) -> Kept | None:
+    """Delete a volume's directory, or return why it was kept.
 
-    The token file is removed last, so that an interrupted removal can be retried.
+    The token must match, and the volume must have no mount that is recorded next to the data or
+    visible to this process. The state file is not consulted about mounts, because it can be stale.
     """
-    if not is_foreign(directory, token):
-        for path in _data_in(directory):
-            discard(path)
-        remove(directory)
+    try:
+        if is_foreign(directory, token):
+            return Kept(directory, "it holds the data of another volume", is_foreign=True)
+        if directory.exists():
+            with locked(directory):
+                if reason := mounts.describe_use(directory):
+                    return Kept(directory, reason)
+                # Remove the token last, so that an interrupted deletion can be retried.
+                for path in (*_data_in(directory), directory / mount_records.DIRECTORY):
+                    discard(path)
+                remove(directory)
+    except OSError as error:
+        return Kept(directory, describe_error(error))
+    return None
 
 
 def _data_in(directory: Path) -> list[Path]:
+    metadata = TOKEN_FILE, mount_records.DIRECTORY
     try:
-        return [path for path in directory.iterdir() if path.name != TOKEN_FILE]
+        return [path for path in directory.iterdir() if path.name not in metadata]
     except FileNotFoundError:
         return []

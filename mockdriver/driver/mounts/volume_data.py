@@ -3,6 +3,8 @@
 * `files`, an ordinary directory
 * `block`, the image of a block volume, next to its loop device nodes (`loop3`, `readonly3`)
 * `ext4` or `xfs`, the image of a file system
+
+The directory also has an ownership token (ownership.py) and mount records (mount_records.py).
 """
 
 from __future__ import annotations
@@ -101,7 +103,7 @@ class VolumeData:
         """
         self.directory.mkdir(mode=0o700, exist_ok=True)
         with (
-            _locked(self.directory),
+            locked(self.directory),
             self._prepared(kind, size_bytes) as path,
             ExitStack() as stack,
         ):
@@ -120,7 +122,7 @@ class VolumeData:
     def grow(self, size_bytes: int) -> None:
         """Grow the image, its loop devices and its file system to the disk's new size."""
         if self.image is not None:
-            with _locked(self.directory):
+            with locked(self.directory):
                 _grow(self.image, size_bytes)
 
     @contextmanager
@@ -190,7 +192,7 @@ class VolumeData:
         """Lock the data for copying. Flush a block device, or freeze a mounted file system."""
         with ExitStack() as stack:
             if self.directory.exists():
-                stack.enter_context(_locked(self.directory))
+                stack.enter_context(locked(self.directory))
                 image = self.image
                 if self.kind == BLOCK:
                     loop_devices.flush(self.directory / BLOCK)
@@ -265,8 +267,8 @@ def _opened(directory: Path) -> AbstractContextManager[int]:
 
 
 @contextmanager
-def _locked(directory: Path) -> Iterator[None]:
-    """Lock a volume's directory, to serialize preparing, copying and growing its data."""
+def locked(directory: Path) -> Iterator[None]:
+    """Lock a volume's directory, to serialize mounting, copying, growing and deleting its data."""
     with _opened(directory) as fd:
         fcntl.flock(fd, fcntl.LOCK_EX)
         yield

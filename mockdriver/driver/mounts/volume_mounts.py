@@ -10,13 +10,19 @@ import errno
 import logging
 import os
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.errors import InvalidField, NotUsable, OutOfSpace, PathInTheWay
-from mockdriver.driver.mounts import file_systems, loop_devices, mount_api, mount_options
+from mockdriver.driver.mounts import (
+    file_systems,
+    loop_devices,
+    mount_api,
+    mount_options,
+    mount_records,
+)
 from mockdriver.driver.mounts.safe_path import PathEntry, opened
 from mockdriver.driver.mounts.volume_data import BLOCK, INLINE_SUFFIX, VolumeData, directory_name
 
@@ -30,7 +36,9 @@ class CannotMount(ValueError):
 class VolumeMounts:
     """The mounts of the volumes in one directory. Several nodes can share that directory."""
 
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, node: str = "") -> None:
+        """`node` is the name of an agent's node. It is empty for a server."""
+        self.node = node
         self._directory = directory
         self._device, self._root = mount_api.locate_in_file_system(directory)
         self.open_devices: dict[str, int] = {}
@@ -41,6 +49,11 @@ class VolumeMounts:
         """
         for path in volume_directories(directory):
             self._reopen_devices(path)
+            # An agent of an earlier release recorded no mounts. A server cannot assume that a mount
+            # is its own, so it records only those in its mount table, when it restores them.
+            for mount in self.mounts_of(path).values() if node else ():
+                with suppress(OSError):
+                    mount_records.add(path, node, mount.point)
         try:
             loop_devices.require()
         except OSError as error:
@@ -76,41 +89,65 @@ class VolumeMounts:
         # there, and its loop device must stay open.
         if unmounted or path not in {mount.point for mount in mount_api.mounts()}:
             self.release_device(path)
+        self.forget(path, directory)
         return unmounted
+
+    def forget(self, path: str, directory: Path) -> None:
+        """Remove this node's record of a volume's mount at a path."""
+        mount_records.remove(directory, lambda item: (item.node, item.path) == (self.node, path))
 
     def release_device(self, path: str) -> None:
         if path in self.open_devices:
             os.close(self.open_devices.pop(path))
 
-    def mounts_of(self, directory: Path) -> dict[str | None, mount_api.Mount]:
-        """Return the mounts of the volume that is stored in `directory`, by mount ID."""
+    def mounts_of(
+        self, directory: Path, among: Iterable[mount_api.Mount] | None = None
+    ) -> dict[str | None, mount_api.Mount]:
+        """Return the mounts of the volume that is stored in `directory`, by mount ID.
+
+        By default, only this process's mount namespace is searched.
+        """
         volume, loops = VolumeData(directory), list[str]()
         if volume.kind in file_systems.KINDS:
             loops = [f"7:{number}" for number in loop_devices.numbers(directory / volume.kind)]
         return {
             mount.id: mount
-            for mount in mount_api.mounts()
+            for mount in (mount_api.mounts() if among is None else among)
             if mount.device in loops
             or (mount.device == self._device and self._root / directory.name in mount.root.parents)
         }
 
-    def is_in_use(self, directory: Path) -> bool:
-        """Return whether a volume is mounted in this mount namespace, or has a loop device."""
-        if self.mounts_of(directory):
-            return True
-        image = VolumeData(directory).image
-        return image is not None and bool(loop_devices.numbers(image))
+    def describe_use(self, directory: Path) -> str | None:
+        """Return why a volume may still be mounted, or None if it is not. Lock the volume first."""
+        volume = VolumeData(directory)
+        if volume.kind is None:
+            return None
+        for mount in self.mounts_of(directory, mount_api.visible_mounts()).values():
+            return f"it is still mounted at {mount.point}"
+        for file, record in mount_records.unverifiable(directory, self.node).items():
+            user = f"node {quoted(record.node)}" if record.node else "a server"
+            return f"{user} may still have it mounted at {record.path}; if not, remove {file}"
+        self.release_unmounted_devices(directory)
+        for number in loop_devices.numbers(volume.image) if volume.image else ():
+            return f"it is still in use as /dev/loop{number}"
+        return None
 
-    def release_unmounted_devices(self) -> None:
-        """Close the loop devices of block targets that someone else has unmounted."""
-        for path in self.open_devices.keys() - {mount.point for mount in mount_api.mounts()}:
-            self.release_device(path)
+    def release_unmounted_devices(self, directory: Path) -> None:
+        """Close a volume's loop devices for the block targets that someone else has unmounted."""
+        if VolumeData(directory).kind == BLOCK:
+            numbers = loop_devices.numbers(directory / BLOCK)
+            points = {mount.point for mount in self.mounts_of(directory).values()}
+            for path, device in list(self.open_devices.items()):
+                with suppress(OSError):  # Another volume's device was closed concurrently.
+                    if path not in points and os.minor(os.fstat(device).st_rdev) in numbers:
+                        self.release_device(path)
 
-    def unmount_all(self, directory: Path) -> None:
-        """Unmount every target of a volume, even those in use."""
-        for mount in self.mounts_of(directory).values():
-            with suppress(PathInTheWay, InvalidField):
-                self.unmount(mount.point, directory, in_use=True)
+    def unmount_own(self, directory: Path) -> None:
+        """Unmount the targets at which this node recorded a volume, even those in use."""
+        for record in mount_records.read(directory).values():
+            if record.node == self.node:
+                with suppress(PathInTheWay, InvalidField):
+                    self.unmount(record.path, directory, in_use=True)
 
     def _reopen_devices(self, directory: Path) -> None:
         """Hold the loop devices of the block targets that an earlier process left mounted."""

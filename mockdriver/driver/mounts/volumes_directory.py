@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 import fcntl
-import logging
 import os
 import stat
 import tempfile
 from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
 from pathlib import Path
 
 from csi_spec import csi_pb2
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.errors import InvalidField, NotUsable
-from mockdriver.driver.mounts import file_systems
-from mockdriver.driver.mounts.contents import Contents
+from mockdriver.driver.mounts import file_systems, mount_records
 from mockdriver.driver.mounts.copying import copy_all
 from mockdriver.driver.mounts.ownership import TOKEN_FILE
 from mockdriver.driver.mounts.removal import MOVED_PREFIX
@@ -29,7 +28,6 @@ from mockdriver.driver.mounts.volume_data import (
 from mockdriver.driver.mounts.volume_mounts import (
     CannotMount,
     VolumeMounts,
-    describe_error,
     reporting_errors,
     require_mounts,
     volume_directories,
@@ -39,19 +37,17 @@ from mockdriver.driver.mounts.volume_mounts import (
 # path of a state file (see mockdriver/state/volume_ownership.py).
 _CLAIM = ".mockdriver"
 
-_log = logging.getLogger("mockdriver.driver")
 
+class VolumesDirectory:
+    """Keeps one subdirectory for each disk and snapshot. `ownership.delete` deletes them."""
 
-class VolumesDirectory(Contents):
-    """Keeps one subdirectory for each disk and snapshot."""
-
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, node: str = "") -> None:
         """Claim the directory and recover an earlier process's mounts. Raises CannotMount."""
         require_mounts()
         directory = directory.absolute()
         self._lock = _claim(directory)
         self.path = directory
-        self.mounts = VolumeMounts(directory)
+        self.mounts = VolumeMounts(directory, node)
         for path in volume_directories(directory):
             if image := VolumeData(path).image:
                 file_systems.thaw(image)
@@ -89,35 +85,27 @@ class VolumesDirectory(Contents):
                 {self.path_of(id): token for id, token in (tokens or {}).items()},
             )
 
-    def remove(self, id: str) -> None:
-        with reporting_errors(id):
-            self._remove(self.path_of(id))
-
     def image(self, id: str) -> Path | None:
         return self.mounts.data(id).image
 
-    def keep_only(self, ids: Collection[str]) -> None:
-        for directory in self.others(ids):
-            self.discard(directory)
-
-    def others(self, ids: Collection[str]) -> list[Path]:
-        """Return the directories of volumes not in `ids`, ignoring those that a user created."""
-        names = set(map(directory_name, ids))
+    def volumes(self) -> list[Path]:
+        """Return the directories of disks and snapshots, ignoring those that a user created."""
         paths = volume_directories(self.path)
-        return [path for path in paths if path.name not in names and _is_volume(path)]
+        return [path for path in paths if "." not in path.name and _is_volume(path)]
 
     def move_to_orphaned(self, directories: Collection[Path]) -> Path:
-        """Unmount volumes and move them to a new subdirectory that only the user removes."""
+        """Move volumes to a new subdirectory that only the user removes."""
         destination = Path(tempfile.mkdtemp(prefix="orphaned.", dir=self.path))
         for directory in directories:
-            self.mounts.unmount_all(directory)
             directory.rename(destination / directory.name)
         return destination
 
     def remove_partial_copies(self) -> None:
-        for directory in self.others(()):
-            if directory.name.startswith("."):
-                self.discard(directory)
+        """Remove the interrupted copies, which never became a volume or snapshot."""
+        for directory in volume_directories(self.path):
+            with suppress(OSError):
+                if directory.name.startswith(".") and _is_volume(directory):
+                    remove(directory)
 
     def owner(self) -> str:
         return os.fsdecode((self.path / _CLAIM).read_bytes())
@@ -131,25 +119,8 @@ class VolumesDirectory(Contents):
         if not self.owner() and len(_entries(self.path)) == 1:
             (self.path / _CLAIM).unlink()
 
-    def discard(self, directory: Path) -> None:
-        """Unmount and remove a volume directory. A failure is only logged."""
-        try:
-            self._remove(directory)
-        except OSError as error:
-            _log.warning(
-                "cannot remove the volume data in %s: %s", directory, describe_error(error)
-            )
-
     def path_of(self, id: str) -> Path:
         return self.path / directory_name(id)
-
-    def _remove(self, directory: Path) -> None:
-        """Unmount a volume, then remove its data.
-
-        The order matters, because the volume's mounts cannot be identified once the data is gone.
-        """
-        self.mounts.unmount_all(directory)
-        remove(directory)
 
 
 def _is_volume(directory: Path) -> bool:
@@ -157,7 +128,7 @@ def _is_volume(directory: Path) -> bool:
     kinds = (FILES, BLOCK, *file_systems.KINDS)
     return all(
         item.name.lstrip(".") in kinds
-        or item.name == TOKEN_FILE
+        or item.name in (TOKEN_FILE, mount_records.DIRECTORY)
         or item.name.startswith(MOVED_PREFIX)
         or item.is_block_device()
         for item in directory.iterdir()

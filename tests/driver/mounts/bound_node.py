@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from csi_spec import csi_pb2
+from mockdriver.driver.mounts import ownership
 from mockdriver.driver.mounts.bind_targets import BindTargets
 from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
 from tests.cloud.small_region import SmallRegion
@@ -40,6 +41,13 @@ def private_mount_namespace() -> Iterator[None]:
     assert restored, os.strerror(ctypes.get_errno())
 
 
+class TokenlessVolumes(VolumesDirectory):
+    """Stores data without ownership tokens, so that a restart needs no state."""
+
+    def remove(self, id: str) -> None:
+        ownership.delete(self.path_of(id), ownership.LEGACY, self.mounts)
+
+
 class BoundNode(SmallNode):
     """The nodes `i-1` and `i-2`, which store their volumes in the `volumes` subdirectory."""
 
@@ -49,7 +57,7 @@ class BoundNode(SmallNode):
             region = SmallRegion()
             region.add_instance("i-1", slots=9)
             region.add_instance("i-2", slots=9)
-        self.contents = VolumesDirectory(directory / "volumes")
+        self.contents = TokenlessVolumes(directory / "volumes")
         self.targets = BindTargets(self.contents.mounts)
         driver = SmallDriver(region, targets=self.targets, contents=self.contents)
         super().__init__(directory, driver=driver, with_volume=first)

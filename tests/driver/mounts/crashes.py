@@ -21,8 +21,7 @@ from types import FrameType
 from mockdriver.driver.mounts import loop_devices
 from mockdriver.driver.mounts.bind_targets import BindTargets
 from mockdriver.driver.mounts.targets import Target, VolumeAccess
-from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
-from tests.driver.mounts.bound_node import capability_for, private_mount_namespace
+from tests.driver.mounts.bound_node import TokenlessVolumes, capability_for, private_mount_namespace
 
 MUTATING_CALLS = {
     *("mkdir", "rmdir", "rename", "unlink", "mknod", "truncate", "ftruncate", "ioctl", "flock"),
@@ -64,7 +63,7 @@ def main(directory: Path, kind: str) -> None:
     file = target if kind == "block" else target / "file"
 
     def cycle() -> None:
-        contents = VolumesDirectory(volumes)
+        contents = TokenlessVolumes(volumes)
         targets = BindTargets(contents.mounts)
         targets.publish(Target(str(target), "vol", use, 2**30))
         file.write_bytes(b"hello")
@@ -73,14 +72,16 @@ def main(directory: Path, kind: str) -> None:
         contents.remove("vol")
 
     def recover() -> None:
-        contents = VolumesDirectory(volumes)
+        contents = TokenlessVolumes(volumes)
         targets = BindTargets(contents.mounts)
         targets.publish(Target(str(target), "vol", use, 2**30))
         if kind != "block":
             file.write_bytes(b"again")
         contents.copy({"vol": "snap-2"})
         assert targets.unpublish(Target(str(target), "vol"))
-        contents.keep_only(())
+        contents.remove_partial_copies()
+        for id in ("vol", "snap", "snap-2"):
+            contents.remove(id)
 
     for step in count(1):
 

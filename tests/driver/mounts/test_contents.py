@@ -20,6 +20,7 @@ from tests.driver.mounts.bound_node import (
     write,
 )
 from tests.driver.small_driver import GIB, assert_ok
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.mounts
 
@@ -222,20 +223,22 @@ def test_block_volumes_have_an_image_and_directory_volumes_do_not(node: BoundNod
 
 
 @every_kind
-def test_removing_a_mounted_volume_unmounts_it(kind: str, node: BoundNode) -> None:
-    with mount_volume(node, kind).open("r+b" if kind == "block" else "wb"):
-        node.contents.remove("vol-1")
-        node.contents.remove("vol-1")
-        assert node.mounts() == []
+def test_mounted_volume_is_removed_only_after_it_is_unpublished(kind: str, node: BoundNode) -> None:
+    file = mount_volume(node, kind)
+    write(file, "hello")
+    node.contents.remove("vol-1")
+    assert read(file) == "hello"
+
     assert_ok(node.unpublish("vol-1", node.pods / "vol-1"))
-    assert list(node.pods.iterdir()) == []
+    wait_until(
+        lambda: node.contents.remove("vol-1") or not node.contents.volumes(), "the data is removed"
+    )
 
 
-def test_cleanup_removes_unlisted_volumes_and_partial_copies(node: BoundNode) -> None:
-    for volume in ("vol-1", "vol-2"):
-        write(mount_volume(node, "directory", volume), "hello")
+def test_cleanup_removes_only_partial_copies(node: BoundNode) -> None:
+    write(mount_volume(node, "directory", "vol-2"), "hello")
     (node.directory / "volumes" / ".vol-3").mkdir()  # An interrupted copy.
-    node.contents.keep_only(["vol-2"])
+    node.contents.remove_partial_copies()
     assert {path.name for path in (node.directory / "volumes").iterdir()} == {
         ".mockdriver",
         "vol-2",

@@ -115,7 +115,7 @@ def test_inline_data_survives_a_restart_and_is_deleted_by_unpublish(tmp_path, ki
         assert_ok(publish_inline(node, volume_capability=capability_for(kind)))
         write(node.target / "file", "hello")
         node = node.restarted()
-        node.contents.keep_only(())
+        assert node.contents.volumes() == []
         assert read(node.target / "file") == "hello"
         assert node.stats("csi-abc").ok
         assert_ok(node.unpublish("csi-abc"))

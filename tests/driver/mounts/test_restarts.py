@@ -125,8 +125,7 @@ def test_volumes_directory_with_unrelated_files_is_rejected_and_left_unchanged(
 def test_volumes_directory_with_only_lost_and_found_is_accepted(tmp_path: Path) -> None:
     (tmp_path / "volumes" / "lost+found").mkdir(parents=True)
     node = BoundNode(tmp_path)
-    node.contents.keep_only(())
-    assert (tmp_path / "volumes" / "lost+found").is_dir()
+    assert node.contents.volumes() == []
     node.close()
 
 
