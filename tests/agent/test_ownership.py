@@ -90,7 +90,9 @@ def test_mounted_data_survives_a_reboot_a_reset_and_a_restart(cluster, tmp_path,
     write(file, "hello")
 
     cluster.control.cloud.RebootInstance(id="a")
-    cluster.control.state.Reset()
+    (warning,) = cluster.control.state.Reset().warnings
+    assert volume in warning
+    assert f"mounted at {file.parent}" in warning
     kill(cluster.server)
     cluster.start(*flags)
     wait_until(lambda: "is still mounted" in node.server.log(), "the agent postpones the deletion")
