@@ -98,6 +98,15 @@ def test_deleted_volume_keeps_its_data_until_it_is_unpublished(directory, tmp_pa
     assert directory.volumes() == []
 
 
+@pytest.mark.parametrize("kind", ["directory", "ext4", "block"])
+def test_reset_unmounts_and_frees_the_volumes_of_the_server(directory, tmp_path, kind):
+    server = new_server(directory)
+    access = VolumeAccess(capability_for(kind).SerializeToString(), 1, block=kind == "block")
+    OwnedTargets(server).publish(Target(str(tmp_path / "target"), "reset", access, 2**20))
+
+    assert server.reset(()) == directory.volumes() == []
+
+
 @pytest.mark.parametrize("before_upgrade", [False, True])
 def test_mount_of_an_earlier_agent_survives_reset_state(directory, before_upgrade):
     volume, server = stored(directory, "token"), new_server(directory)

@@ -18,7 +18,7 @@ from mockdriver.state.ownership_ledger import OwnershipLedger
 from mockdriver.state.state_file import StateFile
 from tests.agent.cluster import kill
 from tests.agent.test_volume_data import NOT_FORKED, bind, local_agent, mounted_file
-from tests.driver.mounts.bound_node import private_mount_namespace, read, write
+from tests.driver.mounts.bound_node import capability_for, private_mount_namespace, read, write
 from tests.waiting import wait_until
 
 pytestmark = [pytest.mark.mounts, pytest.mark.slow]
@@ -99,6 +99,21 @@ def test_mounted_data_survives_a_reboot_a_reset_and_a_restart(cluster, tmp_path,
     assert read(file) == "hello"
 
     subprocess.run(["umount", file.parent], check=True)
+    wait_until(lambda: not (tmp_path / "a" / volume).exists(), "the data is removed")
+
+
+@pytest.mark.parametrize("kind", ["ext4", "block"])
+def test_shared_image_is_freed_after_its_target_is_unmounted_by_hand(cluster, tmp_path, kind):
+    cluster.start(*bind(tmp_path / "a"))
+    node = cluster.agent("a", *bind(tmp_path / "a"), "--shared-volumes", variables=NOT_FORKED)
+    volume = cluster.create("pvc", capability_for(kind))
+    file = mounted_file(node, volume, kind)
+    write(file, "hello")
+
+    cluster.control.cloud.RemoveDisk(id=volume, force=True)
+    assert read(file) == "hello"
+
+    subprocess.run(["umount", node.target(volume)], check=True)
     wait_until(lambda: not (tmp_path / "a" / volume).exists(), "the data is removed")
 
 

@@ -174,7 +174,14 @@ class Machine:
     def start_server(self, owner, *, resets):
         """Start a server with an empty state on the directory, unless it is refused."""
         owned = OwnedVolumes(self.runtime, self.directory, AgentRegistry(self.runtime).ledger)
-        claim = VolumeClaim(owned, owner, (), resets=resets, has_agents=self.mode == "shared")
+        claim = VolumeClaim(
+            owned,
+            owner,
+            (),
+            resets=resets,
+            is_default=self.mode == "agent" and owner == TEMPORARY,
+            has_agents=self.mode == "shared",
+        )
         claim.check()
         claim.acquire()
         return owned.ledger.records()
