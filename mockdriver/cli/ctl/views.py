@@ -431,6 +431,7 @@ _VIEWS: Mapping[str, Callable[[Any], None]] = {
     "ChangeInstance": _instance,
     "CheckFaults": lambda response: None,
     "Detach": _detached,
+    "Reset": lambda response: _hint("done"),
     "ExpectCalls": _expectation,
     "ExpectNoLeaks": _leaks,
     "VerifyRules": _rules,
