@@ -32,7 +32,6 @@ class Storage:
         path, contents = config.state_path, state.driver.contents
         if isinstance(contents, OwnedVolumes):
             on_failure.callback(contents.directory.abandon)
-        _require_distinct_files(config)
         if path is not None:
             with option_errors("--state", StateFileError):
                 self._persister = StatePersister(path, state, reset=config.resets_state)
@@ -87,22 +86,3 @@ def remove_new_directories(config: ServerConfig, on_failure: ExitStack) -> None:
 def _remove_if_empty(path: Path) -> None:
     with suppress(OSError):
         path.rmdir()
-
-
-def _require_distinct_files(config: ServerConfig) -> None:
-    options_by_path = {}
-    if config.scenario and os.path.lexists(config.scenario):
-        options_by_path[os.path.realpath(config.scenario)] = "--scenario"
-    for option, path in (
-        ("--state", config.state_path),
-        ("--journal", config.journal_path),
-        ("--ready-file", config.ready_file),
-    ):
-        if (
-            path
-            and (other_option := options_by_path.setdefault(os.path.realpath(path), option))
-            != option
-        ):
-            raise OptionError(
-                option, f"{path} is already used for {other_option}; choose another path"
-            )
