@@ -59,6 +59,8 @@ class Call:
         self.response: dict[str, Any] = normalize_struct(MessageToDict(call.response))
         self.code = call.code
         """The name of the status code, or "RUNNING" while the call is in flight."""
+        self.timed_out = call.timed_out
+        """Whether the client saw DEADLINE_EXCEEDED instead of `code`."""
         self.message = call.message
         self.faults = tuple(call.faults)
         """The names of the faults that acted."""
@@ -85,6 +87,8 @@ class Call:
             result = f"OK {_json(self.response)}" if self.response else "OK"
         else:
             result = f"{self.code} {self.message}"
+        if self.timed_out:
+            result += "  [client timed out]"
         elapsed = "" if self.code == "RUNNING" else f"  [{self.duration_seconds * 1000:.1f} ms]"
         faults = f"  [faults: {', '.join(self.faults)}]" if self.faults else ""
         notes = "".join(f"  [spec violation: {note}]" for note in self.notes)

@@ -12,12 +12,15 @@ from typing import Any
 
 from mockdriver.cloud import Disk, DiskSnapshot
 from mockdriver.cloud.store import Store
+from mockdriver.control.messages import to_dict
 from mockdriver.control.selectors import selectors
+from mockdriver.control.v1 import journal_pb2
 from mockdriver.driver import new_volumes, snapshots
 from mockdriver.faults.matching import has_node
 from mockdriver.faults.pattern import Pattern
 from mockdriver.faults.targets import rpc_matcher, rpcs
 from mockdriver.journal import Entry
+from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.violations import Hazard, Rule
 from mockdriver.message_text import quoted
 from mockdriver.state.server_state import ServerState
@@ -70,6 +73,8 @@ def _problems(rpc: str, request: Any, state: ServerState) -> Iterator[tuple[Path
                 yield (*path, *field), unknown_name_error(kind, name, known)
         if path != ("fault",):  # A fault may name a volume that the CO has yet to create.
             yield from _filter_problems(selector, path, state)
+        if isinstance(selector, journal_pb2.CallFilter):
+            yield from _blind_spots(CallFilter(**to_dict(selector)), path, state)
         if problem := _note_problem(getattr(selector, "note", ""), state):
             yield (*path, "note"), problem
         # `after` can be a stale sequence number, from before the journal was cleared or the server
@@ -96,6 +101,16 @@ def _filter_problems(
         known += state.cloud.inspect(_csi_names)
         if name.strip("*") and not any(map(Pattern(name).matches, known)):
             yield (*path, "request", "name"), unknown_name_error("name", name, dict.fromkeys(known))
+
+
+def _blind_spots(
+    call_filter: CallFilter, path: Path, state: ServerState
+) -> Iterator[tuple[Path, object]]:
+    """Yield warnings about calls that a filter is meant to select, but cannot."""
+    for rpc, sequence in state.journal.unread.items():
+        if sequence >= call_filter.after and call_filter.selects_timeouts_of(rpc):
+            problem = f"a {rpc} call timed out in the server's queue, so it is not in the journal"
+            yield (*path, "code"), problem
 
 
 def _csi_names(store: Store) -> list[str]:

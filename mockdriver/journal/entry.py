@@ -9,10 +9,13 @@ from google.protobuf.message import DecodeError, Message
 
 from mockdriver.descriptors import is_map, is_repeated
 from mockdriver.faults import field_paths
+from mockdriver.journal.deadline import Deadline
 from mockdriver.journal.redaction import to_redacted_dict
 
 RUNNING = "RUNNING"
 """The `code` of a call that is still in flight."""
+
+TIMED_OUT = "DEADLINE_EXCEEDED"
 
 MAX_REQUEST_BYTES = 64 * 1024
 """Larger requests are truncated. A request within the CSI size limits is smaller than this."""
@@ -59,6 +62,10 @@ class Entry:
     code: str = field(default=RUNNING, init=False)
     """The name of the gRPC status code."""
     code_number: int = field(default=-1, init=False)
+    deadline: Deadline | None = field(default=None, init=False)
+    """The client's deadline, while the call is in flight."""
+    timed_out: bool = field(default=False, init=False)
+    """Whether the client's deadline passed, so that it saw DEADLINE_EXCEEDED instead of `code`."""
     message: str = field(default="", init=False)
     duration_seconds: float = field(default=0.0, init=False)
     faults: tuple[str, ...] = field(default=(), init=False)
@@ -111,6 +118,16 @@ class Entry:
         """Whether the call has ended. All other fields are set before this becomes true."""
         return self.code is not RUNNING
 
+    @property
+    def codes(self) -> tuple[str, ...]:
+        """The status codes by which a filter finds the call: the driver's and the client's.
+
+        An OK that the client never received does not count.
+        """
+        if not self.timed_out:
+            return (self.code,)
+        return (TIMED_OUT,) if self.code == "OK" else (self.code, TIMED_OUT)
+
     def snapshot(self, *, ended: bool) -> Entry:
         """Return a copy that later updates do not affect.
 
@@ -118,6 +135,8 @@ class Entry:
         """
         snapshot = object.__new__(Entry)
         snapshot.__dict__.update(self.__dict__, cloud_calls=list(self.cloud_calls))
+        if deadline := snapshot.__dict__.pop("deadline", None):
+            snapshot.timed_out = deadline.has_passed()
         if not ended:
             for name in ("code", "code_number", "message", "duration_seconds", "response_bytes"):
                 snapshot.__dict__.pop(name, None)

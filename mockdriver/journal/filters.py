@@ -9,7 +9,7 @@ from typing import Any
 from mockdriver.faults.matching import Condition, parse_conditions, size_problems
 from mockdriver.faults.pattern import Pattern
 from mockdriver.faults.targets import rpc_matcher
-from mockdriver.journal.entry import RUNNING, Entry, parse_message
+from mockdriver.journal.entry import RUNNING, TIMED_OUT, Entry, parse_message
 from mockdriver.journal.journal import BEFORE_FIRST_CALL
 from mockdriver.message_text import quoted
 from mockdriver.validation.errors import not_allowed, raise_if_any, unknown_code
@@ -27,7 +27,8 @@ class CallFilter:
     """Selects the calls that meet every non-empty condition. Strings support `*` and `?`.
 
     `node_id` matches the node in the request, or else the node that served the call. `code` is a
-    status code name, RUNNING, or a negation such as `!OK`, which matches only completed calls.
+    status code name, RUNNING, or a negation such as `!OK`, which matches only completed calls. A
+    call whose client timed out also matches DEADLINE_EXCEEDED (see `Entry.codes`).
     `request` and `response` map field paths to patterns (see `faults.field_paths`). `message` and
     `note` match substrings. Calls with a sequence number up to `after` are ignored entirely.
 
@@ -61,10 +62,10 @@ class CallFilter:
             problems.append((("code",), unknown_code(bare_code, RUNNING)))
         raise_if_any(problems)
         # The most expensive conditions come last.
-        patterns: list[tuple[str, str, Callable[[Any], Iterable[str | None]]]] = [
+        patterns: list[tuple[str, str, Callable[[Any], Iterable[Any]]]] = [
             ("rpc", rpc, lambda call: [call.rpc]),
             ("service", service, lambda call: [call.service]),
-            ("code", self.code, lambda call: [call.code]),
+            ("code", self.code, lambda call: [call.codes]),
             ("fault", fault, lambda call: call.faults),
             ("message", message, lambda call: [call.message]),
             ("note", note, lambda call: call.notes),
@@ -84,6 +85,12 @@ class CallFilter:
 
     def matching(self, calls: Iterable[Entry]) -> list[Entry]:
         return [call for call in calls if self.matches(call)]
+
+    def selects_timeouts_of(self, rpc: str) -> bool:
+        """Return whether the filter selects by status code, and a timeout of `rpc` could match."""
+        values: dict[str, Any] = {"rpc": rpc, "code": (TIMED_OUT,)}
+        relevant = (item for item in self.conditions if item.name in values)
+        return bool(self.code) and all(item.matches(values[item.name]) for item in relevant)
 
     def __str__(self) -> str:
         """Return text to append to the word "calls", such as ` with code="OK" after call 17`."""
@@ -119,6 +126,8 @@ class CallFilter:
             if condition.name not in ("rpc", "code", "note") and not condition.is_met(call)
         ]
         line = f"call {call.sequence}, {call.rpc} {call.code}"
+        if call.timed_out:
+            line += ", client timed out"
         if mismatches:
             line += f" ({', '.join(mismatches)})"
         return f"{line} [{'; '.join(call.notes)}]" if call.notes else line
@@ -131,13 +140,15 @@ def _format_values(values: Iterable[str | None]) -> str:
     return listing or "not set"
 
 
-def _predicate(name: str, text: str) -> Callable[[str | None], bool]:
+def _predicate(name: str, text: str) -> Callable[[Any], bool]:
     if name == "rpc":
         return rpc_matcher(text)
-    if name == "code" and text.startswith("!"):
-        # A call in flight has no status code yet, so a negation does not match it.
-        negated = Pattern(text[1:])
-        return lambda code: code != RUNNING and not negated.matches(code)
+    if name == "code":
+        matches = Pattern(text.removeprefix("!")).matches
+        if text.startswith("!"):
+            # A call in flight has no status code yet, so a negation does not match it.
+            return lambda codes: codes != (RUNNING,) and not any(map(matches, codes))
+        return lambda codes: any(map(matches, codes))
     return Pattern(f"*{text}*" if name in ("message", "note") else text).matches
 
 

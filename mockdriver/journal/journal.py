@@ -71,6 +71,11 @@ class Journal:
 
         They remain in the journal, even if their numbers are below `window_start`.
         """
+        self.unread: dict[str, int] = {}
+        """The RPCs with a call that timed out in the server's queue, and so has no entry.
+
+        Each value is the sequence number of the newest call at that time.
+        """
         self._in_flight = 0
         self._dropped = 0
         self._newest_dropped = 0
@@ -125,6 +130,8 @@ class Journal:
         entry.response_bytes = response_bytes
         entry.message = message
         entry.code_number = code_number
+        if entry.deadline is not None:
+            entry.timed_out, entry.deadline = entry.deadline.has_passed(), None
         subscribers: Sequence[CallContext] = ()
         with self._lock:
             entry.code = code
@@ -155,6 +162,11 @@ class Journal:
                 rule, 0, entry.sequence, entry.rpc, detail, deviation
             )
             self._violations[rule, deviation] = tally._replace(times=tally.times + 1)
+
+    def note_unread(self, rpc: str) -> None:
+        """Record that a call timed out before the server read its request."""
+        with self._lock:
+            self.unread = {**self.unread, rpc: self.sequence}
 
     def violations(self) -> tuple[list[Violations], int]:
         """Return the violation and warning counts, and the number of calls, since `clear`.
@@ -216,6 +228,7 @@ class Journal:
             self._bytes = sum(len(entry.request_bytes) for entry in self._ring)
             self._dropped = self._newest_dropped = 0
             self._violations.clear()
+            self.unread = {}
             return before - len(self._ring)
 
     def in_flight(self) -> int:

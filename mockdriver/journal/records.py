@@ -45,6 +45,7 @@ def record(call: Entry, epoch_seconds: float) -> dict[str, Any]:
         ],
         "notes": list(call.notes),
         "warnings": list(call.warnings),
+        "timed_out": call.timed_out,
     }
 
 

@@ -343,6 +343,8 @@ def _call_row(call: Data) -> Row:
     details = [_text({name: request[name]}) for name in names if name != "node_id"]
     if call["message"]:
         details.append(f"-> {call['message']}")
+    if call["timed_out"]:
+        details.append("[client timed out]")
     details += [f"[spec violation: {item}]" for item in call["notes"]]
     details += [f"[warning: {item}]" for item in call["warnings"]]
     return [

@@ -65,7 +65,7 @@ class IndexedCall(NamedTuple):
 
     @property
     def failed(self) -> bool:
-        return self.entry.code not in ("OK", RUNNING)
+        return self.entry.timed_out or self.entry.code not in ("OK", RUNNING)
 
     @property
     def is_routine_polling(self) -> bool:

@@ -56,4 +56,4 @@ def _problems(call: IndexedCall) -> Iterator[tuple[str, str, str]]:
             name, _, message = text.partition(": ")
             yield (kind, name, message) if message and " " not in name else (kind, "", text)
     if call.failed:
-        yield "error", entry.code, entry.message
+        yield "error", entry.codes[-1], entry.message

@@ -175,7 +175,7 @@ def _search(index: CallIndex, request: pb.SearchCallsRequest) -> Iterable[Indexe
 
     def texts(call: IndexedCall) -> Iterable[str]:
         entry = call.entry
-        return (entry.code, entry.message, *entry.notes, *entry.warnings, *entry.faults)
+        return (*entry.codes, entry.message, *entry.notes, *entry.warnings, *entry.faults)
 
     calls = list(filter(_ONLY[request.only], index.calls)) if request.only else index.calls
     if request.hide_polling:
@@ -205,6 +205,8 @@ def _call_summary(indexed: IndexedCall, call: journal_pb2.Call) -> str:
             break
     words += ["->", "in flight" if call.code == "RUNNING" else call.code, references.created]
     words += dict(references.sources)
+    if call.timed_out:
+        words.append("(client timed out)")
     if "max_volumes_per_node" in call.response.fields:
         limit = call.response.fields["max_volumes_per_node"]
         words.append(f"max_volumes_per_node={limit.string_value or int(limit.number_value)}")

@@ -1,0 +1,30 @@
+"""Detects that a client has timed out.
+
+gRPC does not tell a server why a call ended. A client whose deadline passes cancels the call, so a
+timeout is a cancellation near the deadline.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+# The server's copy of a deadline is later than the client's: the request takes time to arrive, and
+# gRPC rounds the timeout up by a few percent.
+_TRANSIT_SECONDS = 0.25
+_ROUNDING = 0.05
+
+
+class Deadline:
+    """The deadline of one call, in real time. `context` is its grpc.ServicerContext."""
+
+    __slots__ = ("_context", "_margin_seconds")
+
+    def __init__(self, context: Any) -> None:
+        self._context = context
+        self._margin_seconds = _TRANSIT_SECONDS + _ROUNDING * context.time_remaining()
+
+    def has_passed(self) -> bool:
+        remaining_seconds: float = self._context.time_remaining()
+        if remaining_seconds > self._margin_seconds:
+            return False
+        return remaining_seconds == 0 or not self._context.is_active()
