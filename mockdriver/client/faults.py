@@ -19,6 +19,7 @@ from mockdriver.client.rpc import Connection
 from mockdriver.client.warning_reporter import StrictModeError, WarningReporter, blank_warnings
 from mockdriver.control.v1 import faults_pb2
 from mockdriver.deprecated import with_attributes
+from mockdriver.validation.dropped_values import ignored
 
 Target = RpcName | RpcPattern | ApiName
 """The target of a fault: a CSI RPC, a glob pattern of RPCs, or a cloud API."""
@@ -46,6 +47,8 @@ class Faults(control_rpcs.Faults):
     def hold(self, rpc: Target, **conditions: Unpack[FaultFields]) -> Held:
         """Block calls at a barrier until you release them or the `with` block exits."""
         barrier = f"{rpc}-{next(_BARRIER_NUMBERS)}"
+        if "hold" in conditions:
+            self._warnings.report([ignored("hold", conditions["hold"])])
         return self._create(Held, rpc, {**conditions, "hold": barrier})
 
     def _create(

@@ -118,5 +118,7 @@ def _blank_paths(fields: Mapping[str, object], side: str) -> Iterator[str]:
     for path, value in patterns.items() if isinstance(patterns, Mapping) else ():
         if value is None:
             yield f'{side}.{path} is None, so it matches only the string "None"'
+        elif isinstance(value, list | tuple | set):
+            yield f"{side}.{path} takes one value, so a {type(value).__name__} matches nothing"
         elif value == "" and path.lower().endswith(("id", "ids", "name", "path", "disk")):
             yield f"{side}.{path} is blank, so it matches only calls that omit the field"

@@ -20,6 +20,7 @@ from mockdriver.faults.matching import has_node
 from mockdriver.faults.pattern import Pattern
 from mockdriver.faults.targets import rpc_matcher, rpcs
 from mockdriver.journal import Entry
+from mockdriver.journal.contradictions import contradictions
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.violations import Hazard, Rule
 from mockdriver.message_text import quoted
@@ -107,6 +108,8 @@ def _blind_spots(
     call_filter: CallFilter, path: Path, state: ServerState
 ) -> Iterator[tuple[Path, object]]:
     """Yield warnings about calls that a filter is meant to select, but cannot."""
+    for problem in contradictions(call_filter.conditions):
+        yield path, problem
     for rpc, sequence in state.journal.unread.items():
         if sequence >= call_filter.after and call_filter.selects_timeouts_of(rpc):
             problem = f"a {rpc} call timed out in the server's queue, so it is not in the journal"

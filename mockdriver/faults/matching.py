@@ -79,13 +79,15 @@ def _select_by_name(
 class Condition(NamedTuple):
     """A condition on a call. It is met if `matches` accepts any value that `values` returns.
 
-    A value of None means that the field is unset.
+    A value of None means that the field is unset. `steps` identifies a request or response field,
+    however `name` spells it.
     """
 
     name: str
     expected: str
     matches: Callable[[str | None], bool]
     values: Callable[[Any], Iterable[str | None]]
+    steps: Path = ()
 
     def is_met(self, call: Any) -> bool:
         return any(map(self.matches, self.values(call)))
@@ -106,7 +108,9 @@ def _field_condition(
         data = call.fields(side) if call.rpc in paths else None
         return () if data is None else paths[call.rpc].strings(data)
 
-    return Condition(name, pattern.text, pattern.matches, values)
+    path = next(iter(paths.values()), FieldPath(()))
+    steps = (side, *path.steps, *([path.oneof.name] if path.oneof else []))
+    return Condition(name, pattern.text, pattern.matches, values, steps)
 
 
 def parse_conditions(

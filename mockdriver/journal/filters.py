@@ -22,6 +22,9 @@ MAX_NEAREST = 5
 
 _MAX_DESCRIBED = 3
 
+_STEPS = {"node_id": ("request", "node_id")}
+"""The request field that a filter's own field also selects."""
+
 
 class CallFilter:
     """Selects the calls that meet every non-empty condition. Strings support `*` and `?`.
@@ -72,7 +75,7 @@ class CallFilter:
             ("node_id", node_id, _node_id),
         ]
         self.conditions = [
-            Condition(name, text, _predicate(name, text), values)
+            Condition(name, text, _predicate(name, text), values, _STEPS.get(name, ()))
             for name, text, values in patterns
             if text
         ]

@@ -16,11 +16,13 @@ from google.protobuf.descriptor import FieldDescriptor, MethodDescriptor
 from google.protobuf.message_factory import GetMessageClass
 from pydantic import AfterValidator
 
+from mockdriver.control.messages import to_dict
 from mockdriver.control.services import DESCRIPTORS
 from mockdriver.control.v1 import is_request_field
 from mockdriver.descriptors import is_repeated
 from mockdriver.durations import format_duration
 from mockdriver.story.shorthands import EXTRA_ARGUMENTS, expand
+from mockdriver.validation.dropped_values import dropped_values
 from mockdriver.validation.errors import InvalidInput, Problem, raise_if_any, unknown_name_error
 from mockdriver.validation.field_types import Seconds
 from mockdriver.validation.keys import by_fold, respell
@@ -114,9 +116,14 @@ def named_arguments(verb: str, arguments: object) -> dict[str, Any]:
     }
 
 
-def requests_of(verb: str, arguments: dict[str, Any]) -> tuple[Request, ...]:
-    """Return the calls that a step makes. Raises InvalidInput."""
-    return tuple(_request(*call) for call in expand(verb, arguments))
+def requests_of(
+    verb: str, arguments: dict[str, Any], warnings: list[str] | None = None
+) -> tuple[Request, ...]:
+    """Return the calls that a step makes. Raises InvalidInput.
+
+    `warnings` gets a warning for each value that another argument overrides.
+    """
+    return tuple(_request(*call, warnings) for call in expand(verb, arguments))
 
 
 @cache
@@ -147,19 +154,24 @@ def _fields(rpc: str) -> Mapping[str, tuple[str, FieldDescriptor]]:
     return nested | {field.name: ("", field) for field in top_level if is_request_field(field)}
 
 
-def _request(verb: str, arguments: Mapping[str, Any]) -> Request:
+def _request(verb: str, arguments: Mapping[str, Any], warnings: list[str] | None) -> Request:
     def unaccepted(form: Form) -> int:
         return sum(form.fields.get(name, name) not in _fields(form.rpc) for name in arguments)
 
     form = min(forms_of(verb), key=unaccepted)
     message = GetMessageClass(RPCS[form.rpc].input_type)()
     problems: list[Problem] = []
+    stages = []
     for argument, value in {**form.defaults, **arguments}.items():
         try:
             fill(message, _argument_json(verb, form, argument, value))
         except InvalidInput as invalid:
             problems += invalid.inside(argument).problems
+        if warnings is not None:
+            stages.append(to_dict(message))
     raise_if_any(problems)
+    if warnings is not None:
+        warnings += dropped_values(message.DESCRIPTOR, stages)
     return Request(form.rpc, message)
 
 

@@ -31,6 +31,7 @@ from mockdriver.story.control_verbs import (
 from mockdriver.story.model import CO_VERBS, Collect, Expect, Step, StoryFault
 from mockdriver.story.shorthands import MULTIPLIERS, with_small_counts
 from mockdriver.story.weak_steps import weak_points
+from mockdriver.validation.dropped_values import ignored
 from mockdriver.validation.errors import (
     InvalidInput,
     Path,
@@ -185,8 +186,14 @@ class StoryReader:
         else:
             # If `after` names an earlier step, its sequence number is known only when the story
             # runs. Use 0 as a placeholder.
-            sample = with_small_counts(verb, arguments) | ({"after": 0} if is_named_start else {})
-            parsed = _Parsed(as_json(arguments), requests=requests_of(verb, sample))
+            sample = with_small_counts(verb, arguments)
+            if is_named_start:
+                del sample["after"]
+                sample["after"] = 0  # It comes last, because it overrides `filter.after`.
+            warnings: list[str] = []
+            parsed = _Parsed(as_json(arguments), requests=requests_of(verb, sample, warnings))
+            for text in warnings:
+                self._report.warn(path, text)
         for subpath, selector in selectors(parsed.requests[0].message) if parsed.requests else ():
             if subpath != ("fault",) and selector.SerializeToString() not in self._filters:
                 with self._report.catching((*path, *subpath)):
@@ -211,6 +218,8 @@ class StoryReader:
     def _fault(self, verb: str, raw_arguments: Any, path: Path) -> Request:
         fault = validate(StoryFault, raw_arguments)
         barrier = fault.barrier or fault.hold or (fault.rpc if verb == "hold" else None)
+        if fault.hold not in (None, barrier):
+            self._report.warn(path, ignored("hold", fault.hold))
         fault = fault.model_copy(update={"hold": barrier})
         self._report.add_all(path, compile_fault(fault)[1])
         message = CreateFaultRequest(fault=fault_to_message(fault), before=fault.before or "")

@@ -15,6 +15,7 @@ from mockdriver.cli.ctl.framework import (
     call_rpc,
     follow_calls,
     output_format,
+    read_request,
     subcommand,
 )
 from mockdriver.cli.ctl.session import (
@@ -25,6 +26,11 @@ from mockdriver.scenario.document.source import is_path, read_text
 
 def _is_one_id(args: Args) -> bool:
     return len(args) == 1 and not re.search("[*?=]", args[0])
+
+
+def _with_default(args: Args, field: str, value: str) -> Args:
+    is_set = any(arg.startswith((f"{field}=", f"fault.{field}=")) for arg in args)
+    return args if is_set else [f"{field}={value}", *args]
 
 
 # -------------------------------------------------------------------------------------------- cloud
@@ -160,7 +166,7 @@ def hold(session: Session, args: Args) -> None:
     """
     if not args:
         raise click.UsageError("missing argument RPC, for example ControllerPublishVolume")
-    call_and_print(session, "CreateFault", [f"hold={args[0]}", *args])
+    call_and_print(session, "CreateFault", _with_default(args, "hold", args[0]))
 
 
 @subcommand("[RPC]", rpc="ReleaseBarrier")
@@ -196,7 +202,7 @@ def calls(session: Session, args: Args, follow: bool, count: bool) -> None:
     if follow and count:
         raise click.UsageError("--follow and --count cannot be combined")
     if follow:
-        follow_calls(session, ["from_start", *args])
+        follow_calls(session, _with_default(args, "from_start", "true"))
     elif count:
         views.show("count", call_rpc(session, "CountCalls", args), output_format())
     elif len(args) == 1 and args[0].isdecimal():
@@ -219,7 +225,7 @@ def timeline(session: Session, args: Args) -> None:
     them. Successful polling calls are hidden. Times are in UTC.
     """
     method = session.rpc("GetTimeline")
-    request = requests.read(method, args)
+    request = read_request(session, "GetTimeline", args)
     response = method(request)
     is_bare_name = request.volume_id in args and not request.node_id
     if is_bare_name and response.warnings:
@@ -257,11 +263,13 @@ def expect(session: Session, args: Args) -> None:
             parts[-1].append(arg)
     if len(parts) == 1:
         data = requests.data_of(request, args)
+        session.warnings += requests.dropped(request, args)
         if not data.keys() - {"filter"}:
             data["at_least"] = 1
     else:
         filter = request.fields_by_name["filter"].message_type
         data = {"in_this_order": [requests.data_of(filter, part) for part in parts]}
+        session.warnings += [text for part in parts for text in requests.dropped(filter, part)]
     call_and_print(session, "ExpectCalls", [json.dumps(data)])
 
 

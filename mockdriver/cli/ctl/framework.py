@@ -158,16 +158,23 @@ order.
 """
 
 
+def read_request(session: Session, name: str, args: Args) -> Any:
+    """Return an RPC's request, and warn about the arguments that have no effect."""
+    method, positional = session.rpc(name), _POSITIONAL_FIELDS.get(name, ())
+    request = requests.read(method, args, positional)
+    data = requests.data_of(request.DESCRIPTOR, args, positional)
+    session.warnings += requests.dropped(request.DESCRIPTOR, args, positional)
+    session.warnings += request_warnings.before_call(method.name, data)
+    return request
+
+
 def call_rpc(session: Session, name: str, args: Args) -> dict[str, Any]:
     """Call an RPC and return its response as a dict.
 
     All pages of a list are merged, unless the arguments set `page_size` or `page_token`.
     """
     method: Any = session.rpc(name)
-    positional = _POSITIONAL_FIELDS.get(name, ())
-    request = requests.read(method, args, positional)
-    data = requests.data_of(request.DESCRIPTOR, args, positional)
-    session.warnings += request_warnings.before_call(method.name, data)
+    request = read_request(session, name, args)
     is_paginated = getattr(request, "page_size", 0) or getattr(request, "page_token", "")
     response = method(request) if is_paginated else method.all(request)
     session.warnings += request_warnings.after_call(request, response)
@@ -183,7 +190,7 @@ def call_and_print(session: Session, name: str, args: Args) -> None:
 
 def follow_calls(session: Session, args: Args) -> None:
     method: Any = session.rpc("WatchCalls")
-    with method(requests.read(method, args)) as responses:
+    with method(read_request(session, "WatchCalls", args)) as responses:
         views.follow(map(views.to_dict, responses), output_format())
 
 

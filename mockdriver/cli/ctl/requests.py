@@ -11,7 +11,8 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from typing import Any, TypeAlias
 
 import click
@@ -19,6 +20,7 @@ import click
 from mockdriver.cli.ctl.session import Session, setting
 from mockdriver.descriptors import is_map, is_repeated
 from mockdriver.message_text import quoted
+from mockdriver.validation.dropped_values import dropped_values, ignored
 from mockdriver.validation.errors import unknown_name
 from mockdriver.validation.proto_scalars import parse_scalar
 
@@ -79,7 +81,30 @@ def data_of(request: Descriptor, args: Iterable[str], positional: Sequence[str] 
     An argument is FIELD=VALUE, a value for the next positional field, the name of a boolean field,
     or a JSON object.
     """
+    *_, data = _stages(request, args, positional)
+    return data
+
+
+def dropped(request: Descriptor, args: Sequence[str], positional: Sequence[str] = ()) -> list[str]:
+    """Return a warning for each value that another one overrides. Raises BadParameter."""
+    warnings = dropped_values(request, _stages(request, args, positional))
+
+    def check_keys(pairs: list[tuple[str, Any]]) -> Data:
+        final = dict(pairs)
+        warnings.extend(ignored(key, value) for key, value in pairs if final[key] != value)
+        return final
+
+    for arg in args:
+        text = arg if arg.startswith("{") else arg.partition("=")[2]
+        with suppress(ValueError, RecursionError):  # Most values are not JSON.
+            json.loads(text, object_pairs_hook=check_keys)
+    return warnings
+
+
+def _stages(request: Descriptor, args: Iterable[str], positional: Sequence[str]) -> Iterator[Data]:
+    """Yield the empty request, and the same object again after applying each argument."""
     data: Data = {}
+    yield data
     remaining = [*(positional or _positional_fields(request))]
     for arg in args:
         path, equals, value = arg.partition("=")
@@ -94,7 +119,7 @@ def data_of(request: Descriptor, args: Iterable[str], positional: Sequence[str] 
             _put(data, request, remaining[0] if is_list else remaining.pop(0), arg)
         else:
             raise click.BadParameter(f"unexpected argument {quoted(arg)}; expected FIELD=VALUE")
-    return data
+        yield data
 
 
 def _put(data: Data, request: Descriptor, path: str, text: str) -> None:

@@ -60,6 +60,13 @@ func TestHelpers(t *testing.T) {
 		driver.ExpectOrder(t, fields{"rpc": "Probe"}, fields{"rpc": rpc})
 	})
 	run("blank", func(t *testing.T) { driver.ExpectCalls(t, rpc, fields{"node_id": ""}, never) })
+	run("repeated", func(t *testing.T) { driver.ExpectCalls(t, rpc, fields{"rpc": "Probe"}, never) })
+	run("two_spellings", func(t *testing.T) {
+		driver.ExpectCalls(t, rpc, fields{"node_id": "i-a", "nodeId": "i-b"}, never)
+	})
+	run("contradiction", func(t *testing.T) {
+		driver.ExpectCalls(t, rpc, fields{"node_id": "i-a", "request": fields{"node_id": "i-b"}}, never)
+	})
 	run("unknown_field", func(t *testing.T) { driver.ExpectCalls(t, rpc, fields{"node": "i-a"}, never) })
 	run("unknown_rpc", func(t *testing.T) { driver.WaitForCalls(t, "Prob", nil, 1) })
 	run("misspelled", func(t *testing.T) { driver.ExpectCalls(t, rpc, fields{"node_id": "i-aa"}, never) })
