@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from itertools import chain
 from typing import Any
 
-from mockdriver.cloud import Disk, DiskSnapshot
 from mockdriver.cloud.store import Store
 from mockdriver.control.messages import to_dict
 from mockdriver.control.selectors import selectors
@@ -52,10 +52,11 @@ _KINDS_BY_FIELD = {
 """The kind of resource that each field names. Keys are in lowercase, without `_` and `-`."""
 
 _TABLES: Mapping[str, Callable[[Store], Any]] = {
-    "node": lambda store: store.instances,
-    "volume": lambda store: store.disks,
-    "snapshot": lambda store: store.snapshots,
+    "node": lambda store: (store.instances, store.removed_instances),
+    "volume": lambda store: (store.disks, store.removed_disks),
+    "snapshot": lambda store: (store.snapshots, store.removed_snapshots),
 }
+"""The existing and the removed resources of each kind."""
 
 
 def add_warnings(rpc: str, request: Any, response: Any, state: ServerState) -> None:
@@ -118,7 +119,7 @@ def _blind_spots(
 
 def _csi_names(store: Store) -> list[str]:
     tags = (new_volumes.NAME_TAG, snapshots.NAME_TAG, snapshots.GROUP_NAME_TAG)
-    resources: list[Disk | DiskSnapshot] = [*store.disks, *store.snapshots]
+    resources = chain(*_TABLES["volume"](store), *_TABLES["snapshot"](store))
     return [item.tags[tag] for item in resources for tag in tags if tag in item.tags]
 
 
@@ -137,20 +138,28 @@ def _kind_of(field_path: str) -> str | None:
     return _KINDS_BY_FIELD.get(fold(field_path.rpartition(".")[2].partition("[")[0]))
 
 
+def known_ids(kind: str, state: ServerState) -> list[str]:
+    """Return the IDs of the nodes, volumes or snapshots that exist or were removed."""
+    ids = state.cloud.inspect(lambda store: [item.id for item in chain(*_TABLES[kind](store))])
+    if kind == "volume":  # An ephemeral inline volume is not in the cloud.
+        ids += [record.volume_id for record in state.mounts.records()]
+    return ids
+
+
 def _known_names_if_unmatched(kind: str, name: str, state: ServerState) -> list[str] | None:
     """Return None if `name` matches something, or else the known names to suggest instead.
 
     `kind` is "node", "volume", "snapshot" or "fault". A bare wildcard always counts as a match.
-    Names in the journal count too, so a deleted volume or a removed fault is still known.
+    So do removed resources and faults, and the names in the journal.
     """
     if not name.strip("*"):
         return None
     if kind == "fault":
-        known = [item.name for item in state.faults.snapshot().faults]
-    elif state.cloud.inspect(lambda store: name in _TABLES[kind](store)):
+        known = state.faults.names()
+    elif state.cloud.inspect(lambda store: name in _TABLES[kind](store)[0]):
         return None
     else:
-        known = state.cloud.inspect(lambda store: [item.id for item in _TABLES[kind](store)])
+        known = known_ids(kind, state)
     pattern = Pattern(name)
     if any(map(pattern.matches, known)):
         return None

@@ -11,6 +11,7 @@ from weakref import WeakKeyDictionary
 from mockdriver.cloud.store import Store
 from mockdriver.control.diagnostics.changes import Change
 from mockdriver.driver.new_volumes import NAME_TAG
+from mockdriver.driver.snapshots import GROUP_TAG
 from mockdriver.journal.entry import RUNNING, Entry, parse_message
 from mockdriver.state.server_state import ServerState
 
@@ -96,7 +97,7 @@ class Indexer:
     def index(self, changes: Iterable[Change] = ()) -> CallIndex:
         entries = self._state.journal.entries()
         calls = [IndexedCall(entry, self._references(entry), []) for entry in entries]
-        names, sources = self._state.cloud.inspect(_existing)
+        names, sources = self._state.cloud.inspect(_names_and_sources)
         sources |= {change.snapshot: [change.volume] for change in changes if change.snapshot}
         _assign_creations(calls, {name: id for id, name in names.items()})
         for _, references, volumes in calls:
@@ -120,13 +121,20 @@ class Indexer:
         return references
 
 
-def _existing(store: Store) -> tuple[dict[str, str], dict[str, list[str]]]:
-    """Return the volume names and snapshot sources of the resources that exist in the cloud.
+def _names_and_sources(store: Store) -> tuple[dict[str, str], dict[str, list[str]]]:
+    """Return the volume names and snapshot sources that the cloud has, or had before a deletion.
 
-    The journal alone is not enough, because a call can create a resource without returning its ID.
+    The journal alone is not enough: it can be cleared, and a call can create a resource without
+    returning its ID.
     """
-    names = {disk.id: disk.tags[NAME_TAG] for disk in store.disks if NAME_TAG in disk.tags}
-    return names, {snapshot.id: [snapshot.disk] for snapshot in store.snapshots}
+    disks = (*store.removed_disks, *store.disks)
+    names = {disk.id: disk.tags[NAME_TAG] for disk in disks if NAME_TAG in disk.tags}
+    sources: dict[str, list[str]] = {}
+    for snapshot in (*store.removed_snapshots, *store.snapshots):
+        sources[snapshot.id] = [snapshot.disk]
+        if group := snapshot.tags.get(GROUP_TAG):
+            sources.setdefault(group, []).append(snapshot.disk)
+    return names, sources
 
 
 def _assign_creations(calls: Iterable[IndexedCall], existing: dict[str, str]) -> None:

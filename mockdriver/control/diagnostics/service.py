@@ -19,6 +19,7 @@ from mockdriver.control.diagnostics.instances import rank_instances
 from mockdriver.control.diagnostics.problems import group_problems
 from mockdriver.control.diagnostics.timeline import Event, Selection
 from mockdriver.control.journal_service import DEFAULT_LIMIT, JournalService, Mark
+from mockdriver.control.name_warnings import known_ids
 from mockdriver.control.paging import MAX_PAGE_SIZE
 from mockdriver.control.truncation import MAX_RESPONSE_BYTES
 from mockdriver.control.v1 import cloud_pb2, journal_pb2
@@ -148,9 +149,7 @@ class DiagnosticsService(JournalService):
     def _unknown_names(
         self, request: pb.GetTimelineRequest, index: CallIndex, changes: list[Change]
     ) -> Iterator[str]:
-        disks, nodes = self._state.cloud.inspect(
-            lambda store: ([item.id for item in store.disks], [item.id for item in store.instances])
-        )
+        disks, nodes = known_ids("volume", self._state), known_ids("node", self._state)
         disks += [*index.names.values(), *index.sources]
         for call in index.calls:
             disks += [*call.volumes, *call.references.snapshots]
