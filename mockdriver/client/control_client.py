@@ -16,7 +16,7 @@ from mockdriver.client.errors import CallsNotAsExpected, ControlError
 from mockdriver.client.faults import Faults
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
 from mockdriver.client.rpc import TRANSITION_SECONDS, Connection
-from mockdriver.client.timeline import Timeline
+from mockdriver.client.timeline import Timeline, missing_events
 from mockdriver.client.warning_reporter import WarningReporter
 from mockdriver.control.v1 import cloud_pb2, state_pb2
 from mockdriver.deprecated import with_attributes
@@ -167,12 +167,13 @@ class ControlClient:
 
         `volume_id` may also be the name that was passed to CreateVolume. `after` is a result of
         `mark()`. `limit` defaults to the newest 1,000 events. `polling` includes periodic calls
-        such as NodeGetVolumeStats, which are hidden by default.
+        such as NodeGetVolumeStats, which are hidden by default. Warns if events may be missing.
         """
         response = self.diagnostics.GetTimeline(
             volume_id=volume_id, node_id=node_id, after=after, limit=limit, polling=polling
         )
-        return Timeline(self.warnings.check(response))
+        self.warnings.report([*response.warnings, *missing_events(response, limit)])
+        return Timeline(response)
 
     def verify_rules(self, *, ignore: Sequence[str] = (), preset: str = "") -> None:
         """Raise CallsNotAsExpected, an AssertionError, if the CO has violated the CSI spec.

@@ -8,6 +8,7 @@ from datetime import UTC
 
 from mockdriver.client.calls import Call
 from mockdriver.client.control_rpcs import Diagnostics
+from mockdriver.client.partial_results import EvidenceMissing
 from mockdriver.control.v1 import diagnostics_pb2
 from mockdriver.message_text import printable
 
@@ -24,7 +25,11 @@ _INDENT = " " * 27
 
 
 class Timeline:
-    """The calls, fault changes and out-of-band changes of a volume or a node, for printing."""
+    """The calls, fault changes and out-of-band changes of a volume or a node.
+
+    A timeline is true if it has events. If it has none but some may be missing, `bool` raises
+    EvidenceMissing.
+    """
 
     def __init__(self, timeline: diagnostics_pb2.Timeline) -> None:
         self.original = timeline
@@ -34,6 +39,11 @@ class Timeline:
 
         Each has a `kind`, an `rpc` and a `summary`. For a CSI call, `call` is its journal entry.
         """
+
+    def __bool__(self) -> bool:
+        if self.original.incomplete and not self.events:
+            raise EvidenceMissing(f"{self!r} may be incomplete: {self.original.incomplete}")
+        return bool(self.events)
 
     def __str__(self) -> str:
         return "\n".join(map(printable, self._lines()))
@@ -54,6 +64,14 @@ class Timeline:
             yield "no events"
         if timeline.hidden:
             yield f"(polling calls hidden: {timeline.hidden})"
+
+
+def missing_events(timeline: diagnostics_pb2.Timeline, limit: int) -> list[str]:
+    """Return warnings about events that were lost, or omitted although `limit` allows them."""
+    reasons = [timeline.incomplete]
+    if len(timeline.events) < min(timeline.total, limit or timeline.total):
+        reasons.append(f"it omits the oldest of {timeline.total} events")
+    return [f"the timeline of {timeline.title} is incomplete: {text}" for text in reasons if text]
 
 
 def _event_lines(event: diagnostics_pb2.TimelineEvent) -> Iterator[str]:

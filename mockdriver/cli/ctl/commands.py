@@ -8,7 +8,7 @@ from collections.abc import Iterable
 
 import click
 
-from mockdriver.cli.ctl import field_help, requests, views
+from mockdriver.cli.ctl import field_help, request_warnings, requests, views
 from mockdriver.cli.ctl.framework import (
     Args,
     call_and_print,
@@ -237,7 +237,7 @@ def timeline(session: Session, args: Args) -> None:
             response.warnings.extend(node_response.warnings)
         else:
             response = node_response
-    session.warnings += response.warnings
+    session.warnings += request_warnings.after_call(request, response)
     views.timeline(response, output_format())
 
 

@@ -23,7 +23,7 @@ def before_call(rpc: str, data: Data) -> list[str]:
             *blank_warnings(fault, is_fault=True),
             *(f"{name} is output only and was ignored" for name in ignored),
         ]
-    if rpc == "ListMounts":
+    if rpc in ("ListMounts", "GetTimeline"):
         return blank_warnings(data)
     at_least = 0 if data.get("at_least") in (0, "0") else None
     return [
@@ -34,9 +34,12 @@ def before_call(rpc: str, data: Data) -> list[str]:
 
 def after_call(request: Any, response: Any) -> list[str]:
     """Return the server's warnings, and the reasons why a query's result is incomplete."""
-    from mockdriver.client.warning_reporter import response_warnings  # noqa: PLC0415 - keeps --help fast
+    from mockdriver.client.timeline import missing_events  # noqa: PLC0415 - keeps --help fast
+    from mockdriver.client.warning_reporter import response_warnings  # noqa: PLC0415
 
     warnings = response_warnings(response)
+    if response.DESCRIPTOR.name == "Timeline":
+        return [*warnings, *missing_events(response, request.limit)]
     is_list = response.DESCRIPTOR.name == "ListCallsResponse"
     if is_list and 0 < request.limit == len(response.calls):
         return warnings

@@ -57,7 +57,8 @@ class DiagnosticsService(JournalService):
         self._indexer = Indexer(state)
 
     def GetTimeline(self, request: pb.GetTimelineRequest, caller: CallContext) -> pb.Timeline:
-        after = max(0, validate(Mark, request.after, "after"))
+        mark = validate(Mark, request.after, "after")
+        after = max(0, mark)
         limit = validate(Count, request.limit, "limit") or DEFAULT_LIMIT
         changes, changes_gap = self._changes.view(after)
         index = self._indexer.index(changes)
@@ -74,7 +75,7 @@ class DiagnosticsService(JournalService):
             events=_while_fitting(map(self._event, reversed(shown[-limit:])))[::-1],
             total=len(shown),
             hidden=len(events) - len(shown),
-            incomplete="; ".join(filter(None, (self._journal.gap(after), changes_gap))),
+            incomplete="; ".join(filter(None, (self._journal.gap(mark), changes_gap))),
             warnings=self._unknown_names(request, index, changes),
         )
 
