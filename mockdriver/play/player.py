@@ -99,7 +99,7 @@ def _play_step(session: StorySession, step: Step) -> tuple[Outcome, Mapping[str,
     # Resolve the names in `expect` before the step runs, because the step may reuse one of them for
     # a new volume. Names that do not exist yet are resolved after the step.
     expect = _with_ids(session, step.expect)
-    warnings = _unknown_names(session, step)
+    warnings = _name_warnings(session, step)
     run = _prepare(session, step)
     before, resets = session.cloud_calls(), session.cloud_resets
     outcome = run()
@@ -108,6 +108,12 @@ def _play_step(session: StorySession, step: Step) -> tuple[Outcome, Mapping[str,
     # Replacing the cloud resets its call counters to zero.
     baseline = before if session.cloud_resets == resets else dict.fromkeys(after, 0)
     cloud_calls = {api: after[api] - baseline[api] for api in after}
+    if step.verb == "collect":
+        if (own := session.collect_cloud_calls(step.background_name)) is not None:
+            cloud_calls = {api: own[api] for api in after}
+        elif expect.cloud_calls:
+            problem = "the cloud calls are unknown: the journal lacks some of the step's calls"
+            outcome = replace(outcome, problem=problem)
     session.faults.update()
     if step.name:
         session.mark(step.name)
@@ -128,26 +134,37 @@ def _id_fields(model: Any) -> dict[str, Any]:
     return {key: value for key in keys if (value := getattr(model, key, None))}
 
 
-def _unknown_names(session: StorySession, step: Step) -> list[str]:
+def _name_warnings(session: StorySession, step: Step) -> list[str]:
     """Warn about unknown volume and snapshot names in a step that makes CSI calls.
 
     A typo could otherwise go unnoticed, because deleting an unknown volume returns OK.
 
     A step that states its expected code may use an unknown ID on purpose, so it gets a warning only
-    if the value resembles one of the story's names.
+    if the value resembles one of the story's names. A background step has no expectation, so its
+    `collect` step gets the warnings.
     """
-    warnings = []
+    if step.verb == "collect":
+        unknown = session.unknown_names.pop(step.background_name)
+    else:
+        unknown = _unknown_names(session, step)
+        if step.background_name:
+            session.unknown_names[step.background_name] = unknown
+            return []
     is_explicit = bool(step.expect.code or step.expect.codes)
+    return [text for text, is_similar in unknown.items() if is_similar or not is_explicit]
+
+
+def _unknown_names(session: StorySession, step: Step) -> dict[str, bool]:
+    """Return a warning for each unknown name, and whether it resembles one of the story's names."""
+    warnings = {}
 
     def check(reference: Reference) -> str:
-        problem = session.names.problem(reference)
-        known = session.names.known(reference.kind) if problem else ()
-        if problem and (not is_explicit or nearest(reference.value, known)):
-            warnings.append(f"{format_path(reference.path)}: {problem}")
+        if problem := session.names.problem(reference):
+            similar = nearest(reference.value, session.names.known(reference.kind))
+            warnings[f"{format_path(reference.path)}: {problem}"] = bool(similar)
         return reference.value
 
-    if not step.background_name:
-        replace_in_data(_id_fields(step.arguments), check)
+    replace_in_data(_id_fields(step.arguments), check)
     return warnings
 
 

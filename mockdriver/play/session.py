@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Callable, Mapping
+from contextvars import ContextVar
 from typing import Any, Self
 
 import grpc
@@ -16,6 +18,7 @@ from mockdriver.message_text import quoted
 from mockdriver.play.faults import StoryFaults
 from mockdriver.play.names import Names
 from mockdriver.play.outcome import Outcome
+from mockdriver.play.own_calls import OwnCalls
 from mockdriver.play.references import VOLUME
 from mockdriver.play.targets import MAX_CONCURRENT_CALLS, StoryTarget
 from mockdriver.story.model import Step
@@ -23,6 +26,8 @@ from mockdriver.validation.errors import Diagnostic
 
 _DEADLINE_EXCEEDED = "DEADLINE_EXCEEDED"
 _STORY_VOLUME = re.compile(r"story-volume-([0-9]{1,9})")
+_STEP_NAME = ContextVar("step_name", default="")
+"""The name of the background step that the current thread runs, or "" on the story's thread."""
 
 
 class StorySession:
@@ -48,6 +53,9 @@ class StorySession:
         self._last_volume_number = 0
         self._clients: dict[str | None, CsiClient] = {}
         self._background_steps: dict[str, _BackgroundStep] = {}
+        self._own_calls: dict[str, OwnCalls] = {}
+        self.unknown_names: dict[str, dict[str, bool]] = {}
+        """The warnings about each background step's arguments, for its `collect` step to report."""
         self._in_flight = 0
         self._step_started = self.runtime.event()
         self._lock = self.runtime.lock()
@@ -128,6 +136,8 @@ class StorySession:
         return results
 
     def _call_batch(self, calls: list[tuple[Stub, Any]]) -> list[CallResult]:
+        for name, own_calls in list(self._own_calls.items()):
+            own_calls.on_send((request for _, request in calls), is_own=name == _STEP_NAME.get())
         batch = _Batch(self, len(calls))
         futures = []
         for method, request in calls:
@@ -158,6 +168,7 @@ class StorySession:
     def start_background_step(self, name: str, run: Callable[[], Outcome]) -> None:
         """Start a step on a separate thread, and return once it has made a call or finished."""
         self._step_started.clear()
+        self._own_calls[name] = OwnCalls(self.control, self._last_sequence())
         self._background_steps[name] = _BackgroundStep(self, run, name)
         self.runtime.wait(self._step_started)
         self.settle()
@@ -169,6 +180,10 @@ class StorySession:
     def collect(self, name: str) -> Outcome:
         """Wait for a background step and return its outcome."""
         return self._background_steps.pop(name).outcome()
+
+    def collect_cloud_calls(self, name: str) -> Counter[str] | None:
+        """Return a collected step's calls by cloud API, or None if they are unknown."""
+        return self._own_calls.pop(name).cloud_calls()
 
     def settle(self) -> None:
         """Wait until background steps block or finish, so that the next step sees their effects."""
@@ -247,6 +262,7 @@ class _BackgroundStep:
     def __init__(self, session: StorySession, run: Callable[[], Outcome], name: str) -> None:
         self._session = session
         self._run = run
+        self._name = name
         self._done = session.runtime.event()
         self._result: Outcome | Exception | None = None
         # Count the work before the thread starts, or the clock could advance in between.
@@ -263,6 +279,7 @@ class _BackgroundStep:
         raise self._result
 
     def _run_step(self) -> None:
+        _STEP_NAME.set(self._name)
         try:
             self._result = self._run()
         except Exception as error:

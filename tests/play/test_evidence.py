@@ -223,6 +223,97 @@ def test_step_that_checks_little_or_nothing_gets_the_right_verdict(verdicts, ste
     assert text in message
 
 
+HOLD = "hold: {rpc: ControllerGetNodeInfo, barrier: b}"
+REFRESH = "refresh: {node: i-1, wait: false}"
+TWO_HELD = [HOLD, REFRESH, REFRESH, "wait_for_held: {barrier: b, calls: 2}", "release:"]
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        [REFRESH],
+        ["refresh: {node: i-1}", REFRESH, "wait_for_calls: {count: 2}", "refresh: {node: i-1}"],
+        [
+            HOLD,
+            REFRESH,
+            "wait_for_held: {barrier: b}",
+            "publish: {node: i-2, count: 1}",
+            "release:",
+        ],
+        [HOLD, REFRESH, "wait_for_held: {barrier: b}", "clear_calls:", "release:"],
+    ],
+)
+@pytest.mark.parametrize(("count", "expected"), [(0, "fails"), (1, "passes"), (2, "fails")])
+def test_collect_counts_only_the_cloud_calls_of_its_step(verdicts, steps, count, expected):
+    calls = f"{{describe_instances: {count}, attach: 0}}"
+
+    [(result, message)] = verdicts(steps, [f"{{collect: , expect: {{cloud_calls: {calls}}}}}"])
+
+    assert result == expected, message
+
+
+def test_background_steps_that_overlap_each_count_their_own_cloud_calls(verdicts):
+    collect = "{collect: , expect: {cloud_calls: {describe_instances: 1}}}"
+
+    assert verdicts(TWO_HELD, [collect, collect]) == [("passes", "")] * 2
+
+
+@pytest.mark.parametrize("event", ["clear", "overflow"])
+def test_collect_cannot_count_cloud_calls_that_the_journal_has_lost(verdicts, event):
+    steps = [REFRESH, "wait_for_calls:", EVENTS[event]]
+
+    [(result, message)] = verdicts(steps, ["{collect: , expect: {cloud_calls: {attach: 0}}}"])
+
+    assert (result, "cloud calls are unknown" in message) == ("fails", True)
+
+
+@pytest.mark.parametrize(
+    "wrong",
+    [
+        "code: ABORTED",
+        "OK: 2",
+        "max_volumes_per_node: 99",
+        "effective_limit: null",
+        "node_id: i-2",
+        "published_volumes: 9",
+        "accessible_topology: {}",
+        "cloud_calls: {describe_instances: 0}",
+    ],
+)
+def test_wrong_expectation_of_a_background_step_never_passes(verdicts, wrong):
+    on_start = verdicts([], [f"{{{REFRESH}, expect: {{{wrong}}}}}", "collect:"])
+    on_collect = verdicts([REFRESH], [f"{{collect: , expect: {{{wrong}}}}}"])
+
+    assert (on_start[0][0], on_collect[0][0]) == ("invalid", "fails")
+
+
+@pytest.mark.parametrize(
+    ("volume", "expect", "expected"),
+    [
+        ("dtaa", "{}", "warns"),
+        ("dtaa", "{code: OK}", "warns"),
+        ("gone", "{}", "warns"),
+        ("gone", "{code: OK}", "passes"),
+        ("data", "{}", "passes"),
+    ],
+)
+def test_collect_warns_about_an_unknown_name_in_its_step(verdicts, volume, expect, expected):
+    delete = f"delete_volume: {{volume: {volume}, wait: false}}"
+
+    [(result, message)] = verdicts([CREATE, delete], [f"{{collect: , expect: {expect}}}"])
+
+    assert result == expected, message
+
+
+def test_name_of_a_deleted_volume_is_known_after_the_journal_is_cleared(verdicts):
+    setup = [CREATE, "delete_volume: {volume: data}", "clear_calls:"]
+    filters = ("request: {volume_id: data}", MATCH)
+
+    results = verdicts(setup, [item % text for item in UPPER_BOUNDS for text in filters])
+
+    assert set(results) == {("passes", "")}
+
+
 def test_every_assertion_rpc_has_a_test_for_dropped_calls():
     verbs = {verb for verb, rpc in RPCS.items() if "met" in rpc.output_type.fields_by_name}
 
