@@ -26,7 +26,7 @@ from mockdriver.journal.violations import Hazard, Rule
 from mockdriver.message_text import quoted
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import Path, format_path, unknown_name_error
-from mockdriver.validation.keys import fold
+from mockdriver.validation.id_fields import GROUP, NODE, SNAPSHOT, VOLUME, kind_of
 
 _log = logging.getLogger(__name__)
 
@@ -36,25 +36,10 @@ _LOGGED_RPCS = ("CreateFault", "UpdateFault", "ExpectCalls", "CountCalls", "Wait
 ListCalls is not among them, because the dashboard sends it while the user is still typing a name.
 """
 
-_KINDS_BY_FIELD = {
-    "nodeid": "node",
-    "instance": "node",
-    "volumeid": "volume",
-    "sourcevolumeid": "volume",
-    "sourcevolumeids": "volume",
-    "disk": "volume",
-    "snapshotid": "snapshot",
-    "snapshotids": "snapshot",
-    "basesnapshotid": "snapshot",
-    "targetsnapshotid": "snapshot",
-    "snapshot": "snapshot",
-}
-"""The kind of resource that each field names. Keys are in lowercase, without `_` and `-`."""
-
 _TABLES: Mapping[str, Callable[[Store], Any]] = {
-    "node": lambda store: (store.instances, store.removed_instances),
-    "volume": lambda store: (store.disks, store.removed_disks),
-    "snapshot": lambda store: (store.snapshots, store.removed_snapshots),
+    NODE: lambda store: (store.instances, store.removed_instances),
+    VOLUME: lambda store: (store.disks, store.removed_disks),
+    SNAPSHOT: lambda store: (store.snapshots, store.removed_snapshots),
 }
 """The existing and the removed resources of each kind."""
 
@@ -119,29 +104,28 @@ def _blind_spots(
 
 def _csi_names(store: Store) -> list[str]:
     tags = (new_volumes.NAME_TAG, snapshots.NAME_TAG, snapshots.GROUP_NAME_TAG)
-    resources = chain(*_TABLES["volume"](store), *_TABLES["snapshot"](store))
+    resources = chain(*_TABLES[VOLUME](store), *_TABLES[SNAPSHOT](store))
     return [item.tags[tag] for item in resources for tag in tags if tag in item.tags]
 
 
 def _references(selector: Any) -> Iterator[tuple[Path, str, str]]:
     """Yield the location, kind and value of each name in a fault or a filter."""
-    for field, kind in (("node_id", "node"), ("volume_id", "volume"), ("fault", "fault")):
+    for field, kind in (("node_id", NODE), ("volume_id", VOLUME), ("fault", "fault")):
         if name := getattr(selector, field, ""):
             yield (field,), kind, name
     for side in ("request", "response"):
         for field, name in sorted(getattr(selector, side, {}).items()):
-            if name and (found := _kind_of(field)):
+            if name and (found := kind_of(field)):
                 yield (side, field), found, name
 
 
-def _kind_of(field_path: str) -> str | None:
-    return _KINDS_BY_FIELD.get(fold(field_path.rpartition(".")[2].partition("[")[0]))
-
-
 def known_ids(kind: str, state: ServerState) -> list[str]:
-    """Return the IDs of the nodes, volumes or snapshots that exist or were removed."""
+    """Return the IDs of the resources of one kind that exist or were removed."""
+    if kind == GROUP:
+        members = state.cloud.inspect(lambda store: [*chain(*_TABLES[SNAPSHOT](store))])
+        return [id for item in members if (id := item.tags.get(snapshots.GROUP_TAG))]
     ids = state.cloud.inspect(lambda store: [item.id for item in chain(*_TABLES[kind](store))])
-    if kind == "volume":  # An ephemeral inline volume is not in the cloud.
+    if kind == VOLUME:  # An ephemeral inline volume is not in the cloud.
         ids += [record.volume_id for record in state.mounts.records()]
     return ids
 
@@ -149,14 +133,14 @@ def known_ids(kind: str, state: ServerState) -> list[str]:
 def _known_names_if_unmatched(kind: str, name: str, state: ServerState) -> list[str] | None:
     """Return None if `name` matches something, or else the known names to suggest instead.
 
-    `kind` is "node", "volume", "snapshot" or "fault". A bare wildcard always counts as a match.
+    `kind` is a kind of resource, or "fault". A bare wildcard always counts as a match.
     So do removed resources and faults, and the names in the journal.
     """
     if not name.strip("*"):
         return None
     if kind == "fault":
         known = state.faults.names()
-    elif state.cloud.inspect(lambda store: name in _TABLES[kind](store)[0]):
+    elif kind != GROUP and state.cloud.inspect(lambda store: name in _TABLES[kind](store)[0]):
         return None
     else:
         known = known_ids(kind, state)
@@ -174,7 +158,7 @@ def _known_names_if_unmatched(kind: str, name: str, state: ServerState) -> list[
 def _names_in_call(entry: Entry, kind: str) -> Iterable[str]:
     if kind == "fault":
         return entry.faults
-    names = [entry.node_id] if kind == "node" and entry.node_id else []
+    names = [entry.node_id] if kind == NODE and entry.node_id else []
     return [*names, *_names_in([entry.fields("request"), entry.fields("response")], kind)]
 
 
@@ -185,7 +169,7 @@ def _names_in(value: Any, kind: str, field: str = "") -> Iterator[str]:
     elif isinstance(value, list):
         for item in value:
             yield from _names_in(item, kind, field)
-    elif value and isinstance(value, str) and _kind_of(field) == kind:
+    elif value and isinstance(value, str) and kind_of(field) == kind:
         yield value
 
 

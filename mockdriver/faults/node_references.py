@@ -10,7 +10,7 @@ from typing import Any
 
 from mockdriver.faults.pattern import Pattern
 from mockdriver.validation.errors import Path, Problem, unknown_name_error
-from mockdriver.validation.keys import fold
+from mockdriver.validation.id_fields import NODE, kind_of
 
 NodeReference = tuple[Path, str]
 """The location of a field in a fault or call filter, and the node ID or pattern in that field."""
@@ -22,7 +22,7 @@ def node_references(selector: Any, *path: str | int) -> Iterator[NodeReference]:
         yield (*path, "node_id"), selector.node_id
     for side in ("request", "response"):
         for field, value in getattr(selector, side, {}).items():
-            if value and fold(field) in ("nodeid", "instance"):
+            if value and kind_of(field) == NODE:
                 yield (*path, side, field), value
 
 

@@ -13,7 +13,6 @@ from mockdriver.co.calling import CallResult, Stub
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.co.registration import Lookup
 from mockdriver.play.outcome import Outcome
-from mockdriver.play.references import GROUP, SNAPSHOT, VOLUME
 from mockdriver.play.session import StorySession
 from mockdriver.story.model import (
     CallRpc,
@@ -24,6 +23,7 @@ from mockdriver.story.model import (
     Unpublish,
 )
 from mockdriver.validation.errors import plural
+from mockdriver.validation.id_fields import GROUP, SNAPSHOT, VOLUME
 from mockdriver.validation.proto_json import fill
 
 _GIB = 1024**3

@@ -9,12 +9,13 @@ from typing import Any
 from mockdriver.message_text import nearest, quoted
 from mockdriver.play import references
 from mockdriver.play.outcome import Outcome
-from mockdriver.play.references import VOLUME, Reference
+from mockdriver.play.references import Reference
 from mockdriver.play.session import StorySession
 from mockdriver.state.server_state import PARTS
 from mockdriver.story.model import Step
 from mockdriver.story.shorthands import count_of
 from mockdriver.validation.errors import format_path, plural, unknown_name_error
+from mockdriver.validation.id_fields import VOLUME
 
 _FAULT_VERBS = ("create_fault", "update_fault")
 _COUNTING_VERBS = ("list_calls", "count_calls", "list_mounts")

@@ -9,8 +9,9 @@ from typing import Any
 from mockdriver.client import ControlError
 from mockdriver.faults.pattern import Pattern
 from mockdriver.message_text import COMPARED_NAMES
-from mockdriver.play.references import GROUP, SNAPSHOT, VOLUME, Reference
+from mockdriver.play.references import Reference
 from mockdriver.validation.errors import UnknownName, unknown_name_error
+from mockdriver.validation.id_fields import GROUP, SNAPSHOT, VOLUME
 
 # The cloud tags in which the driver stores the CSI name of each kind of resource.
 _NAME_TAGS = {

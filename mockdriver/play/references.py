@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, NamedTuple
@@ -11,29 +10,13 @@ from typing import Any, NamedTuple
 from google.protobuf import json_format
 
 from mockdriver.validation.errors import Path
-from mockdriver.validation.keys import fold
-
-VOLUME, SNAPSHOT, GROUP = "volume", "snapshot", "group snapshot"
-
-_FIELDS = {
-    VOLUME: (
-        *("volume", "volume_id", "source_volume_id", "source_volume_ids"),
-        *("published_volumes", "published_volume_ids"),
-        *("disk", "boot_disk", "attached", "published"),
-    ),
-    SNAPSHOT: ("snapshot", "snapshot_id", "snapshot_ids", "base_snapshot_id", "target_snapshot_id"),
-    GROUP: ("group_snapshot_id",),
-}
-_KINDS = {fold(field): kind for kind, fields in _FIELDS.items() for field in fields}
+from mockdriver.validation.id_fields import NODE, SNAPSHOT, VOLUME, kind_of
 
 _ID_KINDS = {
     **dict.fromkeys(("get_disk", "list_disks", "change_disk", "remove_disk"), VOLUME),
     **dict.fromkeys(("get_disk_snapshot", "list_disk_snapshots", "remove_disk_snapshot"), SNAPSHOT),
 }
 """The verbs whose `id` field refers to an existing volume or snapshot."""
-
-_USER_MAPS = re.compile(r"tags|secrets|segments|\w*(parameters|context|topology)")
-_WORD = re.compile(r"[a-z][a-z0-9]*")
 
 
 class Reference(NamedTuple):
@@ -88,8 +71,5 @@ def in_message(message: Any, verb: str = "") -> list[Reference]:
 def _kind(verb: str, path: Path) -> str | None:
     if path == ("id",):
         return _ID_KINDS.get(verb)
-    # The key of a fault or a filter can be a whole field path, such as `source_volume_ids[0]`.
-    words = _WORD.findall(fold(".".join(map(str, path))))
-    if verb == "set_transitions" or any(map(_USER_MAPS.fullmatch, words[:-1])):
-        return None
-    return _KINDS.get(words[-1]) if words else None
+    kind = kind_of(".".join(map(str, path)))
+    return None if kind == NODE or verb == "set_transitions" else kind

@@ -19,10 +19,10 @@ from mockdriver.play.faults import StoryFaults
 from mockdriver.play.names import Names
 from mockdriver.play.outcome import Outcome
 from mockdriver.play.own_calls import OwnCalls
-from mockdriver.play.references import VOLUME
 from mockdriver.play.targets import MAX_CONCURRENT_CALLS, StoryTarget
 from mockdriver.story.model import Step
 from mockdriver.validation.errors import Diagnostic
+from mockdriver.validation.id_fields import VOLUME
 
 _DEADLINE_EXCEEDED = "DEADLINE_EXCEEDED"
 _STORY_VOLUME = re.compile(r"story-volume-([0-9]{1,9})")

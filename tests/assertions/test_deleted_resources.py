@@ -40,12 +40,25 @@ def test_deleted_resources_are_known_until_the_cloud_is_reset(mockdriver, delete
         "expect ControllerPublishVolume node_id=i-gon? never",
         f"expect GetSnapshot request.snapshot_id={snapshot} never",
         *(f"expect request.name={name} code=ABORTED never" for name in ("pvc-1", "daily", "all")),
+        f"expect GetVolumeGroupSnapshot request.group_snapshot_id={group} never",
         "expect fault=flaky never",
         f"mounts i-gone {volume}",
         *(f"timeline {name}" for name in (volume, snapshot, group, "pvc-1", "vol-gone", "i-gone")),
     ]
 
     assert_outcomes(mockdriver.endpoint, dict.fromkeys(commands, expected))
+
+
+@pytest.mark.parametrize(
+    ("condition", "expected"),
+    [
+        ("request.group_snapshot_id=typo", "warns"),
+        ("request.source_volume_ids.0=typo", "warns"),
+        ("request.parameters.disk=fast", "passes"),
+    ],
+)
+def test_only_id_fields_are_checked_for_typos(mockdriver, deleted, condition, expected):
+    assert_outcomes(mockdriver.endpoint, {f"expect {condition} never": expected})
 
 
 def test_timeline_of_a_deleted_name_has_the_later_calls_with_its_id(mockdriver, deleted):

@@ -22,6 +22,7 @@ from mockdriver.descriptors import is_map, is_repeated
 from mockdriver.message_text import quoted
 from mockdriver.validation.dropped_values import dropped_values, ignored
 from mockdriver.validation.errors import unknown_name
+from mockdriver.validation.id_fields import NODE, SNAPSHOT, VOLUME, kind_of
 from mockdriver.validation.proto_scalars import parse_scalar
 
 Data = dict[str, Any]
@@ -214,23 +215,17 @@ def _is_boolean(request: Descriptor, name: str) -> bool:
 _COMPLETION_TIMEOUT_SECONDS = 1.0
 
 _RESOURCE_KINDS = {
-    "attached": "Disk",
-    "base_snapshot_id": "DiskSnapshot",
+    NODE: "Instance",
+    VOLUME: "Disk",
+    SNAPSHOT: "DiskSnapshot",
     "before": "Fault",
-    "boot_disk": "Disk",
     "cloud_api": "Api",
-    "node_id": "Instance",
-    "published": "Disk",
-    "snapshot_id": "DiskSnapshot",
-    "source_volume_id": "Disk",
-    "target_snapshot_id": "DiskSnapshot",
     "type": "InstanceType",
-    "volume_id": "Disk",
 }
-"""Maps a field name to the kind of resource whose IDs the shell offers as the field's values.
+"""Maps a kind of ID, or another field's name, to the resource whose IDs the shell offers.
 
-For example, `node_id` is completed from ListInstances. A field that is named after its kind, such
-as `disk`, needs no entry. A plural name uses its singular's entry.
+For example, a node's ID is completed from ListInstances. A field that is named after its resource,
+such as `zone`, needs no entry.
 """
 
 
@@ -308,7 +303,7 @@ def _ids(session: Session, method: Method, field: str, prefix: str) -> list[str]
     For a field named `id` or `name`, the RPC determines the kind. For example, the `id` of
     ChangeDisk is completed from ListDisks.
     """
-    kind = _RESOURCE_KINDS.get(field.removesuffix("s"), field.title().replace("_", ""))
+    kind = _RESOURCE_KINDS.get(kind_of(field) or field, field.title().replace("_", ""))
     if field in ("id", "name"):
         kind = re.sub("^[A-Z][a-z]+|s$", "", method.name)
     lists = [rpc for name, rpc in session.rpcs.items() if name.endswith(f".List{kind}s")]

@@ -14,21 +14,16 @@ from mockdriver.driver.new_volumes import NAME_TAG
 from mockdriver.driver.snapshots import GROUP_TAG
 from mockdriver.journal.entry import RUNNING, Entry, parse_message
 from mockdriver.state.server_state import ServerState
+from mockdriver.validation.id_fields import GROUP, ID_FIELDS, ID_LISTS, SNAPSHOT, VOLUME
 
-_VOLUME_FIELDS = (
-    "volume_id",
-    "source_volume_id",
-    "source_volume_ids",
-    "volume_content_source.volume.volume_id",
-)
-_SNAPSHOT_FIELDS = (
-    "snapshot_id",
-    "snapshot_ids",
-    "base_snapshot_id",
-    "target_snapshot_id",
-    "group_snapshot_id",
-    "volume_content_source.snapshot.snapshot_id",
-)
+_PATHS = {
+    **ID_FIELDS,
+    **ID_LISTS,
+    "volume_content_source.volume.volume_id": VOLUME,
+    "volume_content_source.snapshot.snapshot_id": SNAPSHOT,
+}
+_VOLUME_FIELDS = [path for path, kind in _PATHS.items() if kind == VOLUME]
+_SNAPSHOT_FIELDS = [path for path, kind in _PATHS.items() if kind in (SNAPSHOT, GROUP)]
 _POLLING_WORDS = ("Capabilities", "Stats", "Capacity", "Health", "List", "Probe")
 _POLLING_RPCS = ("GetPluginInfo", "ControllerGetVolume", "GetSnapshot", "GetVolumeGroupSnapshot")
 

@@ -19,6 +19,7 @@ from mockdriver.control.messages import to_dict
 from mockdriver.control.status import CODES
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import plural
+from mockdriver.validation.id_fields import NODE, VOLUME, kind_of
 
 MAX_CHANGES = 10_000
 MAX_SUMMARY_CHARACTERS = 1_000
@@ -38,8 +39,6 @@ _COUNTS = {
 
 If that field is zero or empty, no change is recorded.
 """
-
-_FAULT_VOLUME_FIELDS = ("volume_id", "source_volume_id", "name", "disk")
 
 
 @dataclass(frozen=True, eq=False)
@@ -180,13 +179,10 @@ class ChangeLog:
 
 
 def _with_fault(change: Change, fault: Any) -> Change:
-    request = fault.request
-    volumes = (str(request[field]) for field in _FAULT_VOLUME_FIELDS if field in request)
-    nodes = (str(request[field]) for field in ("node_id", "instance") if field in request)
-    node = fault.node_id or next(nodes, "")
-    return replace(
-        change, fault=fault.name, fault_rpc=fault.rpc, node=node, volume=next(volumes, "")
-    )
+    named = {kind_of(field): str(value) for field, value in sorted(fault.request.items())}
+    volume = named.get(VOLUME) or str(fault.request.get("name", ""))
+    node = fault.node_id or named.get(NODE, "")
+    return replace(change, fault=fault.name, fault_rpc=fault.rpc, node=node, volume=volume)
 
 
 def _with_resources(change: Change, request: Any, store: Store) -> Change:

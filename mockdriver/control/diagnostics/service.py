@@ -29,6 +29,7 @@ from mockdriver.runtime.utc import timestamp
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import InvalidInput, unknown_name_error
 from mockdriver.validation.field_types import Count
+from mockdriver.validation.id_fields import NODE, VOLUME
 from mockdriver.validation.models import validate
 
 DEFAULT_PAGE_SIZE = 100
@@ -150,7 +151,7 @@ class DiagnosticsService(JournalService):
     def _unknown_names(
         self, request: pb.GetTimelineRequest, index: CallIndex, changes: list[Change]
     ) -> Iterator[str]:
-        disks, nodes = known_ids("volume", self._state), known_ids("node", self._state)
+        disks, nodes = known_ids(VOLUME, self._state), known_ids(NODE, self._state)
         disks += [*index.names.values(), *index.sources]
         for call in index.calls:
             disks += [*call.volumes, *call.references.snapshots]

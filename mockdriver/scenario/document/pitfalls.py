@@ -8,18 +8,17 @@ from typing import Any
 
 from mockdriver.message_text import quoted
 from mockdriver.scenario.document.tags import NULLS
+from mockdriver.validation.id_fields import ID_FIELDS, ID_LISTS
 from mockdriver.validation.keys import by_fold, fold
 
 _ID_KEYS = by_fold(
     (
         *("id", "name", "type", "zone", "region", "default_zone", "default_disk_type"),
-        *("disk", "boot_disk", "volume", "volume_id", "snapshot_id", "instance", "node", "node_id"),
+        *ID_FIELDS,
         *("hold", "barrier", "fault", "note", "message", "as", "step"),
     )
 )
-_ID_LISTS = by_fold(
-    ("attached", "published", "published_volumes", "network_interfaces", "zones", "replica_zones")
-)
+_ID_LISTS = by_fold((*ID_LISTS, "network_interfaces", "zones", "replica_zones"))
 _USER_MAPS = by_fold(("tags", "parameters", "mutable_parameters", "topology", "volume_context"))
 
 _BOOLEANS = frozenset({"true", "false", "yes", "no", "on", "off"})
