@@ -112,9 +112,8 @@ def _follow(
             if not calls and until_seconds is not None and runtime.now() >= until_seconds:
                 return
             if not calls:
-                # A virtual clock skips ahead once as many threads are waiting as are registered as
-                # working. A watcher, which has no deadline, is not registered, so register it for
-                # the duration of its wait. Otherwise its wait would be counted in place of a story
-                # step that is still running, and the clock would advance too early.
+                # A virtual clock advances when as many threads wait as are marked as working. A
+                # WatchCalls stream belongs to no story step, so nothing has marked it. Mark it
+                # here, or its wait would advance the clock while a step is still running.
                 with runtime.working() if until_seconds is None else nullcontext():
                     caller.wait(until_seconds)

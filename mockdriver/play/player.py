@@ -12,12 +12,13 @@ from mockdriver.client import ControlError
 from mockdriver.cloud.errors import CloudError
 from mockdriver.message_text import nearest
 from mockdriver.play import co_verbs, control_verbs
+from mockdriver.play.names import Names
 from mockdriver.play.outcome import Outcome, mismatches
-from mockdriver.play.references import Reference, replace_in_data
+from mockdriver.play.references import in_data, replace_in_data
 from mockdriver.play.session import StorySession
 from mockdriver.play.targets import MissingEndpoint, PrivateTarget, StoryTarget
 from mockdriver.story.load import PlayableScenario
-from mockdriver.story.model import Expect, Step
+from mockdriver.story.model import CO_VERBS, Expect, Step
 from mockdriver.validation.errors import Diagnostic, format_path
 
 _CLOUD_ERRORS = frozenset(kind.__name__ for kind in CloudError.__subclasses__())
@@ -146,7 +147,7 @@ def _name_warnings(session: StorySession, step: Step) -> list[str]:
     if step.verb == "collect":
         unknown = session.unknown_names.pop(step.background_name)
     else:
-        unknown = _unknown_names(session, step)
+        unknown = _unknown_names(session.names, step)
         if step.background_name:
             session.unknown_names[step.background_name] = unknown
             return []
@@ -154,18 +155,13 @@ def _name_warnings(session: StorySession, step: Step) -> list[str]:
     return [text for text, is_similar in unknown.items() if is_similar or not is_explicit]
 
 
-def _unknown_names(session: StorySession, step: Step) -> dict[str, bool]:
+def _unknown_names(names: Names, step: Step) -> dict[str, bool]:
     """Return a warning for each unknown name, and whether it resembles one of the story's names."""
-    warnings = {}
-
-    def check(reference: Reference) -> str:
-        if problem := session.names.problem(reference):
-            similar = nearest(reference.value, session.names.known(reference.kind))
-            warnings[f"{format_path(reference.path)}: {problem}"] = bool(similar)
-        return reference.value
-
-    replace_in_data(_id_fields(step.arguments), check)
-    return warnings
+    return {
+        f"{format_path(item.path)}: {problem}": bool(nearest(item.value, names.known(item.kind)))
+        for item in in_data(_id_fields(step.arguments))
+        if (problem := names.problem(item))
+    }
 
 
 def _prepare(session: StorySession, step: Step) -> Callable[[], Outcome]:
@@ -176,7 +172,7 @@ def _prepare(session: StorySession, step: Step) -> Callable[[], Outcome]:
     """
     if step.verb == "collect":
         return lambda: session.collect(step.background_name)
-    if step.arguments is None:
+    if step.verb not in CO_VERBS:
         return lambda: _catch_errors(lambda: control_verbs.run(session, step))
     arguments = _with_ids(session, step.arguments)
     if step.verb == "publish":

@@ -58,13 +58,17 @@ def replace_in_message(message: Any, replace: Replace, verb: str = "") -> Any:
 
 
 def in_message(message: Any, verb: str = "") -> list[Reference]:
+    return in_data(json_format.MessageToDict(message, preserving_proto_field_name=True), verb)
+
+
+def in_data(data: Any, verb: str = "") -> list[Reference]:
     found: list[Reference] = []
 
     def collect(reference: Reference) -> str:
         found.append(reference)
         return reference.value
 
-    replace_in_message(message, collect, verb)
+    replace_in_data(data, collect, verb)
     return found
 
 
