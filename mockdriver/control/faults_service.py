@@ -9,8 +9,13 @@ from google.protobuf import message_factory
 from pydantic import Field
 
 from mockdriver.cloud import CallContext
-from mockdriver.control.fault_message import fault_to_message
-from mockdriver.control.messages import DEFAULT_TIMEOUT, message, required, to_dict
+from mockdriver.control.messages import (
+    DEFAULT_TIMEOUT,
+    fault_to_message,
+    message,
+    required,
+    to_dict,
+)
 from mockdriver.control.v1 import faults_pb2 as pb
 from mockdriver.driver.in_flight import MAX_WAITING
 from mockdriver.faults.engine import FaultEngine, FaultState

@@ -12,8 +12,7 @@ from itertools import chain
 from typing import Any
 
 from mockdriver.cloud.store import Store
-from mockdriver.control.messages import to_dict
-from mockdriver.control.selectors import selectors
+from mockdriver.control.messages import selectors, to_dict
 from mockdriver.control.v1 import journal_pb2
 from mockdriver.driver import new_volumes, snapshots
 from mockdriver.faults.matching import has_node

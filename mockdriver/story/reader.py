@@ -11,9 +11,7 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from mockdriver.cloud.store import Store
-from mockdriver.control.fault_message import fault_to_message
-from mockdriver.control.messages import to_dict
-from mockdriver.control.selectors import selectors
+from mockdriver.control.messages import fault_to_message, selectors, to_dict
 from mockdriver.control.v1.faults_pb2 import CreateFaultRequest
 from mockdriver.faults.matching import compile_fault
 from mockdriver.faults.node_references import node_references
