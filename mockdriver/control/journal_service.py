@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Annotated, Any
 
 from mockdriver.cloud import CallContext
@@ -41,14 +41,14 @@ class JournalService:
         self._runtime = runtime
         # Every WatchCalls stream receives the same Entry object when a call starts or ends. The
         # cache converts that object once for all streams.
-        self._cached_message = lru_cache(maxsize=100)(self._to_message)
+        self._cached_message = lru_cache(maxsize=100)(partial(call_to_message, runtime=runtime))
 
     def ListCalls(self, request: pb.ListCallsRequest, caller: CallContext) -> pb.ListCallsResponse:
         call_filter = _parse_filter(request.filter, "filter")
         limit = validate(Count, request.limit, "limit") or DEFAULT_LIMIT
         calls, dropped = self._journal.view()
         matching = call_filter.matching(calls)
-        messages = self._newest(matching, limit)
+        messages = newest_calls(matching, limit, self._runtime)
         return pb.ListCallsResponse(
             calls=messages,
             total=len(matching),
@@ -60,7 +60,7 @@ class JournalService:
         calls = self._journal.calls()
         for call in calls:
             if call.sequence == request.sequence:
-                return self._to_message(call)
+                return call_to_message(call, self._runtime)
         retained = f"{calls[0].sequence} to {calls[-1].sequence}" if calls else "none"
         raise CallNotFound(
             f"call {request.sequence} is not in the journal; retained calls: {retained}"
@@ -85,7 +85,7 @@ class JournalService:
         return message(
             pb.ExpectCallsResponse,
             verdict,
-            nearest=self._within_size_limit(verdict.nearest),
+            nearest=_within_size_limit(verdict.nearest, self._runtime),
             warnings=(),
         )
 
@@ -101,7 +101,7 @@ class JournalService:
             timeout_seconds=validate(Seconds, request.timeout or DEFAULT_TIMEOUT, "timeout"),
             arrived=request.arrived,
         )
-        return pb.WaitForCallsResponse(calls=self._newest(calls, len(calls)))
+        return pb.WaitForCallsResponse(calls=newest_calls(calls, len(calls), self._runtime))
 
     def WatchCalls(self, request: pb.WatchCallsRequest, caller: CallContext) -> Iterator[pb.Call]:
         # Validate the filter now, not when the stream is first read.
@@ -116,31 +116,34 @@ class JournalService:
     ) -> pb.ClearCallsResponse:
         return pb.ClearCallsResponse(forgotten=self._journal.clear())
 
-    def _newest(self, calls: Sequence[Entry], limit: int) -> list[pb.Call]:
-        """Return up to `limit` of the newest calls that fit in a response, oldest first."""
-        newest_first = reversed(calls[max(0, len(calls) - limit) :])
-        return self._within_size_limit(newest_first)[::-1]
 
-    def _within_size_limit(self, calls: Iterable[Entry]) -> list[pb.Call]:
-        """Convert calls until the response size limit is reached. The first is always included."""
-        messages: list[pb.Call] = []
-        remaining_bytes = MAX_RESPONSE_BYTES
-        for call in calls:
-            converted = self._to_message(call)
-            remaining_bytes -= converted.ByteSize()
-            if remaining_bytes < 0 and messages:
-                break
-            messages.append(converted)
-        return messages
+def newest_calls(calls: Sequence[Entry], limit: int, runtime: Runtime) -> list[pb.Call]:
+    """Return up to `limit` of the newest calls that fit in a response, oldest first."""
+    newest_first = reversed(calls[max(0, len(calls) - limit) :])
+    return _within_size_limit(newest_first, runtime)[::-1]
 
-    def _to_message(self, call: Entry) -> pb.Call:
-        fields = record(call, self._runtime.epoch_seconds)
-        start, request, response = (fields.pop(name) for name in ("start", "request", "response"))
-        converted = pb.Call(**fields)
-        converted.start.FromDatetime(datetime.fromisoformat(start))
-        converted.request.update(_for_struct(request))
-        converted.response.update(_for_struct(response))
-        return converted
+
+def _within_size_limit(calls: Iterable[Entry], runtime: Runtime) -> list[pb.Call]:
+    """Convert calls until the response size limit is reached. The first is always included."""
+    messages: list[pb.Call] = []
+    remaining_bytes = MAX_RESPONSE_BYTES
+    for call in calls:
+        converted = call_to_message(call, runtime)
+        remaining_bytes -= converted.ByteSize()
+        if remaining_bytes < 0 and messages:
+            break
+        messages.append(converted)
+    return messages
+
+
+def call_to_message(call: Entry, runtime: Runtime) -> pb.Call:
+    fields = record(call, runtime.epoch_seconds)
+    start, request, response = (fields.pop(name) for name in ("start", "request", "response"))
+    converted = pb.Call(**fields)
+    converted.start.FromDatetime(datetime.fromisoformat(start))
+    converted.request.update(_for_struct(request))
+    converted.response.update(_for_struct(response))
+    return converted
 
 
 def _parse_filter(proto: pb.CallFilter, *location: str | int) -> CallFilter:

@@ -18,7 +18,7 @@ from mockdriver.control.diagnostics.changes import FAULT_RPCS, Change, ChangeLog
 from mockdriver.control.diagnostics.instances import rank_instances
 from mockdriver.control.diagnostics.problems import group_problems
 from mockdriver.control.diagnostics.timeline import Event, Selection
-from mockdriver.control.journal_service import DEFAULT_LIMIT, JournalService, Mark
+from mockdriver.control.journal_service import DEFAULT_LIMIT, Mark, call_to_message, newest_calls
 from mockdriver.control.name_warnings import known_ids
 from mockdriver.control.paging import MAX_PAGE_SIZE
 from mockdriver.control.truncation import MAX_RESPONSE_BYTES
@@ -49,9 +49,9 @@ _ONLY: Mapping[str, Callable[[IndexedCall], object]] = {
 }
 
 
-class DiagnosticsService(JournalService):
+class DiagnosticsService:
     def __init__(self, state: ServerState, changes: ChangeLog) -> None:
-        super().__init__(state.journal, state.runtime)
+        self._journal, self._runtime = state.journal, state.runtime
         self._state = state
         self._changes = changes
         self._cloud = CloudService(state)
@@ -96,7 +96,9 @@ class DiagnosticsService(JournalService):
         entries = [call.entry for call in _search(index, request)]
         newest = [entry.snapshot(ended=entry.ended) for entry in entries[-limit:]]
         return journal_pb2.ListCallsResponse(
-            calls=self._newest(newest, limit), total=len(entries), incomplete=self._journal.gap(0)
+            calls=newest_calls(newest, limit, self._runtime),
+            total=len(entries),
+            incomplete=self._journal.gap(0),
         )
 
     def SearchInstances(
@@ -129,7 +131,7 @@ class DiagnosticsService(JournalService):
 
     def _event(self, event: Event) -> pb.TimelineEvent:
         if isinstance(event, IndexedCall):
-            call = self._to_message(event.entry.snapshot(ended=event.entry.ended))
+            call = call_to_message(event.entry.snapshot(ended=event.entry.ended), self._runtime)
             return pb.TimelineEvent(
                 kind="call",
                 time=call.start,
