@@ -74,6 +74,7 @@ class JournalService:
             count=len(call_filter.matching(self._journal.calls())),
             incomplete=self._journal.gap(call_filter.after),
             last_sequence=self._journal.sequence or BEFORE_FIRST_CALL,
+            cleared=bool(self._journal.outside_window(call_filter.after)),
         )
 
     def ExpectCalls(

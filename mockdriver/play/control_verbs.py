@@ -77,8 +77,6 @@ def _track_changes(
         replaced = getattr(written, "parts", None) or PARTS
     if "cloud" in replaced:
         session.on_cloud_replaced()
-    if "journal" in replaced or verb == "clear_calls":
-        session.on_journal_cleared()
     if verb == "load_scenario":
         session.faults.watch_all(session.diagnostic(step, ""))
     elif "faults" in replaced:

@@ -49,7 +49,6 @@ class StorySession:
         self.cloud_resets = 0
         self._marks: dict[str, int] = {}
         """Maps a step's name to the journal's latest sequence number at the end of that step."""
-        self._cleared_through = 0
         self._last_volume_number = 0
         self._clients: dict[str | None, CsiClient] = {}
         self._background_steps: dict[str, _BackgroundStep] = {}
@@ -103,22 +102,14 @@ class StorySession:
     def sequence_after(self, name: str) -> int:
         return self._marks[name]
 
-    def on_journal_cleared(self) -> None:
-        self._cleared_through = self._last_sequence()
-
     def missing_evidence(self, name: str) -> str:
-        """Explain why the calls since a named step are unknown, or return an empty string.
-
-        The calls are unknown if clearing the journal removed some of them. The server cannot always
-        detect that: a step that ran before the first call has the sequence number 0, and the server
-        reads the filter `after: 0` as no lower bound.
-        """
-        if self._marks[name] < self._cleared_through:
+        """Explain why the calls since a named step are unknown, or return an empty string."""
+        if self.control("count_calls", filter={"after": self._marks[name]}).cleared:
             return f"the calls after step {quoted(name)} are unknown: the journal was cleared"
         return ""
 
     def _last_sequence(self) -> int:
-        return max(0, int(self.control("count_calls").last_sequence))
+        return int(self.control("count_calls").last_sequence)
 
     # ------------------------------------------------------------------------------------ CSI calls
 
