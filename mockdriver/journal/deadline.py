@@ -21,10 +21,10 @@ class Deadline:
 
     def __init__(self, context: Any) -> None:
         self._context = context
-        self._margin_seconds = _TRANSIT_SECONDS + _ROUNDING * context.time_remaining()
+        self._margin_seconds = _TRANSIT_SECONDS + _ROUNDING * (context.time_remaining() or 0)
 
     def has_passed(self) -> bool:
-        remaining_seconds: float = self._context.time_remaining()
-        if remaining_seconds > self._margin_seconds:
+        remaining_seconds: float | None = self._context.time_remaining()
+        if remaining_seconds is None or remaining_seconds > self._margin_seconds:
             return False
         return remaining_seconds == 0 or not self._context.is_active()
