@@ -117,7 +117,7 @@ def named_arguments(verb: str, arguments: object) -> dict[str, Any]:
 
 
 def requests_of(
-    verb: str, arguments: dict[str, Any], warnings: list[str] | None = None
+    verb: str, arguments: dict[str, Any], *, warnings: list[str] | None = None
 ) -> tuple[Request, ...]:
     """Return the calls that a step makes. Raises InvalidInput.
 

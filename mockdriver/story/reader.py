@@ -189,7 +189,9 @@ class StoryReader:
                 del sample["after"]
                 sample["after"] = 0  # It comes last, because it overrides `filter.after`.
             warnings: list[str] = []
-            parsed = _Parsed(as_json(arguments), requests=requests_of(verb, sample, warnings))
+            parsed = _Parsed(
+                as_json(arguments), requests=requests_of(verb, sample, warnings=warnings)
+            )
             for text in warnings:
                 self._report.warn(path, text)
         for subpath, selector in selectors(parsed.requests[0].message) if parsed.requests else ():
