@@ -43,9 +43,6 @@ MODULES: Mapping[str, tuple[str, ...]] = {
     "scenario.story_checks": ("story.reader",),
     "scenario.story_model": ("story.model",),
     "scenario.validation": ("scenario.report",),
-    # Modules of the release at commit cef37169
-    "cli.explore_options": ("cli.options",),
-    "cli.option_groups": ("cli.options",),
     # Modules of release 0.1.0 (commit fbde1f3)
     "cli.ending": ("cli.shutdown",),
     "cli.first_steps": ("cli.banner",),
@@ -62,6 +59,11 @@ MODULES: Mapping[str, tuple[str, ...]] = {
     "state.world": ("state.server_state",),
     "validation.kinds": ("validation.field_types",),
     "validation.mistakes": ("validation.errors",),
+    # Modules of the release at commit cef37169
+    "cli.explore_options": ("cli.options",),
+    "cli.option_groups": ("cli.options",),
+    "control.fault_message": ("control.messages",),
+    "control.selectors": ("control.messages",),
 }
 """Each former module and the modules that now define its names, relative to `mockdriver`."""
 
@@ -82,7 +84,7 @@ NAMES: Mapping[str, str] = {
     "control.v1.cloud_pb2.ChangeDiskRequest": "control.v1.cloud_pb2.Disk",
     "control.v1.cloud_pb2.ChangeInstanceRequest": "control.v1.cloud_pb2.Instance",
     "control.v1.cloud_pb2.ChangeInstanceTypeRequest": "control.v1.cloud_pb2.InstanceType",
-    "scenario.fault_model.message_of": "control.fault_message.fault_to_message",
+    "scenario.fault_model.message_of": "control.messages.fault_to_message",
     "testing.CallsSeen": "testing.Calls",
     "testing.calls_seen.CallsSeen": "testing.Calls",
 }

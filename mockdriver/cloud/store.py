@@ -30,6 +30,7 @@ from mockdriver.cloud.errors import (
 )
 from mockdriver.cloud.ids import format_id
 from mockdriver.cloud.quotas import Quota
+from mockdriver.cloud.removed import Removed
 from mockdriver.cloud.resources import (
     GIB,
     NO_TAGS,
@@ -99,6 +100,7 @@ class Store:
 
         self._instance_totals = Sums[Instance](_instance_sums)
         self._topology_keys = _TopologyKeys()
+        self.removed_instances = Removed[Instance]()
         self.instances = Table[str, Instance](
             Instance,
             attrgetter("id"),
@@ -106,6 +108,7 @@ class Store:
             undo,
             self._instance_totals,
             self._topology_keys,
+            self.removed_instances,
             self._descriptions,
         )
 
@@ -124,6 +127,7 @@ class Store:
         self._attached_types = Sums[Attachment](self._attachment_sums)
         self._disk_totals = Sums[Disk](_disk_sums)
         self.disks_tagged = Groups[Disk](lambda item: item.tags.items())
+        self.removed_disks = Removed[Disk]()
         self.disks = Table[str, Disk](
             Disk,
             attrgetter("id"),
@@ -132,6 +136,7 @@ class Store:
             self._disk_totals,
             self.disks_tagged,
             _TypeChanges(self._attached_types, self.attachments_of),
+            self.removed_disks,
             self.disk_pages,
         )
 
@@ -161,12 +166,14 @@ class Store:
         self._pending_snapshots = Groups[DiskSnapshot](
             lambda item: (item.disk,) if item.pending else ()
         )
+        self.removed_snapshots = Removed[DiskSnapshot]()
         self.snapshots = Table[str, DiskSnapshot](
             DiskSnapshot,
             attrgetter("id"),
             DiskSnapshotNotFound,
             undo,
             self.snapshots_tagged,
+            self.removed_snapshots,
             self._pending_snapshots,
             self._due,
         )

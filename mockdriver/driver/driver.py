@@ -59,6 +59,7 @@ class Driver(DriverContext):
         """
         self.faults = FaultEngine(runtime) if faults is None else faults
         super().__init__(config, cloud, runtime, self.faults, mounts or MountTables(runtime))
+        self.journal = journal
         self.rules = RuleChecker(self, runtime, journal)
         self.origins = Origins(cloud, self.mounts, runtime)
         self._pipeline = RpcPipeline(

@@ -36,6 +36,7 @@ from mockdriver.faults.engine import FaultEngine
 from mockdriver.faults.errors import ERROR_DETAILS_KEY, InjectedFailure, ProcessEnds
 from mockdriver.faults.targets import rpc_call
 from mockdriver.journal import Journal
+from mockdriver.journal.deadline import Deadline
 from mockdriver.runtime import Runtime
 
 _NO_LOCK = nullcontext()
@@ -117,6 +118,8 @@ class RpcPipeline:
 
         def handle(body: bytes, context: PeerContext, relayed: RpcContext | None = None) -> bytes:
             entry = journal.begin(rpc.service, rpc.name, request_type, response_type, body, node_id)
+            if hasattr(context, "time_remaining"):  # An in-process caller may have no deadline.
+                entry.deadline = Deadline(context)
             caller = relayed or RpcContext(runtime, context)
             caller.bind(entry, waiting)
             callers[caller] = call = None

@@ -25,12 +25,13 @@ class Stream:
     """Wraps a call's gRPC context, and sends the response in parts of `max_results` blocks."""
 
     def __init__(self, context: Any, send: Send, request: Callable[[], Any]) -> None:
-        self.add_callback = context.add_callback
-        self.set_trailing_metadata = context.set_trailing_metadata
-        self.abort = context.abort
+        self._context = context
         self._send = send
         self._request = request
         self._sent = 0
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._context, name)
 
     def begin(self, response: Message) -> None:
         """Send only the first part, so that a fault can interrupt the stream after it."""

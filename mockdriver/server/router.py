@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple, TypeAlias
 from urllib.parse import unquote
 
@@ -10,6 +10,7 @@ import grpc
 
 from csi_spec import csi_pb2
 from mockdriver.driver.driver import Driver, Role
+from mockdriver.journal.deadline import Deadline
 from mockdriver.server import reflection
 from mockdriver.server.threads import ServerThreads, ThreadPool
 
@@ -71,7 +72,7 @@ class CsiRouter(Router):
         self._driver = driver
         for name, handlers in driver.handlers(self.node_id, self.role).items():
             pool = self.threads.identity if name == "Identity" else self.threads.csi
-            methods = {rpc: _method(handler) for rpc, handler in handlers.items()}
+            methods = {rpc: self._method(rpc, handler) for rpc, handler in handlers.items()}
             service = csi_pb2.DESCRIPTOR.services_by_name[name].full_name
             if lookup := methods.pop("ControllerGetNodeInfo", None):
                 self.add(service, {"ControllerGetNodeInfo": lookup}, self.threads.lookups)
@@ -83,8 +84,29 @@ class CsiRouter(Router):
             for key, value in call.invocation_metadata or ():
                 if key == NODE_KEY:
                     handlers = self._driver.node_handlers(unquote(value))
-                    return _route(_method(handlers[call.method.removeprefix(_NODE)]), route.pool)
+                    rpc = call.method.removeprefix(_NODE)
+                    return _route(self._method(rpc, handlers[rpc]), route.pool)
         return route
+
+    def _method(self, rpc: str, handler: Any) -> Method:
+        if hasattr(handler, "experimental_non_blocking"):
+            return grpc.unary_stream_rpc_method_handler(handler)
+
+        def read_and_handle(requests: Iterator[bytes], context: grpc.ServicerContext) -> Any:
+            try:
+                body = next(requests, None)
+            except grpc.RpcError:
+                if Deadline(context).has_passed():
+                    self._driver.journal.note_unread(rpc)
+                raise
+            if body is None:
+                problem = f"{rpc} requires exactly one request message"
+                context.abort(grpc.StatusCode.UNIMPLEMENTED, problem)
+            return handler(body, context)
+
+        # Declared as client-streaming, because gRPC skips the handler of a unary call that ends
+        # while it is queued.
+        return grpc.stream_unary_rpc_method_handler(read_and_handle)
 
 
 def _route(method: Method, pool: ThreadPool) -> Route:
@@ -94,12 +116,6 @@ def _route(method: Method, pool: ThreadPool) -> Route:
     )
     function.experimental_thread_pool = pool
     return Route(method, pool)
-
-
-def _method(handler: Any) -> Method:
-    if hasattr(handler, "experimental_non_blocking"):
-        return grpc.unary_stream_rpc_method_handler(handler)
-    return grpc.unary_unary_rpc_method_handler(handler)
 
 
 def _reject(requests: object, context: grpc.ServicerContext) -> bytes:
