@@ -27,7 +27,18 @@ spec:
       initContainers:
         - name: delete-data
           image: mockdriver:dev
-          command: [sh, -c, "rm -rf /local/* /shared/*"]
+          # Each mount has a record next to its data, with the ID of the current boot.
+          command:
+            - sh
+            - -c
+            - |
+              boot=$(cat /proc/sys/kernel/random/boot_id)
+              if grep -sH "$boot" /local/*/volumes/*/mounts/* /shared/*/volumes/*/mounts/* | grep .; then
+                echo "Keeping all data, because these volumes may be mounted. Install the driver and"
+                echo "delete their pods. If they are not mounted, remove these records or reboot."
+                exit 1
+              fi
+              rm -rf /local/* /shared/*
           resources:
             requests: {cpu: 10m, memory: 8Mi}
           securityContext:
@@ -36,6 +47,7 @@ spec:
             capabilities: {drop: [ALL], add: [DAC_OVERRIDE, FOWNER]}
             runAsUser: 0
             seLinuxOptions: {type: spc_t}  # the kubelet does not relabel hostPath volumes
+          terminationMessagePolicy: FallbackToLogsOnError
           volumeMounts:
             - {name: local, mountPath: /local}
             - {name: shared, mountPath: /shared}

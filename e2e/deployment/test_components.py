@@ -13,6 +13,7 @@ from e2e.cluster.installation import (
     MICROK8S_DIRECTORY,
     Installation,
 )
+from e2e.cluster.waiting import wait_until
 from e2e.deployment.port_forward import port_forward
 from e2e.deployment.workloads import Workloads
 from e2e.objects.kinds import POD
@@ -83,6 +84,23 @@ def test_storage_class_secrets_reach_the_driver(cluster, environment, installati
         "NodeStageVolume",
         "NodePublishVolume",
     }
+
+
+def test_cleanup_keeps_the_data_of_a_mounted_volume(cluster, environment, installation):
+    workloads = Workloads(cluster, environment.namespace)
+    workloads.create("mounted", environment.nodes[0])
+    workloads.shell("mounted", "echo precious >/volumes/mounted/file")
+
+    cluster.kubectl("apply", "-k", str(ROOT / "deploy/cleanup"))
+
+    path = "-o=jsonpath={.items[*].status.initContainerStatuses[*].lastState.terminated.message}"
+    message = wait_until(
+        lambda: cluster.kubectl("-n", "mockdriver-cleanup", "get", "pods", path), "the refusal"
+    )
+    cluster.kubectl("-n", "mockdriver-cleanup", "delete", "daemonset", "mockdriver-cleanup")
+    assert "Keeping all data" in message
+    assert workloads.volume_id("mounted") in message
+    assert workloads.shell("mounted", "cat /volumes/mounted/file") == "precious\n"
 
 
 def test_controller_restarts_with_its_state_on_an_ext4_claim(cluster, environment, installation):
