@@ -22,6 +22,7 @@ class InvalidField(DriverError):
 
     def __init__(self, field: str, problem: str, rule: Rule | None = None) -> None:
         super().__init__(f"{field}: {problem}", rule)
+        self.field = field
 
 
 class NotImplementedRpc(DriverError):

@@ -9,7 +9,7 @@ from functools import cache, lru_cache
 from csi_spec import csi_pb2
 from mockdriver.cloud import Cloud, Instance, InstanceType
 from mockdriver.cloud.errors import quoted
-from mockdriver.cloud.resources import NO_TAGS
+from mockdriver.cloud.resources import GENERIC_PROVIDER, NO_TAGS
 from mockdriver.driver.errors import InvalidField, NoAccessibleZone
 from mockdriver.scenario.codec import record
 from mockdriver.scenario.driver_model import is_topology_value
@@ -74,26 +74,18 @@ class TopologyKeys:
         )
         return csi_pb2.Topology(segments={key: value for key, value in segments if key and value})
 
-    def check(
-        self,
-        requirement: csi_pb2.TopologyRequirement,
-        is_extra: Callable[[str], bool] = lambda _: False,
+    def check_known(
+        self, requirement: csi_pb2.TopologyRequirement, is_extra: Callable[[str], bool]
     ) -> None:
-        """Raise InvalidField for a requirement that breaks a rule of CSI, or has unknown keys."""
-        field = "accessibility_requirements"
-        requisite, preferred = _distinct(requirement.requisite), _distinct(requirement.preferred)
+        """Raise InvalidField for a key that is neither one of these keys nor an extra key."""
+        requested = _distinct((*requirement.requisite, *requirement.preferred))
         known = [*self.names, *self.node_keys]
-        for key in dict.fromkeys(key for item in (*requisite, *preferred) for key, _ in item):
+        for key in dict.fromkeys(key for item in requested for key, _ in item):
             if key not in map(str.lower, known) and not is_extra(key):
                 raise InvalidField(
-                    field,
+                    "accessibility_requirements",
                     f"unknown topology key {quoted(key)}; expected one of: {', '.join(known)}",
                 )
-        if requisite and not set(preferred) <= set(requisite):
-            raise InvalidField(
-                f"{field}.preferred",
-                "every preferred topology must also be requisite",
-            )
 
     def zones_to_try(
         self, requirement: csi_pb2.TopologyRequirement, zones: Iterable[str], region: str
@@ -152,6 +144,11 @@ class TopologyBuilder:
         # Look up the keys on each use, because a state file can replace the cloud and its provider.
         return self._keys or _default_keys(self._cloud.settings.provider, self._driver_name)
 
+    @property
+    def ignores_unknown_keys(self) -> bool:
+        """Whether a requested key that no node reports is ignored, as real cloud drivers do."""
+        return self._cloud.settings.provider != GENERIC_PROVIDER
+
     def of_zone(self, zone: str, extra: Mapping[str, str] = NO_TAGS) -> csi_pb2.Topology:
         """Return a zone's topology with extra segments, which never replace zone or region."""
         topology = _zone_topology(self.keys, zone, self._cloud.region)
@@ -195,6 +192,16 @@ def _distinct(topologies: Iterable[csi_pb2.Topology]) -> list[_Segments]:
 def _segments(topology: csi_pb2.Topology) -> _Segments:
     """Return the segments in a comparable form. CSI's topology keys are case-insensitive."""
     return frozenset((key.lower(), value) for key, value in topology.segments.items())
+
+
+def check_preferred(requirement: csi_pb2.TopologyRequirement) -> None:
+    """Raise InvalidField if a preferred topology is missing from a non-empty requisite list."""
+    requisite, preferred = _distinct(requirement.requisite), _distinct(requirement.preferred)
+    if requisite and not set(preferred) <= set(requisite):
+        raise InvalidField(
+            "accessibility_requirements.preferred",
+            "every preferred topology must also be requisite",
+        )
 
 
 def is_empty(requirement: csi_pb2.TopologyRequirement) -> bool:

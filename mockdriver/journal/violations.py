@@ -11,39 +11,53 @@ from typing import NamedTuple
 
 
 class Rule(StrEnum):
-    """Each rule is described in docs/journal.md and checked in `driver/co_rules`."""
+    """A MUST or SHALL of CSI. The numbers are lines of spec.md in CSI v1.14.0.
 
-    REQUIRED_FIELD = "required-field"
-    SIZE_LIMIT = "size-limit"
-    FIELD_VALUE = "field-value"
-    ABSOLUTE_PATH = "absolute-path"
-    DIRECTORY_EXISTS = "directory-exists"
-    CAPABILITY = "capability"
-    EMPTY_TOPOLOGY = "empty-topology"
-    TOPOLOGY_REQUIREMENT = "topology-requirement"
-    ACCESSIBILITY = "accessibility"
-    NODE_ID = "node-id"
-    VOLUME_CONTEXT = "volume-context"
-    PUBLISH_CONTEXT = "publish-context"
-    SETUP_ORDER = "setup-order"
-    TEARDOWN_ORDER = "teardown-order"
-    UNIQUE_PATH = "unique-path"
-    FOREIGN_VOLUME = "foreign-volume"
-    OFFLINE_EXPANSION = "offline-expansion"
-    NODE_EXPANSION = "node-expansion"
-    GROUP_SNAPSHOT = "group-snapshot"
-    UNCHANGED_RETRY = "unchanged-retry"
-    EXHAUSTED_RETRY = "exhausted-retry"
+    Each rule is described in docs/rules.md and checked in `driver/co_rules`.
+    """
+
+    REQUIRED_FIELD = "required-field"  # 504, 505, 928, 1034, 1046, 2923
+    SIZE_LIMIT = "size-limit"  # 494, 975, 2027
+    FIELD_VALUE = "field-value"  # 531, 546, 855, 1050, 1055, 1501, 1625, 1722, 2381, 2519
+    ABSOLUTE_PATH = "absolute-path"  # 2760, 2835, 2921, 2932, 3011, 3057, 3068, 3146, 3158, 3462
+    DIRECTORY_EXISTS = "directory-exists"  # 2766, 2935
+    CAPABILITY = "capability"  # 906, 922, 1381, 2113, 2361, 2755, 2915, 3364
+    EMPTY_TOPOLOGY = "empty-topology"  # 1132
+    TOPOLOGY_REQUIREMENT = "topology-requirement"  # 903, 1196, 2358
+    ACCESSIBILITY = "accessibility"  # 652, 680
+    NODE_ID = "node-id"  # 1370, 2025
+    VOLUME_CONTEXT = "volume-context"  # 1090, 1393, 1539, 2788, 2967
+    PUBLISH_CONTEXT = "publish-context"  # 1410, 2753, 2913
+    SETUP_ORDER = "setup-order"  # 2627, 2740, 2741, 2874, 3429, 3432
+    TEARDOWN_ORDER = "teardown-order"  # 1434, 1469, 2818, 2819
+    UNIQUE_PATH = "unique-path"  # 2762, 2934
+    FOREIGN_VOLUME = "foreign-volume"  # 2006
+    OFFLINE_EXPANSION = "offline-expansion"  # 720, 2631
+    GROUP_SNAPSHOT = "group-snapshot"  # 2467
+    UNCHANGED_RETRY = "unchanged-retry"  # 530, 531, 534, 1301, 3501, and those in `retries.py`
+    EXHAUSTED_RETRY = "exhausted-retry"  # 1304, 1428
 
 
 class Hazard(StrEnum):
-    """Dangerous behavior that violates no MUST requirement of CSI. It is reported as a warning."""
+    """Dangerous behavior that violates no MUST requirement of CSI. It is reported as a warning.
 
-    SECOND_NODE = "second-node"
-    SECOND_TARGET = "second-target"
-    DELETE_IN_USE = "delete-in-use"
-    FORCED_DETACH = "forced-detach"
-    UNKNOWN_OUTCOME = "unknown-outcome"
+    The numbers are the lines of spec.md that come closest to forbidding it.
+    """
+
+    SECOND_NODE = "second-node"  # 1362, 1427
+    SECOND_TARGET = "second-target"  # 2881
+    DELETE_IN_USE = "delete-in-use"  # 1347
+    FORCED_DETACH = "forced-detach"  # 1462
+    UNKNOWN_OUTCOME = "unknown-outcome"  # 1360, 2879
+    NODE_EXPANSION = "node-expansion"  # 2627 requires the call, but sets no deadline.
+    IGNORED_TOPOLOGY_KEY = "ignored-topology-key"  # 903
+    SHARED_STAGING_PATH = "shared-staging-path"  # 2762
+    UNUSABLE_PATH = "unusable-path"  # 2770, 3066, 3445, 3460
+    FUTILE_RETRY = "futile-retry"  # 1989, 2495, 2697, 3499, 3701, 3754, 3910, 4004
+
+
+NOTE_NAMES = (*Rule, Hazard.NODE_EXPANSION)
+"""The names that a call filter's `note` can select. See `Finding.former_rule`."""
 
 
 class Deviation(StrEnum):
@@ -69,13 +83,29 @@ class Deviation(StrEnum):
     """
     UNKNOWN_CAPACITY_MODE = auto()
     """external-provisioner 2.0 to 4.0 calls GetCapacity with the access mode UNKNOWN."""
+    DELETE_BEFORE_UNSTAGE = auto()
+    """A volume that needs no attaching is deleted while it is staged, but no longer published.
+
+    The kubelet lets a pod go once its targets are unpublished, and external-provisioner waits only
+    for VolumeAttachments.
+    """
+    ALLOWED_TOPOLOGIES = auto()
+    """external-provisioner copies a StorageClass's `allowedTopologies`, whatever their keys."""
 
 
 PRESETS: Mapping[str, frozenset[Rule | Hazard | Deviation]] = {
     # The sidecars retry after every error. external-resizer also tries to expand a volume that is
-    # in use, and relies on the error to learn that the driver does not support that.
+    # in use, and relies on the error to learn that the driver does not support that. The kubelet
+    # calls NodeExpandVolume only after the claim's status asks for it, which a pod may not outlast.
     "kubernetes": frozenset(
-        {Rule.UNCHANGED_RETRY, Rule.EXHAUSTED_RETRY, Rule.OFFLINE_EXPANSION, *Deviation}
+        {
+            Rule.UNCHANGED_RETRY,
+            Rule.EXHAUSTED_RETRY,
+            Hazard.FUTILE_RETRY,
+            Rule.OFFLINE_EXPANSION,
+            Hazard.NODE_EXPANSION,
+            *Deviation,
+        }
     ),
 }
 """The findings that each preset tolerates.
@@ -91,6 +121,17 @@ class Finding(NamedTuple):
     rule: Rule | Hazard
     detail: str
     deviation: Deviation | None = None
+    former_rule: str = ""
+    """For a warning, the rule under which release cef37169 reported the same call.
+
+    Tests that were written for that release use this name, so `ignore` and `note` still match it.
+    """
+
+    def as_warning(self, hazard: Hazard) -> Finding:
+        """Turn a violation into a warning, for a case that the rule's MUST does not cover."""
+        if isinstance(self.rule, Hazard):
+            return self
+        return self._replace(rule=hazard, former_rule=self.rule)
 
 
 class Violations(NamedTuple):
@@ -102,6 +143,7 @@ class Violations(NamedTuple):
     rpc: str
     detail: str
     deviation: Deviation | None = None
+    former_rule: str = ""
 
     def __str__(self) -> str:
         more = f" ({self.times - 1} more)" if self.times > 1 else ""
@@ -109,7 +151,7 @@ class Violations(NamedTuple):
 
 
 def merge(tallies: Iterable[Violations]) -> list[Violations]:
-    """Combine the tallies of each rule, which the journal keeps separately for each deviation."""
+    """Combine the tallies of each rule, which the journal keeps by deviation and former rule."""
     merged: dict[Rule | Hazard, Violations] = {}
     for tally in tallies:
         first = merged.get(tally.rule)

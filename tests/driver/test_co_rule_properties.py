@@ -158,6 +158,14 @@ def repeat_refused_request(co):
     return lambda: co.step("NodeStageVolume", volume)
 
 
+def repeat_refused_expansion(co):
+    volume = new_volume(co)
+    co.next_fault = {"code": "INVALID_ARGUMENT"}
+    co.expand(volume)
+    co.forget_errors()
+    return lambda: co.expand(volume)
+
+
 def retry_on_full_node(co):
     new_volume(co, 1), new_volume(co, 1)
     arguments = "RESOURCE_EXHAUSTED", co.step, "ControllerPublishVolume", new_volume(co)
@@ -194,7 +202,7 @@ MISTAKES = [
     ("size-limit", create_with(name="x" * 129)),
     ("field-value", create_with(capacity_range=sized(-1))),
     ("field-value", small_restore),
-    ("field-value", on_new_volume(3, "NodeExpandVolume", staging_target_path="/elsewhere")),
+    ("unusable-path", on_new_volume(3, "NodeExpandVolume", staging_target_path="/elsewhere")),
     ("absolute-path", on_new_volume(1, "NodeStageVolume", staging_target_path="relative")),
     ("capability", on_new_volume(0, "ControllerPublishVolume", readonly=True)),
     ("empty-topology", create_with(accessibility_requirements={})),
@@ -214,11 +222,13 @@ MISTAKES = [
     ("teardown-order", after_timeout(1, "NodeStageVolume", "ControllerUnpublishVolume")),
     ("teardown-order", after_timeout(2, "NodePublishVolume", "NodeUnstageVolume")),
     ("teardown-order", after_timeout(3, "NodeUnpublishVolume", "NodeUnstageVolume")),
-    ("unique-path", shared_staging_path),
+    ("unique-path", on_new_volume(2, "NodeStageVolume", staging_target_path="/elsewhere")),
+    ("shared-staging-path", shared_staging_path),
     ("offline-expansion", expand_in_use),
     ("node-expansion", skip_node_expansion),
     ("group-snapshot", delete_group_member),
     ("unchanged-retry", repeat_refused_request),
+    ("futile-retry", repeat_refused_expansion),
     ("second-node", attach_twice),
     ("second-target", publish_twice),
     ("delete-in-use", delete_attached),
@@ -236,7 +246,9 @@ MISTAKES_ON_EXISTING_DISKS = [
 
 
 def test_every_co_rule_and_warning_has_a_test_case():
-    assert {name for name, _ in MISTAKES + MISTAKES_ON_EXISTING_DISKS} == {*Rule, *Hazard}
+    covered = {name for name, _ in MISTAKES + MISTAKES_ON_EXISTING_DISKS}
+    # This warning needs a provider, so test_co_rule_warnings.py covers it.
+    assert covered == {*Rule, *Hazard} - {Hazard.IGNORED_TOPOLOGY_KEY}
 
 
 def remove_disks(co):

@@ -73,7 +73,8 @@ def test_attaching_to_a_second_node_after_a_failed_detach_is_a_warning(co):
     [warning] = verdict.warnings
     assert warning == (
         "second-node: call 4, ControllerPublishVolume: the volume is requested as "
-        "SINGLE_NODE_WRITER on 'n2', but it is still attached to node 'n1'"
+        "SINGLE_NODE_WRITER on 'n2', but it may be attached to node 'n1': "
+        "call 3, ControllerUnpublishVolume, ended with UNAVAILABLE"
     )
     assert co.verdict(ignore=["second-node"]).warnings == []
     assert not any(call.notes for call in co.state.journal.entries())
@@ -118,13 +119,13 @@ def test_snapshot_abandoned_after_a_timeout_is_reported_as_a_leak(co):
     assert (co.findings(), leaks(co)) == (NOTHING, [("snapshot", "CreateSnapshot")])
 
 
-def test_node_expansion_with_the_wrong_staging_path_is_a_violation(co):
+def test_node_expansion_with_the_wrong_staging_path_is_a_warning(co):
     """Replays hashicorp/nomad#24465."""
     volume = new_volume(co, *SETUP)
     assert_ok(co.expand(volume))
     assert_ok(co.step("NodeExpandVolume", volume, staging_target_path="/elsewhere"))
 
-    assert "staging_target_path is '/elsewhere', but" in co.verdict().problem
+    assert "staging_target_path is '/elsewhere', but" in co.verdict(preset="kubernetes").warnings[0]
 
 
 def test_node_expansion_after_a_controller_expansion_timeout_is_a_violation(co):

@@ -164,7 +164,6 @@ VIOLATIONS = [
     ),
     ("teardown-order", "OK", lambda n: detach(n.stage_and_publish(), reason="NODE_OUT_OF_SERVICE")),
     ("teardown-order", "OK", ignore_failed_unpublish),
-    ("unique-path", "OK", lambda n: n.stage() and n.stage("vol-2")),
     ("unique-path", "OK", lambda n: n.stage() and n.stage(path=n.pods)),
     (
         "unique-path",
@@ -174,7 +173,6 @@ VIOLATIONS = [
         ),
     ),
     ("foreign-volume", "OK", lambda n: n.driver.unpublish(n.attach("out-of-band"))),
-    ("node-expansion", "OK", lambda n: expand(n) and n.stage_and_publish().unpublish()),
     ("group-snapshot", INVALID, delete_group_member),
     ("unchanged-retry", "OK", retry_unimplemented),
     ("exhausted-retry", "RESOURCE_EXHAUSTED", retry_on_full_node),
@@ -184,11 +182,6 @@ WITHOUT_CAPABILITY = [
     ("capability", can.NODE_INFO_FROM_CONTROLLER, lambda n: n.driver.node_info(flagged=True)),
     ("capability", can.PUBLISH_UNPUBLISH_VOLUME, lambda n: n.stage(publish_context={"a": "b"})),
     ("offline-expansion", can.ONLINE, lambda n: n.driver.publish("vol-1") and expand(n)),
-    (
-        "teardown-order",
-        can.PUBLISH_UNPUBLISH_VOLUME,
-        lambda n: n.stage_and_publish().driver.delete("vol-1"),
-    ),
     ("unchanged-retry", can.EXPAND_VOLUME, lambda n: expand(n) and expand(n)),
 ]
 

@@ -15,7 +15,7 @@ from mockdriver.driver.errors import DriverError, PathInTheWay
 from mockdriver.driver.status import truncate
 from mockdriver.journal import Entry, Journal
 from mockdriver.journal.entry import parse_message
-from mockdriver.journal.violations import Finding, Rule
+from mockdriver.journal.violations import Finding, Hazard, Rule
 from mockdriver.runtime import Runtime
 
 _NODE_SETUP = (
@@ -45,6 +45,7 @@ _CHECKS: Mapping[str, tuple[Callable[[Call, History, DriverContext], Findings], 
     "CreateSnapshot": (references.topology_requirement, references.foreign_volume),
     "DeleteSnapshot": (references.group_snapshot,),
     "CreateVolumeGroupSnapshot": (references.foreign_volume,),
+    "DeleteVolumeGroupSnapshot": (),
     "NodeStageVolume": _NODE_SETUP,
     "NodePublishVolume": (*_NODE_SETUP, ordering.second_target),
     "NodeUnpublishVolume": (ordering.node_expansion,),
@@ -52,7 +53,10 @@ _CHECKS: Mapping[str, tuple[Callable[[Call, History, DriverContext], Findings], 
     "NodeExpandVolume": (ordering.expand_order, ordering.staging_path),
     "NodeGetVolumeStats": (ordering.staging_path,),
 }
-"""The checks of each RPC. They run before faults apply, so no fault can hide a violation."""
+"""The checks of each RPC whose start the history records.
+
+They run before faults apply, so no fault can hide a violation.
+"""
 
 
 class RuleChecker:
@@ -76,7 +80,7 @@ class RuleChecker:
         """Check a request that has passed field validation."""
         call = _call(entry, request)
         self._record(entry, fields.check(call, self._driver.config.capabilities))
-        if checks := _CHECKS.get(call.rpc):
+        if (checks := _CHECKS.get(call.rpc)) is not None:
             with self._lock:
                 for check in checks:
                     self._record(entry, check(call, self._history, self._driver))
@@ -98,7 +102,11 @@ class RuleChecker:
         """
         rule = _violated_rule(error)
         if rule is not None and not any(note.startswith(f"{rule}:") for note in entry.notes):
-            self._journal.note(entry, Finding(rule, truncate(str(error))))
+            finding = Finding(rule, truncate(str(error)))
+            # The driver limits the length of a path, but CSI does not.
+            if rule is Rule.SIZE_LIMIT and getattr(error, "field", "").endswith("_path"):
+                finding = finding.as_warning(Hazard.UNUSABLE_PATH)
+            self._journal.note(entry, finding)
 
     def failed(self, entry: Entry, call: Call | None, error: Exception, code: str) -> None:
         """Record an error. `call` is None if the request was rejected before it was checked."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver import capabilities as can
 from mockdriver.driver.co_rules.call import Call, Findings
-from mockdriver.journal.violations import Deviation, Finding, Rule
+from mockdriver.journal.violations import Deviation, Finding, Hazard, Rule
 
 _GATED_FIELDS = {
     ("CreateVolume", "accessibility_requirements"): can.VOLUME_ACCESSIBILITY_CONSTRAINTS,
@@ -38,7 +38,9 @@ def check(call: Call, capabilities: can.Capabilities) -> Findings:
             detail = f"{name} is set, but the capability {capability} is off"
             yield Finding(Rule.CAPABILITY, detail)
         elif name.endswith("_path") and not value.startswith("/"):
-            yield Finding(Rule.ABSOLUTE_PATH, f"{name} {quoted(value)} is not absolute")
+            finding = Finding(Rule.ABSOLUTE_PATH, f"{name} {quoted(value)} is not absolute")
+            may_be_relative = (call.rpc, name) == ("NodeExpandVolume", "volume_path")
+            yield finding.as_warning(Hazard.UNUSABLE_PATH) if may_be_relative else finding
         elif name == "accessibility_requirements" and not (value.requisite or value.preferred):
             detail = f"{name} has neither requisite nor preferred topologies"
             yield Finding(Rule.EMPTY_TOPOLOGY, detail)

@@ -11,6 +11,7 @@ from mockdriver.driver.co_rules.bounded import BoundedDict
 from mockdriver.driver.co_rules.call import Call
 from mockdriver.driver.co_rules.steps import MAX_RECORDS, SETUP, STEP_RPCS, Step, Steps, step_of
 from mockdriver.driver.context import DriverContext
+from mockdriver.driver.snapshots import GROUP_TAG
 
 MAX_NODE_TOPOLOGIES = 8
 MAX_TOPOLOGY_KEYS = 1_000
@@ -44,7 +45,7 @@ class VolumeHistory:
     unexpanded: set[Step] | None = None
     """The targets that were published between ControllerExpandVolume and NodeExpandVolume.
 
-    Unpublishing one of them before NodeExpandVolume is a violation. None if the volume is not
+    Unpublishing one of them before NodeExpandVolume causes a warning. None if the volume is not
     waiting for NodeExpandVolume.
     """
 
@@ -52,12 +53,11 @@ class VolumeHistory:
 class SnapshotHistory(NamedTuple):
     size_bytes: int
     topologies: list[Segments]
-    group_id: str
 
     @classmethod
     def of(cls, snapshot: csi_pb2.Snapshot) -> SnapshotHistory:
         topologies = segments_of(snapshot.accessible_topology)
-        return cls(snapshot.size_bytes, topologies, snapshot.group_snapshot_id)
+        return cls(snapshot.size_bytes, topologies)
 
 
 class History:
@@ -68,6 +68,8 @@ class History:
         self.steps = Steps(context)
         self.volumes = BoundedDict[str, VolumeHistory](MAX_RECORDS)
         self.snapshots = BoundedDict[str, SnapshotHistory](MAX_RECORDS)
+        self.snapshot_groups = BoundedDict[str, str](MAX_RECORDS)
+        """The group ID of each snapshot, or "". It is kept after a group is deleted."""
         self.node_ids = BoundedDict[str, None](MAX_RECORDS)
         """The node IDs that the CO can know from NodeGetInfo. Empty until the first response."""
         self.node_topologies = BoundedDict[str, list[Segments]](MAX_RECORDS)
@@ -92,6 +94,14 @@ class History:
         ):
             volume = self._volume(call.request.volume_id)
             volume.size_before_expansion = volume.size_before_expansion or size
+        elif call.rpc == "DeleteVolumeGroupSnapshot":
+            # The group may be older than this history, and its members are about to disappear.
+            group_id = call.request.group_snapshot_id
+            members = self._cloud.inspect(
+                lambda store: store.snapshots_tagged((GROUP_TAG, group_id))
+            )
+            for member in members:
+                self.snapshot_groups.setdefault(member.id, group_id)
 
     def succeed(self, call: Call, response: Any) -> None:
         if call.rpc in _LISTINGS:
@@ -188,11 +198,14 @@ class History:
         is_group = call.rpc == "CreateVolumeGroupSnapshot"
         for item in response.group_snapshot.snapshots if is_group else [response.snapshot]:
             self.snapshots[item.snapshot_id] = SnapshotHistory.of(item)
+            self.snapshot_groups[item.snapshot_id] = item.group_snapshot_id
 
     def _snapshot_deleted(self, call: Call, response: Any) -> None:
         request = call.request
         for id in [request.snapshot_id] if call.rpc == "DeleteSnapshot" else request.snapshot_ids:
             self.snapshots.pop(id, None)
+            if not self.snapshot_groups.get(id):
+                self.snapshot_groups.pop(id, None)
 
     def _volume(self, volume_id: str) -> VolumeHistory:
         volume = self.volumes.get(volume_id)

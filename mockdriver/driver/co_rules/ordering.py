@@ -60,7 +60,10 @@ def unique_path(call: Call, history: History, driver: DriverContext) -> Findings
         if other != volume_id:
             mounts = history.steps.mounts(other, call.node_id)
             mounts = [item for item in mounts if item.step.path == step.path]
-            yield from _report(Rule.UNIQUE_PATH, mounts, driver, subject=f"volume {quoted(other)}")
+            # CSI requires a target path to be unique, but says no such thing of a staging path.
+            only_staged = step.state == STAGED and not _in_state(PUBLISHED, mounts)
+            for item in _report(Rule.UNIQUE_PATH, mounts, driver, "", f"volume {quoted(other)}"):
+                yield item.as_warning(Hazard.SHARED_STAGING_PATH) if only_staged else item
     if step.state == STAGED:
         staged = _in_state(STAGED, history.steps.mounts(volume_id, call.node_id))
         if all(item.step != step for item in staged):
@@ -90,12 +93,14 @@ def detach_order(call: Call, history: History, driver: DriverContext) -> Finding
 
 
 def delete_order(call: Call, history: History, driver: DriverContext) -> Findings:
-    # Without PUBLISH_UNPUBLISH_VOLUME, deleting a mounted volume is a teardown order violation.
-    # With it, `detach_order` checks for leftover mounts, and deleting an attached volume is only a
-    # warning.
-    attaches = can.PUBLISH_UNPUBLISH_VOLUME in driver.config.capabilities
-    rule = Hazard.DELETE_IN_USE if attaches else Rule.TEARDOWN_ORDER
-    yield from _report(rule, _uses(call.request.volume_id, history, driver), driver)
+    uses = _uses(call.request.volume_id, history, driver)
+    if can.PUBLISH_UNPUBLISH_VOLUME in driver.config.capabilities:
+        yield from _report(Hazard.DELETE_IN_USE, uses, driver)
+        return
+    is_published = any(item.exists for item in _in_state(PUBLISHED, uses))
+    for finding in _report(Rule.TEARDOWN_ORDER, uses, driver):
+        deviation = finding.deviation or (None if is_published else Deviation.DELETE_BEFORE_UNSTAGE)
+        yield finding.as_warning(Hazard.DELETE_IN_USE)._replace(deviation=deviation)
 
 
 def offline_expansion(call: Call, history: History, driver: DriverContext) -> Findings:
@@ -151,13 +156,14 @@ def staging_path(call: Call, history: History, _: DriverContext) -> Findings:
         if staged and all(item.step.path != path for item in staged):
             actual = quoted(staged[0].step.path)
             detail = f"staging_target_path is {quoted(path)}, but the volume is staged at {actual}"
-            yield Finding(Rule.FIELD_VALUE, detail)
+            yield Finding(Hazard.UNUSABLE_PATH, detail, former_rule=Rule.FIELD_VALUE)
 
 
 def node_expansion(call: Call, history: History, _: DriverContext) -> Findings:
     volume = history.volumes.get(call.request.volume_id)
     if volume is not None and volume.unexpanded and step_of(call) in volume.unexpanded:
-        yield Finding(Rule.NODE_EXPANSION, "the expanded volume was used without NodeExpandVolume")
+        detail = "the expanded volume was used without NodeExpandVolume"
+        yield Finding(Hazard.NODE_EXPANSION, detail, former_rule=Hazard.NODE_EXPANSION)
 
 
 def _uses(volume_id: str, history: History, driver: DriverContext) -> list[Belief]:
@@ -196,12 +202,13 @@ def _report(
 
 def _judge(rule: Rule | Hazard, belief: Belief, driver: DriverContext, subject: str) -> Finding:
     step, doubt = belief.step, belief.doubt
-    if belief.done or doubt is None:
-        detail = f"{subject} is still {_place(step)}"
-        return Finding(rule, detail, None if belief.exists else Deviation.HARMLESS_ASSUMPTION)
-    detail = f"{subject} may be {_place(step)}: {doubt}"
+    if doubt is None and belief.exists:
+        return Finding(rule, f"{subject} is still {_place(step)}")
+    detail = f"{subject} may be {_place(step)}: {doubt or 'no response has shown otherwise'}"
     if belief.exists:
         return Finding(rule, detail)
+    if belief.done or doubt is None:
+        return Finding(rule, detail, Deviation.HARMLESS_ASSUMPTION)
     if not doubt.unanswered:
         # The CO received an error that left the outcome open, and assumed that the attachment or
         # mount does not exist. That was risky but correct, so report only a warning.

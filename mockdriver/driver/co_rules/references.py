@@ -14,7 +14,7 @@ from mockdriver.driver.context import DriverContext
 from mockdriver.driver.errors import InvalidField
 from mockdriver.driver.new_volumes import KUBERNETES_PREFIX, NAME_TAG
 from mockdriver.driver.status import truncate
-from mockdriver.journal.violations import Finding, Rule
+from mockdriver.journal.violations import Deviation, Finding, Hazard, Rule
 
 _ADDED_BY_KUBERNETES = (KUBERNETES_PREFIX, "storage.kubernetes.io/")
 
@@ -129,12 +129,21 @@ def topology_requirement(call: Call, history: History, driver: DriverContext) ->
     if topology.is_empty(requirement) or capability not in driver.config.capabilities:
         return
     try:
-        driver.topology.keys.check(
+        topology.check_preferred(requirement)
+    except InvalidField as error:
+        yield Finding(Rule.TOPOLOGY_REQUIREMENT, str(error))
+        return
+    try:
+        driver.topology.keys.check_known(
             requirement,
             lambda key: key in history.topology_keys or driver.region.has_topology_keys([key]),
         )
     except InvalidField as error:
-        yield Finding(Rule.TOPOLOGY_REQUIREMENT, truncate(str(error)))
+        detail = truncate(str(error))
+        finding = Finding(Rule.TOPOLOGY_REQUIREMENT, detail, Deviation.ALLOWED_TOPOLOGIES)
+        # A CO may send only what the plugin supports, and this one accepts any key.
+        is_accepted = driver.topology.ignores_unknown_keys
+        yield finding.as_warning(Hazard.IGNORED_TOPOLOGY_KEY) if is_accepted else finding
 
 
 def restore(call: Call, history: History, driver: DriverContext) -> Findings:
@@ -148,8 +157,8 @@ def restore(call: Call, history: History, driver: DriverContext) -> Findings:
         detail = f"capacity_range asks for {size} bytes, but the snapshot has {snapshot.size_bytes}"
         yield Finding(Rule.FIELD_VALUE, detail)
     if snapshot.topologies and driver.has_topology:
-        requirement = request.accessibility_requirements
-        requested = segments_of(requirement.requisite or requirement.preferred)
+        # Preferred topologies alone leave a plugin free to restore the snapshot elsewhere.
+        requested = segments_of(request.accessibility_requirements.requisite)
         if difference := _mismatch(snapshot.topologies, requested):
             key, snapshot_value, requested_value = map(quoted, difference)
             detail = f"{key} is {snapshot_value} for the snapshot, but {requested_value}"
@@ -157,9 +166,12 @@ def restore(call: Call, history: History, driver: DriverContext) -> Findings:
 
 
 def group_snapshot(call: Call, history: History, driver: DriverContext) -> Findings:
-    snapshot = _snapshot(call.request.snapshot_id, history, driver)
-    if snapshot is not None and snapshot.group_id:
-        detail = f"the snapshot belongs to group {quoted(snapshot.group_id)}"
+    id = call.request.snapshot_id
+    group_id = history.snapshot_groups.get(id)
+    if group_id is None and (actual := driver.cloud.inspect(lambda store: store.snapshots.get(id))):
+        group_id = actual.tags.get(snapshots.GROUP_TAG)
+    if group_id:
+        detail = f"the snapshot belongs to group {quoted(group_id)}"
         yield Finding(Rule.GROUP_SNAPSHOT, f"{detail}; use DeleteVolumeGroupSnapshot")
 
 

@@ -5,14 +5,15 @@ from __future__ import annotations
 from typing import Any, NamedTuple
 
 from mockdriver.cloud import Cloud
-from mockdriver.cloud.errors import DiskTypeLimitExceeded
+from mockdriver.cloud.errors import DiskTypeLimitExceeded, Throttled
 from mockdriver.driver.access import is_out_of_band
 from mockdriver.driver.co_rules.bounded import BoundedDict
 from mockdriver.driver.co_rules.call import Call, Findings
 from mockdriver.driver.co_rules.steps import UNKNOWN_OUTCOME
+from mockdriver.driver.errors import DriverError, PatienceExhausted
 from mockdriver.driver.fault_layer import is_injected
 from mockdriver.journal import Journal
-from mockdriver.journal.violations import Finding, Rule
+from mockdriver.journal.violations import Finding, Hazard, Rule
 
 MAX_FAILURES = 1_000
 """How many failed requests are remembered for each RPC."""
@@ -22,23 +23,41 @@ MAX_REMEDIES = 10_000
 _FINAL_CODES = frozenset({"INVALID_ARGUMENT", "UNIMPLEMENTED"})
 _EXHAUSTED = "RESOURCE_EXHAUSTED"
 _REMEDIES = {
-    ("CreateVolume", "ALREADY_EXISTS"): ("DeleteVolume",),
-    ("CreateVolume", "OUT_OF_RANGE"): (),
-    ("CreateVolume", _EXHAUSTED): ("DeleteVolume", "GetCapacity"),
-    ("ControllerPublishVolume", "ALREADY_EXISTS"): ("ControllerUnpublishVolume",),
-    ("ControllerPublishVolume", _EXHAUSTED): ("free slot",),
-    ("CreateSnapshot", "ALREADY_EXISTS"): ("DeleteSnapshot",),
-    ("ControllerExpandVolume", "OUT_OF_RANGE"): (),
-    ("NodeStageVolume", "ALREADY_EXISTS"): ("NodeUnstageVolume",),
-    ("NodePublishVolume", "ALREADY_EXISTS"): ("NodeUnpublishVolume",),
+    ("CreateVolume", "ALREADY_EXISTS"): ("DeleteVolume",),  # 1303
+    ("CreateVolume", "OUT_OF_RANGE"): (),  # 1305
+    ("CreateVolume", _EXHAUSTED): ("DeleteVolume", "GetCapacity"),  # 1304
+    ("ControllerPublishVolume", "ALREADY_EXISTS"): ("ControllerUnpublishVolume",),  # 1426
+    ("ControllerPublishVolume", _EXHAUSTED): ("free slot",),  # 1428
+    ("CreateSnapshot", "ALREADY_EXISTS"): ("DeleteSnapshot",),  # 2454
+    ("ControllerExpandVolume", "OUT_OF_RANGE"): (),  # 2700
+    ("NodeStageVolume", "ALREADY_EXISTS"): ("NodeUnstageVolume",),  # 2807
+    ("NodePublishVolume", "ALREADY_EXISTS"): ("NodeUnpublishVolume",),  # 2986
     ("NodeExpandVolume", "FAILED_PRECONDITION"): ("NodeUnpublishVolume", "NodeUnstageVolume"),
-    ("NodeExpandVolume", "OUT_OF_RANGE"): ("ControllerExpandVolume",),
-    ("CreateVolumeGroupSnapshot", "ALREADY_EXISTS"): ("DeleteVolumeGroupSnapshot",),
+    ("NodeExpandVolume", "OUT_OF_RANGE"): ("ControllerExpandVolume",),  # 3502
+    ("CreateVolumeGroupSnapshot", "ALREADY_EXISTS"): ("DeleteVolumeGroupSnapshot",),  # 3648
 }
 """The errors after which the CO must not simply repeat its request, by RPC and status code.
 
 Each maps to its remedies: the RPCs whose success makes an unchanged retry legitimate. "free slot"
-stands for any response that shows that the node can attach another volume.
+stands for any response that shows that the node can attach another volume. The numbers are lines of
+spec.md in CSI v1.14.0.
+"""
+
+_MAY_REPEAT_INVALID = frozenset(
+    {
+        "ControllerModifyVolume",
+        "ControllerExpandVolume",
+        "NodeExpandVolume",
+        "DeleteSnapshot",
+        "DeleteVolumeGroupSnapshot",
+        "GetVolumeGroupSnapshot",
+        "GetMetadataAllocated",
+        "GetMetadataDelta",
+    }
+)
+"""The RPCs whose own error table only recommends changing a request after INVALID_ARGUMENT.
+
+The general MUST still applies if the request is malformed.
 """
 
 _REMEDY_RPCS = frozenset(rpc for rpcs in _REMEDIES.values() for rpc in rpcs) - {"GetCapacity"}
@@ -48,6 +67,8 @@ class _Failure(NamedTuple):
     code: str
     sequence: int
     injected: bool
+    may_repeat: bool
+    """Whether CSI only recommends against an unchanged retry."""
     newest_call: int
     """The newest sequence number in the journal when the call failed.
 
@@ -78,6 +99,10 @@ class Retries:
             self._remedies["free slot", call.node_id] = self._journal.sequence
 
     def fail(self, call: Call, error: Exception, code: str) -> Findings:
+        # GCP reports throttling as RESOURCE_EXHAUSTED. That says nothing about capacity, and
+        # waiting is all that a CO can do about it.
+        if isinstance(error, Throttled | PatienceExhausted) and code == _EXHAUSTED:
+            return
         key, injected = _key(call), is_injected(error)
         yield from self._check(call, key, code, inconclusive=injected or code in UNKNOWN_OUTCOME)
         # The CO may retry RESOURCE_EXHAUSTED unchanged in two cases. If a fault injected the error,
@@ -86,8 +111,14 @@ class Retries:
         if code == _EXHAUSTED and (injected or isinstance(error, DiskTypeLimitExceeded)):
             return
         if code in _FINAL_CODES or (call.rpc, code) in _REMEDIES:
+            is_malformed = isinstance(error, DriverError) and error.rule is not None
+            may_repeat = (
+                code == "INVALID_ARGUMENT" and call.rpc in _MAY_REPEAT_INVALID and not is_malformed
+            )
             failures = self._failures.setdefault(call.rpc, BoundedDict(MAX_FAILURES))
-            failures[key] = _Failure(code, call.sequence, injected, self._journal.sequence)
+            failures[key] = _Failure(
+                code, call.sequence, injected, may_repeat, self._journal.sequence
+            )
 
     def _check(self, call: Call, key: int, code: str, *, inconclusive: bool = False) -> Findings:
         """Report a call that repeats a failed request although nothing has fixed the failure.
@@ -105,7 +136,8 @@ class Retries:
         if is_blind and not self._was_remedied(call, earlier):
             rule = Rule.EXHAUSTED_RETRY if earlier.code == _EXHAUSTED else Rule.UNCHANGED_RETRY
             detail = f"the request repeats call {earlier.sequence}, which returned {earlier.code}"
-            yield Finding(rule, detail)
+            finding = Finding(rule, detail)
+            yield finding.as_warning(Hazard.FUTILE_RETRY) if earlier.may_repeat else finding
         if is_blind or not inconclusive:
             del self._failures[call.rpc][key]
 
