@@ -30,7 +30,11 @@ class VerdictRpcs(JournalService):
     ) -> pb.VerifyRulesResponse:
         tolerated = _tolerated(request)
         tallies, calls = self._journal.violations()
-        reported = merge(item for item in tallies if not {item.rule, item.deviation} & tolerated)
+        reported = merge(
+            item
+            for item in tallies
+            if not {item.rule, item.former_rule, item.deviation} & tolerated
+        )
         violations = [item for item in reported if isinstance(item.rule, Rule)]
         hazards = [item for item in reported if isinstance(item.rule, Hazard)]
         return pb.VerifyRulesResponse(
@@ -49,7 +53,7 @@ class VerdictRpcs(JournalService):
         for index, kind in enumerate(request.ignore):
             if kind not in KINDS:
                 raise InvalidInput(("ignore", index), unknown_name_error("kind", kind, KINDS))
-        after = validate(Mark, request.after, "after") or self._journal.window_start
+        after = validate(Mark, request.after, "after") or self._journal.cleared_through
         timeout_seconds = validate(Seconds, request.timeout or "0s", "timeout")
         also = frozenset() if request.after else self._journal.carried_over
         leaks, running = self._wait_for_cleanup(
@@ -59,9 +63,11 @@ class VerdictRpcs(JournalService):
         lines = [str(leak) for leak in leaks[:MAX_DESCRIBED_LEAKS]]
         if len(leaks) > len(lines):
             lines.append(f"and {plural(len(leaks) - len(lines), 'more leak')}")
-        if reason := self._missing_evidence(after):
+        if reason := self._missing_evidence(after, also):
             lines.append(f"leaks cannot be ruled out: {reason}")
-        warnings = [] if self._journal.violations()[1] else ["no calls were checked for leaks"]
+        earlier_call = self._state.driver.origins.newest_earlier_call
+        has_calls = self._journal.violations()[1] or earlier_call > self._journal.cleared_through
+        warnings = [] if has_calls or leaks else ["no calls were checked for leaks"]
         if {*KINDS} <= {*request.ignore}:
             warnings.append("every kind of resource is ignored, so no leak can be found")
         if running:
@@ -105,9 +111,13 @@ class VerdictRpcs(JournalService):
             next_check = self._runtime.now() + max(POLL_SECONDS, waited / 10)
             caller.sleep_until(min(next_check, started + timeout_seconds))
 
-    def _missing_evidence(self, after: int) -> str:
-        if (discarded := self._state.driver.origins.newest_discarded) > max(after, 0):
+    def _missing_evidence(self, after: int, also: frozenset[int]) -> str:
+        discarded = self._state.driver.origins.discarded.newest_leak
+        if discarded > max(after, 0) or discarded in also:
             return f"the cloud was replaced while a resource from call {discarded} still existed"
+        # The state file keeps the origins of resources, although a restart loses the calls.
+        if self._journal.cleared_through <= max(after, 0) <= self._journal.sequence:
+            return ""
         return self._journal.outside_window(after)
 
 

@@ -3,18 +3,20 @@
 A call is recorded before it runs, because it can create the resource and still fail or time out. A
 recorded resource is reported as a leak only while it exists. The records are kept separately from
 the journal, so a leak is found even if the journal has dropped the call.
+
+With `--state`, `state/persistence.py` stores each origin together with its resource.
 """
 
 from __future__ import annotations
 
 import weakref
-from collections.abc import Callable, Container, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Collection, Container, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from mockdriver.cloud import Cloud
-from mockdriver.cloud.errors import quoted
+from mockdriver.cloud import Attachment, Cloud, Disk, DiskSnapshot
+from mockdriver.cloud.errors import ChangeNotKept, quoted
 from mockdriver.driver import new_volumes, snapshots
 from mockdriver.driver.access import is_out_of_band
 from mockdriver.driver.mounts.mount_table import MountTables
@@ -27,7 +29,7 @@ KINDS = ("volume", "snapshot", "attachment", "mount")
 _MIN_RECORDS_TO_PRUNE = 1_000
 
 
-class _Resource(NamedTuple):
+class Resource(NamedTuple):
     """A resource as its request identifies it. `subject` is a CSI name or a volume ID."""
 
     kind: str
@@ -37,17 +39,17 @@ class _Resource(NamedTuple):
     path: str = ""
 
 
-_RESOURCES: Mapping[str, Callable[[str, Any, str], _Resource]] = {
-    "CreateVolume": lambda rpc, request, _: _Resource("volume", rpc, request.name),
-    "CreateSnapshot": lambda rpc, request, _: _Resource("snapshot", rpc, request.name),
-    "CreateVolumeGroupSnapshot": lambda rpc, request, _: _Resource("snapshot", rpc, request.name),
-    "ControllerPublishVolume": lambda rpc, request, _: _Resource(
+_RESOURCES: Mapping[str, Callable[[str, Any, str], Resource]] = {
+    "CreateVolume": lambda rpc, request, _: Resource("volume", rpc, request.name),
+    "CreateSnapshot": lambda rpc, request, _: Resource("snapshot", rpc, request.name),
+    "CreateVolumeGroupSnapshot": lambda rpc, request, _: Resource("snapshot", rpc, request.name),
+    "ControllerPublishVolume": lambda rpc, request, _: Resource(
         "attachment", rpc, request.volume_id, request.node_id
     ),
-    "NodeStageVolume": lambda rpc, request, node_id: _Resource(
+    "NodeStageVolume": lambda rpc, request, node_id: Resource(
         "mount", rpc, request.volume_id, node_id, normalize(request.staging_target_path)
     ),
-    "NodePublishVolume": lambda rpc, request, node_id: _Resource(
+    "NodePublishVolume": lambda rpc, request, node_id: Resource(
         "mount", rpc, request.volume_id, node_id, normalize(request.target_path)
     ),
 }
@@ -57,16 +59,68 @@ The function receives the RPC name, the request and the node ID.
 """
 
 
+def cloud_resource(record: object) -> Resource | None:
+    """Identify a cloud record as a CSI request would. None if no CSI call can have created it."""
+    match record:
+        case Attachment():
+            return Resource("attachment", "ControllerPublishVolume", record.disk, record.instance)
+        case Disk() if name := record.tags.get(new_volumes.NAME_TAG):
+            return Resource("volume", "CreateVolume", name)
+        case DiskSnapshot() if name := record.tags.get(snapshots.GROUP_NAME_TAG):
+            return Resource("snapshot", "CreateVolumeGroupSnapshot", name)
+        case DiskSnapshot() if name := record.tags.get(snapshots.NAME_TAG):
+            return Resource("snapshot", "CreateSnapshot", name)
+    return None
+
+
+def mount_resource(node_id: str, part: str, key: Any, entry: Any) -> Resource:
+    """Identify an entry in the "staged" or "published" part of a node's mount table."""
+    if part == "staged":
+        return Resource("mount", "NodeStageVolume", key[0], node_id, key[1])
+    return Resource("mount", "NodePublishVolume", entry.volume_id, node_id, key)
+
+
+class Discarded(NamedTuple):
+    """What replacing the cloud did to the origins. The fields are sequence numbers, or 0."""
+
+    newest_origin: int = 0
+    """The origins up to this call are void, even if the new cloud has a resource of that name."""
+    newest_leak: int = 0
+    """The newest call whose resource still existed.
+
+    The CO had not deleted that resource, and can no longer do so. A leak check that includes this
+    call is therefore inconclusive.
+    """
+
+
+UNACKNOWLEDGED = "unacknowledged"
+"""The kind of record that marks an origin as not acknowledged. Its key is the sequence number.
+
+A stored origin counts as acknowledged without one. That saves a write for each call that succeeds
+without blocking.
+"""
+
+DISCARDED = ("process", "discarded")
+"""The key of the record that holds `Origins.discarded`."""
+
+Changes = Mapping[tuple[str, int | str], object]
+"""Records to store, by kind and key. None deletes a record."""
+
+
 @dataclass(slots=True)
 class Origin:
+    resource: Resource
     sequence: int
-    entry: weakref.ref[Entry]
-    """The call's journal entry. The reference is weak so that a dropped entry can be freed."""
+    entry: weakref.ref[Entry] | None
+    """The call's journal entry, or None if an earlier process served the call.
+
+    The reference is weak so that a dropped entry can be freed.
+    """
     acknowledged: bool = False
     """Whether the CO has received a successful response for the resource."""
 
     def is_running(self) -> bool:
-        entry = self.entry()
+        entry = None if self.entry is None else self.entry()
         return entry is not None and not entry.ended
 
 
@@ -96,18 +150,39 @@ class Origins:
         self._cloud = cloud
         self._mounts = mounts
         self._lock = runtime.lock()
-        self._records: dict[_Resource, Origin] = {}
+        self._records: dict[Resource, Origin] = {}
         self._prune_at = _MIN_RECORDS_TO_PRUNE
-        self.newest_discarded = 0
-        """The sequence number of the newest call whose resource was lost in a cloud replacement.
-
-        The CO had not deleted that resource, and can no longer do so. A leak check that includes
-        this call is therefore inconclusive.
-        """
+        self.discarded = Discarded()
+        self.newest_earlier_call = 0
+        """The sequence number of the newest call that the state file knew at startup."""
+        self.persist: Callable[[Changes], None] | None = None
+        """A callback that stores records in the state file. It raises ChangeNotKept."""
+        self._marked: set[int] = set()
+        """The sequence numbers that have an UNACKNOWLEDGED record."""
+        # Separate from `_lock`, because a call may block while it holds the cloud's lock.
+        self._marking = runtime.lock()
 
     def continue_from(self, stopped: Origins) -> None:
         """Take over the records of a stopped driver."""
-        self._records, self.newest_discarded = stopped._records, stopped.newest_discarded
+        self._records, self.discarded = stopped._records, stopped.discarded
+        self.newest_earlier_call = stopped.newest_earlier_call
+        self.persist, self._marked = stopped.persist, stopped._marked
+
+    def resume(
+        self, sequences: Mapping[Resource, int], marked: Collection[int], discarded: Discarded
+    ) -> None:
+        """Take over the origins and the UNACKNOWLEDGED records of earlier processes."""
+        self._marked, self.discarded = set(marked), discarded
+        self._records = {
+            resource: Origin(resource, sequence, None, sequence not in self._marked)
+            for resource, sequence in sequences.items()
+            if sequence > discarded.newest_origin
+        }
+
+    def sequence_of(self, resource: Resource) -> int:
+        """Return the number of the call that created a resource, or 0. This takes no lock."""
+        origin = self._records.get(resource)
+        return origin.sequence if origin else 0
 
     def track(self, entry: Entry, request: object) -> Origin | None:
         """Record a call that is about to run as the origin of the resource that it creates.
@@ -122,10 +197,10 @@ class Origins:
         resource = identify(entry.rpc, request, entry.node_id or "")
         if self._ids(resource):
             return self._records.get(resource)
-        origin = Origin(entry.sequence, weakref.ref(entry))
+        origin = Origin(resource, entry.sequence, weakref.ref(entry))
         with self._lock:
             self._records[resource] = origin
-            if len(self._records) >= self._prune_at:
+            if len(self._records) + len(self._marked) >= self._prune_at:
                 self._prune()
         return origin
 
@@ -133,6 +208,32 @@ class Origins:
         """Record that a tracked call has succeeded."""
         if origin is not None:
             origin.acknowledged = True
+            self._mark(origin, unacknowledged=False)
+
+    def block(self, origin: Origin) -> None:
+        """Record that a tracked call is about to wait, during which the process may be killed."""
+        self._mark(origin, unacknowledged=True)
+
+    def fail(self, origin: Origin | None) -> None:
+        """Record that a tracked call has failed, although it may have created its resource."""
+        if origin is not None and self.persist is not None:
+            with suppress(ChangeNotKept):
+                self._mark(origin, unacknowledged=bool(self._ids(origin.resource)))
+
+    def _mark(self, origin: Origin, *, unacknowledged: bool) -> None:
+        """Store or delete an UNACKNOWLEDGED record.
+
+        A failed write does not fail the call, because the leak would be reported either way.
+        """
+        if self.persist is None:
+            return
+        with self._marking:
+            wanted = unacknowledged and not origin.acknowledged
+            if wanted == (origin.sequence in self._marked):
+                return
+            with suppress(ChangeNotKept):
+                self.persist({(UNACKNOWLEDGED, origin.sequence): wanted or None})
+                self._marked ^= {origin.sequence}
 
     def in_flight(self, after: int, also: Container[int] = ()) -> list[tuple[str, int]]:
         """Return (resource kind, sequence number) for each recorded call that is still running.
@@ -167,12 +268,27 @@ class Origins:
     def discarding(self) -> Iterator[None]:
         """Wrap a replacement of the cloud. If the `with` block succeeds, forget all records."""
         leaks = self.leaks(after=0)
-        yield
         with self._lock:
-            self._records = {}
-            self.newest_discarded = leaks[-1].sequence if leaks else self.newest_discarded
+            sequences = [origin.sequence for origin in self._records.values()]
+        discarded = Discarded(
+            max([self.discarded.newest_origin, *sequences]),
+            leaks[-1].sequence if leaks else self.discarded.newest_leak,
+        )
+        # Store this first. If the process is then killed, the leak check fails instead of passing.
+        persist = self.persist if discarded != self.discarded else None
+        if persist is not None:
+            persist({DISCARDED: discarded})
+        try:
+            yield
+        except BaseException:
+            if persist is not None:
+                with suppress(ChangeNotKept):
+                    persist({DISCARDED: self.discarded})
+            raise
+        with self._lock:
+            self._records, self.discarded = {}, discarded
 
-    def _select(self, after: int, also: Container[int]) -> list[tuple[_Resource, Origin]]:
+    def _select(self, after: int, also: Container[int]) -> list[tuple[Resource, Origin]]:
         with self._lock:
             return [
                 (resource, origin)
@@ -187,9 +303,14 @@ class Origins:
             for resource, origin in self._records.items()
             if origin.is_running() or self._ids(resource)
         }
-        self._prune_at = max(_MIN_RECORDS_TO_PRUNE, 2 * len(self._records))
+        with self._marking, suppress(ChangeNotKept):
+            stale = self._marked - {origin.sequence for origin in self._records.values()}
+            if stale and self.persist is not None:
+                self.persist({(UNACKNOWLEDGED, sequence): None for sequence in stale})
+                self._marked -= stale
+        self._prune_at = max(_MIN_RECORDS_TO_PRUNE, 2 * (len(self._records) + len(self._marked)))
 
-    def _ids(self, resource: _Resource) -> list[str]:
+    def _ids(self, resource: Resource) -> list[str]:
         """Return the IDs of a resource if it exists. A group snapshot has several."""
         kind, rpc, subject, node_id, path = resource
         if kind == "mount":

@@ -122,7 +122,7 @@ class RpcPipeline:
                 entry.deadline = Deadline(context)
             caller = relayed or RpcContext(runtime, context)
             caller.bind(entry, waiting)
-            callers[caller] = call = None
+            callers[caller] = call = origin = None
             try:
                 self._admit(disabled_reason, node_id)
                 request = parser.parse(body)
@@ -130,6 +130,8 @@ class RpcPipeline:
                 operation = run_with_faults if faults.may_match(rpc.name) else method
                 with _NO_LOCK if rpc.key is None else guard.holding(rpc.key(request)):
                     origin = self._origins.track(entry, request)
+                    if origin is not None:
+                        caller.on_block = partial(self._origins.block, origin)
                     response = operation(request, caller)
                 if caller.abandoned:  # The journal must not show an OK that nobody received.
                     caller.raise_if_canceled()
@@ -137,6 +139,7 @@ class RpcPipeline:
                 self._rules.succeeded(entry, call, response)
                 self._origins.acknowledge(origin)
             except Exception as error:
+                self._origins.fail(origin)
                 self._abort(caller, context, call, error)
             else:
                 journal.end(entry, data)

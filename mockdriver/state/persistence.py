@@ -1,12 +1,16 @@
-"""Saves and restores the cloud, the mount tables and the agent registry for `serve --state`."""
+"""Saves and restores the state of a server for `serve --state`.
+
+That is the cloud, the mount tables, the agent registry, and the origins that the leak check uses.
+"""
 
 from __future__ import annotations
 
 import json
+from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from pydantic import ConfigDict, TypeAdapter
 
@@ -15,7 +19,17 @@ from mockdriver.cloud.quotas import Meter
 from mockdriver.cloud.store import Store
 from mockdriver.driver.mounts.mount_table import MountsState, Published, TableState
 from mockdriver.driver.mounts.targets import VolumeAccess
-from mockdriver.state.agent_registry import RECORD_TYPES, Changes
+from mockdriver.driver.origins import (
+    DISCARDED,
+    UNACKNOWLEDGED,
+    Discarded,
+    Resource,
+    cloud_resource,
+    mount_resource,
+)
+from mockdriver.journal.journal import RESTART_STRIDE
+from mockdriver.state.agent_registry import RECORD_TYPES
+from mockdriver.state.owned_volumes import OwnedTargets
 from mockdriver.state.ownership_ledger import LEDGER_TYPES, LedgerChanges
 from mockdriver.state.server_state import ServerState
 from mockdriver.state.state_file import Key, StateFile, StateFileError
@@ -28,6 +42,15 @@ _STARTS: Key = ("process", "starts")
 
 _HAS_LEDGER: Key = ("process", "has_ledger")
 """Marks a file that has an ownership ledger. Files from older releases lack this record."""
+
+_CLEARED: Key = ("process", "cleared")
+"""The record of where the leak check starts. Files from older releases lack it."""
+
+_ORIGIN_SEPARATOR = "\n"
+"""Separates a resource's JSON from the sequence number of the CSI call that created it, if any.
+
+Sharing a record makes the two atomic, and costs no additional write.
+"""
 
 # Reject unknown fields. They come from a newer version, and ignoring them would lose their data.
 _JSON = ConfigDict(
@@ -43,6 +66,15 @@ class _Head:
     epoch_seconds: float
     last_id: int
     last_places: dict[str, int]
+    newest_call: int = 0
+    """The sequence number of the newest call before the last change."""
+
+
+class _Cleared(NamedTuple):
+    """The journal's `cleared_through` and `carried_over`."""
+
+    through: int
+    carried_over: frozenset[int]
 
 
 class StatePersister:
@@ -59,6 +91,8 @@ class StatePersister:
         self.is_new = not self._file.head
         self._mounted: MountsState = {}
         self._starts = 0 if self.is_new else 1
+        self._cleared: _Cleared | None = None
+        self._origins: dict[Resource, int] = {}
         if not self.is_new:
             try:
                 self._mounted = self._read_mounts()
@@ -70,6 +104,7 @@ class StatePersister:
     def _restore(self) -> None:
         head, runtime = _deserialize(_Head, self._file.head), self._state.runtime
         store, tables = self._written, {table.kind: table for table in self._written.tables}
+        unacknowledged, discarded = [], Discarded()
         for (kind, position), text in self._file.records.items():
             if kind in RECORD_TYPES:
                 self._state.agents.apply(
@@ -81,8 +116,21 @@ class StatePersister:
                 self._state.agents.ledger.apply({(kind, node, key): record})
             elif (kind, position) == _STARTS:
                 self._starts = _deserialize(int, text)
+            elif (kind, position) == _CLEARED:
+                self._cleared = _deserialize(_Cleared, text)
+            elif (kind, position) == DISCARDED:
+                discarded = _deserialize(Discarded, text)
+            elif kind == UNACKNOWLEDGED:
+                unacknowledged.append(int(position))
             elif kind not in _MOUNT_TYPES and (kind, position) != _HAS_LEDGER:
-                tables[kind].replace(int(position), _deserialize(tables[kind].type, text))
+                record, sequence = _split_origin(tables[kind].type, text)
+                tables[kind].replace(int(position), record)
+                if sequence and (resource := cloud_resource(record)):
+                    self._origins[resource] = max(sequence, self._origins.get(resource, 0))
+        origins = self._state.driver.origins
+        origins.resume(self._origins, unacknowledged, discarded)
+        origins.newest_earlier_call = max([head.newest_call, *self._origins.values()])
+        self._origins.clear()
         for kind, last_position in head.last_places.items():
             tables[kind].last_position = last_position
         store.last_id = head.last_id
@@ -102,11 +150,14 @@ class StatePersister:
             if kind in _MOUNT_TYPES:
                 node_id, *rest = json.loads(str(key))
                 staged, published = tables.setdefault(node_id, ({}, {}))
-                entry = _deserialize(_MOUNT_TYPES[kind], text)
+                entry, sequence = _split_origin(_MOUNT_TYPES[kind], text)
                 if kind == "staged":
                     staged[rest[0], rest[1]] = entry
                 else:
                     published[rest[0]] = entry
+                if sequence:
+                    place = rest if kind == "staged" else rest[0]
+                    self._origins[mount_resource(node_id, kind, place, entry)] = sequence
         return tables
 
     def open(self) -> None:
@@ -125,22 +176,50 @@ class StatePersister:
         with core:
             pass
         driver = self._state.driver
-        mounts.restore(self._mounted, driver.targets, driver.size_of)
-        self._state.journal.skip_earlier_processes(self._starts)
-        current: dict[Key, str | None] = {_STARTS: _serialize(self._starts + 1)}
+        mounts.restore(self._mounted, driver.targets, self._mounted_size)
+        current = self._resume_journal()
         for node_id, (staged, published) in mounts.state().items():
             for key, access in staged.items():
-                current[_mount_key(node_id, "staged", *key)] = _serialize(access)
+                current |= self._mount_record(node_id, "staged", key, access)
             for path, entry in published.items():
-                current[_mount_key(node_id, "published", path)] = _serialize(entry)
+                current |= self._mount_record(node_id, "published", path, entry)
         stale = [key for key in self._file.records if key[0] in _MOUNT_TYPES and key not in current]
         self._file.write(current | dict.fromkeys(stale))
         self._file.records.clear()
         mounts.persist = self._persist_mount
-        self._state.agents.persist = self._persist_agents
+        self._state.agents.persist = driver.origins.persist = self._persist_records
+        self._state.journal.persist_clear = self._persist_clear
         # The previous process may have been killed between deleting a disk and its data.
         self._state.agents.keep_only(self._state.content_ids())
         self._state.remove_orphaned_data()
+
+    def _mounted_size(self, volume_id: str) -> int:
+        """Return the size of a mounted volume, or 0 if it was deleted and its mount has leaked.
+
+        In bind mode this raises DiskNotFound instead, which drops the mount from its table.
+        Publishing it again would create data for a volume that does not exist.
+        """
+        driver = self._state.driver
+        if driver.region.has_disk(volume_id) or isinstance(driver.targets, OwnedTargets):
+            return driver.size_of(volume_id)
+        return 0
+
+    def _resume_journal(self) -> dict[Key, str | None]:
+        """Continue the sequence numbers and the leak check, and return the records of both."""
+        journal, origins = self._state.journal, self._state.driver.origins
+        # A process that served more than RESTART_STRIDE calls has used the next one's numbers.
+        used = max(
+            origins.newest_earlier_call,
+            origins.discarded.newest_origin,
+            self._cleared.through if self._cleared else 0,
+        )
+        journal.skip_earlier_processes(max(self._starts, -(-used // RESTART_STRIDE)))
+        if self._cleared is not None:
+            journal.cleared_through, journal.carried_over = self._cleared
+        return {
+            _STARTS: _serialize(journal.sequence // RESTART_STRIDE + 1),
+            _CLEARED: _serialize(_Cleared(journal.cleared_through, journal.carried_over)),
+        }
 
     def close(self) -> None:
         self._file.close()
@@ -156,33 +235,54 @@ class StatePersister:
                 }
         if changes:
             tables = {table.kind: table for table in store.tables}
-            records: dict[Key, str | None] = {
-                (kind, position): _serialize(tables[kind].at(position))
-                for kind, position in changes
-            }
+            records: dict[Key, str | None] = {}
+            for kind, position in changes:
+                record = tables[kind].at(position)
+                records[kind, position] = self._with_origin(record, cloud_resource(record))
             head = _Head(
                 now_seconds=store.now_seconds,
                 epoch_seconds=self._state.runtime.epoch_seconds,
                 last_id=store.last_id,
                 last_places={kind: table.last_position for kind, table in tables.items()},
+                newest_call=self._newest_call(),
             )
             self._file.write(records, _serialize(head))
             self._written = store
 
-    def _persist_agents(self, changes: Changes) -> None:
+    def _newest_call(self) -> int:
+        journal = self._state.journal
+        if journal.sequence > journal.window_start:
+            return journal.sequence
+        return self._state.driver.origins.newest_earlier_call
+
+    def _persist_clear(self, through: int, carried_over: frozenset[int]) -> None:
+        self._persist_records({_CLEARED: _Cleared(through, carried_over)})
+
+    def _persist_records(self, changes: Mapping[Any, object]) -> None:
         self._file.write({key: _serialize(record) for key, record in changes.items()})
 
     def _persist_mount(self, node_id: str, part: str, key: Any, entry: Any) -> None:
+        self._file.write(self._mount_record(node_id, part, key, entry))
+
+    def _mount_record(self, node_id: str, part: str, key: Any, entry: Any) -> dict[Key, str | None]:
         fields = (key,) if isinstance(key, str) else key
-        self._file.write({_mount_key(node_id, part, *fields): _serialize(entry)})
+        resource = None if entry is None else mount_resource(node_id, part, key, entry)
+        return {(part, json.dumps([node_id, *fields])): self._with_origin(entry, resource)}
+
+    def _with_origin(self, record: Any, resource: Resource | None) -> str | None:
+        text = _serialize(record)
+        sequence = resource and self._state.driver.origins.sequence_of(resource)
+        return f"{text}{_ORIGIN_SEPARATOR}{sequence}" if sequence else text
 
 
 def _ledger_records(changes: LedgerChanges) -> dict[Key, str | None]:
     return {(kind, json.dumps(key)): _serialize(record) for (kind, *key), record in changes.items()}
 
 
-def _mount_key(node_id: str, part: str, *fields: str) -> Key:
-    return part, json.dumps([node_id, *fields])
+def _split_origin(kind: type, text: str) -> tuple[Any, int]:
+    """Return a resource, and the sequence number of the call that created it or else 0."""
+    record, _, sequence = text.partition(_ORIGIN_SEPARATOR)
+    return _deserialize(kind, record), int(sequence or 0)
 
 
 def _serialize(record: Any) -> str | None:
