@@ -22,7 +22,7 @@ from mockdriver.driver.status import CODES
 from mockdriver.faults.error_details import detail_types
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.targets import CLOUD_ERRORS, CLOUD_FIELDS
-from mockdriver.journal.violations import Rule
+from mockdriver.journal.violations import Hazard, Rule
 from mockdriver.metrics.metrics import METRICS
 from mockdriver.state.server_state import PARTS
 from mockdriver.story.control_verbs import FORMS
@@ -36,7 +36,7 @@ from tools.document_tables import with_updated_tables
 
 ARCHITECTURE, SERVE = "docs/architecture.md", "docs/serve.md"
 CONTROL, CSI, FAULTS = "docs/control.md", "docs/csi.md", "docs/faults.md"
-FIXTURES, JOURNAL, STORIES = "docs/fixtures.md", "docs/journal.md", "docs/stories.md"
+FIXTURES, RULES, STORIES = "docs/fixtures.md", "docs/rules.md", "docs/stories.md"
 
 Row = list[str]
 
@@ -90,7 +90,10 @@ LISTS: dict[str, tuple[Iterable[str], Iterable[str]]] = {
         [capability.name for capability in ALL],
     ),
     "services of the control API": (names_under(CONTROL, "Control API"), DESCRIPTORS),
-    "CO rules": (names_under(JOURNAL, "Rules"), [rule.value for rule in Rule]),
+    "CO rules and warnings": (
+        [line.removeprefix("### ") for _, line in prose_of(RULES) if line.startswith("### ")],
+        [name.value for name in (*Rule, *Hazard)],
+    ),
     "parts of a reset": (names_under(CONTROL, "Reset and snapshots"), PARTS),
     "options of the fixtures": (
         names_under(FIXTURES, "Options"),
@@ -119,6 +122,14 @@ def test_documented_capabilities_rules_metrics_and_other_names_match_the_code(su
     documented, actual = LISTS[subject]
 
     assert sorted(documented) == sorted(actual)
+
+
+def test_example_of_each_rule_and_warning_reports_only_that_name() -> None:
+    sections = re.findall(r"^### (\S+)$.*?^\$ verify\n(.*?)^```", text_of(RULES), re.M | re.S)
+
+    assert len(sections) == len(Rule) + len(Hazard)
+    for name, output in sections:
+        assert re.findall(r"([a-z-]+): call \d+", output) == [name]
 
 
 def test_fault_keys_and_story_verbs_are_documented() -> None:
