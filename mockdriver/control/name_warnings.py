@@ -21,7 +21,7 @@ from mockdriver.faults.targets import rpc_matcher, rpcs
 from mockdriver.journal import Entry
 from mockdriver.journal.contradictions import contradictions
 from mockdriver.journal.filters import CallFilter
-from mockdriver.journal.violations import Hazard, Rule
+from mockdriver.journal.violations import NOTE_NAMES, Hazard
 from mockdriver.message_text import quoted
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import Path, format_path, unknown_name_error
@@ -178,11 +178,12 @@ def _note_problem(note: str, state: ServerState) -> str:
     `note` selects calls by their spec violations. It must match the name of a rule or the text of a
     recorded violation. It cannot select a call's warnings.
     """
-    rules, pattern = [rule.value for rule in Rule], Pattern(f"*{note}*")
+    rules, pattern = [name.value for name in NOTE_NAMES], Pattern(f"*{note}*")
     if not note or note.partition(":")[0] in rules or any(map(pattern.matches, rules)):
         return ""
     if note.partition(":")[0] in list(Hazard):
         return f"{quoted(note)} is a warning, and warnings are not notes; check it with verify"
-    if any(pattern.matches(text) for entry in state.journal.entries() for text in entry.notes):
+    entries = state.journal.entries()
+    if any(pattern.matches(text) for item in entries for text in item.notes + item.former_notes):
         return ""
     return f"no note contains {quoted(note)}: {unknown_name_error('rule', note, rules)}"

@@ -66,6 +66,8 @@ class RpcContext(CallContext):
     """The calling node's file system, or None to use the local file system."""
     end_process: Callable[[str, int], None] | None = None
     """Ends the calling node's agent for an `exit` fault, instead of this process."""
+    on_block: Callable[[], None] | None = None
+    """A callback that runs before this call blocks for the first time."""
 
     def bind(self, entry: Entry, waiting: WaitingCalls) -> None:
         self.entry, self.waiting = entry, waiting
@@ -85,6 +87,8 @@ class RpcContext(CallContext):
     def watch_peer(self) -> None:
         if not self.is_batched:
             self.waiting.add(self)
+        if self.on_block is not None:
+            self.on_block()
         super().watch_peer()
 
     def sleep_until(self, moment_seconds: float) -> None:

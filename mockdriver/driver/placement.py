@@ -13,11 +13,16 @@ from mockdriver.cloud import Instance, InstanceType
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.disk_types import MIN_REGIONAL_ZONES, Choices
 from mockdriver.driver.errors import NoAccessibleZone
+from mockdriver.driver.topology import check_preferred
 
 
 def check(context: DriverContext, requirement: csi_pb2.TopologyRequirement) -> None:
     """Raise InvalidField for a requirement that is invalid or has an unknown topology key."""
-    context.topology.keys.check(requirement, lambda key: context.region.has_topology_keys([key]))
+    if not context.topology.ignores_unknown_keys:
+        context.topology.keys.check_known(
+            requirement, lambda key: context.region.has_topology_keys([key])
+        )
+    check_preferred(requirement)
 
 
 def zones_to_try(context: DriverContext, requirement: csi_pb2.TopologyRequirement) -> list[str]:
@@ -60,6 +65,7 @@ def attachable_first(context: DriverContext, types: Choices, topology: csi_pb2.T
     driver_keys = {key.lower() for key in context.topology.keys.names}
     segments = ((key.lower(), value) for key, value in topology.segments.items())
     extra = {(key, value) for key, value in segments if key not in driver_keys}
+    extra = _without_ignored_keys(context, extra)
     limits = [
         type_.disk_types
         for instance, type_ in context.region.nodes()
@@ -74,6 +80,17 @@ def _extra_segments(
 ) -> frozenset[tuple[str, str]]:
     segments = context.topology.keys.extra_segments(instance, type_)
     return frozenset((key.lower(), value) for key, value in segments.items())
+
+
+def _without_ignored_keys(
+    context: DriverContext, extra: set[tuple[str, str]]
+) -> set[tuple[str, str]]:
+    """Drop the extra segments whose keys nothing reports, if the driver ignores such keys."""
+    if not context.topology.ignores_unknown_keys:
+        return extra
+    node_keys = {key.lower() for key in context.topology.keys.node_keys}
+    is_declared = context.region.has_topology_keys
+    return {(key, value) for key, value in extra if key in node_keys or is_declared([key])}
 
 
 def _without_extra_keys(
@@ -94,6 +111,8 @@ def _without_extra_keys(
         extra = {(key, segments.pop(key)) for key in segments.keys() - driver_keys}
         if not extra:
             result.append(topology)
+        elif not (extra := _without_ignored_keys(context, extra)):
+            result.append(csi_pb2.Topology(segments=segments))
         elif zone_keys & segments.keys():
             if context.region.has_topology_keys(key for key, _ in extra if key not in node_keys):
                 result.append(csi_pb2.Topology(segments=segments))

@@ -78,6 +78,8 @@ class Entry:
     A warning about dangerous CO behavior (see `violations.Hazard`) has the form `name:
     description`.
     """
+    former_notes: tuple[str, ...] = field(default=(), init=False)
+    """The warnings that an earlier release recorded as notes, in that form. Only for filters."""
     cloud_calls: list[CloudCall] = field(default_factory=list, init=False)
     """The cloud API calls made so far, in order of completion."""
 

@@ -71,7 +71,8 @@ class CallFilter:
             ("code", self.code, lambda call: [call.codes]),
             ("fault", fault, lambda call: call.faults),
             ("message", message, lambda call: [call.message]),
-            ("note", note, lambda call: call.notes),
+            # A bare wildcard asks for any violation, so it does not select warnings.
+            ("note", note, _named_notes if note.strip("*") else lambda call: call.notes),
             ("node_id", node_id, _node_id),
         ]
         self.conditions = [
@@ -153,6 +154,10 @@ def _predicate(name: str, text: str) -> Callable[[Any], bool]:
             return lambda codes: codes != (RUNNING,) and not any(map(matches, codes))
         return lambda codes: any(map(matches, codes))
     return Pattern(f"*{text}*" if name in ("message", "note") else text).matches
+
+
+def _named_notes(call: Entry) -> tuple[str, ...]:
+    return *call.notes, *call.former_notes
 
 
 def _node_id(call: Entry) -> list[str | None]:

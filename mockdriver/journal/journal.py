@@ -66,6 +66,10 @@ class Journal:
 
         Calls up to this number were removed by `clear`, or were served before a restart.
         """
+        self.cleared_through = 0
+        """Like `window_start`, but it stays the same when a process resumes a state file."""
+        self.persist_clear: Callable[[int, frozenset[int]], None] | None = None
+        """A callback that stores `cleared_through` and `carried_over` before they change."""
         self.carried_over: frozenset[int] = frozenset()
         """The sequence numbers of the calls that were in flight at the last `clear`.
 
@@ -83,11 +87,12 @@ class Journal:
         self._subscribers: tuple[CallContext, ...] = ()
         self._events: deque[Entry] = deque()
         self._event_count = 0
-        self._violations: dict[tuple[Rule | Hazard, Deviation | None], Violations] = {}
+        self._violations: dict[tuple[Rule | Hazard, Deviation | None, str], Violations] = {}
 
     def skip_earlier_processes(self, count: int) -> None:
         """Skip the sequence numbers of `count` earlier processes. Call this before serving."""
         self.sequence = self.window_start = max(self.sequence, count * RESTART_STRIDE)
+        self.cleared_through = self.window_start
 
     def begin(
         self,
@@ -152,16 +157,18 @@ class Journal:
 
     def note(self, entry: Entry, finding: Finding) -> None:
         """Record a violation in the call's notes, or dangerous behavior in its warnings."""
-        rule, detail, deviation = finding
+        rule, detail, deviation, former_rule = finding
         if isinstance(rule, Rule):
             entry.notes = (*entry.notes, f"{rule}: {detail}")
         else:
             entry.warnings = (*entry.warnings, f"{rule}: {detail}")
+        if former_rule:
+            entry.former_notes = (*entry.former_notes, f"{former_rule}: {detail}")
         with self._lock:
-            tally = self._violations.get((rule, deviation)) or Violations(
-                rule, 0, entry.sequence, entry.rpc, detail, deviation
+            tally = self._violations.get((rule, deviation, former_rule)) or Violations(
+                rule, 0, entry.sequence, entry.rpc, detail, deviation, former_rule
             )
-            self._violations[rule, deviation] = tally._replace(times=tally.times + 1)
+            self._violations[rule, deviation, former_rule] = tally._replace(times=tally.times + 1)
 
     def note_unread(self, rpc: str) -> None:
         """Record that a call timed out before the server read its request."""
@@ -222,9 +229,13 @@ class Journal:
         with self._lock:
             before = len(self._ring)
             cleared = (entry.sequence for entry in reversed(self._ring) if entry.ended)
-            self.window_start = max(self.window_start, self._newest_dropped, next(cleared, 0))
-            self._ring = deque(entry for entry in self._ring if not entry.ended)
-            self.carried_over = frozenset(entry.sequence for entry in self._ring)
+            start = max(self.window_start, self._newest_dropped, next(cleared, 0))
+            running = deque(entry for entry in self._ring if not entry.ended)
+            carried_over = frozenset(entry.sequence for entry in running)
+            if self.persist_clear is not None:
+                self.persist_clear(start, carried_over)
+            self.window_start = self.cleared_through = start
+            self._ring, self.carried_over = running, carried_over
             self._bytes = sum(len(entry.request_bytes) for entry in self._ring)
             self._dropped = self._newest_dropped = 0
             self._violations.clear()
