@@ -6,7 +6,7 @@ That is the cloud, the mount tables, the agent registry, and the origins that th
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
@@ -14,7 +14,8 @@ from typing import Any, NamedTuple
 
 from pydantic import ConfigDict, TypeAdapter
 
-from mockdriver.cloud import API_NAMES, CloudSnapshot
+from mockdriver.cloud import API_NAMES, CloudSnapshot, Instance
+from mockdriver.cloud.errors import ChangeNotKept
 from mockdriver.cloud.quotas import Meter
 from mockdriver.cloud.store import Store
 from mockdriver.driver.mounts.mount_table import MountsState, Published, TableState
@@ -51,6 +52,9 @@ _ORIGIN_SEPARATOR = "\n"
 
 Sharing a record makes the two atomic, and costs no additional write.
 """
+
+_MAX_MAPPING_MIB = 256
+"""The limit on the instances' topology and health that one change writes."""
 
 # Reject unknown fields. They come from a newer version, and ignoring them would lose their data.
 _JSON = ConfigDict(
@@ -235,10 +239,12 @@ class StatePersister:
                 }
         if changes:
             tables = {table.kind: table for table in store.tables}
-            records: dict[Key, str | None] = {}
-            for kind, position in changes:
-                record = tables[kind].at(position)
-                records[kind, position] = self._with_origin(record, cloud_resource(record))
+            changed = {(kind, position): tables[kind].at(position) for kind, position in changes}
+            if store is not self._written:
+                _check_size(item for item in changed.values() if isinstance(item, Instance))
+            records: dict[Key, str | None] = {
+                key: self._with_origin(item, cloud_resource(item)) for key, item in changed.items()
+            }
             head = _Head(
                 now_seconds=store.now_seconds,
                 epoch_seconds=self._state.runtime.epoch_seconds,
@@ -273,6 +279,19 @@ class StatePersister:
         text = _serialize(record)
         sequence = resource and self._state.driver.origins.sequence_of(resource)
         return f"{text}{_ORIGIN_SEPARATOR}{sequence}" if sequence else text
+
+
+def _check_size(instances: Iterable[Instance]) -> None:
+    """Raise ChangeNotKept if the mappings that a `count` shares are too large to write for each."""
+    mappings = [mapping for item in instances for mapping in (item.topology, item.health)]
+    distinct = {id(mapping): mapping for mapping in mappings}
+    sizes = {key: len(json.dumps(mapping)) for key, mapping in distinct.items()}
+    mib = sum(sizes[id(mapping)] for mapping in mappings) / 2**20
+    if mib > _MAX_MAPPING_MIB:
+        raise ChangeNotKept(
+            f"the topology and health of cloud.instances need {mib:.0f} MiB; "
+            f"the limit is {_MAX_MAPPING_MIB} MiB"
+        )
 
 
 def _ledger_records(changes: LedgerChanges) -> dict[Key, str | None]:

@@ -110,3 +110,14 @@ def test_shutdown_interrupts_a_slow_cloud_call():
             control.calls("CreateVolume").wait(arrived=True)
             call.cancel()
         assert server.stop() == 0
+
+
+def test_scenario_that_is_too_large_for_the_state_file_is_refused(tmp_path: Path) -> None:
+    segments = ", ".join(f"k{n}: {'v' * 250}" for n in range(1_000))
+    text = f"scenario: s\ncloud: {{instances: {{count: 2000, topology: {{{segments}}}}}}}"
+    (tmp_path / "s.yaml").write_text(text)
+
+    options = ("--state", tmp_path / "state.db", "--scenario", tmp_path / "s.yaml")
+    with serving(*options, ready=False) as server:
+        assert server.exit_code() == 1
+        assert "cloud.instances need 500 MiB; the limit is 256 MiB" in server.log()
