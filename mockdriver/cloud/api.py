@@ -63,8 +63,6 @@ API_NAMES = (
 
 MUTATING_APIS = frozenset(name for name in API_NAMES if not name.startswith("describe_"))
 
-MAX_CACHED_PAGES = 100
-
 MIN_DISK_GIB = 1
 MAX_DISK_GIB = 65_536
 
@@ -191,24 +189,17 @@ class CloudApi:
         """Describe up to `limit` disks after position `after`, in creation order.
 
         Boot disks are omitted. With `unhealthy`, healthy disks are omitted too. Each page
-        counts as a describe_disks call. Pages are cached until a disk or an attachment changes.
+        counts as a describe_disks call.
         """
         with self._begin_call("describe_disks", caller) as store:
-            page = store.disk_pages.get((after, limit, unhealthy))
-            if page is None:
-                remaining = (
-                    item
-                    for item in store.disks.after(after)
-                    if not item[1].boot and (item[1].health or not unhealthy)
-                )
-                found = _page(remaining, limit)
-                disks = [(item, self._describe_disk(store, disk.id)) for item, disk in found.items]
-                page = Page(tuple(disks), found.more)
-                if not any(item.pending for _, disk in disks for item in disk.attachments):
-                    if len(store.disk_pages) >= MAX_CACHED_PAGES:
-                        store.disk_pages.clear()
-                    store.disk_pages[after, limit, unhealthy] = page
-            return page
+            remaining = (
+                item
+                for item in store.disks.after(after)
+                if not item[1].boot and (item[1].health or not unhealthy)
+            )
+            found = _page(remaining, limit)
+            disks = [(item, self._describe_disk(store, disk.id)) for item, disk in found.items]
+            return Page(tuple(disks), found.more)
 
     def attach(
         self,

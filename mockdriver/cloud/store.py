@@ -18,7 +18,7 @@ from typing import Any, TypeVar
 
 from mockdriver.cloud import slots
 from mockdriver.cloud.consistency import ExpiringLog, History
-from mockdriver.cloud.descriptions import DiskDescription, InstanceDescription, Page
+from mockdriver.cloud.descriptions import InstanceDescription
 from mockdriver.cloud.errors import (
     DiskNotFound,
     DiskSnapshotNotFound,
@@ -67,8 +67,6 @@ class Store:
         self._undo = undo
         self._descriptions = _Cache[InstanceDescription](_instance_of)
         """Cached descriptions by instance id. Excludes instances with a transition in progress."""
-        self.disk_pages = _Cache[Page[DiskDescription]](lambda record: None)
-        """Cached pages by list request. Excludes pages with a transition in progress."""
 
         # There is only one region. Storing it in a table makes its changes transactional.
         self.quotas = _Quotas()
@@ -137,7 +135,6 @@ class Store:
             self.disks_tagged,
             _TypeChanges(self._attached_types, self.attachments_of),
             self.removed_disks,
-            self.disk_pages,
         )
 
         self.attachments_on = Groups[Attachment](lambda item: (item.instance,))
@@ -159,7 +156,6 @@ class Store:
             self.in_transition,
             self._due,
             self._descriptions,
-            self.disk_pages,
         )
 
         self.snapshots_tagged = Groups[DiskSnapshot](lambda item: item.tags.items())

@@ -7,15 +7,13 @@ from mockdriver.cloud import (
     AttachmentState,
     Disk,
     DiskDescription,
-    Page,
 )
-from mockdriver.cloud.api import MAX_CACHED_PAGES, MAX_DISK_GIB
+from mockdriver.cloud.api import MAX_DISK_GIB
 from mockdriver.cloud.resources import GIB
 from mockdriver.driver import access, health, new_volumes, placement
 from mockdriver.driver.capabilities import (
     LIST_VOLUMES_PUBLISHED_NODES,
 )
-from mockdriver.driver.context import DriverContext
 from mockdriver.driver.controller import paging
 from mockdriver.driver.controller.base import ControllerBase
 from mockdriver.driver.errors import (
@@ -28,12 +26,6 @@ _INT64_MAX = 2**63 - 1
 
 
 class QueryRpcs(ControllerBase):
-    def __init__(self, context: DriverContext) -> None:
-        super().__init__(context)
-        # A cache of serialized ListVolumes responses, by start position and page size. An entry is
-        # valid as long as the cloud returns the same Page object.
-        self._pages: dict[tuple[int, int], tuple[Page[DiskDescription], bytes]] = {}
-
     def ControllerGetCapabilities(
         self, request: csi_pb2.ControllerGetCapabilitiesRequest, caller: RpcContext
     ) -> csi_pb2.ControllerGetCapabilitiesResponse:
@@ -95,7 +87,9 @@ class QueryRpcs(ControllerBase):
             ),
         )
 
-    def ListVolumes(self, request: csi_pb2.ListVolumesRequest, caller: RpcContext) -> bytes:
+    def ListVolumes(
+        self, request: csi_pb2.ListVolumesRequest, caller: RpcContext
+    ) -> csi_pb2.ListVolumesResponse:
         """Return a page of all volumes, including disks that the driver did not create.
 
         A token is the position of the last returned volume in creation order, so it stays valid if
@@ -103,13 +97,7 @@ class QueryRpcs(ControllerBase):
         """
         after, limit = paging.parse_request(request, self._region.last_disk_position)
         page = self._cloud.list_disks(after, limit, caller)
-        cached = self._pages.get((after, limit))
-        if cached is None or cached[0] is not page:
-            if len(self._pages) >= MAX_CACHED_PAGES:
-                self._pages.clear()
-            response = paging.fill(csi_pb2.ListVolumesResponse(), page, after, self._entry)
-            cached = self._pages[after, limit] = page, response.SerializeToString()
-        return cached[1]
+        return paging.fill(csi_pb2.ListVolumesResponse(), page, after, self._entry)
 
     def _entry(self, description: DiskDescription) -> csi_pb2.ListVolumesResponse.Entry:
         entry = csi_pb2.ListVolumesResponse.Entry(volume=self._to_csi_volume(description.disk))
