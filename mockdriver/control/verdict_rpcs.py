@@ -65,7 +65,7 @@ class VerdictRpcs(JournalService):
             lines.append(f"and {plural(len(leaks) - len(lines), 'more leak')}")
         if reason := self._missing_evidence(after, also):
             lines.append(f"leaks cannot be ruled out: {reason}")
-        earlier_call = self._state.driver.origins.newest_earlier_call
+        earlier_call = self._state.checks.origins.newest_earlier_call
         has_calls = self._journal.violations()[1] or earlier_call > self._journal.cleared_through
         warnings = [] if has_calls or leaks else ["no calls were checked for leaks"]
         if {*KINDS} <= {*request.ignore}:
@@ -99,7 +99,7 @@ class VerdictRpcs(JournalService):
         """
         started = self._runtime.now()
         while True:
-            origins = self._state.driver.origins
+            origins = self._state.checks.origins
             # Read the calls in flight before the leaks. In the opposite order, a call that creates
             # a resource and ends between the two reads would appear in neither list.
             running = [call for kind, call in origins.in_flight(after, also) if kind not in ignore]
@@ -112,7 +112,7 @@ class VerdictRpcs(JournalService):
             caller.sleep_until(min(next_check, started + timeout_seconds))
 
     def _missing_evidence(self, after: int, also: frozenset[int]) -> str:
-        discarded = self._state.driver.origins.discarded.newest_leak
+        discarded = self._state.checks.origins.discarded.newest_leak
         if discarded > max(after, 0) or discarded in also:
             return f"the cloud was replaced while a resource from call {discarded} still existed"
         # The state file keeps the origins of resources, although a restart loses the calls.

@@ -10,7 +10,6 @@ from functools import partial
 from csi_spec import csi_pb2
 from mockdriver.cloud import CallContext, Cloud, Instance, InstanceType
 from mockdriver.cloud.errors import CallerGone
-from mockdriver.driver.co_rules.checker import RuleChecker
 from mockdriver.driver.context import DriverConfig, DriverContext
 from mockdriver.driver.controller import ControllerService
 from mockdriver.driver.group_controller import GroupControllerService
@@ -19,7 +18,7 @@ from mockdriver.driver.mounts.mount_table import MountTables
 from mockdriver.driver.new_volumes import NAME_TAG
 from mockdriver.driver.node import NodeService
 from mockdriver.driver.node_metadata import NodeMetadata, require_running
-from mockdriver.driver.origins import Origins
+from mockdriver.driver.observer import CallObserver
 from mockdriver.driver.pipeline import EndProcess, Handlers, RpcPipeline
 from mockdriver.driver.snapshot_metadata import SnapshotMetadataService
 from mockdriver.faults.engine import FaultEngine
@@ -51,8 +50,9 @@ class Driver(DriverContext):
         faults: FaultEngine | None = None,
         end_process: EndProcess | None = None,
         mounts: MountTables | None = None,
+        observer: CallObserver | None = None,
     ) -> None:
-        """Create a driver. By default it has no faults and no mounts.
+        """Create a driver. By default it has no faults, no mounts and no observer.
 
         `end_process` exits the process for an `exit` fault. Without it, only the call fails.
         `mounts` holds the staged and published volumes of all nodes, and survives a driver restart.
@@ -60,16 +60,15 @@ class Driver(DriverContext):
         self.faults = FaultEngine(runtime) if faults is None else faults
         super().__init__(config, cloud, runtime, self.faults, mounts or MountTables(runtime))
         self.journal = journal
-        self.rules = RuleChecker(self, runtime, journal)
-        self.origins = Origins(cloud, self.mounts, runtime)
+        observer = observer or CallObserver()
+        observer.watch(self)
         self._pipeline = RpcPipeline(
             runtime,
             journal,
             config,
             self.faults,
             end_process,
-            self.rules,
-            self.origins,
+            observer,
             partial(require_running, cloud),
         )
         self._identity = self._pipeline.handlers("Identity", IdentityService(self), None)

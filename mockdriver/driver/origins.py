@@ -162,12 +162,6 @@ class Origins:
         # Separate from `_lock`, because a call may block while it holds the cloud's lock.
         self._marking = runtime.lock()
 
-    def continue_from(self, stopped: Origins) -> None:
-        """Take over the records of a stopped driver."""
-        self._records, self.discarded = stopped._records, stopped.discarded
-        self.newest_earlier_call = stopped.newest_earlier_call
-        self.persist, self._marked = stopped.persist, stopped._marked
-
     def resume(
         self, sequences: Mapping[Resource, int], marked: Collection[int], discarded: Discarded
     ) -> None:

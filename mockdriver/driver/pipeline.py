@@ -22,13 +22,11 @@ from csi_spec import csi_pb2
 from mockdriver.cloud import CallContext
 from mockdriver.cloud.call_context import Peer
 from mockdriver.driver import fault_layer
-from mockdriver.driver.co_rules.call import Call
-from mockdriver.driver.co_rules.checker import RuleChecker
 from mockdriver.driver.context import DriverConfig
 from mockdriver.driver.errors import DriverError, DriverStopped, NotImplementedRpc
 from mockdriver.driver.field_checks import RequestParser
 from mockdriver.driver.in_flight import InFlight, RpcContext, WaitingCalls
-from mockdriver.driver.origins import Origins
+from mockdriver.driver.observer import CallObserver
 from mockdriver.driver.rpcs import BY_NAME, SERVICE_CAPABILITIES, Rpc
 from mockdriver.driver.status import codes_of, status_of
 from mockdriver.driver.streams import Stream, StreamHandler, streaming
@@ -55,8 +53,8 @@ Handler = Callable[[bytes, Any], bytes]
 Handlers = dict[str, Any]
 """Maps each RPC name to its Handler, or to its StreamHandler if it is a streaming RPC."""
 
-Method = Callable[[Any, RpcContext], Message | bytes]
-"""A service method. It may return a serialized response, which lets it cache the bytes."""
+Method = Callable[[Any, RpcContext], Message]
+"""A service method."""
 
 EndProcess = Callable[[str, int], None]
 """Exits the process abruptly. The arguments are the fault's name and the exit code."""
@@ -72,8 +70,7 @@ class RpcPipeline:
         config: DriverConfig,
         faults: FaultEngine,
         end_process: EndProcess | None,
-        rules: RuleChecker,
-        origins: Origins,
+        observer: CallObserver,
         require_running: Callable[[str], None],
     ) -> None:
         self._runtime = runtime
@@ -81,8 +78,7 @@ class RpcPipeline:
         self._capabilities = config.capabilities
         self._faults = faults
         self._end_process = end_process
-        self._rules = rules
-        self._origins = origins
+        self._observer = observer
         self._require_running = require_running
         self._codes = codes_of(config.error_mapping)
         self._max_volume_id_bytes = config.max_volume_id_bytes
@@ -114,7 +110,7 @@ class RpcPipeline:
         disabled_reason = self._disabled_reason(rpc)
         parser = RequestParser(request_type, rpc.required, self._max_volume_id_bytes)
         faults, journal, runtime = self._faults, self._journal, self._runtime
-        callers, waiting = self._callers, self._waiting
+        callers, waiting, observer = self._callers, self._waiting, self._observer
 
         def handle(body: bytes, context: PeerContext, relayed: RpcContext | None = None) -> bytes:
             entry = journal.begin(rpc.service, rpc.name, request_type, response_type, body, node_id)
@@ -122,24 +118,21 @@ class RpcPipeline:
                 entry.deadline = Deadline(context)
             caller = relayed or RpcContext(runtime, context)
             caller.bind(entry, waiting)
-            callers[caller] = call = origin = None
+            callers[caller] = None
+            call = None
             try:
                 self._admit(disabled_reason, node_id)
                 request = parser.parse(body)
-                call = self._rules.before(entry, request)
+                call = observer.received(entry, request)
                 operation = run_with_faults if faults.may_match(rpc.name) else method
                 with _NO_LOCK if rpc.key is None else guard.holding(rpc.key(request)):
-                    origin = self._origins.track(entry, request)
-                    if origin is not None:
-                        caller.on_block = partial(self._origins.block, origin)
+                    observer.starting(call, caller)
                     response = operation(request, caller)
                 if caller.abandoned:  # The journal must not show an OK that nobody received.
                     caller.raise_if_canceled()
-                data = response if isinstance(response, bytes) else response.SerializeToString()
-                self._rules.succeeded(entry, call, response)
-                self._origins.acknowledge(origin)
+                data: bytes = response.SerializeToString()
+                observer.succeeded(entry, call, response)
             except Exception as error:
-                self._origins.fail(origin)
                 self._abort(caller, context, call, error)
             else:
                 journal.end(entry, data)
@@ -151,13 +144,13 @@ class RpcPipeline:
                 if self._stopping is not None:
                     self._stopping.wake()
 
-        def run_with_faults(request: Any, caller: RpcContext) -> Message | bytes:
+        def run_with_faults(request: Any, caller: RpcContext) -> Message:
             acting = faults.choose(rpc_call(rpc.name, request, node_id))
             if acting is not None:
                 starts_stream = acting.fault.acts_after and not acting.fault.reply
                 operation = partial(self._run, method, request, caller, starts_stream=starts_stream)
                 return fault_layer.act(acting, operation, response_type(), caller)
-            response: Message | bytes = method(request, caller)
+            response: Message = method(request, caller)
             return response
 
         descriptor = csi_pb2.DESCRIPTOR.services_by_name[rpc.service].methods_by_name[rpc.name]
@@ -170,16 +163,13 @@ class RpcPipeline:
     ) -> Message:
         """Run a service method for a call on which a fault has triggered.
 
-        The response is returned as a message, never as bytes, so that the fault can modify it. With
-        `starts_stream`, a streaming RPC sends its first part before the fault acts.
+        With `starts_stream`, a streaming RPC sends its first part before the fault acts.
         """
         try:
             response = method(request, caller)
         except DriverError as error:
-            self._rules.rejected(caller.entry, error)
+            self._observer.rejected(caller.entry, error)
             raise
-        if isinstance(response, bytes):
-            response = caller.entry.response_type.FromString(response)
         if starts_stream and isinstance(caller.peer, Stream):
             caller.peer.begin(response)
         return response
@@ -216,11 +206,11 @@ class RpcPipeline:
         return None
 
     def _abort(
-        self, caller: RpcContext, context: PeerContext, call: Call | None, error: Exception
+        self, caller: RpcContext, context: PeerContext, call: object, error: Exception
     ) -> NoReturn:
         entry, end_process = caller.entry, caller.end_process or self._end_process
         code, message = status_of(error, entry.rpc, self._codes)
-        self._rules.failed(entry, call, error, code.name)
+        self._observer.failed(entry, call, error, code.name)
         self._journal.end(entry, code=code.name, code_number=code.value[0], message=message)
         if isinstance(error, ProcessEnds) and end_process is not None:
             end_process(error.fault, error.exit_code)

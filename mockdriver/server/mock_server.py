@@ -28,6 +28,7 @@ from mockdriver.scenario.model import LoadedScenario
 from mockdriver.server.plugin_server import PluginServer
 from mockdriver.server.router import CsiRouter, Router
 from mockdriver.state.agent_registry import AgentRegistry
+from mockdriver.state.co_checks import CoChecks
 from mockdriver.state.server_state import ServerState
 
 
@@ -159,9 +160,9 @@ def make_server(
     journal = Journal(runtime, capacity=journal_size, on_end=notify_listeners)
     faults = FaultEngine(runtime, loaded.faults)
 
-    def make_driver(loaded: LoadedScenario, mounts: MountTables) -> Driver:
+    def make_driver(loaded: LoadedScenario, mounts: MountTables, checks: CoChecks) -> Driver:
         config = driver_config(loaded.driver, overrides)
-        return Driver(config, cloud, runtime, journal, faults, end_process, mounts)
+        return Driver(config, cloud, runtime, journal, faults, end_process, mounts, checks)
 
     state = ServerState(runtime, loaded, cloud, journal, faults, make_driver, agents)
     return MockServer(state, on_call)

@@ -131,7 +131,7 @@ class StatePersister:
                 tables[kind].replace(int(position), record)
                 if sequence and (resource := cloud_resource(record)):
                     self._origins[resource] = max(sequence, self._origins.get(resource, 0))
-        origins = self._state.driver.origins
+        origins = self._state.checks.origins
         origins.resume(self._origins, unacknowledged, discarded)
         origins.newest_earlier_call = max([head.newest_call, *self._origins.values()])
         self._origins.clear()
@@ -191,7 +191,7 @@ class StatePersister:
         self._file.write(current | dict.fromkeys(stale))
         self._file.records.clear()
         mounts.persist = self._persist_mount
-        self._state.agents.persist = driver.origins.persist = self._persist_records
+        self._state.agents.persist = self._state.checks.origins.persist = self._persist_records
         self._state.journal.persist_clear = self._persist_clear
         # The previous process may have been killed between deleting a disk and its data.
         self._state.agents.keep_only(self._state.content_ids())
@@ -210,7 +210,7 @@ class StatePersister:
 
     def _resume_journal(self) -> dict[Key, str | None]:
         """Continue the sequence numbers and the leak check, and return the records of both."""
-        journal, origins = self._state.journal, self._state.driver.origins
+        journal, origins = self._state.journal, self._state.checks.origins
         # A process that served more than RESTART_STRIDE calls has used the next one's numbers.
         used = max(
             origins.newest_earlier_call,
@@ -259,7 +259,7 @@ class StatePersister:
         journal = self._state.journal
         if journal.sequence > journal.window_start:
             return journal.sequence
-        return self._state.driver.origins.newest_earlier_call
+        return self._state.checks.origins.newest_earlier_call
 
     def _persist_clear(self, through: int, carried_over: frozenset[int]) -> None:
         self._persist_records({_CLEARED: _Cleared(through, carried_over)})
@@ -277,7 +277,7 @@ class StatePersister:
 
     def _with_origin(self, record: Any, resource: Resource | None) -> str | None:
         text = _serialize(record)
-        sequence = resource and self._state.driver.origins.sequence_of(resource)
+        sequence = resource and self._state.checks.origins.sequence_of(resource)
         return f"{text}{_ORIGIN_SEPARATOR}{sequence}" if sequence else text
 
 

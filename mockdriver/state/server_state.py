@@ -26,6 +26,7 @@ from mockdriver.scenario.joining import CannotJoin, ensure_instance
 from mockdriver.scenario.model import LoadedScenario
 from mockdriver.state.agent_presence import AgentPresence
 from mockdriver.state.agent_registry import AgentRegistry, DataLocation
+from mockdriver.state.co_checks import CoChecks
 from mockdriver.validation.errors import InvalidInput, unknown_name_error
 
 PARTS = ("cloud", "driver", "faults", "journal", "clock")
@@ -83,7 +84,7 @@ class StateSnapshot:
 class ServerState:
     """The state that the control API reads and changes.
 
-    The cloud, mount tables, faults and journal survive a restart of the driver.
+    The cloud, mount tables, faults, journal and checks survive a restart of the driver.
     """
 
     def __init__(
@@ -93,7 +94,7 @@ class ServerState:
         cloud: Cloud,
         journal: Journal,
         faults: FaultEngine,
-        make_driver: Callable[[LoadedScenario, MountTables], Driver],
+        make_driver: Callable[[LoadedScenario, MountTables, CoChecks], Driver],
         agents: AgentRegistry | None = None,
     ) -> None:
         self.runtime = runtime
@@ -104,7 +105,8 @@ class ServerState:
         self.agents = agents or AgentRegistry(runtime)
         self.presence = AgentPresence()
         self.mounts = MountTables(runtime, remote=self.agents.nodes)
-        self.driver = make_driver(loaded, self.mounts)
+        self.checks = CoChecks(cloud, self.mounts, runtime, journal)
+        self.driver = make_driver(loaded, self.mounts, self.checks)
         self.endpoints = Endpoints()
         self._make_driver = make_driver
         self._switch_callbacks: list[SwitchCallback] = []
@@ -146,9 +148,8 @@ class ServerState:
         gone = self._departed_nodes()
         self._require_no_agent_mounts()
         with self._changing, self._driver_stopped(loaded, caller):
-            with self.driver.origins.discarding():
+            with self.checks.replacing_cloud():
                 self.cloud.load(loaded.start)
-            self.driver.rules.reset()
             self.mounts.restore({}, self.driver.targets)
             kept = self.driver.contents.reset(())
             self.faults.load(loaded.faults)
@@ -238,9 +239,8 @@ class ServerState:
         Recreates the instance of each node that was passed to `join`, unless it is in `gone`.
         Returns a warning for each volume whose data had to be kept.
         """
-        with self.driver.origins.discarding():
+        with self.checks.replacing_cloud():
             self.cloud.restore(snapshot.cloud)
-        self.driver.rules.reset()
         self._rejoin(self.loaded, gone)
         targets, remote = self.driver.targets, self.agents.nodes
         # Remove the old data and its targets first, so that no restored target shows that data.
@@ -359,10 +359,7 @@ class ServerState:
             yield
             self.loaded = loaded
         finally:
-            driver = self._make_driver(self.loaded, self.mounts)
-            driver.rules.continue_from(self.driver.rules)
-            driver.origins.continue_from(self.driver.origins)
-            self.driver = driver
+            self.driver = self._make_driver(self.loaded, self.mounts, self.checks)
             for switch in self._switch_callbacks:
                 switch(self.driver, self.loaded)
 

@@ -110,7 +110,7 @@ def test_leak_survives_journal_overflow_pruning_and_a_driver_restart(monkeypatch
     co.control("State.RestartDriver")
 
     assert co.leaks() == [("volume", 1, "CreateVolume")]
-    assert len(co.driver.origins._records) <= 4
+    assert len(co.checks.origins._records) <= 4
 
 
 def test_leak_check_fails_after_a_reset_deletes_a_leaked_resource_until_the_journal_is_cleared(co):

@@ -221,7 +221,7 @@ def test_records_of_unacknowledged_calls_do_not_accumulate(tmp_path, monkeypatch
         co.control("RemoveDisk", id=co.check().leaks[0].id)
     co.kill_and_restart()
 
-    assert len(co.driver.origins._marked) <= 4
+    assert len(co.checks.origins._marked) <= 4
 
 
 @pytest.mark.parametrize("file", RELEASES, ids=lambda file: file.parent.name)

@@ -12,6 +12,7 @@ class ScenarioDriver(SmallDriver):
         document = {"scenario": "test", "driver": driver, "cloud": cloud}
         self.control_server = SmallServer(text or json.dumps(document))
         self.driver = self.control_server.server.state.driver
+        self.checks = self.control_server.server.state.checks
 
     def control(self, rpc, **fields):
         response = self.control_server.call(rpc if "." in rpc else f"Cloud.{rpc}", **fields)

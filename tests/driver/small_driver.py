@@ -24,9 +24,11 @@ from mockdriver.driver.driver import Driver
 from mockdriver.driver.in_flight import InFlight
 from mockdriver.driver.mounts.contents import Contents
 from mockdriver.driver.mounts.directory_targets import DirectoryTargets
+from mockdriver.driver.mounts.mount_table import MountTables
 from mockdriver.driver.mounts.targets import Targets
 from mockdriver.journal import Entry, Journal
 from mockdriver.runtime import Runtime
+from mockdriver.state.co_checks import CoChecks
 from tests.cloud.small_region import ZONE, SmallRegion
 from tests.seeded_runtime import SeededRuntime
 
@@ -127,9 +129,13 @@ class SmallDriver:
             targets=targets or DirectoryTargets(),
             contents=contents or Contents(),
         )
+        cloud, mounts = self.region.cloud, MountTables(self.runtime)
+        self.checks = CoChecks(cloud, mounts, self.runtime, self.journal)
         self._guards: list[InFlight] = []
         with self._collecting_guards():
-            self.driver = Driver(config, self.region.cloud, self.runtime, self.journal)
+            self.driver = Driver(
+                config, cloud, self.runtime, self.journal, mounts=mounts, observer=self.checks
+            )
         self.faults = self.driver.faults
         self._node = node
         self._volume_count = 0

@@ -328,7 +328,7 @@ def test_rule_checker_keeps_no_state_for_a_volume_deleted_after_retried_calls(co
     co.send("DeleteVolume", volume_id=volume.id)
     co.step(ATTACH, replace(volume, id="unknown"))
 
-    history = co.driver.rules._history
+    history = co.checks.rules._history
     assert (history.volumes, history.steps._volumes, history.steps._volume_by_path) == ({}, {}, {})
 
 
@@ -338,4 +338,4 @@ def test_rule_checker_remembers_a_limited_number_of_abandoned_operations(co, mon
     for number in range(20):
         fail(co, replace(volume, target=f"pod-{number}"), PUBLISH, code="DEADLINE_EXCEEDED")
 
-    assert len(co.driver.rules._history.steps._volumes[volume.id]["n1"]) == 5
+    assert len(co.checks.rules._history.steps._volumes[volume.id]["n1"]) == 5

@@ -133,7 +133,7 @@ def test_deleting_the_member_of_a_deleted_group_is_a_violation(tmp_path, is_olde
     group = created.response.group_snapshot
     [id] = (member.snapshot_id for member in group.snapshots)
     if is_older_than_history:
-        co.driver.rules.reset()
+        co.checks.rules.reset()
     fields = {"group_snapshot_id": group.group_snapshot_id, "snapshot_ids": [id]}
     assert_ok(co.send("DeleteVolumeGroupSnapshot", **fields))
     for _ in range(2):

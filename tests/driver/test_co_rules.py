@@ -212,7 +212,7 @@ def test_correct_lifecycle_with_retries_has_no_violations(node):
         assert [step(node).code for _ in range(3)] == ["UNAVAILABLE", "OK", "OK"]
     node.driver.publish("no-such-volume")
     assert violation_counts(node) == {}
-    assert list(node.driver.driver.rules._history.volumes) == ["vol-2"]
+    assert list(node.driver.checks.rules._history.volumes) == ["vol-2"]
 
 
 @pytest.mark.parametrize("reason", ["NODE_CLEANUP_TIMEOUT", 77])

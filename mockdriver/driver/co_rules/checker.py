@@ -72,9 +72,9 @@ class RuleChecker:
             self._history = History(self._driver)
             self._retries = Retries(self._driver.cloud, self._journal)
 
-    def continue_from(self, stopped: RuleChecker) -> None:
-        """Take over the call history from the checker of the driver that ran before a restart."""
-        self._history, self._retries = stopped._history, stopped._retries
+    def continue_with(self, driver: DriverContext) -> None:
+        """Check the calls of a restarted driver, and keep the history of the earlier calls."""
+        self._driver = driver
 
     def before(self, entry: Entry, request: object) -> Call:
         """Check a request that has passed field validation."""
@@ -87,10 +87,7 @@ class RuleChecker:
                 self._history.begin(call)
         return call
 
-    def succeeded(self, entry: Entry, call: Call, response: Message | bytes) -> None:
-        # Skip parsing ListVolumes responses, because no check reads their entries.
-        if isinstance(response, bytes) and call.rpc != "ListVolumes":
-            response = entry.response_type.FromString(response)
+    def succeeded(self, entry: Entry, call: Call, response: Message) -> None:
         with self._lock:
             self._record(entry, self._retries.succeed(call, response))
             self._history.succeed(call, response)
