@@ -18,7 +18,7 @@ programs := env $(call setting,PROGRAMS,$(PROGRAMS)) $(call setting,ATTACHER,$(A
 pytest := env -u PYTHONDONTWRITEBYTECODE $(venv)/pytest -n auto --dist worksteal
 
 # `make check` runs the in-process tests, with a sample of the seeds; see tests/seeds.py.
-quick := $(addprefix tests/,cloud co driver faults journal runtime scenario sidecar state)
+quick := $(addprefix tests/,checks cloud co driver faults journal mounts runtime scenario sidecar state)
 
 help:
 	@echo "make serve          Start the driver. Options: SCENARIO=name|file ENDPOINT=unix:///path DASHBOARD=host:port"

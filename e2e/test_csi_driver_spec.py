@@ -1,7 +1,7 @@
 """Tests for CSIDriverSpec fields. They share one real node.
 
 test_csi_driver_object.py covers attachRequired, podInfoOnMount and fsGroupPolicy. A kubelet acts on
-seLinuxMount only on an SELinux host, so tests/driver/mounts/test_publishing.py covers that field by
+seLinuxMount only on an SELinux host, so tests/mounts/test_publishing.py covers that field by
 sending the request that such a kubelet would send.
 """
 

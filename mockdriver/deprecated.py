@@ -64,6 +64,35 @@ MODULES: Mapping[str, tuple[str, ...]] = {
     "cli.option_groups": ("cli.options",),
     "control.fault_message": ("control.messages",),
     "control.selectors": ("control.messages",),
+    "driver.co_rules": ("checks",),
+    **{
+        f"driver.co_rules.{name}": (f"checks.{name}",)
+        for name in (
+            *("bounded", "call", "checker", "fields", "history", "ordering", "references"),
+            *("retries", "steps"),
+        )
+    },
+    "driver.disk_attempts": ("driver.controller.disk_attempts",),
+    "driver.errors": ("request_errors",),
+    "driver.mounts": ("mounts",),
+    **{
+        f"driver.mounts.{name}": (f"mounts.{name}",)
+        for name in (
+            *("bind_targets", "blocks", "contents", "copying", "directory_targets"),
+            *("file_systems", "file_tree", "kubelet_directory", "loop_devices"),
+            *("mount_api", "mount_options", "mount_table", "ownership", "removal"),
+            *("safe_path", "targets", "volume_data", "volume_mounts", "volumes_directory"),
+        )
+    },
+    "driver.origins": ("checks.origins",),
+    "driver.placement": ("driver.controller.placement",),
+    "relay.data_guard": ("state.ownership.data_guard",),
+    "relay.kube_api": ("kube.api",),
+    "state.agent_presence": ("state.ownership.agent_presence",),
+    "state.agent_registry": ("state.ownership.agent_registry",),
+    "state.owned_volumes": ("state.ownership.owned_volumes",),
+    "state.ownership_ledger": ("state.ownership.ledger",),
+    "state.volume_ownership": ("state.ownership.volume_claim",),
 }
 """Each former module and the modules that now define its names, relative to `mockdriver`."""
 
@@ -97,8 +126,8 @@ REMOVED: Mapping[str, str] = {
     "client.Connection": "ControlClient(endpoint) and its channel attribute",
     "control.record_json": "pydantic.TypeAdapter",
     "driver.mounts.bound_files": "serve --node-mounts bind",
-    "driver.mounts.files": "mockdriver.driver.mounts.targets and .contents",
-    "driver.notes": "mockdriver.driver.co_rules",
+    "driver.mounts.files": "mockdriver.mounts.targets and .contents",
+    "driver.notes": "mockdriver.checks",
     "scenario.sample": "mockdriver.scenario.loader",
     "server.answers": "mockdriver.server.router",
     "testing.running": "the Driver objects that start() returns",
@@ -144,8 +173,11 @@ class MovedModules:
         if not name.startswith(_PREFIX):
             return None
         _reject_removed(name)
+        if (old := name.removeprefix(_PREFIX)) not in MODULES:
+            return None
         loader: Any = self
-        return ModuleSpec(name, loader) if name.removeprefix(_PREFIX) in MODULES else None
+        is_package = any(other.startswith(f"{old}.") for other in MODULES)
+        return ModuleSpec(name, loader, is_package=is_package)
 
     def create_module(self, spec: ModuleSpec) -> None:
         """Let Python create an empty module."""

@@ -29,7 +29,7 @@ from mockdriver.server.kubelet_registration import RegistrationSocket, plan_regi
 from mockdriver.server.listening import ListeningPlan
 from mockdriver.server.plugin_server import PluginServer
 from mockdriver.server.router import Router
-from mockdriver.state.agent_presence import SYNC_SECONDS
+from mockdriver.state.ownership.agent_presence import SYNC_SECONDS
 
 _RETRY_SECONDS = 0.5
 _GRACE_SECONDS = 5.0

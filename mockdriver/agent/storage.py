@@ -11,24 +11,24 @@ from pathlib import Path, PurePosixPath
 from csi_spec import csi_pb2
 from mockdriver.agent.config import AgentConfig
 from mockdriver.cloud.errors import quoted
-from mockdriver.driver.errors import DriverError, InvalidField, NodeUnavailable, NotUsable
-from mockdriver.driver.mounts import ownership
-from mockdriver.driver.mounts.bind_targets import BindTargets
-from mockdriver.driver.mounts.directory_targets import DirectoryTargets
-from mockdriver.driver.mounts.targets import Target, Targets
-from mockdriver.driver.mounts.volume_data import locked
-from mockdriver.driver.mounts.volume_mounts import (
+from mockdriver.mounts import ownership
+from mockdriver.mounts.bind_targets import BindTargets
+from mockdriver.mounts.directory_targets import DirectoryTargets
+from mockdriver.mounts.targets import Target, Targets
+from mockdriver.mounts.volume_data import locked
+from mockdriver.mounts.volume_mounts import (
     CannotMount,
     VolumeMounts,
     reporting_errors,
     require_mounts,
 )
-from mockdriver.driver.mounts.volumes_directory import VolumesDirectory, is_claimed
+from mockdriver.mounts.volumes_directory import VolumesDirectory, is_claimed
 from mockdriver.relay import relay_pb2 as pb
 from mockdriver.relay.protocol import RESULTS, TARGET
+from mockdriver.request_errors import DriverError, InvalidField, NodeUnavailable, NotUsable
 from mockdriver.runtime import Runtime
 from mockdriver.server.config import BIND, DIRECTORY, OptionError, option_errors
-from mockdriver.state.volume_ownership import TEMPORARY
+from mockdriver.state.ownership.volume_claim import TEMPORARY
 
 _READ_ONLY = ("usage", "is_published")
 _USES_DATA = ("stage", "publish", "grow")

@@ -19,8 +19,8 @@ from urllib.parse import quote
 import click
 
 from mockdriver.cli.options import option
+from mockdriver.kube.api import KubeApi, KubeApiError
 from mockdriver.message_text import quoted
-from mockdriver.relay.kube_api import KubeApi, KubeApiError
 from mockdriver.runtime import WallRuntime
 
 _HOSTNAME = "kubernetes.io/hostname"

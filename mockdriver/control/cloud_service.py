@@ -33,7 +33,7 @@ from mockdriver.control.updates import apply_changes
 from mockdriver.control.v1 import cloud_pb2 as pb
 from mockdriver.driver import volume_limits
 from mockdriver.driver.access import is_out_of_band
-from mockdriver.driver.errors import DriverError
+from mockdriver.request_errors import DriverError
 from mockdriver.scenario import instance_types
 from mockdriver.scenario.build import PUBLISHED_TAGS, add_instance, add_snapshot
 from mockdriver.scenario.cloud_model import (

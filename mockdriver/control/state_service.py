@@ -12,8 +12,8 @@ from mockdriver.control.errors import ScenarioRefused
 from mockdriver.control.export import export
 from mockdriver.control.messages import required
 from mockdriver.control.v1 import state_pb2 as pb
-from mockdriver.driver.mounts.mount_table import MountRecord
 from mockdriver.faults.pattern import Pattern
+from mockdriver.mounts.mount_table import MountRecord
 from mockdriver.runtime.utc import LAST_SECOND
 from mockdriver.scenario import shipped
 from mockdriver.scenario.document.source import decode, read_text

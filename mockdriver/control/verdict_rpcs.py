@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from mockdriver.checks.origins import KINDS, Leak
 from mockdriver.cloud import CallContext
 from mockdriver.control.journal_service import JournalService, Mark
 from mockdriver.control.v1 import journal_pb2 as pb
-from mockdriver.driver.origins import KINDS, Leak
 from mockdriver.journal.violations import PRESETS, Hazard, Rule, Violations, merge
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import InvalidInput, plural, unknown_name_error

@@ -8,7 +8,7 @@ from csi_spec import csi_pb2
 from mockdriver.cloud import Disk
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver.capabilities import VOLUME_MOUNT_GROUP, Capabilities, Capability
-from mockdriver.driver.errors import InvalidField, NotUsable
+from mockdriver.request_errors import InvalidField, NotUsable
 
 _Mode = csi_pb2.VolumeCapability.AccessMode
 

@@ -14,13 +14,13 @@ from mockdriver.cloud.resources import GIB
 from mockdriver.driver.capabilities import VOLUME_ACCESSIBILITY_CONSTRAINTS, Capabilities
 from mockdriver.driver.cloud_client import CloudClient
 from mockdriver.driver.in_flight import RpcContext
-from mockdriver.driver.mounts.contents import Contents
-from mockdriver.driver.mounts.directory_targets import DirectoryTargets
-from mockdriver.driver.mounts.mount_table import MountTables
-from mockdriver.driver.mounts.targets import Targets
 from mockdriver.driver.region_info import RegionInfo
 from mockdriver.driver.topology import TopologyBuilder, TopologyKeys
 from mockdriver.faults.engine import FaultEngine
+from mockdriver.mounts.contents import Contents
+from mockdriver.mounts.directory_targets import DirectoryTargets
+from mockdriver.mounts.mount_table import MountTables
+from mockdriver.mounts.targets import Targets
 from mockdriver.runtime import Runtime
 from mockdriver.scenario.driver_model import DEFAULT_NAME
 from mockdriver.validation.field_types import MAX_CSI_BYTES

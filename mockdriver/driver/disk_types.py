@@ -10,8 +10,8 @@ from collections.abc import Mapping, Sequence
 
 from mockdriver.cloud.resources import GENERIC_PROVIDER
 from mockdriver.cloud.store import Store
-from mockdriver.driver.errors import InvalidField
 from mockdriver.driver.new_volumes import lowercase_keys
+from mockdriver.request_errors import InvalidField
 from mockdriver.scenario.provider_model import provider
 from mockdriver.validation.errors import unknown_name_error
 

@@ -14,7 +14,6 @@ from mockdriver.driver.context import DriverConfig, DriverContext
 from mockdriver.driver.controller import ControllerService
 from mockdriver.driver.group_controller import GroupControllerService
 from mockdriver.driver.identity import IdentityService
-from mockdriver.driver.mounts.mount_table import MountTables
 from mockdriver.driver.new_volumes import NAME_TAG
 from mockdriver.driver.node import NodeService
 from mockdriver.driver.node_metadata import NodeMetadata, require_running
@@ -23,6 +22,7 @@ from mockdriver.driver.pipeline import EndProcess, Handlers, RpcPipeline
 from mockdriver.driver.snapshot_metadata import SnapshotMetadataService
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.journal import Journal
+from mockdriver.mounts.mount_table import MountTables
 from mockdriver.runtime import Runtime
 
 

@@ -11,13 +11,13 @@ from typing import Any, TypeVar
 
 from mockdriver.cloud import errors
 from mockdriver.cloud.errors import CallerGone, CloudError
-from mockdriver.driver.errors import DriverError
 from mockdriver.driver.in_flight import RpcContext
 from mockdriver.faults.engine import FaultState
 from mockdriver.faults.errors import InjectedFailure, ProcessEnds
 from mockdriver.faults.fault_model import ActionKind
 from mockdriver.faults.matching import failure
 from mockdriver.faults.overrides import apply_overrides
+from mockdriver.request_errors import DriverError
 from mockdriver.validation.status_codes import OK
 
 _Reply = TypeVar("_Reply")

@@ -17,9 +17,9 @@ from google.protobuf.message import DecodeError, Message
 from csi_spec import csi_pb2
 from mockdriver.cloud.errors import quoted
 from mockdriver.descriptors import is_map, is_repeated
-from mockdriver.driver.errors import InvalidField
 from mockdriver.faults.secret_fields import SERVICE_ACCOUNT_TOKENS, is_secret
 from mockdriver.journal.violations import Rule
+from mockdriver.request_errors import InvalidField
 
 STRING_BYTES = 128
 MAP_BYTES = 4096

@@ -9,10 +9,10 @@ from mockdriver.cloud import DiskSnapshot
 from mockdriver.cloud.errors import DiskSnapshotNotFound, quoted
 from mockdriver.driver import snapshots
 from mockdriver.driver.context import DriverContext
-from mockdriver.driver.errors import IncompatibleRepeat, InvalidField
 from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.new_volumes import PARAMETERS_TAG, parameters_json
 from mockdriver.driver.snapshots import GROUP_NAME_TAG, GROUP_TAG
+from mockdriver.request_errors import IncompatibleRepeat, InvalidField
 
 
 class GroupControllerService:

@@ -9,9 +9,9 @@ from typing import NamedTuple
 
 from mockdriver.cloud import CallContext
 from mockdriver.cloud.errors import quoted
-from mockdriver.driver.errors import OperationPending, TooManyWaiting
-from mockdriver.driver.mounts.targets import Targets
 from mockdriver.journal import Entry
+from mockdriver.mounts.targets import Targets
+from mockdriver.request_errors import OperationPending, TooManyWaiting
 from mockdriver.runtime import Runtime
 
 MAX_WAITING = 800

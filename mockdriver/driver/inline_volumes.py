@@ -9,8 +9,8 @@ import re
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import Disk
+from mockdriver.mounts.mount_table import INLINE_SIZE_BYTES
 
-SIZE_BYTES = 1024**3
 ID_PREFIX = "csi-"
 
 _CONTEXT_KEY = "csi.storage.k8s.io/ephemeral"
@@ -27,4 +27,4 @@ def is_requested(request: csi_pb2.NodePublishVolumeRequest) -> bool:
 
 def as_disk(volume_id: str) -> Disk:
     """Describe an inline volume as a disk, which is not part of the cloud."""
-    return Disk(id=volume_id, zone="", size_gib=SIZE_BYTES // 1024**3)
+    return Disk(id=volume_id, zone="", size_gib=INLINE_SIZE_BYTES // 1024**3)

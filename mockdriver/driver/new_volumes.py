@@ -12,8 +12,8 @@ from csi_spec import csi_pb2
 from mockdriver.cloud import Disk
 from mockdriver.cloud.errors import quoted
 from mockdriver.cloud.resources import GIB, Gib, format_size, to_gib
-from mockdriver.driver.errors import CapacityOutOfRange, InvalidField
 from mockdriver.journal.violations import Rule
+from mockdriver.request_errors import CapacityOutOfRange, InvalidField
 from mockdriver.scenario.parameter_rules import ParameterRules
 
 DEFAULT_SIZE_GIB = 10

@@ -18,18 +18,18 @@ from mockdriver.driver.capabilities import (
 )
 from mockdriver.driver.cloud_client import CloudClient, recent_writes
 from mockdriver.driver.context import DriverConfig, NodeInfoReply
-from mockdriver.driver.errors import (
+from mockdriver.driver.in_flight import RpcContext
+from mockdriver.driver.node_metadata import NO_INSTANCE, NodeMetadata
+from mockdriver.mounts import safe_path
+from mockdriver.mounts.mount_table import MountTable, Published
+from mockdriver.mounts.targets import Target, Targets, VolumeAccess
+from mockdriver.request_errors import (
     CapacityOutOfRange,
     IncompatibleRepeat,
     InvalidField,
     NotAtPath,
     NotUsable,
 )
-from mockdriver.driver.in_flight import RpcContext
-from mockdriver.driver.mounts import safe_path
-from mockdriver.driver.mounts.mount_table import MountTable, Published
-from mockdriver.driver.mounts.targets import Target, Targets, VolumeAccess
-from mockdriver.driver.node_metadata import NO_INSTANCE, NodeMetadata
 
 MISLEADING_ZONE = "misleading-zone"
 MISLEADING_LIMIT = 1

@@ -10,8 +10,8 @@ from __future__ import annotations
 from csi_spec import csi_pb2
 from mockdriver.cloud import Attachment, Cloud, Disk, Instance, InstanceState, InstanceType
 from mockdriver.cloud.errors import DiskNotFound, quoted
-from mockdriver.driver.errors import NodeStopped, NotUsable
 from mockdriver.driver.topology import TopologyBuilder
+from mockdriver.request_errors import NodeStopped, NotUsable
 
 NO_INSTANCE = "the scenario has no instance for this Node service to run on"
 

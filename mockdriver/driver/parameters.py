@@ -12,8 +12,8 @@ from fnmatch import fnmatchcase
 from mockdriver.cloud import Region
 from mockdriver.cloud.errors import quoted
 from mockdriver.cloud.resources import GENERIC_PROVIDER
-from mockdriver.driver.errors import InvalidField
 from mockdriver.driver.new_volumes import KUBERNETES_PREFIX, MAX_ATTACHMENTS
+from mockdriver.request_errors import InvalidField
 from mockdriver.scenario.driver_model import DEFAULT_MUTABLE_PARAMETERS
 from mockdriver.scenario.parameter_rules import ValueRule
 from mockdriver.scenario.provider_model import provider

@@ -23,7 +23,6 @@ from mockdriver.cloud import CallContext
 from mockdriver.cloud.call_context import Peer
 from mockdriver.driver import fault_layer
 from mockdriver.driver.context import DriverConfig
-from mockdriver.driver.errors import DriverError, DriverStopped, NotImplementedRpc
 from mockdriver.driver.field_checks import RequestParser
 from mockdriver.driver.in_flight import InFlight, RpcContext, WaitingCalls
 from mockdriver.driver.observer import CallObserver
@@ -35,6 +34,7 @@ from mockdriver.faults.errors import ERROR_DETAILS_KEY, InjectedFailure, Process
 from mockdriver.faults.targets import rpc_call
 from mockdriver.journal import Journal
 from mockdriver.journal.deadline import Deadline
+from mockdriver.request_errors import DriverError, DriverStopped, NotImplementedRpc
 from mockdriver.runtime import Runtime
 
 _NO_LOCK = nullcontext()

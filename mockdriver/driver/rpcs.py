@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from mockdriver.driver import capabilities as caps
 from mockdriver.driver.capabilities import Capability
 from mockdriver.driver.in_flight import InFlightKey
-from mockdriver.driver.mounts import safe_path
+from mockdriver.mounts import safe_path
 
 
 class Rpc(NamedTuple):

@@ -9,10 +9,10 @@ from csi_spec import csi_pb2
 from mockdriver.cloud.errors import quoted
 from mockdriver.driver import snapshots
 from mockdriver.driver.context import DriverContext
-from mockdriver.driver.errors import InvalidField, NotUsable, OffsetOutOfRange
 from mockdriver.driver.in_flight import RpcContext
-from mockdriver.driver.mounts import blocks
-from mockdriver.driver.mounts.blocks import Extent
+from mockdriver.mounts import blocks
+from mockdriver.mounts.blocks import Extent
+from mockdriver.request_errors import InvalidField, NotUsable, OffsetOutOfRange
 
 _Response = TypeVar("_Response", bound=Any)
 

@@ -11,8 +11,8 @@ from typing import Any
 
 import grpc
 
+from mockdriver import request_errors as driver
 from mockdriver.cloud import errors as cloud
-from mockdriver.driver import errors as driver
 from mockdriver.faults.errors import InjectedFailure
 from mockdriver.scenario.provider_model import provider
 

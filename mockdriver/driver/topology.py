@@ -10,7 +10,7 @@ from csi_spec import csi_pb2
 from mockdriver.cloud import Cloud, Instance, InstanceType
 from mockdriver.cloud.errors import quoted
 from mockdriver.cloud.resources import GENERIC_PROVIDER, NO_TAGS
-from mockdriver.driver.errors import InvalidField, NoAccessibleZone
+from mockdriver.request_errors import InvalidField, NoAccessibleZone
 from mockdriver.scenario.codec import record
 from mockdriver.scenario.driver_model import is_topology_value
 from mockdriver.scenario.provider_model import provider

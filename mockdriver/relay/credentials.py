@@ -9,7 +9,7 @@ from functools import lru_cache
 from pathlib import Path
 
 from mockdriver.cloud.errors import quoted
-from mockdriver.relay.kube_api import KubeApi
+from mockdriver.kube.api import KubeApi
 from mockdriver.runtime import Runtime
 
 AUDIENCE = "mockdriver"

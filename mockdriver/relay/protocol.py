@@ -6,7 +6,7 @@ from typing import Any, get_type_hints
 
 from pydantic import ConfigDict, TypeAdapter
 
-from mockdriver.driver.mounts.targets import Target, Targets
+from mockdriver.mounts.targets import Target, Targets
 
 NODE_KEY = "mockdriver-node-bin"
 

@@ -8,16 +8,16 @@ from typing import Any, cast
 
 import grpc
 
+from mockdriver import request_errors as errors
 from mockdriver.cloud.errors import CallerGone, quoted
-from mockdriver.driver import errors
 from mockdriver.driver.in_flight import RpcContext, WaitingCalls
-from mockdriver.driver.mounts.targets import Amount, Identity, Target, Targets
 from mockdriver.journal import Entry
+from mockdriver.mounts.targets import Amount, Identity, Target, Targets
 from mockdriver.relay import relay_pb2 as pb
-from mockdriver.relay.data_guard import DataGuard
 from mockdriver.relay.protocol import RESULTS, TARGET
 from mockdriver.runtime import Runtime
-from mockdriver.state.agent_registry import AgentRegistry
+from mockdriver.state.ownership.agent_registry import AgentRegistry
+from mockdriver.state.ownership.data_guard import DataGuard
 
 Send = Callable[[pb.ControllerMessage | None], None]
 """Sends a message to the agent. None ends the stream with the status OK."""

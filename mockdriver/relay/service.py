@@ -14,17 +14,17 @@ import grpc
 
 from mockdriver.cloud.errors import ChangeNotKept, quoted
 from mockdriver.driver.driver import Role
-from mockdriver.driver.errors import InvalidField, NodeUnavailable
-from mockdriver.driver.mounts.ownership import LEGACY
 from mockdriver.driver.status import truncate
+from mockdriver.kube.api import KubeApiError
+from mockdriver.mounts.ownership import LEGACY
 from mockdriver.relay import relay_pb2 as pb
 from mockdriver.relay.credentials import Authenticator, PermissionDenied, Unauthenticated
-from mockdriver.relay.data_guard import DataGuard
-from mockdriver.relay.kube_api import KubeApiError
 from mockdriver.relay.protocol import CSI_STATUS_KEY, NODE_KEY
 from mockdriver.relay.relayed_call import RelayedContext, Send
+from mockdriver.request_errors import InvalidField, NodeUnavailable
 from mockdriver.scenario.joining import CannotJoin
-from mockdriver.state.owned_volumes import OwnedVolumes
+from mockdriver.state.ownership.data_guard import DataGuard
+from mockdriver.state.ownership.owned_volumes import OwnedVolumes
 from mockdriver.state.server_state import ServerState
 
 SERVICE = pb.DESCRIPTOR.services_by_name["Agents"].full_name

@@ -8,6 +8,7 @@ from pathlib import Path
 import grpc
 
 from mockdriver.endpoint import TcpAddress, is_loopback
+from mockdriver.kube.api import KubeApi, KubeApiError
 from mockdriver.relay.credentials import (
     Authenticator,
     ServiceAccountTokens,
@@ -15,7 +16,6 @@ from mockdriver.relay.credentials import (
     TokenFile,
     TokenFileError,
 )
-from mockdriver.relay.kube_api import KubeApi, KubeApiError
 from mockdriver.relay.protocol import KEEPALIVE
 from mockdriver.relay.service import SERVICE, AgentsService
 from mockdriver.runtime import WallRuntime

@@ -13,15 +13,15 @@ from functools import partial
 import mockdriver
 from mockdriver.cloud import Cloud
 from mockdriver.driver.driver import Role
-from mockdriver.driver.mounts.contents import Contents
-from mockdriver.driver.mounts.directory_targets import DirectoryTargets
-from mockdriver.driver.mounts.targets import Targets
-from mockdriver.driver.mounts.volume_mounts import CannotMount
-from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
 from mockdriver.endpoint import endpoint_url
 from mockdriver.journal.journal_file import JournalFile, JournalFileError
 from mockdriver.journal.log_lines import LogFormat
 from mockdriver.journal.log_writer import LineWriter, LogWriter, standard_error
+from mockdriver.mounts.contents import Contents
+from mockdriver.mounts.directory_targets import DirectoryTargets
+from mockdriver.mounts.targets import Targets
+from mockdriver.mounts.volume_mounts import CannotMount
+from mockdriver.mounts.volumes_directory import VolumesDirectory
 from mockdriver.runtime import WallRuntime
 from mockdriver.scenario import shipped
 from mockdriver.scenario.build import build
@@ -45,8 +45,8 @@ from mockdriver.server.mock_server import DriverOverrides, MockServer, make_serv
 from mockdriver.server.runtime_files import ReadyFile
 from mockdriver.server.storage import Storage, remove_new_directories, volumes_dir
 from mockdriver.server.threads import require_threads
-from mockdriver.state.agent_registry import AgentRegistry
-from mockdriver.state.owned_volumes import OwnedTargets, OwnedVolumes
+from mockdriver.state.ownership.agent_registry import AgentRegistry
+from mockdriver.state.ownership.owned_volumes import OwnedTargets, OwnedVolumes
 
 _log = logging.getLogger("mockdriver")
 

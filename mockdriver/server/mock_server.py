@@ -6,29 +6,29 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
 import mockdriver
+from mockdriver.checks.co_checks import CoChecks
 from mockdriver.cloud import Cloud
 from mockdriver.control.services import ControlServices
 from mockdriver.driver.capabilities import Capabilities, Capability
 from mockdriver.driver.context import DriverConfig, NodeInfoReply
 from mockdriver.driver.driver import Driver, Role
-from mockdriver.driver.mounts.contents import Contents
-from mockdriver.driver.mounts.directory_targets import DirectoryTargets
-from mockdriver.driver.mounts.mount_table import MountTables
-from mockdriver.driver.mounts.targets import Targets
 from mockdriver.driver.pipeline import EndProcess
 from mockdriver.driver.topology import TopologyKeys
 from mockdriver.endpoint import Address
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.journal import Entry, Journal
 from mockdriver.journal.journal import DEFAULT_CAPACITY
+from mockdriver.mounts.contents import Contents
+from mockdriver.mounts.directory_targets import DirectoryTargets
+from mockdriver.mounts.mount_table import MountTables
+from mockdriver.mounts.targets import Targets
 from mockdriver.runtime import Runtime
 from mockdriver.scenario.codec import record
 from mockdriver.scenario.driver_model import DriverModel
 from mockdriver.scenario.model import LoadedScenario
 from mockdriver.server.plugin_server import PluginServer
 from mockdriver.server.router import CsiRouter, Router
-from mockdriver.state.agent_registry import AgentRegistry
-from mockdriver.state.co_checks import CoChecks
+from mockdriver.state.ownership.agent_registry import AgentRegistry
 from mockdriver.state.server_state import ServerState
 
 

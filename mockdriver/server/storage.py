@@ -13,11 +13,11 @@ from pathlib import Path
 
 from mockdriver.endpoint import DEFAULT_ENDPOINT, TcpAddress, parse_address
 from mockdriver.server.config import BIND, OptionError, ServerConfig, option_errors
-from mockdriver.state.owned_volumes import OwnedVolumes
+from mockdriver.state.ownership.owned_volumes import OwnedVolumes
+from mockdriver.state.ownership.volume_claim import TEMPORARY, ForeignVolumes, VolumeClaim
 from mockdriver.state.persistence import StatePersister
 from mockdriver.state.server_state import ServerState
 from mockdriver.state.state_file import StateFileError
-from mockdriver.state.volume_ownership import TEMPORARY, ForeignVolumes, VolumeClaim
 
 _log = logging.getLogger("mockdriver")
 

@@ -14,13 +14,7 @@ from typing import Any, NamedTuple
 
 from pydantic import ConfigDict, TypeAdapter
 
-from mockdriver.cloud import API_NAMES, CloudSnapshot, Instance
-from mockdriver.cloud.errors import ChangeNotKept
-from mockdriver.cloud.quotas import Meter
-from mockdriver.cloud.store import Store
-from mockdriver.driver.mounts.mount_table import MountsState, Published, TableState
-from mockdriver.driver.mounts.targets import VolumeAccess
-from mockdriver.driver.origins import (
+from mockdriver.checks.origins import (
     DISCARDED,
     UNACKNOWLEDGED,
     Discarded,
@@ -28,10 +22,16 @@ from mockdriver.driver.origins import (
     cloud_resource,
     mount_resource,
 )
+from mockdriver.cloud import API_NAMES, CloudSnapshot, Instance
+from mockdriver.cloud.errors import ChangeNotKept
+from mockdriver.cloud.quotas import Meter
+from mockdriver.cloud.store import Store
 from mockdriver.journal.journal import RESTART_STRIDE
-from mockdriver.state.agent_registry import RECORD_TYPES
-from mockdriver.state.owned_volumes import OwnedTargets
-from mockdriver.state.ownership_ledger import LEDGER_TYPES, LedgerChanges
+from mockdriver.mounts.mount_table import MountsState, Published, TableState
+from mockdriver.mounts.targets import VolumeAccess
+from mockdriver.state.ownership.agent_registry import RECORD_TYPES
+from mockdriver.state.ownership.ledger import LEDGER_TYPES, LedgerChanges
+from mockdriver.state.ownership.owned_volumes import OwnedTargets
 from mockdriver.state.server_state import ServerState
 from mockdriver.state.state_file import Key, StateFile, StateFileError
 

@@ -12,21 +12,21 @@ from collections.abc import Callable, Collection, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 
+from mockdriver.checks.co_checks import CoChecks
 from mockdriver.cloud import CallContext, Cloud, CloudSnapshot
 from mockdriver.cloud.errors import quoted
 from mockdriver.cloud.store import Store
 from mockdriver.driver.context import DriverConfig
 from mockdriver.driver.driver import Driver
-from mockdriver.driver.mounts.mount_table import MountRecord, MountsState, MountTables
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.faults.engine import Snapshot as FaultsSnapshot
 from mockdriver.journal import Journal
+from mockdriver.mounts.mount_table import MountRecord, MountsState, MountTables
 from mockdriver.runtime import Runtime
 from mockdriver.scenario.joining import CannotJoin, ensure_instance
 from mockdriver.scenario.model import LoadedScenario
-from mockdriver.state.agent_presence import AgentPresence
-from mockdriver.state.agent_registry import AgentRegistry, DataLocation
-from mockdriver.state.co_checks import CoChecks
+from mockdriver.state.ownership.agent_presence import AgentPresence
+from mockdriver.state.ownership.agent_registry import AgentRegistry, DataLocation
 from mockdriver.validation.errors import InvalidInput, unknown_name_error
 
 PARTS = ("cloud", "driver", "faults", "journal", "clock")

@@ -5,15 +5,15 @@ import subprocess
 
 import pytest
 
-from mockdriver.driver.mounts import mount_records, ownership
-from mockdriver.driver.mounts.targets import Target, VolumeAccess
-from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
-from mockdriver.relay.data_guard import DataGuard
+from mockdriver.mounts import mount_records, ownership
+from mockdriver.mounts.targets import Target, VolumeAccess
+from mockdriver.mounts.volumes_directory import VolumesDirectory
 from mockdriver.runtime import WallRuntime
-from mockdriver.state.owned_volumes import OwnedTargets, OwnedVolumes
-from mockdriver.state.ownership_ledger import SERVER, OwnershipLedger
-from mockdriver.state.volume_ownership import TEMPORARY, ForeignVolumes, VolumeClaim
-from tests.driver.mounts.bound_node import capability_for, private_mount_namespace
+from mockdriver.state.ownership.data_guard import DataGuard
+from mockdriver.state.ownership.ledger import SERVER, OwnershipLedger
+from mockdriver.state.ownership.owned_volumes import OwnedTargets, OwnedVolumes
+from mockdriver.state.ownership.volume_claim import TEMPORARY, ForeignVolumes, VolumeClaim
+from tests.mounts.bound_node import capability_for, private_mount_namespace
 
 pytestmark = pytest.mark.mounts
 

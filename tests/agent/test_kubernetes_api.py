@@ -9,7 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from mockdriver.cli import main
-from mockdriver.relay import kube_api
+from mockdriver.kube import api as kube_api
 from mockdriver.relay.credentials import (
     REVIEW_SECONDS,
     PermissionDenied,

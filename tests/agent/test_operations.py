@@ -7,13 +7,13 @@ import pytest
 
 from csi_spec import csi_pb2
 from mockdriver.agent.storage import NodeStorage
-from mockdriver.driver.mounts.targets import Amount, Target, Targets
+from mockdriver.mounts.targets import Amount, Target, Targets
 from mockdriver.relay import relay_pb2 as pb
-from mockdriver.relay.data_guard import DataGuard
 from mockdriver.relay.protocol import RESULTS
 from mockdriver.relay.relayed_call import RelayedContext
 from mockdriver.runtime import WallRuntime
-from mockdriver.state.agent_registry import AgentRegistry
+from mockdriver.state.ownership.agent_registry import AgentRegistry
+from mockdriver.state.ownership.data_guard import DataGuard
 
 RETURN_VALUES = {
     "stage": None,

@@ -10,15 +10,15 @@ import grpc
 import pytest
 
 from mockdriver.client import CallFailed
-from mockdriver.driver.errors import NotUsable
-from mockdriver.driver.mounts.ownership import LEGACY
-from mockdriver.relay.data_guard import DataGuard
+from mockdriver.mounts.ownership import LEGACY
+from mockdriver.request_errors import NotUsable
 from mockdriver.runtime import VirtualRuntime
-from mockdriver.state.ownership_ledger import OwnershipLedger
+from mockdriver.state.ownership.data_guard import DataGuard
+from mockdriver.state.ownership.ledger import OwnershipLedger
 from mockdriver.state.state_file import StateFile
 from tests.agent.cluster import kill
 from tests.agent.test_volume_data import NOT_FORKED, bind, local_agent, mounted_file
-from tests.driver.mounts.bound_node import capability_for, private_mount_namespace, read, write
+from tests.mounts.bound_node import capability_for, private_mount_namespace, read, write
 from tests.waiting import wait_until
 
 pytestmark = [pytest.mark.mounts, pytest.mark.slow]

@@ -19,24 +19,24 @@ import pytest
 from csi_spec import csi_pb2
 from mockdriver.agent.storage import NodeStorage
 from mockdriver.cloud import CallContext, Disk
-from mockdriver.driver.errors import NodeUnavailable, NotUsable
-from mockdriver.driver.mounts import mount_records
-from mockdriver.driver.mounts.bind_targets import BindTargets
-from mockdriver.driver.mounts.mount_table import Published
-from mockdriver.driver.mounts.targets import Target, VolumeAccess
-from mockdriver.driver.mounts.volume_mounts import VolumeMounts
-from mockdriver.driver.mounts.volumes_directory import VolumesDirectory
+from mockdriver.mounts import mount_records
+from mockdriver.mounts.bind_targets import BindTargets
+from mockdriver.mounts.mount_table import Published
+from mockdriver.mounts.targets import Target, VolumeAccess
+from mockdriver.mounts.volume_mounts import VolumeMounts
+from mockdriver.mounts.volumes_directory import VolumesDirectory
 from mockdriver.relay import relay_pb2 as pb
-from mockdriver.relay.data_guard import DataGuard
 from mockdriver.relay.relayed_call import RelayedContext
+from mockdriver.request_errors import NodeUnavailable, NotUsable
 from mockdriver.runtime import WallRuntime
 from mockdriver.scenario.build import build
 from mockdriver.scenario.loader import loads
 from mockdriver.server.mock_server import DriverOverrides, make_server
-from mockdriver.state.agent_registry import AgentRegistry
-from mockdriver.state.owned_volumes import OwnedTargets, OwnedVolumes
-from mockdriver.state.volume_ownership import TEMPORARY, ForeignVolumes, VolumeClaim
-from tests.driver.mounts.bound_node import capability_for, private_mount_namespace
+from mockdriver.state.ownership.agent_registry import AgentRegistry
+from mockdriver.state.ownership.data_guard import DataGuard
+from mockdriver.state.ownership.owned_volumes import OwnedTargets, OwnedVolumes
+from mockdriver.state.ownership.volume_claim import TEMPORARY, ForeignVolumes, VolumeClaim
+from tests.mounts.bound_node import capability_for, private_mount_namespace
 from tests.seeds import seeds
 
 pytestmark = pytest.mark.mounts

@@ -9,9 +9,9 @@ import pytest
 from csi_spec import csi_pb2
 from mockdriver.agent.controller_client import ControllerClient
 from mockdriver.agent.storage import NodeStorage
-from mockdriver.driver.mounts.directory_targets import DirectoryTargets
-from mockdriver.driver.mounts.targets import Target
 from mockdriver.endpoint import TcpAddress, parse_host_port
+from mockdriver.mounts.directory_targets import DirectoryTargets
+from mockdriver.mounts.targets import Target
 from mockdriver.relay import relay_pb2 as pb
 from mockdriver.relay.credentials import TokenFile
 from mockdriver.relay.protocol import TARGET

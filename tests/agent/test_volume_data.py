@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from tests.agent.cluster import kill
-from tests.driver.mounts.bound_node import capability_for, private_mount_namespace, read, write
+from tests.mounts.bound_node import capability_for, private_mount_namespace, read, write
 from tests.waiting import wait_until
 
 pytestmark = [pytest.mark.mounts, pytest.mark.slow]

@@ -11,8 +11,8 @@ import pytest
 
 from mockdriver.cloud.errors import CloudError
 from mockdriver.control import status
-from mockdriver.driver.errors import DriverError
 from mockdriver.faults.targets import ERROR_NAMES
+from mockdriver.request_errors import DriverError
 
 RELEASED = json.loads((Path(__file__).parent / "fbde1f3" / "error_names.json").read_text())
 

@@ -13,7 +13,7 @@ from mockdriver.runtime import VirtualRuntime
 from mockdriver.state.state_file import StateFile
 from tests.agent.cluster import Cluster, Node
 from tests.agent.test_volume_data import NOT_FORKED, bind, mounted_file
-from tests.driver.mounts.bound_node import private_mount_namespace, read, write
+from tests.mounts.bound_node import private_mount_namespace, read, write
 from tests.waiting import wait_until
 
 pytestmark = [pytest.mark.mounts, pytest.mark.slow]

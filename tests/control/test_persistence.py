@@ -16,8 +16,8 @@ import pytest
 
 from mockdriver.cloud import CallContext
 from mockdriver.cloud.errors import ChangeNotKept
-from mockdriver.driver.mounts.mount_table import Published
-from mockdriver.driver.mounts.targets import VolumeAccess
+from mockdriver.mounts.mount_table import Published
+from mockdriver.mounts.targets import VolumeAccess
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.state.persistence import StatePersister
 from mockdriver.state.state_file import FORMAT, StateFileError

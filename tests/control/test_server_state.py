@@ -10,7 +10,7 @@ import grpc
 import pytest
 
 from csi_spec import csi_pb2
-from mockdriver.driver.mounts.contents import Contents
+from mockdriver.mounts.contents import Contents
 from mockdriver.server.mock_server import DriverOverrides
 from tests.control.live_server import LiveServer, run_live_server
 from tests.requests import (

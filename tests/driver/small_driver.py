@@ -15,6 +15,7 @@ import pytest
 from google.protobuf.message import Message
 
 from csi_spec import csi_pb2
+from mockdriver.checks.co_checks import CoChecks
 from mockdriver.cloud import Disk, Instance
 from mockdriver.co.calling import CallResult
 from mockdriver.driver import pipeline
@@ -22,13 +23,12 @@ from mockdriver.driver.capabilities import Capabilities, Capability
 from mockdriver.driver.context import DriverConfig, NodeInfoReply
 from mockdriver.driver.driver import Driver
 from mockdriver.driver.in_flight import InFlight
-from mockdriver.driver.mounts.contents import Contents
-from mockdriver.driver.mounts.directory_targets import DirectoryTargets
-from mockdriver.driver.mounts.mount_table import MountTables
-from mockdriver.driver.mounts.targets import Targets
 from mockdriver.journal import Entry, Journal
+from mockdriver.mounts.contents import Contents
+from mockdriver.mounts.directory_targets import DirectoryTargets
+from mockdriver.mounts.mount_table import MountTables
+from mockdriver.mounts.targets import Targets
 from mockdriver.runtime import Runtime
-from mockdriver.state.co_checks import CoChecks
 from tests.cloud.small_region import ZONE, SmallRegion
 from tests.seeded_runtime import SeededRuntime
 

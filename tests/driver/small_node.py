@@ -12,7 +12,7 @@ from csi_spec import csi_pb2
 from mockdriver.cloud import Disk
 from mockdriver.co.calling import CallResult
 from mockdriver.driver.capabilities import Capability
-from mockdriver.driver.mounts.targets import Targets
+from mockdriver.mounts.targets import Targets
 from tests.cloud.small_region import ZONE, SmallRegion
 from tests.driver.small_driver import AccessMode, Mode, SmallDriver, assert_ok, capability
 

@@ -7,8 +7,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from csi_spec import csi_pb2
-from mockdriver.driver.errors import CapacityOutOfRange, InvalidField
 from mockdriver.driver.new_volumes import DEFAULT_SIZE_GIB, GIB, choose_size_gib, is_in_range
+from mockdriver.request_errors import CapacityOutOfRange, InvalidField
 
 LARGEST = 2**63 - 1
 SMALLEST = -(2**63)

@@ -17,8 +17,8 @@ from mockdriver.driver.capabilities import (
     ONLINE,
     Capability,
 )
-from mockdriver.driver.mounts.directory_targets import DirectoryTargets
-from mockdriver.driver.mounts.targets import Target
+from mockdriver.mounts.directory_targets import DirectoryTargets
+from mockdriver.mounts.targets import Target
 from tests.cloud.small_region import ZONE, SmallRegion
 from tests.driver.small_driver import GIB, Mode, SmallDriver, assert_ok, capability
 from tests.driver.small_node import SmallNode

@@ -8,9 +8,9 @@ import pytest
 from google.protobuf.message import Message
 
 from csi_spec import csi_pb2
-from mockdriver.driver.errors import InvalidField
 from mockdriver.driver.field_checks import RequestParser
 from mockdriver.driver.rpcs import RPCS
+from mockdriver.request_errors import InvalidField
 from tests.driver.small_driver import Mode, capability, request_class
 
 

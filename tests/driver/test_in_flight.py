@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 
 from mockdriver.cloud import CallContext, Transition
 from mockdriver.cloud.errors import CallerGone
-from mockdriver.driver.errors import DriverStopped, OperationPending
 from mockdriver.driver.in_flight import InFlight, InFlightKey
+from mockdriver.request_errors import DriverStopped, OperationPending
 from mockdriver.runtime import VirtualRuntime
 from tests.driver.racing_driver import RacingDriver
 from tests.driver.small_driver import SmallDriver

@@ -3,9 +3,9 @@
 import pytest
 
 from mockdriver.cloud.errors import ChangeNotKept
-from tests.driver.mounts.bound_node import capability_for
 from tests.driver.small_driver import Mode, assert_ok
 from tests.driver.small_node import SmallNode
+from tests.mounts.bound_node import capability_for
 
 
 @pytest.fixture

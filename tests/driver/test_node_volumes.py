@@ -13,7 +13,7 @@ from mockdriver.driver.capabilities import (
     NODE_SINGLE_NODE_MULTI_WRITER,
     STAGE_UNSTAGE_VOLUME,
 )
-from mockdriver.driver.mounts.targets import Targets
+from mockdriver.mounts.targets import Targets
 from tests.cloud.small_region import ZONE, SmallRegion
 from tests.driver.small_driver import AccessMode, Mode, SmallDriver, assert_ok, capability
 from tests.driver.small_node import BLOCK, SmallNode

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from mockdriver.driver.errors import InvalidField
 from mockdriver.driver.new_volumes import MANY_ATTACHMENTS, read_max_attachments
+from mockdriver.request_errors import InvalidField
 from mockdriver.scenario.parameter_rules import ParameterRules
 from tests.driver.small_driver import Mode, SmallDriver, assert_ok, capability
 

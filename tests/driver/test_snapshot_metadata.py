@@ -10,8 +10,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from csi_spec import csi_pb2
-from mockdriver.driver.mounts.blocks import BLOCK_BYTES, allocated, changed
-from mockdriver.driver.mounts.contents import Contents
+from mockdriver.mounts.blocks import BLOCK_BYTES, allocated, changed
+from mockdriver.mounts.contents import Contents
 from tests.cloud.small_region import SmallRegion
 from tests.driver.small_driver import GIB, Aborted, Peer, SmallDriver, assert_ok
 from tests.faults.calls import make_fault

@@ -14,8 +14,8 @@ from mockdriver.driver.capabilities import (
     CREATE_DELETE_SNAPSHOT,
     SNAPSHOT_ACCESSIBILITY_CONSTRAINTS,
 )
-from mockdriver.driver.errors import PathInTheWay
-from mockdriver.driver.mounts.contents import Contents
+from mockdriver.mounts.contents import Contents
+from mockdriver.request_errors import PathInTheWay
 from tests.cloud.small_region import OTHER_ZONE, ZONE, SmallRegion
 from tests.driver.scenario_driver import ScenarioDriver
 from tests.driver.small_driver import GIB, SmallDriver, assert_ok, in_zone, topology

@@ -6,12 +6,12 @@ from collections.abc import Iterator
 
 import grpc
 
+from mockdriver import request_errors as driver_errors
 from mockdriver.cloud import errors as cloud_errors
 from mockdriver.cloud.errors import CloudError
-from mockdriver.driver import errors as driver_errors
-from mockdriver.driver.errors import DriverError
 from mockdriver.driver.status import CODES, MAX_MESSAGE_CHARACTERS, status_of
 from mockdriver.faults.errors import InjectedFailure
+from mockdriver.request_errors import DriverError
 
 
 def subclasses(base: type[Exception]) -> Iterator[type[Exception]]:

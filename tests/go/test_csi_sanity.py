@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.driver.mounts.bound_node import private_mount_namespace
+from tests.mounts.bound_node import private_mount_namespace
 from tests.serving import ServerHandle, serving
 from tools.go_programs import program
 

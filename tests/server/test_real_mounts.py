@@ -14,7 +14,7 @@ from csi_spec import csi_pb2
 from mockdriver.client import ControlClient
 from mockdriver.server.router import NODE_KEY
 from tests.control.test_persistence import PersistedServer
-from tests.driver.mounts.bound_node import capability_for, private_mount_namespace, read, write
+from tests.mounts.bound_node import capability_for, private_mount_namespace, read, write
 from tests.requests import call_ok, create, publish
 from tests.serving import ServerHandle, serving
 from tests.waiting import TIMEOUT_SECONDS

@@ -12,7 +12,7 @@ import pytest
 from mockdriver.cloud import CloudSnapshot
 from mockdriver.cloud.store import Store
 from mockdriver.state import persistence
-from mockdriver.state.agent_registry import RECORD_TYPES
+from mockdriver.state.ownership.agent_registry import RECORD_TYPES
 from tests.control.small_server import SmallServer
 from tests.control.test_persistence import PersistedServer
 from tests.seeds import seeds

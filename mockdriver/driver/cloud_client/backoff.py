@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from mockdriver.driver.errors import PatienceExhausted
+from mockdriver.request_errors import PatienceExhausted
 
 RETRY_TIMEOUT_SECONDS = 20.0
 """How long a throttled call is retried."""

@@ -36,12 +36,12 @@ from mockdriver.driver.cloud_client.backoff import (
     gave_up,
 )
 from mockdriver.driver.cloud_client.batcher import Batcher
-from mockdriver.driver.errors import AttachmentChanged
 from mockdriver.driver.in_flight import RpcContext
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.faults.errors import InjectedFailure
 from mockdriver.faults.targets import cloud_call
 from mockdriver.journal import CloudCall
+from mockdriver.request_errors import AttachmentChanged
 from mockdriver.runtime import Runtime
 
 DEFAULT_BATCH_SIZE = 1_000

@@ -11,11 +11,11 @@ from mockdriver.cloud import (
 from mockdriver.cloud.errors import (
     quoted,
 )
-from mockdriver.driver.errors import (
+from mockdriver.journal.violations import Rule
+from mockdriver.request_errors import (
     InvalidField,
     InvalidToken,
 )
-from mockdriver.journal.violations import Rule
 
 MAX_PAGE_BYTES = 3 * 1024 * 1024
 """Keeps a page below gRPC's default 4 MiB receive limit, even if max_entries is 0."""

@@ -19,7 +19,7 @@ from mockdriver.cloud.errors import (
     quoted,
 )
 from mockdriver.cloud.resources import format_size
-from mockdriver.driver import access, new_volumes, parameters, placement, topology
+from mockdriver.driver import access, new_volumes, parameters, topology
 from mockdriver.driver.capabilities import (
     CLONE_VOLUME,
     CREATE_DELETE_SNAPSHOT,
@@ -28,15 +28,16 @@ from mockdriver.driver.capabilities import (
     ONLINE,
     PUBLISH_UNPUBLISH_VOLUME,
 )
+from mockdriver.driver.controller import placement
 from mockdriver.driver.controller.base import ControllerBase
-from mockdriver.driver.disk_attempts import DiskAttempts
-from mockdriver.driver.errors import (
+from mockdriver.driver.controller.disk_attempts import DiskAttempts
+from mockdriver.driver.in_flight import RpcContext
+from mockdriver.driver.new_volumes import DEFAULT_SIZE_GIB, choose_size_gib
+from mockdriver.request_errors import (
     IncompatibleRepeat,
     InvalidField,
     NotUsable,
 )
-from mockdriver.driver.in_flight import RpcContext
-from mockdriver.driver.new_volumes import DEFAULT_SIZE_GIB, choose_size_gib
 
 
 class ProvisioningRpcs(ControllerBase):

@@ -22,10 +22,10 @@ from mockdriver.driver.capabilities import (
     PUBLISH_READONLY,
 )
 from mockdriver.driver.controller.base import ControllerBase
-from mockdriver.driver.errors import (
+from mockdriver.driver.in_flight import RpcContext
+from mockdriver.request_errors import (
     IncompatibleRepeat,
 )
-from mockdriver.driver.in_flight import RpcContext
 
 
 class PublishingRpcs(ControllerBase):

@@ -10,17 +10,17 @@ from mockdriver.cloud.errors import (
     DiskSnapshotNotFound,
     quoted,
 )
-from mockdriver.driver import placement, snapshots, topology
+from mockdriver.driver import snapshots, topology
 from mockdriver.driver.capabilities import (
     SNAPSHOT_ACCESSIBILITY_CONSTRAINTS,
 )
-from mockdriver.driver.controller import paging
+from mockdriver.driver.controller import paging, placement
 from mockdriver.driver.controller.base import ControllerBase
-from mockdriver.driver.errors import (
+from mockdriver.driver.in_flight import RpcContext
+from mockdriver.request_errors import (
     IncompatibleRepeat,
     InvalidField,
 )
-from mockdriver.driver.in_flight import RpcContext
 
 
 class SnapshotRpcs(ControllerBase):

@@ -1,0 +1,134 @@
+"""Runs the rule checks before and after each call."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+
+from google.protobuf.message import Message
+
+from mockdriver.checks import fields, ordering, references
+from mockdriver.checks.call import Call, Findings
+from mockdriver.checks.history import History
+from mockdriver.checks.retries import Retries
+from mockdriver.driver.context import DriverContext
+from mockdriver.driver.status import truncate
+from mockdriver.journal import Entry, Journal
+from mockdriver.journal.entry import parse_message
+from mockdriver.journal.violations import Finding, Hazard, Rule
+from mockdriver.request_errors import DriverError, PathInTheWay
+from mockdriver.runtime import Runtime
+
+_NODE_SETUP = (
+    ordering.setup_order,
+    ordering.unique_path,
+    references.volume_context,
+    references.publish_context,
+)
+_CHECKS: Mapping[str, tuple[Callable[[Call, History, DriverContext], Findings], ...]] = {
+    "CreateVolume": (
+        references.topology_requirement,
+        references.restore,
+        references.foreign_volume,
+    ),
+    "DeleteVolume": (ordering.delete_order, references.foreign_volume),
+    "ControllerGetNodeInfo": (references.node_id,),
+    "ControllerPublishVolume": (
+        references.node_id,
+        references.volume_context,
+        references.accessibility,
+        ordering.second_node,
+    ),
+    "ControllerUnpublishVolume": (ordering.detach_order, references.foreign_volume),
+    "ControllerExpandVolume": (references.foreign_volume, ordering.offline_expansion),
+    "ControllerModifyVolume": (references.foreign_volume,),
+    "ValidateVolumeCapabilities": (references.volume_context,),
+    "CreateSnapshot": (references.topology_requirement, references.foreign_volume),
+    "DeleteSnapshot": (references.group_snapshot,),
+    "CreateVolumeGroupSnapshot": (references.foreign_volume,),
+    "DeleteVolumeGroupSnapshot": (),
+    "NodeStageVolume": _NODE_SETUP,
+    "NodePublishVolume": (*_NODE_SETUP, ordering.second_target),
+    "NodeUnpublishVolume": (ordering.node_expansion,),
+    "NodeUnstageVolume": (ordering.unstage_order,),
+    "NodeExpandVolume": (ordering.expand_order, ordering.staging_path),
+    "NodeGetVolumeStats": (ordering.staging_path,),
+}
+"""The checks of each RPC whose start the history records.
+
+They run before faults apply, so no fault can hide a violation.
+"""
+
+
+class RuleChecker:
+    def __init__(self, driver: DriverContext, runtime: Runtime, journal: Journal) -> None:
+        self._driver = driver
+        self._journal = journal
+        self._lock = runtime.lock()
+        self._history, self._retries = History(driver), Retries(driver.cloud, journal)
+
+    def reset(self) -> None:
+        """Forget earlier calls, because the cloud that they referred to was replaced."""
+        with self._lock:
+            self._history = History(self._driver)
+            self._retries = Retries(self._driver.cloud, self._journal)
+
+    def continue_with(self, driver: DriverContext) -> None:
+        """Check the calls of a restarted driver, and keep the history of the earlier calls."""
+        self._driver = driver
+
+    def before(self, entry: Entry, request: object) -> Call:
+        """Check a request that has passed field validation."""
+        call = _call(entry, request)
+        self._record(entry, fields.check(call, self._driver.config.capabilities))
+        if (checks := _CHECKS.get(call.rpc)) is not None:
+            with self._lock:
+                for check in checks:
+                    self._record(entry, check(call, self._history, self._driver))
+                self._history.begin(call)
+        return call
+
+    def succeeded(self, entry: Entry, call: Call, response: Message) -> None:
+        with self._lock:
+            self._record(entry, self._retries.succeed(call, response))
+            self._history.succeed(call, response)
+
+    def rejected(self, entry: Entry, error: Exception) -> None:
+        """Record the spec violation, if any, for which the driver rejected a request.
+
+        The violation is recorded even if a fault then sends the CO a different response.
+        """
+        rule = _violated_rule(error)
+        if rule is not None and not any(note.startswith(f"{rule}:") for note in entry.notes):
+            finding = Finding(rule, truncate(str(error)))
+            # The driver limits the length of a path, but CSI does not.
+            if rule is Rule.SIZE_LIMIT and getattr(error, "field", "").endswith("_path"):
+                finding = finding.as_warning(Hazard.UNUSABLE_PATH)
+            self._journal.note(entry, finding)
+
+    def failed(self, entry: Entry, call: Call | None, error: Exception, code: str) -> None:
+        """Record an error. `call` is None if the request was rejected before it was checked."""
+        self.rejected(entry, error)
+        if call is None:
+            request = parse_message(entry.request_type, entry.request_bytes)
+            if request is None or entry.omitted_bytes:
+                return
+            call = _call(entry, request)
+        with self._lock:
+            self._record(entry, self._retries.fail(call, error, code))
+            self._history.fail(call, code)
+
+    def _record(self, entry: Entry, findings: Findings) -> None:
+        for finding in findings:
+            self._journal.note(entry, finding)
+
+
+def _call(entry: Entry, request: object) -> Call:
+    node_id = getattr(request, "node_id", entry.node_id or "")
+    return Call(entry.rpc, request, node_id, entry.sequence)
+
+
+def _violated_rule(error: Exception) -> Rule | None:
+    """Return the rule whose violation caused an error. Most errors are not the CO's fault."""
+    if isinstance(error, PathInTheWay) and error.missing:
+        return Rule.DIRECTORY_EXISTS
+    return error.rule if isinstance(error, DriverError) else None

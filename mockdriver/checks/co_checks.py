@@ -1,0 +1,74 @@
+"""Connects the rule checks and the leak check to the driver's calls."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import partial
+
+from google.protobuf.message import Message
+
+from mockdriver.checks.call import Call
+from mockdriver.checks.checker import RuleChecker
+from mockdriver.checks.origins import Origin, Origins
+from mockdriver.cloud import Cloud
+from mockdriver.driver.context import DriverContext
+from mockdriver.driver.in_flight import RpcContext
+from mockdriver.driver.observer import CallObserver
+from mockdriver.journal import Entry, Journal
+from mockdriver.mounts.mount_table import MountTables
+from mockdriver.runtime import Runtime
+
+
+@dataclass(slots=True)
+class _Observed:
+    call: Call
+    origin: Origin | None = None
+
+
+class CoChecks(CallObserver):
+    """Judges the CO. It outlives each driver, because the CO does too."""
+
+    rules: RuleChecker
+    """The rule checks. They exist once the first driver has started."""
+
+    def __init__(
+        self, cloud: Cloud, mounts: MountTables, runtime: Runtime, journal: Journal
+    ) -> None:
+        self._runtime = runtime
+        self._journal = journal
+        self.origins = Origins(cloud, mounts, runtime)
+
+    def watch(self, driver: DriverContext) -> None:
+        if hasattr(self, "rules"):
+            self.rules.continue_with(driver)
+        else:
+            self.rules = RuleChecker(driver, self._runtime, self._journal)
+
+    @contextmanager
+    def replacing_cloud(self) -> Iterator[None]:
+        """Forget the earlier calls if the `with` block, which replaces the cloud, succeeds."""
+        with self.origins.discarding():
+            yield
+        self.rules.reset()
+
+    def received(self, entry: Entry, request: Message) -> _Observed:
+        return _Observed(self.rules.before(entry, request))
+
+    def starting(self, call: _Observed, caller: RpcContext) -> None:
+        call.origin = self.origins.track(caller.entry, call.call.request)
+        if call.origin is not None:
+            caller.on_block = partial(self.origins.block, call.origin)
+
+    def rejected(self, entry: Entry, error: Exception) -> None:
+        self.rules.rejected(entry, error)
+
+    def succeeded(self, entry: Entry, call: _Observed, response: Message) -> None:
+        self.rules.succeeded(entry, call.call, response)
+        self.origins.acknowledge(call.origin)
+
+    def failed(self, entry: Entry, call: _Observed | None, error: Exception, code: str) -> None:
+        if call is not None:
+            self.origins.fail(call.origin)
+        self.rules.failed(entry, None if call is None else call.call, error, code)

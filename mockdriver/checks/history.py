@@ -1,0 +1,235 @@
+"""Remembers what responses have told the CO about volumes, snapshots and nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from csi_spec import csi_pb2
+from mockdriver.checks.bounded import BoundedDict
+from mockdriver.checks.call import Call
+from mockdriver.checks.steps import MAX_RECORDS, SETUP, STEP_RPCS, Step, Steps, step_of
+from mockdriver.driver.context import DriverContext
+from mockdriver.driver.snapshots import GROUP_TAG
+
+MAX_NODE_TOPOLOGIES = 8
+MAX_TOPOLOGY_KEYS = 1_000
+
+Segments = Mapping[str, str]
+
+_LISTINGS = frozenset({"ListVolumes", "ControllerGetVolume", "ControllerGetNodeInfo"})
+
+
+def segments_of(topologies: Iterable[csi_pb2.Topology]) -> list[Segments]:
+    """Copy topologies into a comparable form. CSI's topology keys are case-insensitive."""
+    maps = [topology.segments for topology in topologies]
+    return [{key.lower(): segments[key] for key in segments} for segments in maps]
+
+
+@dataclass(slots=True)
+class VolumeHistory:
+    volume_context: Mapping[str, str] | None = None
+    """The volume context that CreateVolume returned.
+
+    None if the CO has not created the volume, or has deleted it.
+    """
+    topologies: list[Segments] | None = None
+    publish_contexts: dict[str, Mapping[str, str]] = field(default_factory=dict)
+    capacity_bytes: int = 0
+    size_before_expansion: int = 0
+    """The volume's size before an unconfirmed expansion, or 0 if there is none.
+
+    Set when ControllerExpandVolume starts, and kept across retries until one succeeds.
+    """
+    unexpanded: set[Step] | None = None
+    """The targets that were published between ControllerExpandVolume and NodeExpandVolume.
+
+    Unpublishing one of them before NodeExpandVolume causes a warning. None if the volume is not
+    waiting for NodeExpandVolume.
+    """
+
+
+class SnapshotHistory(NamedTuple):
+    size_bytes: int
+    topologies: list[Segments]
+
+    @classmethod
+    def of(cls, snapshot: csi_pb2.Snapshot) -> SnapshotHistory:
+        topologies = segments_of(snapshot.accessible_topology)
+        return cls(snapshot.size_bytes, topologies)
+
+
+class History:
+    """Everything that the rules know about earlier calls. Not thread-safe."""
+
+    def __init__(self, context: DriverContext) -> None:
+        self._cloud = context.cloud
+        self.steps = Steps(context)
+        self.volumes = BoundedDict[str, VolumeHistory](MAX_RECORDS)
+        self.snapshots = BoundedDict[str, SnapshotHistory](MAX_RECORDS)
+        self.snapshot_groups = BoundedDict[str, str](MAX_RECORDS)
+        """The group ID of each snapshot, or "". It is kept after a group is deleted."""
+        self.node_ids = BoundedDict[str, None](MAX_RECORDS)
+        """The node IDs that the CO can know from NodeGetInfo. Empty until the first response."""
+        self.node_topologies = BoundedDict[str, list[Segments]](MAX_RECORDS)
+        """The topologies reported for each node. Older ones are kept, as a CO may still use them.
+        """
+        self.topology_keys = BoundedDict[str, None](MAX_TOPOLOGY_KEYS)
+
+    def size_of(self, volume_id: str) -> int:
+        """Return the largest size that the CO can assume a volume to have, or 0 if unknown."""
+        volume = self.volumes.get(volume_id) or VolumeHistory()
+        return max(volume.capacity_bytes, self._actual_size(volume_id))
+
+    def begin(self, call: Call) -> None:
+        if call.rpc in STEP_RPCS:
+            self.steps.begin(call)
+            if call.rpc in SETUP:
+                # Record the volume as a CSI volume, so that `references.foreign_volume` does not
+                # report later calls as using a non-CSI disk.
+                self._volume(call.request.volume_id)
+        elif call.rpc == "ControllerExpandVolume" and (
+            size := self.size_of(call.request.volume_id)
+        ):
+            volume = self._volume(call.request.volume_id)
+            volume.size_before_expansion = volume.size_before_expansion or size
+        elif call.rpc == "DeleteVolumeGroupSnapshot":
+            # The group may be older than this history, and its members are about to disappear.
+            group_id = call.request.group_snapshot_id
+            members = self._cloud.inspect(
+                lambda store: store.snapshots_tagged((GROUP_TAG, group_id))
+            )
+            for member in members:
+                self.snapshot_groups.setdefault(member.id, group_id)
+
+    def succeed(self, call: Call, response: Any) -> None:
+        if call.rpc in _LISTINGS:
+            self.steps.last_listing = max(self.steps.last_listing, call.sequence)
+        if record := _RECORDERS.get(call.rpc):
+            record(self, call, response)
+        if call.rpc in STEP_RPCS:
+            self.steps.succeed(call)
+        self._end(call)
+
+    def fail(self, call: Call, code: str) -> None:
+        if call.rpc in STEP_RPCS:
+            self.steps.fail(call, code)
+        self._end(call)
+
+    def _end(self, call: Call) -> None:
+        if call.rpc == "NodeExpandVolume":
+            if volume := self.volumes.get(call.request.volume_id):
+                volume.unexpanded = None
+        elif call.rpc in STEP_RPCS or call.rpc == "DeleteVolume":
+            volume_id = call.request.volume_id
+            volume = self.volumes.get(volume_id)
+            if (
+                volume is not None
+                and volume.volume_context is None
+                and volume_id not in self.steps
+                and not self._actual_size(volume_id)
+            ):
+                del self.volumes[volume_id]
+
+    def _node_info(self, call: Call, response: Any) -> None:
+        # This is the first NodeGetInfo response. Other nodes may have registered with an earlier
+        # driver process, so assume that the CO knows the ID of every existing instance.
+        if not self.node_ids:
+            ids = self._cloud.inspect(lambda store: [item.id for item in store.instances])
+            self.node_ids.update(dict.fromkeys(ids))
+        self.node_ids[response.node_id] = None
+        # With controller_get_node_info, the CO must ignore this response's topology.
+        if not call.request.controller_get_node_info:
+            self._add_node_topology(response.node_id, response)
+
+    def _controller_node_info(self, call: Call, response: Any) -> None:
+        self._add_node_topology(call.node_id, response)
+
+    def _add_node_topology(self, node_id: str, response: Any) -> None:
+        [segments] = segments_of([response.accessible_topology])
+        known = self.node_topologies.get(node_id, [])
+        if segments not in known:
+            # Always keep the first topology, because the node registered with it.
+            recent = known[1:][2 - MAX_NODE_TOPOLOGIES :]
+            self.node_topologies[node_id] = [*known[:1], *recent, segments]
+            self.topology_keys.update(dict.fromkeys(segments))
+
+    def _created(self, call: Call, response: Any) -> None:
+        volume = self._volume(response.volume.volume_id)
+        volume.volume_context = dict(response.volume.volume_context)
+        volume.capacity_bytes = response.volume.capacity_bytes
+        volume.topologies = segments_of(response.volume.accessible_topology)
+
+    def _deleted(self, call: Call, response: Any) -> None:
+        if volume := self.volumes.get(call.request.volume_id):
+            volume.volume_context = None
+        self.steps.forget_undone(call.request.volume_id)
+
+    def _expanded(self, call: Call, response: Any) -> None:
+        volume = self._volume(call.request.volume_id)
+        if response.node_expansion_required and response.capacity_bytes > volume.capacity_bytes:
+            volume.unexpanded = volume.unexpanded or set()
+        volume.capacity_bytes, volume.size_before_expansion = response.capacity_bytes, 0
+
+    def _attached(self, call: Call, response: Any) -> None:
+        contexts = self._volume(call.request.volume_id).publish_contexts
+        contexts[call.node_id] = dict(response.publish_context)
+
+    def _detached(self, call: Call, response: Any) -> None:
+        if volume := self.volumes.get(call.request.volume_id):
+            for node_id in [call.node_id] if call.node_id else list(volume.publish_contexts):
+                volume.publish_contexts.pop(node_id, None)
+
+    def _published(self, call: Call, response: Any) -> None:
+        volume_id = call.request.volume_id
+        unexpanded = self._volume(volume_id).unexpanded
+        if unexpanded is not None and not call.request.readonly:
+            step = step_of(call)
+            if not self.steps.belief(volume_id, step).done:
+                unexpanded.add(step)
+
+    def _unpublished(self, call: Call, response: Any) -> None:
+        volume = self.volumes.get(call.request.volume_id)
+        if volume is not None and volume.unexpanded:
+            volume.unexpanded.discard(step_of(call))
+
+    def _snapshot_taken(self, call: Call, response: Any) -> None:
+        is_group = call.rpc == "CreateVolumeGroupSnapshot"
+        for item in response.group_snapshot.snapshots if is_group else [response.snapshot]:
+            self.snapshots[item.snapshot_id] = SnapshotHistory.of(item)
+            self.snapshot_groups[item.snapshot_id] = item.group_snapshot_id
+
+    def _snapshot_deleted(self, call: Call, response: Any) -> None:
+        request = call.request
+        for id in [request.snapshot_id] if call.rpc == "DeleteSnapshot" else request.snapshot_ids:
+            self.snapshots.pop(id, None)
+            if not self.snapshot_groups.get(id):
+                self.snapshot_groups.pop(id, None)
+
+    def _volume(self, volume_id: str) -> VolumeHistory:
+        volume = self.volumes.get(volume_id)
+        if volume is None:
+            volume = self.volumes[volume_id] = VolumeHistory()
+        return volume
+
+    def _actual_size(self, volume_id: str) -> int:
+        disk = self._cloud.inspect(lambda store: store.disks.get(volume_id))
+        return 0 if disk is None else disk.size_bytes
+
+
+_RECORDERS = {
+    "NodeGetInfo": History._node_info,
+    "ControllerGetNodeInfo": History._controller_node_info,
+    "CreateVolume": History._created,
+    "DeleteVolume": History._deleted,
+    "ControllerExpandVolume": History._expanded,
+    "ControllerPublishVolume": History._attached,
+    "ControllerUnpublishVolume": History._detached,
+    "NodePublishVolume": History._published,
+    "NodeUnpublishVolume": History._unpublished,
+    "CreateSnapshot": History._snapshot_taken,
+    "CreateVolumeGroupSnapshot": History._snapshot_taken,
+    "DeleteSnapshot": History._snapshot_deleted,
+    "DeleteVolumeGroupSnapshot": History._snapshot_deleted,
+}

@@ -1,0 +1,342 @@
+"""Tracks where each volume is attached, staged and published, as the CO knows it from responses.
+
+Each such attachment or mount is called a step. The CO's view can differ from the actual state: a
+fault can replace a response, and an administrator can detach a disk. If the CO received no response
+for a step, as for volumes that a scenario starts with, the actual state is used.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from mockdriver.checks.bounded import BoundedDict
+from mockdriver.checks.call import Call
+from mockdriver.cloud import AttachmentState
+from mockdriver.cloud.resources import NO_TAGS
+from mockdriver.driver import access
+from mockdriver.driver.capabilities import PUBLISH_READONLY
+from mockdriver.driver.context import DriverContext
+from mockdriver.journal.entry import RUNNING
+from mockdriver.mounts import safe_path
+
+MAX_RECORDS = 200_000
+"""The limit on each table of the history. Beyond it, the oldest record is dropped."""
+
+MAX_STEPS = 10_000
+"""The maximum number of nodes tracked per volume, and of paths per volume on one node."""
+
+ATTACHED, STAGED, PUBLISHED = "attached", "staged", "published"
+
+SETUP = {
+    "ControllerPublishVolume": ATTACHED,
+    "NodeStageVolume": STAGED,
+    "NodePublishVolume": PUBLISHED,
+}
+TEARDOWN = {
+    "ControllerUnpublishVolume": ATTACHED,
+    "NodeUnstageVolume": STAGED,
+    "NodeUnpublishVolume": PUBLISHED,
+}
+STEP_RPCS = SETUP | TEARDOWN
+_PATH_FIELDS = {STAGED: "staging_target_path", PUBLISHED: "target_path"}
+
+_NO_RESPONSE = frozenset({"DEADLINE_EXCEEDED", "CANCELLED", RUNNING})
+UNKNOWN_OUTCOME = _NO_RESPONSE | {"UNAVAILABLE", "ABORTED"}
+"""The status codes that leave open whether the operation happened. Other errors are final."""
+
+
+class Step(NamedTuple):
+    """An attachment, a staging mount or a target mount of a volume on a node.
+
+    `state` is ATTACHED, STAGED or PUBLISHED. `path` is empty for an attachment.
+    """
+
+    state: str
+    node_id: str
+    path: str = ""
+
+
+def step_of(call: Call) -> Step:
+    """Return the step that one of STEP_RPCS sets up or tears down."""
+    state = STEP_RPCS[call.rpc]
+    if state == ATTACHED:
+        return Step(state, call.node_id)
+    return Step(
+        state, call.node_id, safe_path.normalize(getattr(call.request, _PATH_FIELDS[state]))
+    )
+
+
+class Doubt(NamedTuple):
+    """A call with an unknown outcome, which may have set up or torn down a step.
+
+    `refused` is true if a retry of the call failed with a code that is not in UNKNOWN_OUTCOME.
+    """
+
+    sequence: int
+    rpc: str
+    code: str
+    refused: bool = False
+
+    @property
+    def unanswered(self) -> bool:
+        return self.code in _NO_RESPONSE
+
+    def __str__(self) -> str:
+        outcome = "is still in flight" if self.code == RUNNING else f"ended with {self.code}"
+        return f"call {self.sequence}, {self.rpc}, {outcome}"
+
+
+class Belief(NamedTuple):
+    """The CO's view of a step, next to the actual state.
+
+    `done` is whether the step is set up according to the responses. `doubt` is a call with an
+    unknown outcome that may have changed this. `exists` is whether the step is actually set up.
+    """
+
+    step: Step
+    done: bool
+    doubt: Doubt | None
+    exists: bool
+    tags: Mapping[str, str] = NO_TAGS
+    """For an attachment, the access mode and readonly flag that the CO requested."""
+
+
+@dataclass(slots=True)
+class _Record:
+    done: bool
+    sequence: int
+    """The sequence number of the latest call for this step."""
+    tags: Mapping[str, str] = field(default_factory=lambda: NO_TAGS)
+    doubt: Doubt | None = None
+    running: tuple[Doubt, ...] = ()
+    written_off: bool = False
+    """Whether this mount was left on the node when ControllerUnpublishVolume succeeded.
+
+    The CO may use such a mount again, but is not required to remove it.
+    """
+
+
+class Steps:
+    """The steps of all volumes. Not thread-safe."""
+
+    def __init__(self, context: DriverContext) -> None:
+        self._cloud = context.cloud
+        self._mounts = context.mounts
+        self._supports_readonly = PUBLISH_READONLY in context.config.capabilities
+        self._volumes = BoundedDict[str, dict[str, dict[Step, _Record]]](MAX_RECORDS)
+        self._volume_by_path = BoundedDict[tuple[str, str], str](MAX_RECORDS)
+        self.last_listing = 0
+        """The sequence number of the latest call that listed the attached volumes."""
+
+    def __contains__(self, volume_id: str) -> bool:
+        return volume_id in self._volumes
+
+    def is_certain(self, volume_id: str, step: Step) -> bool:
+        """Return whether the CO was told that a step is done, and has not tried to undo it."""
+        record = self._records(volume_id, step.node_id).get(step)
+        return record is not None and record.done and not (record.doubt or record.running)
+
+    def belief(self, volume_id: str, step: Step) -> Belief:
+        record = self._records(volume_id, step.node_id).get(step)
+        tags = self._actual(volume_id, step.node_id, attachments=step.state == ATTACHED).get(step)
+        if record is not None and not record.written_off:
+            return self._belief(step, record, tags)
+        done = tags is not None and not self._is_attaching(volume_id, step)
+        return Belief(step, done, None, exists=tags is not None, tags=tags or NO_TAGS)
+
+    def attachments(self, volume_id: str) -> list[Belief]:
+        """Return the attachments that the CO must assume to exist."""
+        return self._in_use(volume_id, "", attachments=True)
+
+    def mounts(self, volume_id: str, node_id: str = "") -> list[Belief]:
+        """Return the mounts that the CO must assume to exist, on one node or on all."""
+        return self._in_use(volume_id, node_id, attachments=False)
+
+    def volumes_at(self, step: Step) -> list[str]:
+        """Return the volumes that may use a step's path."""
+        latest = self._volume_by_path.get((step.node_id, step.path))
+        actual = self._mounts.volumes_at(step.path, step.node_id)
+        return actual if latest is None or latest in actual else [*actual, latest]
+
+    def requested_access(self, call: Call) -> Mapping[str, str]:
+        """Return the attachment tags that describe a ControllerPublishVolume request."""
+        request = call.request
+        tags = access.publish_tags(request.volume_capability.access_mode.mode, request.readonly)
+        return tags if self._supports_readonly else {**tags, access.READONLY: "unknown"}
+
+    def begin(self, call: Call) -> None:
+        """Record the state of the steps that a call affects, before the call runs.
+
+        From then on, the record follows the response that the CO receives, and not what the call
+        actually did. The two can differ, for example if a fault replaces the response.
+        """
+        volume_id, is_setup = call.request.volume_id, call.rpc in SETUP
+        for step in self._steps_of(call):
+            record = self._records(volume_id, step.node_id).get(step)
+            if record is None:
+                belief = self.belief(volume_id, step)
+                record = self._put(volume_id, step, _Record(belief.done, 0, belief.tags))
+            record.sequence = call.sequence
+            if record.done != is_setup:
+                record.running += (Doubt(call.sequence, call.rpc, RUNNING),)
+                if call.rpc == "ControllerPublishVolume":
+                    record.tags = self.requested_access(call)
+
+    def succeed(self, call: Call) -> None:
+        volume_id = call.request.volume_id
+        for step in self._steps_of(call):
+            record = self._put(volume_id, step, _Record(call.rpc in SETUP, call.sequence))
+            if call.rpc == "ControllerPublishVolume":
+                record.tags = self.requested_access(call)
+            elif record.done:
+                self._volume_by_path[step.node_id, step.path] = volume_id
+            elif self._volume_by_path.get((step.node_id, step.path)) == volume_id:
+                del self._volume_by_path[step.node_id, step.path]
+            self._drop_if_redundant(volume_id, step)
+        if call.rpc == "ControllerUnpublishVolume":
+            self._write_off_mounts(call)
+
+    def fail(self, call: Call, code: str) -> None:
+        volume_id = call.request.volume_id
+        for step in self._steps_of(call):
+            record = self._records(volume_id, step.node_id).get(step)
+            if record is None:
+                continue
+            others = tuple(item for item in record.running if item.sequence != call.sequence)
+            # The call is absent from `running` if it could not have changed the step, or if another
+            # call for the step has succeeded since. Its failure then adds no doubt.
+            if others != record.running:
+                record.running = others
+                record.doubt = _after_error(record.doubt, Doubt(call.sequence, call.rpc, code))
+            self._drop_if_redundant(volume_id, step)
+
+    def forget_undone(self, volume_id: str) -> None:
+        """Drop the records that a deleted volume no longer needs."""
+        for records in list(self._volumes.get(volume_id, {}).values()):
+            for step in list(records):
+                self._drop_if_redundant(volume_id, step)
+
+    def _write_off_mounts(self, call: Call) -> None:
+        """Stop expecting a teardown of the mounts that remain after a detach."""
+        volume_id = call.request.volume_id
+        for step, record in self._with_actual(volume_id, call.node_id, attachments=False).items():
+            usable = record is None or record.done or record.written_off
+            self._put(volume_id, step, _Record(False, call.sequence, written_off=usable))
+            self._drop_if_redundant(volume_id, step)
+
+    def _steps_of(self, call: Call) -> list[Step]:
+        if call.node_id:
+            return [step_of(call)]
+        if call.rpc == "ControllerUnpublishVolume":
+            return list(self._with_actual(call.request.volume_id, "", attachments=True))
+        return []
+
+    def _in_use(self, volume_id: str, node_id: str, *, attachments: bool) -> list[Belief]:
+        actual = self._actual(volume_id, node_id, attachments=attachments)
+        recorded = self._recorded(volume_id, node_id, attachments=attachments)
+        beliefs = [self._belief(step, item, actual.get(step)) for step, item in recorded.items()]
+        beliefs += [
+            Belief(step, done=True, doubt=None, exists=True, tags=tags)
+            for step, tags in actual.items()
+            if step not in recorded
+        ]
+        return sorted((item for item in beliefs if item.done or item.doubt), key=lambda b: b.step)
+
+    def _belief(self, step: Step, record: _Record, actual: Mapping[str, str] | None) -> Belief:
+        done, exists = record.done, actual is not None
+        doubt = record.running[0] if record.running else record.doubt
+        # A later ListVolumes, ControllerGetVolume or ControllerGetNodeInfo response tells the CO
+        # whether the volume is attached, even after an out-of-band detach.
+        if step.state == ATTACHED and not record.running and self.last_listing > record.sequence:
+            if not exists:
+                return Belief(step, False, None, exists)
+            doubt = None if done else doubt
+        return Belief(step, done, doubt, exists, record.tags)
+
+    def _records(self, volume_id: str, node_id: str) -> dict[Step, _Record]:
+        return self._volumes.get(volume_id, {}).get(node_id, {})
+
+    def _recorded(self, volume_id: str, node_id: str, *, attachments: bool) -> dict[Step, _Record]:
+        nodes = [node_id] if node_id else self._volumes.get(volume_id, ())
+        return {
+            step: record
+            for node in nodes
+            for step, record in self._records(volume_id, node).items()
+            if (step.state == ATTACHED) == attachments
+        }
+
+    def _with_actual(
+        self, volume_id: str, node_id: str, *, attachments: bool
+    ) -> dict[Step, _Record | None]:
+        return {
+            **dict.fromkeys(self._actual(volume_id, node_id, attachments=attachments)),
+            **self._recorded(volume_id, node_id, attachments=attachments),
+        }
+
+    def _put(self, volume_id: str, step: Step, record: _Record) -> _Record:
+        if volume_id not in self._volumes:
+            self._volumes[volume_id] = {}
+        nodes = self._volumes[volume_id]
+        records = nodes.setdefault(step.node_id, {})
+        records[step] = record
+        if len(records) > MAX_STEPS:
+            del records[next(iter(records))]
+        if len(nodes) > MAX_STEPS:
+            del nodes[next(iter(nodes))]
+        return record
+
+    def _drop_if_redundant(self, volume_id: str, step: Step) -> None:
+        """Drop a step's record if the step does not exist and the CO has no reason to think so."""
+        records = self._records(volume_id, step.node_id)
+        record = records.get(step)
+        if record is None or record.done or record.doubt or record.running:
+            return
+        if step not in self._actual(volume_id, step.node_id, attachments=step.state == ATTACHED):
+            del records[step]
+            if not records:
+                del self._volumes[volume_id][step.node_id]
+                if not self._volumes[volume_id]:
+                    del self._volumes[volume_id]
+
+    def _actual(
+        self, volume_id: str, node_id: str, *, attachments: bool
+    ) -> dict[Step, Mapping[str, str]]:
+        """Return the driver's attachments with their tags, or its mounts, on one node or on all."""
+        if attachments:
+            with self._cloud.core as store:
+                found = (
+                    [store.attachments.get((volume_id, node_id))]
+                    if node_id
+                    else store.attachments_of(volume_id)
+                )
+            return {
+                Step(ATTACHED, item.instance): item.tags
+                for item in found
+                if item is not None and not access.is_out_of_band(item.tags)
+            }
+        steps: list[Step] = []
+        for node in [node_id] if node_id else self._mounts.nodes_using(volume_id):
+            published, staged = self._mounts.paths_of(volume_id, node)
+            steps += [Step(PUBLISHED, node, path) for path in published]
+            steps += [Step(STAGED, node, path) for path in staged]
+        return dict.fromkeys(steps, NO_TAGS)
+
+    def _is_attaching(self, volume_id: str, step: Step) -> bool:
+        if step.state != ATTACHED:
+            return False
+        with self._cloud.core as store:
+            attachment = store.attachments.get((volume_id, step.node_id))
+        return attachment is not None and attachment.state is AttachmentState.ATTACHING
+
+
+def _after_error(earlier: Doubt | None, failed: Doubt) -> Doubt | None:
+    """Return the call whose outcome remains unknown after the attempt `failed`, if any.
+
+    `earlier` is a previous attempt with an unknown outcome. Even if `failed` ended with a final
+    error, that error does not reveal what `earlier` did, so `earlier` stays in doubt.
+    """
+    if failed.code not in UNKNOWN_OUTCOME:
+        return earlier and earlier._replace(refused=True)
+    return earlier._replace(refused=False) if earlier and earlier.unanswered else failed

@@ -1,0 +1,101 @@
+"""The order in which CreateVolume tries zones and disk types for a new disk."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from csi_spec import csi_pb2
+from mockdriver.cloud import Disk, DiskSnapshot
+from mockdriver.driver import topology
+from mockdriver.driver.context import DriverContext
+from mockdriver.driver.controller import placement
+from mockdriver.driver.disk_types import Choices
+from mockdriver.driver.new_volumes import lowercase_keys
+from mockdriver.request_errors import NoAccessibleZone
+
+
+class DiskAttempts:
+    """The combinations of disk type and zone that CreateVolume has not yet ruled out.
+
+    Zones are tried in order of preference, and all disk types are tried in one zone before the
+    next.
+    """
+
+    def __init__(
+        self,
+        context: DriverContext,
+        request: csi_pb2.CreateVolumeRequest,
+        source: Disk | DiskSnapshot | None,
+        types: Choices,
+    ) -> None:
+        """Find the candidates for a request. Raises NoAccessibleZone."""
+        requirement = request.accessibility_requirements
+        if len(types) > 1 and requirement.preferred and context.has_topology:
+            types = placement.attachable_first(context, types, requirement.preferred[0])
+        zones = _zones_for(context, request, source)
+        source_zone = _zone_of_clone(context, requirement, source)
+        if source_zone is not None:
+            zones = list(dict.fromkeys([source_zone, *zones]))
+        self._ranks = {zone: rank for rank, zone in enumerate(zones)}
+        self._remaining: dict[str | None, tuple[list[str], int]] = {
+            name: placement.with_replicas(context, zones, replicas)
+            if replicas > 1
+            else ([source_zone] if source_zone else list(zones), 1)
+            for name, replicas in types.items()
+        }
+
+    def best(self) -> tuple[str | None, list[str]]:
+        """Return the type and the zones to try next."""
+        name = min(self._remaining, key=self._rank)
+        zones, count = self._remaining[name]
+        return name, zones[:count]
+
+    def rule_out(self, name: str | None, zone: str) -> bool:
+        """Record that a zone rejected a type, and return whether any attempt remains."""
+        zones, count = self._remaining[name]
+        zones.remove(zone)
+        if len(zones) < count:
+            del self._remaining[name]
+        return bool(self._remaining)
+
+    def _rank(self, name: str | None) -> int:
+        zones, _ = self._remaining[name]
+        return self._ranks.get(zones[0], len(self._ranks))
+
+
+def _zones_for(
+    context: DriverContext, request: csi_pb2.CreateVolumeRequest, source: Disk | DiskSnapshot | None
+) -> Sequence[str]:
+    """Return the zones that a new volume may be in, best first.
+
+    Some providers have a StorageClass parameter that lists zones. If the parameter names any of the
+    allowed zones, only those are returned. Otherwise, it is ignored.
+    """
+    key = context.region.provider.parameters.zones
+    listed = lowercase_keys(request.parameters).get(key, "").split(",") if key else []
+    requirement, zones = request.accessibility_requirements, context.region.zones()
+    if context.has_topology and not topology.is_empty(requirement):
+        zones = default = placement.zones_to_try(context, requirement)
+    elif context.has_topology and isinstance(source, DiskSnapshot) and source.zones:
+        zones = default = list(source.zones)
+    else:
+        if (first := context.region.zone_of_first_instance()) is not None:
+            zones = list(dict.fromkeys([first, *zones]))
+        if not zones:
+            raise NoAccessibleZone("the cloud has no zone to create a volume in")
+        default = zones[:1] if context.has_topology else zones
+    return [zone for zone in zones if zone in listed] or default
+
+
+def _zone_of_clone(
+    context: DriverContext,
+    requirement: csi_pb2.TopologyRequirement,
+    source: Disk | DiskSnapshot | None,
+) -> str | None:
+    """Return the source volume's zone if the cloud keeps clones there and the request allows it."""
+    is_bound = context.has_topology and context.region.settings.clones_stay_in_zone
+    if not is_bound or not isinstance(source, Disk) or len(source.zones) > 1:
+        return None
+    requisite = requirement.requisite
+    is_allowed = not requisite or placement.accessible(context, source.zones, requisite)
+    return source.zone if is_allowed else None

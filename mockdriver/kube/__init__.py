@@ -1,0 +1,1 @@
+"""What the controller and its init container request from the Kubernetes API."""

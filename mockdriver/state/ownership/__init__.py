@@ -1,0 +1,1 @@
+"""Records which server or node owns the data of each volume, and which nodes have agents."""
