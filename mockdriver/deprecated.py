@@ -106,6 +106,7 @@ NAMES: Mapping[str, str] = {
     "client.Faults": "client.faults.Faults",
     "client.State": "client.control_client.State",
     "client.Watch": "client.deprecated.Watch",
+    "cloud.errors.quoted": "message_text.single_quoted",
     "control.errors.SnapshotNotFound": "state.server_state.SnapshotNotFound",
     "control.errors.TooManySnapshots": "state.server_state.TooManySnapshots",
     "control.v1.cloud_pb2.AddDiskRequest": "control.v1.cloud_pb2.Disk",

@@ -33,6 +33,11 @@ def quoted(text: str, mark: str = '"') -> str:
     return f"{mark}{printable(shown)}{mark}{rest}"
 
 
+def single_quoted(text: str) -> str:
+    """Quote a value in a cloud or driver error. Single quotes need no escaping in JSON output."""
+    return quoted(text, mark="'")
+
+
 def nearest(name: str, known: Iterable[str]) -> str | None:
     """Return the most similar known name, if any, ignoring case and `-` versus `_`."""
     if len(name) > COMPARED_CHARACTERS:

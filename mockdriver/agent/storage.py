@@ -10,7 +10,7 @@ from pathlib import Path, PurePosixPath
 
 from csi_spec import csi_pb2
 from mockdriver.agent.config import AgentConfig
-from mockdriver.cloud.errors import quoted
+from mockdriver.message_text import single_quoted
 from mockdriver.mounts import ownership
 from mockdriver.mounts.bind_targets import BindTargets
 from mockdriver.mounts.directory_targets import DirectoryTargets
@@ -91,7 +91,7 @@ class NodeStorage:
         directory = self._mounts.data(id).directory
         with reporting_errors(id):
             if self._is_data_of_a_server(directory):
-                raise ownership.foreign_data_error(id, quoted(str(directory)))
+                raise ownership.foreign_data_error(id, single_quoted(str(directory)))
             ownership.require_not_foreign(directory, id, token)
             if operation.name == "grow":
                 return
@@ -191,7 +191,8 @@ def _require_shared(directory: Path, token: str) -> None:
     """Raise NotUsable unless a volume's directory has the token that the controller wrote."""
     if token != (ownership.stored_token(directory) or ownership.LEGACY):
         raise NotUsable(
-            f"{quoted(str(directory.parent))} is not the directory that the controller uses; "
+            f"{single_quoted(str(directory.parent))} is not the directory that the "
+            "controller uses; "
             "check the agent's --volumes-dir"
         )
 
@@ -204,7 +205,7 @@ def _require_requested(target: Target, call: pb.Call) -> None:
     request = getattr(csi_pb2, f"{call.rpc}Request").FromString(call.request)
     paths = [value for field, value in request.ListFields() if field.name.endswith("_path")]
     if _parts(target.path) not in map(_parts, paths):
-        raise InvalidField("path", f"{quoted(target.path)} is not in the {call.rpc} request")
+        raise InvalidField("path", f"{single_quoted(target.path)} is not in the {call.rpc} request")
 
 
 def _parts(path: str) -> tuple[str, ...]:

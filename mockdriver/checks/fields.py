@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from mockdriver.checks.call import Call, Findings
-from mockdriver.cloud.errors import quoted
 from mockdriver.driver import capabilities as can
 from mockdriver.journal.violations import Deviation, Finding, Hazard, Rule
+from mockdriver.message_text import single_quoted
 
 _GATED_FIELDS = {
     ("CreateVolume", "accessibility_requirements"): can.VOLUME_ACCESSIBILITY_CONSTRAINTS,
@@ -38,7 +38,7 @@ def check(call: Call, capabilities: can.Capabilities) -> Findings:
             detail = f"{name} is set, but the capability {capability} is off"
             yield Finding(Rule.CAPABILITY, detail)
         elif name.endswith("_path") and not value.startswith("/"):
-            finding = Finding(Rule.ABSOLUTE_PATH, f"{name} {quoted(value)} is not absolute")
+            finding = Finding(Rule.ABSOLUTE_PATH, f"{name} {single_quoted(value)} is not absolute")
             may_be_relative = (call.rpc, name) == ("NodeExpandVolume", "volume_path")
             yield finding.as_warning(Hazard.UNUSABLE_PATH) if may_be_relative else finding
         elif name == "accessibility_requirements" and not (value.requisite or value.preferred):

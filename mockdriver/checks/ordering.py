@@ -9,11 +9,11 @@ from mockdriver.checks.call import Call, Findings
 from mockdriver.checks.history import History
 from mockdriver.checks.steps import ATTACHED, PUBLISHED, STAGED, Belief, Step, step_of
 from mockdriver.cloud import InstanceState
-from mockdriver.cloud.errors import quoted
 from mockdriver.driver import access, inline_volumes
 from mockdriver.driver import capabilities as can
 from mockdriver.driver.context import DriverContext
 from mockdriver.journal.violations import Deviation, Finding, Hazard, Rule
+from mockdriver.message_text import single_quoted
 from mockdriver.mounts import safe_path
 
 _Unpublish = csi_pb2.ControllerUnpublishVolumeRequest
@@ -42,7 +42,7 @@ def _require(volume_id: str, step: Step, history: History) -> Findings:
     if not belief.done:
         yield Finding(
             Rule.SETUP_ORDER,
-            f"NodeStageVolume has not succeeded at {quoted(step.path)}"
+            f"NodeStageVolume has not succeeded at {single_quoted(step.path)}"
             if step.path
             else "ControllerPublishVolume has not succeeded for this volume and node",
         )
@@ -62,7 +62,9 @@ def unique_path(call: Call, history: History, driver: DriverContext) -> Findings
             mounts = [item for item in mounts if item.step.path == step.path]
             # CSI requires a target path to be unique, but says no such thing of a staging path.
             only_staged = step.state == STAGED and not _in_state(PUBLISHED, mounts)
-            for item in _report(Rule.UNIQUE_PATH, mounts, driver, "", f"volume {quoted(other)}"):
+            for item in _report(
+                Rule.UNIQUE_PATH, mounts, driver, "", f"volume {single_quoted(other)}"
+            ):
                 yield item.as_warning(Hazard.SHARED_STAGING_PATH) if only_staged else item
     if step.state == STAGED:
         staged = _in_state(STAGED, history.steps.mounts(volume_id, call.node_id))
@@ -119,7 +121,10 @@ def second_node(call: Call, history: History, driver: DriverContext) -> Findings
     if others:
         tags = history.steps.requested_access(call)
         conflicts = [item for item in others if access.in_conflict(tags, item.tags)]
-        claim = f"the volume is requested as {tags[access.ACCESS_MODE]} on {quoted(call.node_id)}"
+        claim = (
+            f"the volume is requested as {tags[access.ACCESS_MODE]} on "
+            f"{single_quoted(call.node_id)}"
+        )
         conflicts = _on_existing_nodes(conflicts, driver)
         yield from _report(Hazard.SECOND_NODE, conflicts, driver, f"{claim}, but ", "it")
 
@@ -154,8 +159,11 @@ def staging_path(call: Call, history: History, _: DriverContext) -> Findings:
     if path := safe_path.normalize(call.request.staging_target_path):
         staged = _in_state(STAGED, history.steps.mounts(call.request.volume_id, call.node_id))
         if staged and all(item.step.path != path for item in staged):
-            actual = quoted(staged[0].step.path)
-            detail = f"staging_target_path is {quoted(path)}, but the volume is staged at {actual}"
+            actual = single_quoted(staged[0].step.path)
+            detail = (
+                f"staging_target_path is {single_quoted(path)}, but the volume is "
+                f"staged at {actual}"
+            )
             yield Finding(Hazard.UNUSABLE_PATH, detail, former_rule=Rule.FIELD_VALUE)
 
 
@@ -225,5 +233,5 @@ def _is_stopped(node_id: str, driver: DriverContext) -> bool:
 
 def _place(step: Step) -> str:
     if step.state == ATTACHED:
-        return f"attached to node {quoted(step.node_id)}"
-    return f"{step.state} on node {quoted(step.node_id)} at {quoted(step.path)}"
+        return f"attached to node {single_quoted(step.node_id)}"
+    return f"{step.state} on node {single_quoted(step.node_id)} at {single_quoted(step.path)}"

@@ -16,10 +16,11 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from mockdriver.cloud import Attachment, Cloud, Disk, DiskSnapshot
-from mockdriver.cloud.errors import ChangeNotKept, quoted
+from mockdriver.cloud.errors import ChangeNotKept
 from mockdriver.driver import new_volumes, snapshots
 from mockdriver.driver.access import is_out_of_band
 from mockdriver.journal import Entry
+from mockdriver.message_text import single_quoted
 from mockdriver.mounts.mount_table import MountTables
 from mockdriver.mounts.safe_path import normalize
 from mockdriver.runtime import Runtime
@@ -137,10 +138,10 @@ class Leak(NamedTuple):
     acknowledged: bool
 
     def __str__(self) -> str:
-        text = f"{self.kind} {'of volume ' if self.node_id else ''}{quoted(self.id)}"
-        text += f" named {quoted(self.name)}" if self.name else ""
-        text += f" on node {quoted(self.node_id)}" if self.node_id else ""
-        text += f" at {quoted(self.path)}" if self.path else ""
+        text = f"{self.kind} {'of volume ' if self.node_id else ''}{single_quoted(self.id)}"
+        text += f" named {single_quoted(self.name)}" if self.name else ""
+        text += f" on node {single_quoted(self.node_id)}" if self.node_id else ""
+        text += f" at {single_quoted(self.path)}" if self.path else ""
         outcome = "" if self.acknowledged else ", which did not return OK"
         return f"{text}: created by call {self.sequence}, {self.rpc}{outcome}"
 

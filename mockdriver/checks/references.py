@@ -6,7 +6,6 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from mockdriver.checks.call import Call, Findings
 from mockdriver.checks.history import History, Segments, SnapshotHistory, segments_of
-from mockdriver.cloud.errors import quoted
 from mockdriver.driver import capabilities as can
 from mockdriver.driver import snapshots, topology
 from mockdriver.driver.access import is_out_of_band
@@ -14,6 +13,7 @@ from mockdriver.driver.context import DriverContext
 from mockdriver.driver.new_volumes import KUBERNETES_PREFIX, NAME_TAG
 from mockdriver.driver.status import truncate
 from mockdriver.journal.violations import Deviation, Finding, Hazard, Rule
+from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import InvalidField
 
 _ADDED_BY_KUBERNETES = (KUBERNETES_PREFIX, "storage.kubernetes.io/")
@@ -25,7 +25,7 @@ def node_id(call: Call, history: History, driver: DriverContext) -> Findings:
         and call.node_id not in history.node_ids
         and driver.cloud.inspect(lambda store: call.node_id not in store.instances)
     ):
-        detail = f"NodeGetInfo never returned the node_id {quoted(call.node_id)}"
+        detail = f"NodeGetInfo never returned the node_id {single_quoted(call.node_id)}"
         yield Finding(Rule.NODE_ID, detail)
 
 
@@ -54,14 +54,16 @@ def _difference(field: str, sent: Mapping[str, str], rpc: str, returned: Mapping
     """Name the first key that differs. Values are left out because they may be sensitive."""
     key, _ = min(sent.items() ^ returned.items())
     change = "is missing" if key not in sent else "was changed" if key in returned else "was added"
-    return f"{field} differs from the {rpc} response: the key {quoted(key)} {change}"
+    return f"{field} differs from the {rpc} response: the key {single_quoted(key)} {change}"
 
 
 def foreign_volume(call: Call, history: History, driver: DriverContext) -> Findings:
     for volume_id in _operands(call):
         if volume_id not in history.volumes and (node := _owner(volume_id, call.node_id, driver)):
-            subject = "the volume" if hasattr(call.request, "volume_id") else quoted(volume_id)
-            detail = f"{subject} was attached to node {quoted(node)} out of band"
+            subject = (
+                "the volume" if hasattr(call.request, "volume_id") else single_quoted(volume_id)
+            )
+            detail = f"{subject} was attached to node {single_quoted(node)} out of band"
             yield Finding(Rule.FOREIGN_VOLUME, detail)
             return
 
@@ -114,9 +116,9 @@ def accessibility(call: Call, history: History, driver: DriverContext) -> Findin
         of_volume = _of_zones(disk.zones, driver) if of_volume is None else of_volume
         of_node = _of_zones([instance.zone], driver) if of_node is None else of_node
     if difference := _mismatch(of_volume, of_node):
-        key, volume_value, node_value = map(quoted, difference)
+        key, volume_value, node_value = map(single_quoted, difference)
         detail = f"{key} is {volume_value} for the volume, but {node_value} for node"
-        yield Finding(Rule.ACCESSIBILITY, f"{detail} {quoted(call.node_id)}")
+        yield Finding(Rule.ACCESSIBILITY, f"{detail} {single_quoted(call.node_id)}")
 
 
 def topology_requirement(call: Call, history: History, driver: DriverContext) -> Findings:
@@ -160,7 +162,7 @@ def restore(call: Call, history: History, driver: DriverContext) -> Findings:
         # Preferred topologies alone leave a plugin free to restore the snapshot elsewhere.
         requested = segments_of(request.accessibility_requirements.requisite)
         if difference := _mismatch(snapshot.topologies, requested):
-            key, snapshot_value, requested_value = map(quoted, difference)
+            key, snapshot_value, requested_value = map(single_quoted, difference)
             detail = f"{key} is {snapshot_value} for the snapshot, but {requested_value}"
             yield Finding(Rule.ACCESSIBILITY, f"{detail} in accessibility_requirements")
 
@@ -171,7 +173,7 @@ def group_snapshot(call: Call, history: History, driver: DriverContext) -> Findi
     if group_id is None and (actual := driver.cloud.inspect(lambda store: store.snapshots.get(id))):
         group_id = actual.tags.get(snapshots.GROUP_TAG)
     if group_id:
-        detail = f"the snapshot belongs to group {quoted(group_id)}"
+        detail = f"the snapshot belongs to group {single_quoted(group_id)}"
         yield Finding(Rule.GROUP_SNAPSHOT, f"{detail}; use DeleteVolumeGroupSnapshot")
 
 

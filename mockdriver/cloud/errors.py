@@ -3,19 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import partial
 from inspect import get_annotations
 from string import Formatter
 from typing import Any, Self, dataclass_transform
 
-from mockdriver import message_text
 from mockdriver.cloud.resources import Attachment, Gib, format_size
+from mockdriver.deprecated import forward_names
+from mockdriver.message_text import single_quoted
 
 SHOWN_NAMES = 6
-
-
-quoted = partial(message_text.quoted, mark="'")
-"""Quotes a value in a cloud or driver error. Single quotes need no escaping in JSON output."""
 
 
 class _MessageFormatter(Formatter):
@@ -31,7 +27,7 @@ class _MessageFormatter(Formatter):
         if isinstance(value, tuple):
             truncated = [self.format_field(item, spec) for item in value[:SHOWN_NAMES]]
             return ", ".join([*truncated, "…"] if len(value) > SHOWN_NAMES else truncated)
-        return quoted(value) if type(value) is str and not spec else format(value, spec)
+        return single_quoted(value) if type(value) is str and not spec else format(value, spec)
 
 
 @dataclass_transform(eq_default=False)
@@ -290,3 +286,6 @@ class CallerGone(CloudError):
 
     reason: str
     text = "{reason:s}"
+
+
+forward_names(globals())

@@ -23,7 +23,7 @@ from mockdriver.cloud import (
     Zone,
     slots,
 )
-from mockdriver.cloud.errors import InstanceNotRunning, InstanceTypeNotFound, quoted
+from mockdriver.cloud.errors import InstanceNotRunning, InstanceTypeNotFound
 from mockdriver.cloud.resources import GIB, NO_TAGS
 from mockdriver.cloud.store import Store
 from mockdriver.control.errors import AttachmentGone
@@ -33,6 +33,7 @@ from mockdriver.control.updates import apply_changes
 from mockdriver.control.v1 import cloud_pb2 as pb
 from mockdriver.driver import volume_limits
 from mockdriver.driver.access import is_out_of_band
+from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import DriverError
 from mockdriver.scenario import instance_types
 from mockdriver.scenario.build import PUBLISHED_TAGS, add_instance, add_snapshot
@@ -487,8 +488,8 @@ class CloudService:
         if request.wait:
             settled = self._operator.wait_until_settled(attachment, caller)
             if settled is None:
-                text = f"disk {quoted(request.disk)} was detached from instance "
-                text += f"{quoted(request.instance)} while this call waited for it"
+                text = f"disk {single_quoted(request.disk)} was detached from instance "
+                text += f"{single_quoted(request.instance)} while this call waited for it"
                 raise AttachmentGone(text)
             attachment = settled
         return self._describe(lambda _: attachment)

@@ -13,9 +13,9 @@ from google.protobuf.descriptor import MethodDescriptor
 from google.protobuf.message import Message
 
 from mockdriver.cloud import CallContext
-from mockdriver.cloud.errors import quoted
 from mockdriver.control.services import DESCRIPTORS, ControlServices
 from mockdriver.control.status import status_of
+from mockdriver.message_text import single_quoted
 
 Code = grpc.StatusCode
 
@@ -74,7 +74,7 @@ class Gateway:
         descriptor = {item.full_name: item for item in DESCRIPTORS.values()}.get(service)
         method = None if descriptor is None else descriptor.methods_by_name.get(rpc)
         if method is None:
-            name = quoted(f"{service}/{rpc}")
+            name = single_quoted(f"{service}/{rpc}")
             raise GatewayError(Code.UNIMPLEMENTED, "NoSuchRpc", f"NoSuchRpc: unknown RPC {name}")
         if not isinstance(body, dict):
             raise invalid_input("the body must be a JSON object, such as {}")

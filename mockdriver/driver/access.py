@@ -6,8 +6,8 @@ from collections.abc import Iterable, Mapping
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import Disk
-from mockdriver.cloud.errors import quoted
 from mockdriver.driver.capabilities import VOLUME_MOUNT_GROUP, Capabilities, Capability
+from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import InvalidField, NotUsable
 
 _Mode = csi_pb2.VolumeCapability.AccessMode
@@ -100,7 +100,8 @@ def check_multi_node(disk: Disk, volume_capability: csi_pb2.VolumeCapability) ->
     """Raise NotUsable for a multi-node access mode on a disk that allows only one attachment."""
     if wants_many_nodes([volume_capability]) and disk.max_attachments == 1:
         raise NotUsable(
-            f"volume_capability.access_mode.mode: volume {quoted(disk.id)} can be attached to "
+            f"volume_capability.access_mode.mode: volume {single_quoted(disk.id)} can "
+            "be attached to "
             "only one node at a time"
         )
 

@@ -15,10 +15,10 @@ from google.protobuf.descriptor import FieldDescriptor
 from google.protobuf.message import DecodeError, Message
 
 from csi_spec import csi_pb2
-from mockdriver.cloud.errors import quoted
 from mockdriver.descriptors import is_map, is_repeated
 from mockdriver.faults.secret_fields import SERVICE_ACCOUNT_TOKENS, is_secret
 from mockdriver.journal.violations import Rule
+from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import InvalidField
 
 STRING_BYTES = 128
@@ -155,7 +155,7 @@ def _check_volume_capability(
 
 def _check_name(name: str, path: str) -> None:
     if _BANNED_IN_NAMES.search(name):
-        problem = f"must not contain control characters: {quoted(name)}"
+        problem = f"must not contain control characters: {single_quoted(name)}"
         raise InvalidField(path, problem, Rule.FIELD_VALUE)
     _check_string_size(STRING_BYTES, "", name, path)
 
@@ -172,7 +172,9 @@ def _check_secrets(secrets: Any, path: str) -> None:
     _check_map(secrets, path)
     for key in secrets:
         if key != SERVICE_ACCOUNT_TOKENS and not _SECRET_KEY.fullmatch(key):
-            problem = f"the key {quoted(key)} may contain only letters, digits, '-', '_' and '.'"
+            problem = (
+                f"the key {single_quoted(key)} may contain only letters, digits, '-', '_' and '.'"
+            )
             raise InvalidField(path, problem, Rule.FIELD_VALUE)
 
 
@@ -186,5 +188,5 @@ def _check_total_size(strings: Sequence[str], path: str) -> None:
 def _check_string_size(limit: int, hint: str, value: str, path: str) -> None:
     size = len(value.encode())
     if size > limit:
-        problem = f"has {size} bytes, but the limit is {limit}: {quoted(value)}{hint}"
+        problem = f"has {size} bytes, but the limit is {limit}: {single_quoted(value)}{hint}"
         raise InvalidField(path, problem, Rule.SIZE_LIMIT)

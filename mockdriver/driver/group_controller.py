@@ -6,12 +6,13 @@ from collections.abc import Sequence
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import DiskSnapshot
-from mockdriver.cloud.errors import DiskSnapshotNotFound, quoted
+from mockdriver.cloud.errors import DiskSnapshotNotFound
 from mockdriver.driver import snapshots
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.new_volumes import PARAMETERS_TAG, parameters_json
 from mockdriver.driver.snapshots import GROUP_NAME_TAG, GROUP_TAG
+from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import IncompatibleRepeat, InvalidField
 
 
@@ -45,7 +46,7 @@ class GroupControllerService:
                 PARAMETERS_TAG: parameters,
             }
             members = snapshots.take(self._context, volume_ids, caller, tags=tags)
-        exists = f"group snapshot {quoted(request.name)} already exists"
+        exists = f"group snapshot {single_quoted(request.name)} already exists"
         if {snapshot.disk for snapshot in members} != set(volume_ids):
             raise IncompatibleRepeat(f"source_volume_ids: {exists} for different volumes")
         if members[0].tags.get(PARAMETERS_TAG) != parameters:
@@ -80,7 +81,7 @@ class GroupControllerService:
         if members and ids != set(request.snapshot_ids):
             raise InvalidField(
                 "snapshot_ids",
-                f"must list the members of {quoted(group)}: {', '.join(sorted(ids))}",
+                f"must list the members of {single_quoted(group)}: {', '.join(sorted(ids))}",
             )
         return members
 

@@ -8,8 +8,8 @@ from contextlib import contextmanager
 from typing import NamedTuple
 
 from mockdriver.cloud import CallContext
-from mockdriver.cloud.errors import quoted
 from mockdriver.journal import Entry
+from mockdriver.message_text import single_quoted
 from mockdriver.mounts.targets import Targets
 from mockdriver.request_errors import OperationPending, TooManyWaiting
 from mockdriver.runtime import Runtime
@@ -124,7 +124,9 @@ class InFlight:
         with self._lock:
             parts = self._held.setdefault((kind, id), set())
             if parts and (part is None or part in parts or None in parts):
-                raise OperationPending(f"another call on the {kind} {quoted(id)} is in flight")
+                raise OperationPending(
+                    f"another call on the {kind} {single_quoted(id)} is in flight"
+                )
             parts.add(part)
         try:
             yield

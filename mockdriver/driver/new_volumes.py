@@ -10,9 +10,9 @@ from collections.abc import Mapping
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import Disk
-from mockdriver.cloud.errors import quoted
 from mockdriver.cloud.resources import GIB, Gib, format_size, to_gib
 from mockdriver.journal.violations import Rule
+from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import CapacityOutOfRange, InvalidField
 from mockdriver.scenario.parameter_rules import ParameterRules
 
@@ -179,7 +179,7 @@ def read_max_attachments(
         field = f"parameters[{key}]"
         minimum = 2 if many_nodes else 1
         if not (value.isascii() and value.isdecimal() and len(value) <= 7):
-            raise InvalidField(field, f"must be an integer, got {quoted(value)}")
+            raise InvalidField(field, f"must be an integer, got {single_quoted(value)}")
         max_attachments = int(value)
         if not minimum <= max_attachments <= _ATTACHMENTS_UPPER_BOUND:
             raise InvalidField(

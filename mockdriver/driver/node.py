@@ -6,7 +6,7 @@ from typing import Any
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import AttachmentState, Disk
-from mockdriver.cloud.errors import DiskNotFound, quoted
+from mockdriver.cloud.errors import DiskNotFound
 from mockdriver.cloud.resources import format_size
 from mockdriver.driver import access, health, inline_volumes, new_volumes, volume_limits
 from mockdriver.driver.capabilities import (
@@ -20,6 +20,7 @@ from mockdriver.driver.cloud_client import CloudClient, recent_writes
 from mockdriver.driver.context import DriverConfig, NodeInfoReply
 from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.node_metadata import NO_INSTANCE, NodeMetadata
+from mockdriver.message_text import single_quoted
 from mockdriver.mounts import safe_path
 from mockdriver.mounts.mount_table import MountTable, Published
 from mockdriver.mounts.targets import Target, Targets, VolumeAccess
@@ -124,7 +125,8 @@ class NodeService:
                 self._targets(caller).stage(self._target(path, disk, use))
             else:
                 raise IncompatibleRepeat(
-                    f"volume {quoted(disk.id)} is already staged at {quoted(path)} with a "
+                    f"volume {single_quoted(disk.id)} is already staged at "
+                    f"{single_quoted(path)} with a "
                     "different volume_capability"
                 )
         return csi_pb2.NodeStageVolumeResponse()
@@ -244,7 +246,7 @@ class NodeService:
                 self._metadata.attachment(disk.id) is None
                 and PUBLISH_UNPUBLISH_VOLUME in self._capabilities
             ):
-                raise NotAtPath(f"volume {quoted(disk.id)} is not attached to this node")
+                raise NotAtPath(f"volume {single_quoted(disk.id)} is not attached to this node")
         volume_health = health.of_volume(disk, self._metadata.instance().health)
         return csi_pb2.NodeGetVolumeHealthResponse(volume_health=volume_health)
 
@@ -313,8 +315,9 @@ class NodeService:
             use = untracked.use
         if use is None:
             raise NotAtPath(
-                f"volume_path: volume {quoted(request.volume_id)} is not staged or published "
-                f"at {quoted(path)}"
+                f"volume_path: volume {single_quoted(request.volume_id)} is not staged "
+                "or published "
+                f"at {single_quoted(path)}"
             )
         return disk, path, use
 
@@ -333,15 +336,16 @@ class NodeService:
         if attachment is None or attachment.state is not AttachmentState.ATTACHED:
             node_id = self._metadata.node_id()
             raise NotUsable(
-                f"volume {quoted(disk.id)} is not attached to node {quoted(node_id)}; "
+                f"volume {single_quoted(disk.id)} is not attached to node "
+                f"{single_quoted(node_id)}; "
                 "call ControllerPublishVolume first"
             )
 
     def _require_staged(self, table: MountTable, volume_id: str, staging: str) -> None:
         if STAGE_UNSTAGE_VOLUME in self._capabilities and (volume_id, staging) not in table.staged:
             raise NotUsable(
-                f"staging_target_path: volume {quoted(volume_id)} is not staged at "
-                f"{quoted(staging)}"
+                f"staging_target_path: volume {single_quoted(volume_id)} is not staged at "
+                f"{single_quoted(staging)}"
             )
 
     def _disk(self, volume_id: str) -> Disk:
@@ -418,8 +422,8 @@ def _require_compatible_repeat(
     ):
         if not same:
             raise IncompatibleRepeat(
-                f"target_path: volume {quoted(existing.volume_id)} is already published at "
-                f"{quoted(path)} with a different {field}"
+                f"target_path: volume {single_quoted(existing.volume_id)} is already published at "
+                f"{single_quoted(path)} with a different {field}"
             )
 
 
@@ -429,8 +433,9 @@ def _require_no_conflicting_target(table: MountTable, target: Target) -> None:
         for mode in (table.published[path].use.access_mode, target.use.access_mode):
             if path != target.path and mode not in access.SEVERAL_TARGETS:
                 raise NotUsable(
-                    f"target_path: volume {quoted(target.volume_id)} is already published at "
-                    f"{quoted(path)}, and {access.name_of(mode)} allows only one target"
+                    f"target_path: volume {single_quoted(target.volume_id)} is already "
+                    "published at "
+                    f"{single_quoted(path)}, and {access.name_of(mode)} allows only one target"
                 )
 
 
@@ -438,7 +443,7 @@ def _require_expandable(
     request: csi_pb2.NodeExpandVolumeRequest, disk: Disk, use: VolumeAccess
 ) -> None:
     """Reject a capability that the volume does not have (CSI spec, NodeExpandVolume Errors)."""
-    volume, capability = f"volume {quoted(disk.id)}", request.volume_capability
+    volume, capability = f"volume {single_quoted(disk.id)}", request.volume_capability
     if use.ephemeral:
         raise InvalidField("volume_id", f"inline {volume} cannot be expanded")
     if access.wants_many_nodes([capability]) and disk.max_attachments == 1:
@@ -453,5 +458,6 @@ def _require_expandable(
         if actual and requested and actual != requested:
             raise InvalidField(
                 "volume_capability",
-                f"{volume} is in use with {field} {quoted(actual)}, got {quoted(requested)}",
+                f"{volume} is in use with {field} {single_quoted(actual)}, got "
+                f"{single_quoted(requested)}",
             )

@@ -9,8 +9,9 @@ from __future__ import annotations
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import Attachment, Cloud, Disk, Instance, InstanceState, InstanceType
-from mockdriver.cloud.errors import DiskNotFound, quoted
+from mockdriver.cloud.errors import DiskNotFound
 from mockdriver.driver.topology import TopologyBuilder
+from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import NodeStopped, NotUsable
 
 NO_INSTANCE = "the scenario has no instance for this Node service to run on"
@@ -68,5 +69,5 @@ def require_running(cloud: Cloud, node_id: str) -> None:
         instance = store.instances.get(node_id)
     if instance is not None and instance.state is InstanceState.STOPPED:
         raise NodeStopped(
-            f"the node plugin is down because instance {quoted(instance.id)} is stopped"
+            f"the node plugin is down because instance {single_quoted(instance.id)} is stopped"
         )

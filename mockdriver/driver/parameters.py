@@ -10,9 +10,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from fnmatch import fnmatchcase
 
 from mockdriver.cloud import Region
-from mockdriver.cloud.errors import quoted
 from mockdriver.cloud.resources import GENERIC_PROVIDER
 from mockdriver.driver.new_volumes import KUBERNETES_PREFIX, MAX_ATTACHMENTS
+from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import InvalidField
 from mockdriver.scenario.driver_model import DEFAULT_MUTABLE_PARAMETERS
 from mockdriver.scenario.parameter_rules import ValueRule
@@ -72,7 +72,9 @@ def check_applies(region: Region, mutable_keys: Iterable[str], disk_type: str | 
     for key in sorted(mutable_keys):
         types = by_key.get(key.lower())
         if types and disk_type is not None and disk_type not in types:
-            problem = f"applies only to {', '.join(types)}, but the type is {quoted(disk_type)}"
+            problem = (
+                f"applies only to {', '.join(types)}, but the type is {single_quoted(disk_type)}"
+            )
             raise InvalidField(f"mutable_parameters[{key}]", problem)
 
 
@@ -84,14 +86,16 @@ def _find(key: str, patterns: Iterable[str], *, ignore_case: bool) -> str | None
 def _check_value(field: str, value: str, rule: ValueRule) -> None:
     if isinstance(rule, tuple):
         if value not in rule:
-            raise InvalidField(field, f"must be one of {', '.join(rule)}, got {quoted(value)}")
+            raise InvalidField(
+                field, f"must be one of {', '.join(rule)}, got {single_quoted(value)}"
+            )
     elif rule in _VALUE_FORMATS:
         pattern, expected = _VALUE_FORMATS[rule]
         if not re.fullmatch(pattern, value):
-            raise InvalidField(field, f"must be {expected}, got {quoted(value)}")
+            raise InvalidField(field, f"must be {expected}, got {single_quoted(value)}")
 
 
 def _unknown_key(field: str, key: str, supported: Iterable[str]) -> InvalidField:
     return InvalidField(
-        field, f"unknown key {quoted(key)}; supported keys: {', '.join(supported) or 'none'}"
+        field, f"unknown key {single_quoted(key)}; supported keys: {', '.join(supported) or 'none'}"
     )

@@ -6,10 +6,10 @@ from collections.abc import Iterable
 from typing import Any, TypeVar
 
 from csi_spec import csi_pb2
-from mockdriver.cloud.errors import quoted
 from mockdriver.driver import snapshots
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.in_flight import RpcContext
+from mockdriver.message_text import single_quoted
 from mockdriver.mounts import blocks
 from mockdriver.mounts.blocks import Extent
 from mockdriver.request_errors import InvalidField, NotUsable, OffsetOutOfRange
@@ -51,7 +51,7 @@ class SnapshotMetadataService:
         for id in (base.snapshot_id, target.snapshot_id):
             if not self._context.contents.tracks_blocks(id):
                 raise NotUsable(
-                    f"changed block tracking is not available for snapshot {quoted(id)}; it "
+                    f"changed block tracking is not available for snapshot {single_quoted(id)}; it "
                     "requires a block volume, or fs_type ext4 or xfs"
                 )
         image = self._context.contents.image

@@ -8,8 +8,8 @@ from functools import cache, lru_cache
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import Cloud, Instance, InstanceType
-from mockdriver.cloud.errors import quoted
 from mockdriver.cloud.resources import GENERIC_PROVIDER, NO_TAGS
+from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import InvalidField, NoAccessibleZone
 from mockdriver.scenario.codec import record
 from mockdriver.scenario.driver_model import is_topology_value
@@ -84,7 +84,8 @@ class TopologyKeys:
             if key not in map(str.lower, known) and not is_extra(key):
                 raise InvalidField(
                     "accessibility_requirements",
-                    f"unknown topology key {quoted(key)}; expected one of: {', '.join(known)}",
+                    f"unknown topology key {single_quoted(key)}; expected one of: "
+                    f"{', '.join(known)}",
                 )
 
     def zones_to_try(

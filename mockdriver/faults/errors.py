@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from mockdriver.cloud.errors import quoted
+from mockdriver.message_text import single_quoted
 from mockdriver.validation.errors import plural
 
 _SHOWN_NAMES = 20
@@ -19,18 +19,18 @@ class FaultsError(Exception):
 
 class FaultExists(FaultsError):
     def __init__(self, name: str) -> None:
-        super().__init__(f"fault {quoted(name)} already exists; delete or update it")
+        super().__init__(f"fault {single_quoted(name)} already exists; delete or update it")
 
 
 class FaultNotFound(FaultsError):
     kind = "fault"
 
     def __init__(self, name: str, known: Iterable[str]) -> None:
-        names = [quoted(item) for item in known]
+        names = [single_quoted(item) for item in known]
         listing = ", ".join(names[:_SHOWN_NAMES]) or "none"
         more = len(names) - _SHOWN_NAMES
         listing += f" and {more} more" if more > 0 else ""
-        super().__init__(f"{self.kind} {quoted(name)} not found; existing: {listing}")
+        super().__init__(f"{self.kind} {single_quoted(name)} not found; existing: {listing}")
 
 
 class BarrierNotFound(FaultNotFound):
@@ -45,7 +45,7 @@ class TooManyFaults(FaultsError):
 class NotHeldInTime(FaultsError):
     def __init__(self, barrier: str, expected: int, held: int, timeout_seconds: float) -> None:
         super().__init__(
-            f"{held} of {plural(expected, 'call')} held at barrier {quoted(barrier)} after "
+            f"{held} of {plural(expected, 'call')} held at barrier {single_quoted(barrier)} after "
             f"{timeout_seconds:g} s"
         )
 
@@ -65,7 +65,7 @@ class StateReplaced(InjectedFailure):
     """The state was reset while the call was blocked, so the call must not continue."""
 
     def __init__(self, fault: str) -> None:
-        text = f"the faults were reset while fault {quoted(fault)} was blocking this call"
+        text = f"the faults were reset while fault {single_quoted(fault)} was blocking this call"
         super().__init__("UNAVAILABLE", text)
 
 

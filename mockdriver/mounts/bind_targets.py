@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 
 from csi_spec import csi_pb2
-from mockdriver.cloud.errors import quoted
+from mockdriver.message_text import single_quoted
 from mockdriver.mounts import (
     file_systems,
     loop_devices,
@@ -164,7 +164,7 @@ class BindTargets(DirectoryTargets):
             flags = [*capability.mount.mount_flags, *(["ro"] if readonly else [])]
             attributes, options = mount_options.parse(flags, directory=kind == FILES)
             if options and kind == FILES:
-                name = quoted(options[0].partition("=")[0])
+                name = single_quoted(options[0].partition("=")[0])
                 raise InvalidField(
                     mount_options.FIELD,
                     f"a volume without fs_type does not support the option {name}",

@@ -13,7 +13,7 @@ import stat
 from contextlib import suppress
 from pathlib import Path
 
-from mockdriver.cloud.errors import quoted
+from mockdriver.message_text import single_quoted
 from mockdriver.mounts.kubelet_directory import explaining_invisible
 from mockdriver.mounts.removal import remove_directory
 from mockdriver.mounts.safe_path import (
@@ -61,7 +61,7 @@ class DirectoryTargets(Targets):
             if status is None:
                 raise missing_directory(field, target.path)
             if not stat.S_ISDIR(status.st_mode):
-                raise PathInTheWay(field, f"{quoted(target.path)} is not a directory")
+                raise PathInTheWay(field, f"{single_quoted(target.path)} is not a directory")
 
     def publish(self, target: Target) -> Identity | None:
         path, volume_id, access = real_path(target), target.volume_id, target.use
@@ -165,7 +165,8 @@ def _lstat_rejecting_symlink(field: str, entry: PathEntry) -> os.stat_result | N
     if status is not None and is_link(status):
         raise InvalidField(
             field,
-            f"{quoted(entry.path)} is a symbolic link; the last path component must not be one",
+            f"{single_quoted(entry.path)} is a symbolic link; the last path component "
+            "must not be one",
         )
     return status
 
@@ -192,7 +193,9 @@ def _remove_if_empty(field: str, entry: PathEntry, status: os.stat_result, block
         if error.errno not in (errno.ENOTEMPTY, errno.EEXIST):
             raise
     expected = "file" if block else "directory"
-    raise PathInTheWay(field, f"{quoted(entry.path)} already exists and is not an empty {expected}")
+    raise PathInTheWay(
+        field, f"{single_quoted(entry.path)} already exists and is not an empty {expected}"
+    )
 
 
 def _create(entry: PathEntry, block: bool) -> int:

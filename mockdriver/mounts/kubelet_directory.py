@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from mockdriver.cloud.errors import quoted
+from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import PathInTheWay
 
 _KUBELET_PATH = re.compile(
@@ -32,7 +32,8 @@ def explaining_invisible(field: str, directory: Path) -> Iterator[None]:
             raise
         raise PathInTheWay(
             field,
-            f"the driver cannot see {quoted(invisible)}; mount the kubelet's root directory into "
+            f"the driver cannot see {single_quoted(invisible)}; mount the kubelet's root "
+            "directory into "
             "the driver's container at the same path, for example with "
             "deploy/components/kubelet-directory",
         ) from None

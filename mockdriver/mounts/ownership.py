@@ -13,7 +13,7 @@ import os
 from pathlib import Path
 from typing import NamedTuple
 
-from mockdriver.cloud.errors import quoted
+from mockdriver.message_text import single_quoted
 from mockdriver.mounts import mount_records
 from mockdriver.mounts.volume_data import discard, locked, remove
 from mockdriver.mounts.volume_mounts import VolumeMounts, describe_error
@@ -65,12 +65,13 @@ def is_foreign(directory: Path, token: str | None) -> bool:
 
 def require_not_foreign(directory: Path, id: str, token: str | None) -> None:
     if is_foreign(directory, token):
-        raise foreign_data_error(id, quoted(str(directory)))
+        raise foreign_data_error(id, single_quoted(str(directory)))
 
 
 def foreign_data_error(id: str, place: str) -> NotUsable:
     return NotUsable(
-        f"{place} holds the data of another volume with the ID {quoted(id)}; start the controller "
+        f"{place} holds the data of another volume with the ID {single_quoted(id)}; start "
+        "the controller "
         "with the state file of that volume, or move its directory away"
     )
 

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import NamedTuple
 
-from mockdriver.cloud.errors import quoted
+from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import InvalidField, PathInTheWay
 
 NAME_BYTES = 255
@@ -46,18 +46,19 @@ def validate(field: str, path: str) -> str:
     a component that is too long.
     """
     if not path.startswith("/"):
-        raise InvalidField(field, f"must be an absolute path, got {quoted(path)}")
+        raise InvalidField(field, f"must be an absolute path, got {single_quoted(path)}")
     if "\0" in path:
-        raise InvalidField(field, f"must not contain a NUL byte, got {quoted(path)}")
+        raise InvalidField(field, f"must not contain a NUL byte, got {single_quoted(path)}")
     names = _names(path)
     if ".." in names:
-        raise InvalidField(field, f"must not contain '..', got {quoted(path)}")
+        raise InvalidField(field, f"must not contain '..', got {single_quoted(path)}")
     if not names:
-        raise InvalidField(field, f"must not be the root directory, got {quoted(path)}")
+        raise InvalidField(field, f"must not be the root directory, got {single_quoted(path)}")
     for name in names:
         if len(name.encode()) > NAME_BYTES:
             raise InvalidField(
-                field, f"a path component must be at most {NAME_BYTES} bytes, got {quoted(name)}"
+                field,
+                f"a path component must be at most {NAME_BYTES} bytes, got {single_quoted(name)}",
             )
     return normalize(path)
 
@@ -88,7 +89,9 @@ def opened(field: str, path: str, *, create_parents: bool = False) -> Iterator[P
         finally:
             os.close(fd)
     except OSError as error:
-        raise PathInTheWay(field, f"{quoted(path)} cannot be used: {_reason(error)}") from None
+        raise PathInTheWay(
+            field, f"{single_quoted(path)} cannot be used: {_reason(error)}"
+        ) from None
 
 
 @contextmanager
@@ -108,7 +111,7 @@ def create_directory(name: bytes, parent_fd: int) -> None:
 def missing_directory(field: str, path: str) -> PathInTheWay:
     return PathInTheWay(
         field,
-        f"the directory {quoted(path)} does not exist; create it, or set "
+        f"the directory {single_quoted(path)} does not exist; create it, or set "
         "driver.create_missing_directories: true in the scenario",
         missing=True,
     )
@@ -131,15 +134,17 @@ def _enter(field: str, walked: str, directory: bytes, fd: int) -> int:
     except OSError as error:
         if error.errno not in (errno.ELOOP, errno.ENOTDIR):
             raise PathInTheWay(
-                field, f"the directory {quoted(walked)} cannot be used: {_reason(error)}"
+                field, f"the directory {single_quoted(walked)} cannot be used: {_reason(error)}"
             ) from None
         if is_link(os.stat(directory, dir_fd=fd, follow_symlinks=False)):
             raise InvalidField(
                 field,
-                f"{quoted(walked)} is a symbolic link; to allow it, set "
+                f"{single_quoted(walked)} is a symbolic link; to allow it, set "
                 "driver.follow_symlinks: true in the scenario",
             ) from None
-        raise PathInTheWay(field, f"{quoted(walked)} is not a directory", missing=True) from None
+        raise PathInTheWay(
+            field, f"{single_quoted(walked)} is not a directory", missing=True
+        ) from None
     os.close(fd)
     return entered
 

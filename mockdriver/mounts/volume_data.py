@@ -19,7 +19,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from csi_spec import csi_pb2
-from mockdriver.cloud.errors import quoted
+from mockdriver.message_text import single_quoted
 from mockdriver.mounts import blocks, file_systems, loop_devices, mount_api
 from mockdriver.mounts.file_tree import copy_file, copy_tree, fingerprint
 from mockdriver.mounts.removal import remove_directory
@@ -48,7 +48,8 @@ def check_fs_type(field: str, capability: csi_pb2.VolumeCapability) -> None:
     if fs_type and fs_type not in file_systems.KINDS:
         known = ", ".join(file_systems.KINDS)
         raise InvalidField(
-            f"{field}.mount.fs_type", f"must be empty or one of {known}, got {quoted(fs_type)}"
+            f"{field}.mount.fs_type",
+            f"must be empty or one of {known}, got {single_quoted(fs_type)}",
         )
 
 

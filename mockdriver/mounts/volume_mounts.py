@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from mockdriver.cloud.errors import quoted
+from mockdriver.message_text import single_quoted
 from mockdriver.mounts import (
     file_systems,
     loop_devices,
@@ -83,7 +83,7 @@ class VolumeMounts:
                 raise
         if path in {mount.point for mount in self.mounts_of(directory).values()}:
             raise PathInTheWay(
-                "target_path", f"another mount covers {quoted(path)}; unmount it first"
+                "target_path", f"another mount covers {single_quoted(path)}; unmount it first"
             )
         # If nothing was unmounted and the path is still a mount point, another volume is published
         # there, and its loop device must stay open.
@@ -125,7 +125,7 @@ class VolumeMounts:
         for mount in self.mounts_of(directory, mount_api.visible_mounts()).values():
             return f"it is still mounted at {mount.point}"
         for file, record in mount_records.unverifiable(directory, self.node).items():
-            user = f"node {quoted(record.node)}" if record.node else "a server"
+            user = f"node {single_quoted(record.node)}" if record.node else "a server"
             return f"{user} may still have it mounted at {record.path}; if not, remove {file}"
         self.release_unmounted_devices(directory)
         for number in loop_devices.numbers(volume.image) if volume.image else ():
@@ -200,9 +200,11 @@ def reporting_errors(id: str) -> Iterator[None]:
     except OSError as error:
         if error.errno in {errno.ENOSPC, errno.EDQUOT}:
             raise OutOfSpace(
-                f"the volumes directory has no space left for the data of {quoted(id)}"
+                f"the volumes directory has no space left for the data of {single_quoted(id)}"
             ) from None
-        raise NotUsable(f"volume {quoted(id)} cannot be used: {describe_error(error)}") from None
+        raise NotUsable(
+            f"volume {single_quoted(id)} cannot be used: {describe_error(error)}"
+        ) from None
 
 
 def describe_error(error: OSError) -> str:

@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from csi_spec import csi_pb2
-from mockdriver.cloud.errors import quoted
+from mockdriver.message_text import single_quoted
 from mockdriver.mounts import file_systems, mount_records
 from mockdriver.mounts.copying import copy_all
 from mockdriver.mounts.ownership import TOKEN_FILE
@@ -64,7 +64,7 @@ class VolumesDirectory:
                         self.mounts.data(id).kind_for(capability)
                     except NotUsable as error:
                         raise InvalidField(
-                            field, f"is incompatible with {quoted(id)}: {error}"
+                            field, f"is incompatible with {single_quoted(id)}: {error}"
                         ) from None
 
     def tracks_blocks(self, id: str) -> bool:
@@ -151,7 +151,7 @@ def _claim(directory: Path) -> int:
     The server deletes data there, so the directory must be empty or already have the marker.
     Raises CannotMount.
     """
-    subject = f"the volumes directory {quoted(str(directory))}"
+    subject = f"the volumes directory {single_quoted(str(directory))}"
     try:
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         info = directory.lstat()

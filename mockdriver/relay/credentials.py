@@ -8,8 +8,8 @@ import re
 from functools import lru_cache
 from pathlib import Path
 
-from mockdriver.cloud.errors import quoted
 from mockdriver.kube.api import KubeApi
+from mockdriver.message_text import single_quoted
 from mockdriver.runtime import Runtime
 
 AUDIENCE = "mockdriver"
@@ -110,7 +110,7 @@ class ServiceAccountTokens(Authenticator):
         period = (self._clock.now() + hash(token) % REVIEW_SECONDS) // REVIEW_SECONDS
         own_node = self._cached_review(token, period)
         if own_node not in (None, node):
-            raise PermissionDenied(f"the token is not valid for node {quoted(node)}")
+            raise PermissionDenied(f"the token is not valid for node {single_quoted(node)}")
 
     def _review(self, token: str, period: float) -> str | None:
         """Verify a token with a TokenReview, and return the node that the token is bound to.

@@ -9,9 +9,10 @@ from typing import Any, cast
 import grpc
 
 from mockdriver import request_errors as errors
-from mockdriver.cloud.errors import CallerGone, quoted
+from mockdriver.cloud.errors import CallerGone
 from mockdriver.driver.in_flight import RpcContext, WaitingCalls
 from mockdriver.journal import Entry
+from mockdriver.message_text import single_quoted
 from mockdriver.mounts.targets import Amount, Identity, Target, Targets
 from mockdriver.relay import relay_pb2 as pb
 from mockdriver.relay.protocol import RESULTS, TARGET
@@ -93,7 +94,8 @@ class RemoteTargets(Targets):
         if reason is not None:
             self._call.entry.warnings = (
                 *self._call.entry.warnings,
-                f"volume {quoted(id)} came up on node {quoted(node)} without its data: {reason}",
+                f"volume {single_quoted(id)} came up on node {single_quoted(node)} without its "
+                f"data: {reason}",
             )
 
 
@@ -150,7 +152,8 @@ class RelayedContext(RpcContext):
             return next(self._messages).result
         except (grpc.RpcError, StopIteration):
             raise errors.NodeUnavailable(
-                f"the call ended before the agent on node {quoted(self._node)} completed the "
+                f"the call ended before the agent on node {single_quoted(self._node)} "
+                "completed the "
                 f"{operation.name} operation"
             ) from None
         finally:

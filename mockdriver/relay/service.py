@@ -12,10 +12,11 @@ from typing import Any, TypeVar, cast
 
 import grpc
 
-from mockdriver.cloud.errors import ChangeNotKept, quoted
+from mockdriver.cloud.errors import ChangeNotKept
 from mockdriver.driver.driver import Role
 from mockdriver.driver.status import truncate
 from mockdriver.kube.api import KubeApiError
+from mockdriver.message_text import single_quoted
 from mockdriver.mounts.ownership import LEGACY
 from mockdriver.relay import relay_pb2 as pb
 from mockdriver.relay.credentials import Authenticator, PermissionDenied, Unauthenticated
@@ -103,7 +104,8 @@ class AgentsService:
             # Two agents use this node name, so send no deletions. The agent that lacks a volume's
             # data would confirm its deletion, and the other agent would then keep the data forever.
             response.warning = (
-                f"two agents use the node name {quoted(node)}; stop one, or change its --node"
+                f"two agents use the node name {single_quoted(node)}; stop one, or "
+                "change its --node"
             )
             if found_duplicate:
                 _log.warning("%s", response.warning)
@@ -149,12 +151,14 @@ class AgentsService:
         See mockdriver/driver/pipeline.py and mockdriver/driver/node.py.
         """
         if node not in self._state.agents.nodes:
-            raise NodeUnavailable(f"node {quoted(node)} has not joined the controller yet")
+            raise NodeUnavailable(f"node {single_quoted(node)} has not joined the controller yet")
         self._state.rejoin_if_missed(node)
         for handlers in self._state.driver.handlers(node, Role.NODE).values():
             if rpc in handlers:
                 return cast("_RelayedHandler", handlers[rpc])
-        raise PermissionDenied(f"agents can call only Identity and Node RPCs, not {quoted(rpc)}")
+        raise PermissionDenied(
+            f"agents can call only Identity and Node RPCs, not {single_quoted(rpc)}"
+        )
 
     @contextmanager
     def _authenticated(self, context: grpc.ServicerContext) -> Iterator[str]:
@@ -173,7 +177,7 @@ class AgentsService:
     def _limit_concurrency(self, node: str) -> Iterator[None]:
         with self._lock:
             if self._total_calls >= BUSY_CALLS and self._calls[node] >= CALLS_PER_NODE_WHEN_BUSY:
-                raise NodeUnavailable(f"node {quoted(node)} has too many calls in flight")
+                raise NodeUnavailable(f"node {single_quoted(node)} has too many calls in flight")
             self._total_calls += 1
             self._calls[node] += 1
         try:

@@ -9,7 +9,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Protocol
 
-from mockdriver.cloud.errors import quoted
 from mockdriver.driver.driver import Role
 from mockdriver.endpoint import (
     DEFAULT_ENDPOINT,
@@ -19,6 +18,7 @@ from mockdriver.endpoint import (
     endpoint_url,
     parse_address,
 )
+from mockdriver.message_text import single_quoted
 from mockdriver.runtime import Runtime
 from mockdriver.server.mock_server import MockServer
 from mockdriver.server.runtime_files import AnnouncedFile
@@ -117,7 +117,7 @@ def choose_nodes(ids: Sequence[str], patterns: Iterable[str]) -> list[str]:
     for pattern in pattern_list:
         matches = [pattern] if pattern in known else fnmatch.filter(ids, pattern)
         if not matches:
-            raise EndpointError(f"--nodes: the cloud has no instance {quoted(pattern)}")
+            raise EndpointError(f"--nodes: the cloud has no instance {single_quoted(pattern)}")
         selected |= dict.fromkeys(matches)
     chosen = [id for id in ids if id in selected]
     if len(chosen) > MAX_NODES:

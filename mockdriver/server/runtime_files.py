@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Protocol
 
-from mockdriver.cloud.errors import quoted
 from mockdriver.endpoint import EndpointError
+from mockdriver.message_text import single_quoted
 
 MAX_READY_FILE_BYTES = 1024 * 1024
 """An existing file at --ready-file that is larger than this is not a ready file. It is never read
@@ -103,7 +103,7 @@ class ReadyFile(AnnouncedFile):
         """Check the path and remove a stale ready file. Raises EndpointError."""
         # Use an absolute path, because the working directory may change before removal.
         path = Path(os.path.abspath(path))  # noqa: PTH100 - Path.absolute() keeps `..`
-        super().__init__(path, contents, f"--ready-file {quoted(str(path))}:")
+        super().__init__(path, contents, f"--ready-file {single_quoted(str(path))}:")
         problem = _prepare_path(path)
         if problem is not None:
             raise EndpointError(f"{self._name} {problem}")

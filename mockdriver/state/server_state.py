@@ -14,13 +14,13 @@ from dataclasses import dataclass, field
 
 from mockdriver.checks.co_checks import CoChecks
 from mockdriver.cloud import CallContext, Cloud, CloudSnapshot
-from mockdriver.cloud.errors import quoted
 from mockdriver.cloud.store import Store
 from mockdriver.driver.context import DriverConfig
 from mockdriver.driver.driver import Driver
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.faults.engine import Snapshot as FaultsSnapshot
 from mockdriver.journal import Journal
+from mockdriver.message_text import single_quoted
 from mockdriver.mounts.mount_table import MountRecord, MountsState, MountTables
 from mockdriver.runtime import Runtime
 from mockdriver.scenario.joining import CannotJoin, ensure_instance
@@ -306,8 +306,9 @@ class ServerState:
             in_use, deleted = self._agent_mounts()
         if records := sorted(in_use + deleted):
             named = [
-                f"{quoted(record.volume_id)} is {record.state} on node {quoted(record.node_id)} "
-                f"at {quoted(record.path)}"
+                f"{single_quoted(record.volume_id)} is {record.state} on node "
+                f"{single_quoted(record.node_id)} "
+                f"at {single_quoted(record.path)}"
                 for record in records[:_MAX_NAMED_RECORDS]
             ]
             if len(records) > len(named):
@@ -336,7 +337,7 @@ class ServerState:
     def _find_snapshot(self, name: str) -> StateSnapshot:
         snapshot = self._snapshots.get(name)
         if snapshot is None:
-            raise SnapshotNotFound(f"there is no state snapshot named {quoted(name)}")
+            raise SnapshotNotFound(f"there is no state snapshot named {single_quoted(name)}")
         return snapshot
 
     def _snapshot(self) -> StateSnapshot:

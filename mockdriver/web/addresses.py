@@ -7,8 +7,8 @@ import os
 import socket
 from typing import NamedTuple
 
-from mockdriver.cloud.errors import quoted
 from mockdriver.endpoint import EndpointError, is_loopback, parse_host_port
+from mockdriver.message_text import single_quoted
 
 _REASONS = {
     errno.EADDRINUSE: "the port is in use by another process; stop it or choose another port",
@@ -53,9 +53,9 @@ def listen(option: str, text: str) -> BoundSocket:
         # but two servers cannot share a port.
         listener = socket.create_server(address[:2], family=family, dualstack_ipv6=everywhere)
     except (socket.gaierror, UnicodeError):
-        raise HttpError(f"{option} {quoted(text)}: cannot resolve the host name") from None
+        raise HttpError(f"{option} {single_quoted(text)}: cannot resolve the host name") from None
     except OSError as error:
         number = error.errno or errno.EIO
         reason = _REASONS.get(number, f"cannot listen on this address: {os.strerror(number)}")
-        raise HttpError(f"{option} {quoted(text)}: {reason}") from None
+        raise HttpError(f"{option} {single_quoted(text)}: {reason}") from None
     return BoundSocket(listener, host, listener.getsockname()[1], is_loopback(str(address[0])))

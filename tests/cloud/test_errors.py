@@ -7,7 +7,8 @@ from typing import Any, get_type_hints
 import pytest
 
 from mockdriver.cloud import Attachment, AttachmentState, errors
-from mockdriver.cloud.errors import CloudError, quoted
+from mockdriver.cloud.errors import CloudError
+from mockdriver.message_text import single_quoted
 
 LONG = "x" * 5_000
 ATTACHMENT = Attachment(number=7, disk=LONG, instance=LONG, state=AttachmentState.DETACHING)
@@ -37,4 +38,4 @@ def test_user_input_is_quoted_and_truncated() -> None:
     assert str(errors.TransitionUnderWay(ATTACHMENT)).startswith("disk 'xxx")
     assert str(errors.AlreadyExists("disk", "a")) == "disk 'a' already exists"
     assert "the zones are zone-a, zone-b" in str(errors.ZoneNotFound("z", ["zone-a", "zone-b"]))
-    assert "5000 characters" in quoted(LONG)
+    assert "5000 characters" in single_quoted(LONG)

@@ -25,7 +25,7 @@ from mockdriver.cloud import (
 )
 from mockdriver.cloud.api import ClientToken
 from mockdriver.cloud.attaching import Precondition
-from mockdriver.cloud.errors import ChangeNotKept, DiskNotFound, Throttled, quoted
+from mockdriver.cloud.errors import ChangeNotKept, DiskNotFound, Throttled
 from mockdriver.cloud.resources import NO_TAGS, Gib
 from mockdriver.driver import fault_layer
 from mockdriver.driver.cloud_client import recent_writes
@@ -41,6 +41,7 @@ from mockdriver.faults.engine import FaultEngine
 from mockdriver.faults.errors import InjectedFailure
 from mockdriver.faults.targets import cloud_call
 from mockdriver.journal import CloudCall
+from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import AttachmentChanged
 from mockdriver.runtime import Runtime
 
@@ -254,8 +255,8 @@ class CloudClient:
             current = self._wait_for_transition(attachment, AttachmentState.DETACHING, caller)
             if current is None or current.state is AttachmentState.DETACHING:
                 raise AttachmentChanged(
-                    f"disk {quoted(attachment.disk)} was detached from instance "
-                    f"{quoted(attachment.instance)} while this call waited for it"
+                    f"disk {single_quoted(attachment.disk)} was detached from instance "
+                    f"{single_quoted(attachment.instance)} while this call waited for it"
                 )
 
     def wait_until_detached(self, attachment: Attachment | None, caller: RpcContext) -> None:
@@ -264,8 +265,8 @@ class CloudClient:
             current = self._wait_for_transition(attachment, AttachmentState.ATTACHED, caller)
             if current is not None and current.state is AttachmentState.ATTACHED:
                 raise AttachmentChanged(
-                    f"disk {quoted(current.disk)} was kept attached to instance "
-                    f"{quoted(current.instance)} while this call waited for the detach"
+                    f"disk {single_quoted(current.disk)} was kept attached to instance "
+                    f"{single_quoted(current.instance)} while this call waited for the detach"
                 )
 
     def _wait_for_transition(

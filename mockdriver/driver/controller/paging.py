@@ -8,10 +8,8 @@ from typing import Any, TypeVar
 from mockdriver.cloud import (
     Page,
 )
-from mockdriver.cloud.errors import (
-    quoted,
-)
 from mockdriver.journal.violations import Rule
+from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import (
     InvalidField,
     InvalidToken,
@@ -48,7 +46,7 @@ def parse_request(request: Any, last_position: Callable[[], int]) -> tuple[int, 
         position = int(token)
         if 0 < position <= last_position() and str(position) == token:
             return position, limit
-    raise InvalidToken(f"starting_token: {quoted(token)} was not issued by this driver")
+    raise InvalidToken(f"starting_token: {single_quoted(token)} was not issued by this driver")
 
 
 def fill(

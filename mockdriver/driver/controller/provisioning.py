@@ -12,12 +12,7 @@ from mockdriver.cloud import (
     DiskType,
 )
 from mockdriver.cloud.api import ClientToken
-from mockdriver.cloud.errors import (
-    DiskNotFound,
-    DiskSnapshotElsewhere,
-    ZoneFull,
-    quoted,
-)
+from mockdriver.cloud.errors import DiskNotFound, DiskSnapshotElsewhere, ZoneFull
 from mockdriver.cloud.resources import format_size
 from mockdriver.driver import access, new_volumes, parameters, topology
 from mockdriver.driver.capabilities import (
@@ -33,6 +28,7 @@ from mockdriver.driver.controller.base import ControllerBase
 from mockdriver.driver.controller.disk_attempts import DiskAttempts
 from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.new_volumes import DEFAULT_SIZE_GIB, choose_size_gib
+from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import (
     IncompatibleRepeat,
     InvalidField,
@@ -69,8 +65,8 @@ class ProvisioningRpcs(ControllerBase):
         nodes = self._mounted_on(request.volume_id)
         if len(nodes) > 0 and self._region.has_disk(request.volume_id):
             raise NotUsable(
-                f"volume {quoted(request.volume_id)} is still staged or published on node "
-                f"{quoted(nodes[0])}"
+                f"volume {single_quoted(request.volume_id)} is still staged or published on node "
+                f"{single_quoted(nodes[0])}"
             )
         with suppress(DiskNotFound), self._context.deleting([request.volume_id]) as token:
             self._cloud.delete_disk(request.volume_id, caller, token=token)
@@ -167,7 +163,7 @@ class ProvisioningRpcs(ControllerBase):
         )
 
     def _require_compatible(self, disk: Disk, request: csi_pb2.CreateVolumeRequest) -> None:
-        exists = f"volume {quoted(request.name)} exists"
+        exists = f"volume {single_quoted(request.name)} exists"
         if not new_volumes.is_in_range(disk.size_gib, request.capacity_range):
             raise IncompatibleRepeat(
                 f"capacity_range: {exists} with {format_size(disk.size_gib)}, outside the range"
@@ -184,7 +180,8 @@ class ProvisioningRpcs(ControllerBase):
             )
         if self._has_requirements(request) and not self._satisfies(disk, request):
             raise IncompatibleRepeat(
-                f"accessibility_requirements: {exists} in zone {quoted(disk.zone)}, which does not "
+                f"accessibility_requirements: {exists} in zone {single_quoted(disk.zone)}, "
+                "which does not "
                 "satisfy the requirements"
             )
 
@@ -216,7 +213,8 @@ class ProvisioningRpcs(ControllerBase):
             in_use = description.attachments or self._mounted_on(disk.id)
             if in_use and ONLINE not in self._capabilities:
                 raise NotUsable(
-                    f"volume {quoted(disk.id)} is in use, and the capability {ONLINE} is off",
+                    f"volume {single_quoted(disk.id)} is in use, and the capability "
+                    f"{ONLINE} is off",
                 )
             disk = self._cloud.modify_disk(disk.id, caller, size_gib=size_gib)
         return csi_pb2.ControllerExpandVolumeResponse(
@@ -255,7 +253,8 @@ class ProvisioningRpcs(ControllerBase):
         if type_.replicas == 1 and previous is not None and previous.replicas > 1:
             raise InvalidField(
                 "mutable_parameters",
-                f"regional volume {quoted(disk.id)} cannot get the zonal type {quoted(type_.name)}",
+                f"regional volume {single_quoted(disk.id)} cannot get the zonal type "
+                f"{single_quoted(type_.name)}",
             )
         if type_ == previous or type_.replicas <= len(disk.zones):
             return ()

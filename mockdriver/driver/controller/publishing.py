@@ -15,7 +15,6 @@ from mockdriver.cloud.errors import (
     DiskNotFound,
     InstanceNotFound,
     NotAttached,
-    quoted,
 )
 from mockdriver.driver import access
 from mockdriver.driver.capabilities import (
@@ -23,6 +22,7 @@ from mockdriver.driver.capabilities import (
 )
 from mockdriver.driver.controller.base import ControllerBase
 from mockdriver.driver.in_flight import RpcContext
+from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import (
     IncompatibleRepeat,
 )
@@ -69,13 +69,13 @@ class PublishingRpcs(ControllerBase):
         # Attachments from a scenario or an older state file have no access type.
         if attachment.tags.get(access.ACCESS_TYPE, access_type) != access_type:
             raise IncompatibleRepeat(
-                f"volume {quoted(request.volume_id)} is already published on node "
-                f"{quoted(request.node_id)} with an access type other than {access_type}"
+                f"volume {single_quoted(request.volume_id)} is already published on node "
+                f"{single_quoted(request.node_id)} with an access type other than {access_type}"
             )
         if any(attachment.tags.get(key) != value for key, value in tags.items()):
             raise IncompatibleRepeat(
-                f"volume {quoted(request.volume_id)} is published on node "
-                f"{quoted(request.node_id)} with {_describe_access(attachment.tags)}, "
+                f"volume {single_quoted(request.volume_id)} is published on node "
+                f"{single_quoted(request.node_id)} with {_describe_access(attachment.tags)}, "
                 f"but the request has {_describe_access(tags)}"
             )
         self._cloud.wait_until_attached(attachment, caller)

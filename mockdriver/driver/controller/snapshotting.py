@@ -6,10 +6,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from csi_spec import csi_pb2
-from mockdriver.cloud.errors import (
-    DiskSnapshotNotFound,
-    quoted,
-)
+from mockdriver.cloud.errors import DiskSnapshotNotFound
 from mockdriver.driver import snapshots, topology
 from mockdriver.driver.capabilities import (
     SNAPSHOT_ACCESSIBILITY_CONSTRAINTS,
@@ -17,6 +14,7 @@ from mockdriver.driver.capabilities import (
 from mockdriver.driver.controller import paging, placement
 from mockdriver.driver.controller.base import ControllerBase
 from mockdriver.driver.in_flight import RpcContext
+from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import (
     IncompatibleRepeat,
     InvalidField,
@@ -41,12 +39,12 @@ class SnapshotRpcs(ControllerBase):
         snapshot = found[0]
         if snapshot.disk != volume_id:
             raise IncompatibleRepeat(
-                f"source_volume_id: snapshot {quoted(request.name)} exists for volume "
-                f"{quoted(snapshot.disk)}"
+                f"source_volume_id: snapshot {single_quoted(request.name)} exists for volume "
+                f"{single_quoted(snapshot.disk)}"
             )
         if zones and snapshot.zones and not set(zones) & set(snapshot.zones):
             raise IncompatibleRepeat(
-                f"accessibility_requirements: snapshot {quoted(request.name)} exists in "
+                f"accessibility_requirements: snapshot {single_quoted(request.name)} exists in "
                 f"{', '.join(snapshot.zones)}, which does not satisfy the requirements"
             )
         return csi_pb2.CreateSnapshotResponse(snapshot=snapshots.to_csi(self._context, snapshot))
@@ -71,7 +69,8 @@ class SnapshotRpcs(ControllerBase):
             if group := snapshot.tags.get(snapshots.GROUP_TAG):
                 raise InvalidField(
                     "snapshot_id",
-                    f"the snapshot belongs to group {quoted(group)}; use DeleteVolumeGroupSnapshot",
+                    f"the snapshot belongs to group {single_quoted(group)}; use "
+                    "DeleteVolumeGroupSnapshot",
                 )
             snapshots.delete(self._context, [request.snapshot_id], caller)
         return csi_pb2.DeleteSnapshotResponse()

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
-from mockdriver.cloud.errors import quoted
+from mockdriver.message_text import single_quoted
 from mockdriver.mounts.contents import Contents
 from mockdriver.mounts.mount_table import MountsState
 from mockdriver.mounts.ownership import LEGACY
@@ -108,12 +108,14 @@ class AgentRegistry(Contents):
             return "it was deleted after the state snapshot was saved, and a restore omits data"
         if location.source:
             return (
-                f"it is a copy of volume {quoted(location.source)}, and copying data requires a "
+                f"it is a copy of volume {single_quoted(location.source)}, and copying "
+                "data requires a "
                 "shared volumes directory"
             )
         if location.latest:
             return (
-                f"it was last used on node {quoted(location.latest)}, and moving data requires a "
+                f"it was last used on node {single_quoted(location.latest)}, and moving "
+                "data requires a "
                 "shared volumes directory"
             )
         return None
@@ -160,7 +162,8 @@ class AgentRegistry(Contents):
     def reset(self, ids: Collection[str]) -> list[str]:
         self.keep_only(ids)
         return [
-            f"node {quoted(node)} keeps the data of volume {quoted(id)} in its --volumes-dir while "
+            f"node {single_quoted(node)} keeps the data of volume {single_quoted(id)} in its "
+            "--volumes-dir while "
             f"it is mounted at {path}"
             for node, path, id in self.ledger.mounts()
             if self.ledger.deletion(node, id) is not None

@@ -10,7 +10,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 
-from mockdriver.cloud.errors import ChangeNotKept, quoted
+from mockdriver.cloud.errors import ChangeNotKept
+from mockdriver.message_text import single_quoted
 from mockdriver.mounts import mount_records
 from mockdriver.mounts.ownership import LEGACY, foreign_data_error
 from mockdriver.mounts.volume_mounts import reporting_errors
@@ -53,7 +54,9 @@ class DataGuard:
             return self.ledger.claim(self.node, id)
         is_new = self.ledger.token(self.node, id) is None
         if is_new and id not in self.ledger.deletions(self.node) and has_data():
-            raise foreign_data_error(id, f"the volumes directory of node {quoted(self.node)}")
+            raise foreign_data_error(
+                id, f"the volumes directory of node {single_quoted(self.node)}"
+            )
         return self.ledger.claim(self.node, id, LEGACY)
 
     def token(self, id: str) -> str:

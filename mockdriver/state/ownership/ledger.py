@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
-from mockdriver.cloud.errors import quoted
+from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import NodeUnavailable
 from mockdriver.runtime import Runtime
 from mockdriver.runtime.tokens import unique_token
@@ -83,7 +83,8 @@ class OwnershipLedger:
                 self.apply({(CLAIM, node, id): claim})
             if claim.deleted:
                 raise NodeUnavailable(
-                    f"the node is still removing an earlier volume with the ID {quoted(id)}, "
+                    "the node is still removing an earlier volume with the ID "
+                    f"{single_quoted(id)}, "
                     "which must be unmounted first"
                 )
             return claim.token
