@@ -11,6 +11,7 @@ import pytest
 from click.testing import CliRunner
 
 from mockdriver.cli import main, pin_volume
+from mockdriver.kube import placement
 
 LEASE = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/mockdriver-placement"
 VOLUME, POD = "/api/v1/persistentvolumes/pv", "/api/v1/namespaces/ns/pods/controller"
@@ -91,7 +92,7 @@ def cluster(tmp_path, monkeypatch):
     """A cluster in which the controller has run on node a, and the driver was then reinstalled."""
     cluster = Cluster(tmp_path)
     monkeypatch.setattr(pin_volume, "KubeApi", lambda: cluster)
-    monkeypatch.setattr(pin_volume, "SCHEDULER_SECONDS", 0)
+    monkeypatch.setattr(placement, "SCHEDULER_SECONDS", 0)
     assert cluster.start("a").started
     assert (cluster.record, cluster.pinned_to) == ({"pv": "a/uid-a"}, ["host-a"])
     cluster.install()
