@@ -72,7 +72,7 @@ def finished(
 def _environment(variables: Mapping[str, str]) -> dict[str, str]:
     environment = {**os.environ, **variables}
     for name, replacement in _OTHER_ENDPOINT_VARIABLES.items():
-        if environment.pop(name, None) and replacement in variables:
+        if environment.pop(name, None) and replacement and replacement in variables:
             environment[name] = variables[replacement]
     return environment
 

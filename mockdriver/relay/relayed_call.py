@@ -92,11 +92,11 @@ class RemoteTargets(Targets):
             id, node, had_data=result.had_data, published=published
         )
         if reason is not None:
-            self._call.entry.warnings = (
-                *self._call.entry.warnings,
+            warning = (
                 f"volume {single_quoted(id)} came up on node {single_quoted(node)} without its "
-                f"data: {reason}",
+                f"data: {reason}"
             )
+            self._call.entry.warnings = (*self._call.entry.warnings, warning)
 
 
 class RelayedContext(RpcContext):
