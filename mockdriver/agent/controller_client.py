@@ -12,7 +12,7 @@ from typing import Any
 import grpc
 
 from mockdriver.endpoint import TcpAddress
-from mockdriver.grpc_options import METADATA_LIMIT
+from mockdriver.grpc_options import CHANNEL_OPTIONS
 from mockdriver.relay import relay_pb2 as pb
 from mockdriver.relay.credentials import TokenFile, TokenFileError
 from mockdriver.relay.protocol import KEEPALIVE, NODE_KEY
@@ -24,11 +24,9 @@ _LOOKUP_FAILED = re.compile(r"errors resolving|DNS resolution failed")
 
 _OPTIONS = (
     *KEEPALIVE,
-    ("grpc.use_local_subchannel_pool", 1),
-    ("grpc.enable_http_proxy", 0),
     ("grpc.enable_retries", 0),
     ("grpc.max_receive_message_length", -1),
-    METADATA_LIMIT,
+    *CHANNEL_OPTIONS,
     ("grpc.initial_reconnect_backoff_ms", 200),
     ("grpc.max_reconnect_backoff_ms", 2_000),
     ("grpc.min_reconnect_backoff_ms", 10_000),  # Despite its name, this is the connect timeout.

@@ -21,7 +21,7 @@ from mockdriver.endpoint import (
     grpc_target,
     parse_address,
 )
-from mockdriver.grpc_options import METADATA_LIMIT
+from mockdriver.grpc_options import CHANNEL_OPTIONS
 
 TRANSITION_SECONDS = 60.0
 """The default deadline of a call that waits for a transition."""
@@ -40,24 +40,17 @@ _Result = TypeVar("_Result")
 
 
 def open_channel(path: Address) -> grpc.Channel:
-    """Return a channel that does not share its connection with other channels.
-
-    By default, channels to one address share their connections, so a new channel would inherit the
-    reconnect backoff of a server that has since restarted.
-    """
+    """Return a channel that does not share its connection with other channels."""
     return grpc.insecure_channel(
         grpc_target(path),
         options=[
-            ("grpc.use_local_subchannel_pool", 1),
             ("grpc.max_receive_message_length", -1),
-            METADATA_LIMIT,
+            *CHANNEL_OPTIONS,
             ("grpc.initial_reconnect_backoff_ms", 100),
             # gRPC also uses the minimum backoff as its connect timeout, so this value must be long
             # enough for a busy server.
             ("grpc.min_reconnect_backoff_ms", 10_000),
             ("grpc.max_reconnect_backoff_ms", 500),
-            # HTTP proxy variables in the environment are not meant for the driver's endpoint.
-            ("grpc.enable_http_proxy", 0),
         ],
     )
 

@@ -8,21 +8,12 @@ import grpc
 
 from csi_spec import csi_pb2, csi_pb2_grpc
 from mockdriver.endpoint import Address, grpc_target
-from mockdriver.grpc_options import METADATA_LIMIT
+from mockdriver.grpc_options import CHANNEL_OPTIONS
 
 
 def _connect(socket: Address) -> grpc.Channel:
-    # By default, channels to one address share their connections. A local subchannel pool keeps a
-    # new channel from inheriting the reconnect backoff of a driver that has since restarted.
-    return grpc.insecure_channel(
-        grpc_target(socket),
-        options=[
-            ("grpc.use_local_subchannel_pool", 1),
-            ("grpc.max_receive_message_length", -1),
-            METADATA_LIMIT,
-            ("grpc.enable_http_proxy", 0),
-        ],
-    )
+    options = [*CHANNEL_OPTIONS, ("grpc.max_receive_message_length", -1)]
+    return grpc.insecure_channel(grpc_target(socket), options)
 
 
 class CsiClient:

@@ -12,20 +12,17 @@ from google.rpc import status_pb2
 from csi_spec import csi_pb2
 from mockdriver.conformance.redaction import Redactor
 from mockdriver.endpoint import Address, grpc_target
-from mockdriver.grpc_options import METADATA_LIMIT
+from mockdriver.grpc_options import CHANNEL_OPTIONS
 from mockdriver.runtime import Runtime
 
 _OPTIONS = (
     # Some servers reject a socket path as the authority.
     ("grpc.default_authority", "localhost"),
-    # Never use a proxy, because requests can contain secrets.
-    ("grpc.enable_http_proxy", 0),
-    ("grpc.use_local_subchannel_pool", 1),
     # Reconnect quickly, so that the cleanup can continue after a driver restart.
     ("grpc.initial_reconnect_backoff_ms", 100),
     ("grpc.max_reconnect_backoff_ms", 500),
     ("grpc.max_receive_message_length", 64 << 20),
-    METADATA_LIMIT,
+    *CHANNEL_OPTIONS,
 )
 _SERVICES = {
     method.name: service.full_name
