@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from random import Random
 from types import TracebackType
 
+from mockdriver.runtime import Runtime
 from mockdriver.runtime.contract import Event, Lock, Thread
 from mockdriver.runtime.virtual import EPOCH_SECONDS
 
@@ -75,7 +76,7 @@ class _SeededLock:
         self._runtime._switch()
 
 
-class SeededRuntime:
+class SeededRuntime(Runtime):
     """A cooperative scheduler. Every lock, event, wait and thread start is a scheduling point.
 
     The same seed and program give the same schedule, so races are reproducible. The clock is

@@ -58,7 +58,6 @@ def wait(endpoint: str, timeout: str) -> None:
 def _wait(address: Address, timeout_seconds: float) -> str | None:
     """Return None once the server is ready, or the reason why it did not become ready."""
     runtime = WallRuntime()
-    never = runtime.event()
     problem = None
     with open_channel(address) as channel:
         check = HealthStub(channel).Check
@@ -74,7 +73,7 @@ def _wait(address: Address, timeout_seconds: float) -> str | None:
                     return "the server has no gRPC health service"
                 if error.code() is not grpc.StatusCode.DEADLINE_EXCEEDED:
                     problem = f"{error.code().name}: {error.details()}"
-            runtime.wait(never, min(runtime.now() + _POLL_INTERVAL_SECONDS, timeout_seconds))
+            runtime.sleep(min(_POLL_INTERVAL_SECONDS, timeout_seconds - runtime.now()))
     if problem is None:
         problem = (
             "the server does not respond"

@@ -134,7 +134,7 @@ class Plugin:
         while self.runtime.now() < end:
             if self.interrupted():
                 raise Interrupted
-            self.runtime.wait(self.runtime.event(), self.runtime.now() + _POLL_SECONDS)
+            self.runtime.sleep(_POLL_SECONDS)
 
     def _result(self, future: Any, meanwhile: Callable[[], None] | None) -> Any:
         polls = 0

@@ -58,7 +58,7 @@ class Chaos:
         faults = list(self._faults(rpcs, probability, max_delay_seconds))
         for fault in faults:
             fault.lifetime = format_duration(seconds + EXPIRY_MARGIN_SECONDS)
-        random, never = self._runtime.random("attachments"), self._runtime.event()
+        random = self._runtime.random("attachments")
         with installed(self._control, faults), ExitStack() as cleanup:
             cleanup.callback(self._report_faults)
             cleanup.callback(self._remove_disks)
@@ -68,10 +68,10 @@ class Chaos:
             while (
                 attach_interval_seconds and self._runtime.now() + attach_interval_seconds < ends_at
             ):
-                self._runtime.wait(never, self._runtime.now() + attach_interval_seconds)
+                self._runtime.sleep(attach_interval_seconds)
                 number += 1
                 self._change_attachments(random, f"{self._prefix}-{number}")
-            self._runtime.wait(never, ends_at)
+            self._runtime.sleep(ends_at - self._runtime.now())
 
     def _faults(
         self, patterns: Sequence[str], probability: float, max_delay_seconds: float

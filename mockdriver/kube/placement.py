@@ -158,8 +158,7 @@ class _Placement:
         problem = f"the state file is on node {quoted(name)}"
         if node is not None and self.volume.spec.get("nodeAffinity") in (None, _affinity(node)):
             _pin(self.api, self.volume, node, self.show)
-            clock = WallRuntime()
-            clock.wait(clock.event(), clock.now() + SCHEDULER_SECONDS)
+            WallRuntime().sleep(SCHEDULER_SECONDS)
             self.api.request("DELETE", self._pod_path)
             raise CannotStart(f"{problem}; a new pod will start there")
         if self.volume.is_pinned and self.has_state:

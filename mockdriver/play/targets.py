@@ -200,10 +200,9 @@ class RemoteTarget(_Target):
         return count
 
     def _poll(self, condition: Callable[[], bool]) -> None:
-        never = self.runtime.event()
         deadline = self.runtime.now() + _POLL_TIMEOUT_SECONDS
         while not condition() and self.runtime.now() < deadline:
-            self.runtime.wait(never, self.runtime.now() + _POLL_INTERVAL_SECONDS)
+            self.runtime.sleep(_POLL_INTERVAL_SECONDS)
 
 
 StoryTarget = PrivateTarget | RemoteTarget

@@ -62,6 +62,10 @@ class Runtime(Protocol):
         Without `until`, there is no deadline.
         """
 
+    def sleep(self, seconds: float) -> None:
+        """Block until `now` has advanced by `seconds`."""
+        self.wait(self.event(), self.now() + seconds)
+
     def start(self, target: Callable[[], None], name: str) -> Thread:
         """Start a daemon thread that runs `target`."""
 

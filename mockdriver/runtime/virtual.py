@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from random import Random
 
-from mockdriver.runtime.contract import Event, Lock, Thread
+from mockdriver.runtime.contract import Event, Lock, Runtime, Thread
 
 EPOCH_SECONDS = 1_767_225_600.0
 """Virtual time begins at 2026-01-01T00:00:00Z, so that two runs print the same times."""
@@ -37,7 +37,7 @@ class _VirtualEvent:
         return self.flag
 
 
-class VirtualRuntime:
+class VirtualRuntime(Runtime):
     """A clock that is paused while any work runs, and otherwise skips to the next deadline.
 
     Each `working` block increments a counter of active work, and each wait decrements it while it

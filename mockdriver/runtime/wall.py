@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from random import Random
 
-from mockdriver.runtime.contract import Event, Lock, Thread
+from mockdriver.runtime.contract import Event, Lock, Runtime, Thread
 
 
 class _CurrentThread(threading.local):
@@ -41,7 +41,7 @@ class _WallEvent:
         return self.flag
 
 
-class WallRuntime:
+class WallRuntime(Runtime):
     """Real time that can also be stopped and advanced."""
 
     def __init__(self, seed: int = 0) -> None:

@@ -167,7 +167,7 @@ class ThreadPool(ThreadPoolExecutor):
                 self._has_queued.clear()
                 self._calls.check()
                 self._start_calls()
-            self._clock.wait(self._clock.event(), self._clock.now() + CHECK_SECONDS)
+            self._clock.sleep(CHECK_SECONDS)
 
     def _work(self, key: object) -> None:
         if not self.running.is_set():

@@ -57,8 +57,8 @@ class AgentPresence:
     def wait(self, nodes: Collection[str], is_done: Callable[[], bool]) -> None:
         """Wait until `is_done` returns True, or until these nodes' next Join calls are overdue."""
         deadline = max(map(self._last_seconds, nodes), default=0) + _OVERDUE_SECONDS
-        while nodes and not is_done() and (now := self._clock.now()) < deadline:
-            self._clock.wait(self._clock.event(), now + _POLL_SECONDS)
+        while nodes and not is_done() and self._clock.now() < deadline:
+            self._clock.sleep(_POLL_SECONDS)
 
     def _last_seconds(self, node: str) -> float:
         """Return the time of the node's last Join, or this process's start time if it has none."""
