@@ -38,6 +38,11 @@ def single_quoted(text: str) -> str:
     return quoted(text, mark="'")
 
 
+def truncated(text: str, limit: int, ending: str = "…") -> str:
+    """Cut `text` after `limit` characters. In `ending`, `{}` stands for the full length."""
+    return text if len(text) <= limit else text[:limit] + ending.format(len(text))
+
+
 def nearest(name: str, known: Iterable[str]) -> str | None:
     """Return the most similar known name, if any, ignoring case and `-` versus `_`."""
     if len(name) > COMPARED_CHARACTERS:

@@ -10,7 +10,7 @@ from typing import Annotated, Any
 from mockdriver.cloud import CallContext
 from mockdriver.control.errors import CallNotFound
 from mockdriver.control.messages import DEFAULT_TIMEOUT, message, to_dict
-from mockdriver.control.truncation import MAX_RESPONSE_BYTES
+from mockdriver.control.truncation import MAX_RESPONSE_BYTES, while_fitting
 from mockdriver.control.v1 import journal_pb2 as pb
 from mockdriver.journal import Journal
 from mockdriver.journal.entry import Entry
@@ -125,16 +125,7 @@ def newest_calls(calls: Sequence[Entry], limit: int, runtime: Runtime) -> list[p
 
 
 def _within_size_limit(calls: Iterable[Entry], runtime: Runtime) -> list[pb.Call]:
-    """Convert calls until the response size limit is reached. The first is always included."""
-    messages: list[pb.Call] = []
-    remaining_bytes = MAX_RESPONSE_BYTES
-    for call in calls:
-        converted = call_to_message(call, runtime)
-        remaining_bytes -= converted.ByteSize()
-        if remaining_bytes < 0 and messages:
-            break
-        messages.append(converted)
-    return messages
+    return while_fitting((call_to_message(call, runtime) for call in calls), MAX_RESPONSE_BYTES)
 
 
 def call_to_message(call: Entry, runtime: Runtime) -> pb.Call:

@@ -11,16 +11,13 @@ from pydantic import Field
 
 from mockdriver.cloud import Disk
 from mockdriver.control.messages import to_dict
-from mockdriver.control.truncation import MAX_RESPONSE_BYTES, truncate_to_fit
+from mockdriver.control.truncation import FRAME_BYTES, MAX_RESPONSE_BYTES, truncate_to_fit
 from mockdriver.faults.pattern import Pattern
 from mockdriver.message_text import quoted
 from mockdriver.validation.errors import InvalidInput
 from mockdriver.validation.models import validate
 
 MAX_PAGE_SIZE = 5_000
-
-_FRAME_BYTES = 8
-"""An upper bound on the bytes that protobuf adds to each list item for its tag and length."""
 
 _PageSize = Annotated[int, Field(ge=0, le=MAX_PAGE_SIZE)]
 _Message = TypeVar("_Message", bound=Message)
@@ -52,7 +49,7 @@ def build_page(
         item = message_at(position)
         if item is None:
             continue
-        size_bytes += truncate_to_fit(item).ByteSize() + _FRAME_BYTES
+        size_bytes += truncate_to_fit(item).ByteSize() + FRAME_BYTES
         if items and size_bytes > MAX_RESPONSE_BYTES:
             response.next_page_token = str(last)
             return response  # type: ignore[no-any-return]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any, TypeVar
 
 from google.protobuf.message import Message
@@ -11,6 +12,9 @@ from mockdriver.descriptors import is_repeated
 
 MAX_RESPONSE_BYTES = 3 * 1024 * 1024
 """Stays below the 4 MiB that gRPC clients accept by default."""
+
+FRAME_BYTES = 8
+"""An upper bound on the tag and length that precede each item of a repeated field."""
 
 _Message = TypeVar("_Message", bound=Message)
 
@@ -23,6 +27,18 @@ def truncate_to_fit(message: _Message) -> _Message:
     while message.ByteSize() > MAX_RESPONSE_BYTES:
         _halve(message)
     return message
+
+
+def while_fitting(messages: Iterable[_Message], max_bytes: int) -> list[_Message]:
+    """Take messages until their size reaches `max_bytes`. The first is always included."""
+    taken: list[_Message] = []
+    size_bytes = 0
+    for message in messages:
+        size_bytes += message.ByteSize() + FRAME_BYTES
+        if taken and size_bytes > max_bytes:
+            break
+        taken.append(message)
+    return taken
 
 
 def _halve(message: Any) -> None:

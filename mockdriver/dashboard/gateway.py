@@ -15,7 +15,7 @@ from google.protobuf.message import Message
 from mockdriver.cloud import CallContext
 from mockdriver.control.services import DESCRIPTORS, ControlServices
 from mockdriver.control.status import status_of
-from mockdriver.message_text import single_quoted
+from mockdriver.message_text import single_quoted, truncated
 
 Code = grpc.StatusCode
 
@@ -82,7 +82,7 @@ class Gateway:
         try:
             json_format.ParseDict(body, request)
         except json_format.ParseError as error:
-            raise invalid_input(_truncate(str(error))) from None
+            raise invalid_input(truncated(str(error), 300)) from None
         except RecursionError:
             raise invalid_input("the body is nested too deeply") from None
         return Call(method, request)
@@ -122,7 +122,3 @@ def to_dict(message: Message) -> dict[str, Any]:
 def invalid_input(problem: str) -> GatewayError:
     """Return the error for a malformed request, in the control API's format."""
     return GatewayError(Code.INVALID_ARGUMENT, "InvalidInput", f"InvalidInput: {problem}")
-
-
-def _truncate(text: str) -> str:
-    return text if len(text) <= 300 else f"{text[:300]}…"

@@ -14,6 +14,7 @@ import grpc
 from mockdriver import request_errors as driver
 from mockdriver.cloud import errors as cloud
 from mockdriver.faults.errors import InjectedFailure
+from mockdriver.message_text import truncated
 from mockdriver.scenario.provider_model import provider
 
 Code = grpc.StatusCode
@@ -121,6 +122,4 @@ def status_of(error: Exception, rpc: str, codes: Codes = CODES) -> tuple[grpc.St
 
 
 def truncate(text: str) -> str:
-    if len(text) <= MAX_MESSAGE_CHARACTERS:
-        return text
-    return f"{text[:MAX_MESSAGE_CHARACTERS]}… ({len(text)} characters)"
+    return truncated(text, MAX_MESSAGE_CHARACTERS, "… ({} characters)")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from mockdriver.client import Call, ControlClient, ControlError
 from mockdriver.client.timeline import relevant_timelines
+from mockdriver.message_text import truncated
 from mockdriver.testing.driver import Driver
 
 MAX_CALLS = 50
@@ -56,7 +57,7 @@ def _calls(driver: Driver) -> str:
 
 
 def _truncate(line: str) -> str:
-    return line if len(line) <= MAX_LINE else f"{line[:MAX_LINE]}…({len(line)} characters)"
+    return truncated(line, MAX_LINE, "…({} characters)")
 
 
 def _tail(log: str) -> str:

@@ -17,6 +17,7 @@ from mockdriver.cloud.store import Store
 from mockdriver.control.errors import AttachmentGone
 from mockdriver.control.messages import to_dict
 from mockdriver.control.status import CODES
+from mockdriver.message_text import truncated
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import plural
 from mockdriver.validation.id_fields import NODE, VOLUME, kind_of
@@ -213,8 +214,7 @@ def _usage(store: Store, node: str) -> str:
 
 def _summary(fields: Mapping[str, Any]) -> str:
     """Format request fields as `ctl` accepts them."""
-    text = " ".join(_assignments(fields))
-    return text if len(text) <= MAX_SUMMARY_CHARACTERS else f"{text[:MAX_SUMMARY_CHARACTERS]}…"
+    return truncated(" ".join(_assignments(fields)), MAX_SUMMARY_CHARACTERS)
 
 
 def _assignments(fields: Mapping[str, Any], prefix: str = "") -> Iterator[str]:

@@ -5,9 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
-from typing import Annotated, TypeVar
+from typing import Annotated
 
-from google.protobuf.message import Message
 from pydantic import Field
 
 from mockdriver.cloud import CallContext
@@ -21,7 +20,7 @@ from mockdriver.control.diagnostics.timeline import Event, Selection
 from mockdriver.control.journal_service import DEFAULT_LIMIT, Mark, call_to_message, newest_calls
 from mockdriver.control.name_warnings import known_ids
 from mockdriver.control.paging import MAX_PAGE_SIZE
-from mockdriver.control.truncation import MAX_RESPONSE_BYTES
+from mockdriver.control.truncation import MAX_RESPONSE_BYTES, while_fitting
 from mockdriver.control.v1 import cloud_pb2, journal_pb2
 from mockdriver.control.v1 import diagnostics_pb2 as pb
 from mockdriver.message_text import quoted
@@ -34,11 +33,10 @@ from mockdriver.validation.models import validate
 
 DEFAULT_PAGE_SIZE = 100
 
-_FRAME_BYTES = 8
-"""An upper bound on the bytes that protobuf adds to each list item for its tag and length."""
+_MAX_LIST_BYTES = MAX_RESPONSE_BYTES - 64 * 1024
+"""The size limit of a response's list, which leaves space for its other fields."""
 
 _PageSize = Annotated[int, Field(ge=0, le=MAX_PAGE_SIZE)]
-_Message = TypeVar("_Message", bound=Message)
 
 _ONLY: Mapping[str, Callable[[IndexedCall], object]] = {
     "errors": lambda call: call.failed,
@@ -73,7 +71,7 @@ class DiagnosticsService:
         ]
         return pb.Timeline(
             title=selection.title,
-            events=_while_fitting(map(self._event, reversed(shown[-limit:])))[::-1],
+            events=while_fitting(map(self._event, reversed(shown[-limit:])), _MAX_LIST_BYTES)[::-1],
             total=len(shown),
             hidden=len(events) - len(shown),
             incomplete="; ".join(filter(None, (self._journal.gap(mark), changes_gap))),
@@ -111,7 +109,7 @@ class DiagnosticsService:
             problem = f"{quoted(token)} is not a page token of this search"
             raise InvalidInput(("page_token",), problem)
         start = int(token or 0)
-        page = _while_fitting(self._instances(ids[start : start + size], caller))
+        page = while_fitting(self._instances(ids[start : start + size], caller), _MAX_LIST_BYTES)
         end = ids.index(page[-1].id, start) + 1 if page else start + size
         return pb.SearchInstancesResponse(
             instances=page,
@@ -214,16 +212,3 @@ def _call_summary(indexed: IndexedCall, call: journal_pb2.Call) -> str:
         limit = call.response.fields["max_volumes_per_node"]
         words.append(f"max_volumes_per_node={limit.string_value or int(limit.number_value)}")
     return " ".join(filter(None, words)) + (f": {call.message}" if call.message else "")
-
-
-def _while_fitting(messages: Iterable[_Message]) -> list[_Message]:
-    """Take messages until the response size limit is reached. The first is always included."""
-    taken: list[_Message] = []
-    size_bytes = 0
-    for message in messages:
-        size_bytes += message.ByteSize() + _FRAME_BYTES
-        # Leave space for the response's other fields.
-        if taken and size_bytes > MAX_RESPONSE_BYTES - 64 * 1024:
-            break
-        taken.append(message)
-    return taken
