@@ -35,6 +35,8 @@ class CloudError(Exception):
     """Base class of cloud errors. `text` is a message template that uses the error's fields."""
 
     text = ""
+    is_injected = False
+    """Whether a fault raised this error instead of the cloud."""
     _fields: tuple[str, ...] = ()
 
     def __init_subclass__(cls) -> None:
@@ -51,11 +53,9 @@ class CloudError(Exception):
         return cls.__new__(cls, message)
 
     def __str__(self) -> str:
-        return (
-            _MessageFormatter().vformat(self.text, (), vars(self))
-            if vars(self)
-            else super().__str__()
-        )
+        if vars(self).keys().isdisjoint(self._fields):
+            return super().__str__()
+        return _MessageFormatter().vformat(self.text, (), vars(self))
 
 
 class InstanceNotFound(CloudError):

@@ -43,17 +43,15 @@ def _exit(acting: FaultState, reply: Any, caller: RpcContext) -> Any:
 
 def _error(acting: FaultState, reply: Any, caller: RpcContext) -> Any:
     error_type: type[CloudError] = getattr(errors, acting.fault.error or "")
-    # Create the error without calling __init__, which takes fields such as resource IDs that only
-    # the cloud knows. The code that catches these errors works without the fields, and
-    # `is_injected` recognizes an injected error by their absence.
-    raise error_type.__new__(
-        error_type, f"{error_type.__name__} injected by fault {acting.fault.name}"
-    )
+    # The error has no fields, such as resource IDs, because only the cloud knows them.
+    error = error_type.with_message(f"{error_type.__name__} injected by fault {acting.fault.name}")
+    error.is_injected = True
+    raise error
 
 
 def is_injected(error: Exception) -> bool:
     """Return whether a fault injected this error, as opposed to only delaying a real one."""
-    return isinstance(error, InjectedFailure) or (isinstance(error, CloudError) and not vars(error))
+    return isinstance(error, InjectedFailure) or getattr(error, "is_injected", False)
 
 
 RESPONSE_ACTIONS: dict[str, Callable[[FaultState, Any, RpcContext], Any]] = {
