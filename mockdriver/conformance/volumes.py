@@ -20,7 +20,7 @@ from mockdriver.conformance.plugin import (
 )
 from mockdriver.conformance.report import Leftover, Report
 from mockdriver.conformance.settings import Settings
-from mockdriver.runtime.secret_generation import new_secret
+from mockdriver.runtime.tokens import new_secret
 
 _MAX_CLEANUP_TIMEOUTS = 4
 """After this many timeouts in a row, the cleanup gives up on the driver."""

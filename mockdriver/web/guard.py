@@ -18,7 +18,7 @@ from starlette.responses import JSONResponse, RedirectResponse, Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from mockdriver.endpoint import is_loopback
-from mockdriver.runtime.secret_generation import new_secret
+from mockdriver.runtime.tokens import new_secret
 from mockdriver.web.addresses import BoundSocket
 
 LOGIN_PATH = "/login"
