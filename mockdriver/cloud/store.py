@@ -89,12 +89,8 @@ class Store:
         self._past_attachments = History[Attachment](self._now_and_lag_seconds)
         self.new_instances = ExpiringLog[None]()
         """The new instances that `new_instance_lag` still hides from the API."""
-        self.recent_writes = ExpiringLog[tuple[str, Attachment | None]]()
-        """The driver's recent publishes and unpublishes, which the read lag may still hide.
-
-        They are stored here so that they survive a driver restart. Only
-        driver/cloud_client/recent_writes.py reads them.
-        """
+        self.recent_writes: Any = None
+        """The driver's `RecentWrites`. It is stored here so that it survives a driver restart."""
 
         self._instance_totals = Sums[Instance](_instance_sums)
         self._topology_keys = _TopologyKeys()
@@ -337,11 +333,15 @@ class Store:
 
     def catch_up(self, instance: str | None = None) -> None:
         """Stop the read lag from hiding past changes, for one instance or for the whole cloud."""
-        for log in (self._past_interfaces, self._past_attachments, self.recent_writes):
-            if instance is None:
-                log.clear()
-            else:
-                log.expire(instance)
+        if instance is None:
+            self._past_interfaces.clear()
+            self._past_attachments.clear()
+            self.recent_writes = None
+            return
+        self._past_interfaces.expire(instance)
+        self._past_attachments.expire(instance)
+        if self.recent_writes is not None:
+            self.recent_writes.forget(instance)
 
     def _now_and_lag_seconds(self) -> tuple[float, float]:
         return self.now_seconds, self.region.read_lag_seconds

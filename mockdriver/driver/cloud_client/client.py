@@ -27,6 +27,7 @@ from mockdriver.cloud.api import ClientToken
 from mockdriver.cloud.attaching import Precondition
 from mockdriver.cloud.errors import ChangeNotKept, DiskNotFound, Throttled
 from mockdriver.cloud.resources import NO_TAGS, Gib
+from mockdriver.cloud.store import Store
 from mockdriver.driver import fault_layer
 from mockdriver.driver.cloud_client import recent_writes
 from mockdriver.driver.cloud_client.backoff import (
@@ -307,7 +308,9 @@ class CloudClient:
 
     def record_write(self, node_id: str, volume_id: str, attachment: Attachment | None) -> None:
         """Remember a completed publish, or an unpublish if `attachment` is None."""
-        recent_writes.record(self._cloud, node_id, volume_id, attachment)
+        if self._cloud.settings.read_lag_seconds:
+            with self._cloud.core as store:
+                _writes_in(store).record(node_id, volume_id, attachment, store.now_seconds)
 
     def recent_writes_on(self, node_id: str) -> recent_writes.Writes:
         """Return the node's publishes and unpublishes that `describe_instance` may not show yet.
@@ -315,7 +318,10 @@ class CloudClient:
         Call this method before `describe_instance`. Writes are remembered only as long as reads can
         lag, so one could be forgotten during a slow lookup that returns stale data.
         """
-        return recent_writes.of_node(self._cloud, node_id)
+        if not self._cloud.settings.read_lag_seconds:
+            return {}
+        with self._cloud.core as store:
+            return _writes_in(store).of_node(node_id, store.now_seconds)
 
     # Retries, faults and batching
 
@@ -415,3 +421,11 @@ class CloudClient:
     def _max_ids(self, api: str) -> int:
         max_ids = self._api.quota(api).max_ids
         return DEFAULT_BATCH_SIZE if max_ids is None else max(1, max_ids)
+
+
+def _writes_in(store: Store) -> recent_writes.RecentWrites:
+    """Return the log of recent writes. A real driver would configure its TTL and own it."""
+    if store.recent_writes is None:
+        store.recent_writes = recent_writes.RecentWrites(store.region.read_lag_seconds)
+    writes: recent_writes.RecentWrites = store.recent_writes
+    return writes
