@@ -5,10 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from csi_spec import csi_pb2
-from mockdriver.cloud import (
-    Attachment,
-    Disk,
-)
+from mockdriver.cloud import Attachment, Disk
 from mockdriver.cloud.errors import (
     AttachedElsewhere,
     BootDiskInUse,
@@ -17,15 +14,11 @@ from mockdriver.cloud.errors import (
     NotAttached,
 )
 from mockdriver.driver import access
-from mockdriver.driver.capabilities import (
-    PUBLISH_READONLY,
-)
+from mockdriver.driver.capabilities import PUBLISH_READONLY
 from mockdriver.driver.controller.base import ControllerBase
 from mockdriver.driver.in_flight import RpcContext
 from mockdriver.message_text import single_quoted
-from mockdriver.request_errors import (
-    IncompatibleRepeat,
-)
+from mockdriver.request_errors import IncompatibleRepeat
 
 
 class PublishingRpcs(ControllerBase):
@@ -35,7 +28,13 @@ class PublishingRpcs(ControllerBase):
         """Attach a disk and wait until it is attached.
 
         `cloud.attaching.attach` defines the order of the checks. A repeated call succeeds, even on
-        a full node, unless its access mode, access type or readonly flag differs (ALREADY_EXISTS).
+        a full node. The main errors are:
+
+        * RESOURCE_EXHAUSTED: the node has no free slot. A CO should then refresh the node's limit.
+        * NOT_FOUND: the volume or the node does not exist.
+        * FAILED_PRECONDITION: the volume is attached elsewhere or is in another zone.
+        * ALREADY_EXISTS: it is attached here with another access mode, type or readonly flag.
+        * ABORTED: another operation on the volume is in progress.
         """
         self._check_modes_supported([request.volume_capability], "volume_capability")
         # Without PUBLISH_READONLY, the driver ignores the readonly field.
@@ -89,7 +88,7 @@ class PublishingRpcs(ControllerBase):
 
         The call succeeds if the disk or the node does not exist, or if the disk is not attached
         (CSI spec, ControllerUnpublishVolume). It also succeeds for a boot disk, which stays
-        attached.
+        attached. It returns ABORTED if another operation on the volume is in progress.
         """
         node_ids = self._nodes_to_detach(request, caller)
         if len(node_ids) > 1:
