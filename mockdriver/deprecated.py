@@ -125,10 +125,12 @@ The former module must call `forward_names` for its entries to take effect.
 """
 
 REMOVED: Mapping[str, str] = {
+    "cli.explore_options.duration": "mockdriver.cli.options.Duration",
     "client.Connection": "ControlClient(endpoint) and its channel attribute",
     "control.record_json": "pydantic.TypeAdapter",
     "driver.mounts.bound_files": "serve --node-mounts bind",
     "driver.mounts.files": "mockdriver.mounts.targets and .contents",
+    "driver.mounts.ownership.release": "mockdriver.mounts.ownership.delete",
     "driver.notes": "mockdriver.checks",
     "scenario.sample": "mockdriver.scenario.loader",
     "server.answers": "mockdriver.server.router",

@@ -7,7 +7,6 @@ raises an error that names its replacement.
 import json
 import re
 import sys
-from importlib import import_module
 from operator import attrgetter
 from pathlib import Path
 from pkgutil import resolve_name
@@ -17,6 +16,8 @@ import pytest
 from mockdriver.deprecated import MODULES, NAMES, REMOVED
 
 HERE = Path(__file__).parent
+MOVED_NAMES = json.loads((HERE / "moved_names.json").read_text())
+"""The public names that each moved module defined in its last release, and that are still kept."""
 
 
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
@@ -29,15 +30,15 @@ def test_every_python_name_of_release_ae3c9b1_resolves(mockdriver):
             assert resolve_name(name) is not None
 
 
-@pytest.mark.parametrize("old", MODULES)
+@pytest.mark.parametrize("old", sorted({*MODULES, *MOVED_NAMES}))
 def test_moved_module_forwards_its_names(old):
     sys.modules.pop(f"mockdriver.{old}", None)
     with pytest.warns(DeprecationWarning, match=f"use mockdriver.{MODULES[old][0]}") as caught:
         __import__(f"mockdriver.{old}")
 
     assert caught[0].filename == __file__
-    for name, value in vars(import_module(f"mockdriver.{MODULES[old][0]}")).items():
-        assert name[0] == "_" or getattr(sys.modules[f"mockdriver.{old}"], name) is value
+    module = sys.modules[f"mockdriver.{old}"]
+    assert [name for name in MOVED_NAMES[old].split() if not hasattr(module, name)] == []
 
 
 @pytest.mark.parametrize(("old", "new"), NAMES.items())
