@@ -31,6 +31,7 @@ def test_every_python_name_of_release_ae3c9b1_resolves(mockdriver):
 
 
 @pytest.mark.parametrize("old", sorted({*MODULES, *MOVED_NAMES}))
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
 def test_moved_module_forwards_its_names(old):
     sys.modules.pop(f"mockdriver.{old}", None)
     with pytest.warns(DeprecationWarning, match=f"use mockdriver.{MODULES[old][0]}") as caught:
