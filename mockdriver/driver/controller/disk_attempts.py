@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from csi_spec import csi_pb2
 from mockdriver.cloud import Disk, DiskSnapshot
@@ -12,6 +13,13 @@ from mockdriver.driver.controller import placement
 from mockdriver.driver.disk_types import Choices
 from mockdriver.driver.new_volumes import lowercase_keys
 from mockdriver.request_errors import NoAccessibleZone
+
+
+class _Candidates(NamedTuple):
+    """The zones that are left for one disk type, best first, and how many of them a disk spans."""
+
+    zones: list[str]
+    replicas: int
 
 
 class DiskAttempts:
@@ -37,10 +45,8 @@ class DiskAttempts:
         if source_zone is not None:
             zones = list(dict.fromkeys([source_zone, *zones]))
         self._ranks = {zone: rank for rank, zone in enumerate(zones)}
-        self._remaining: dict[str | None, tuple[list[str], int]] = {
-            name: placement.with_replicas(context, zones, replicas)
-            if replicas > 1
-            else ([source_zone] if source_zone else list(zones), 1)
+        self._remaining = {
+            name: _candidates(context, zones, replicas, source_zone)
             for name, replicas in types.items()
         }
 
@@ -59,8 +65,16 @@ class DiskAttempts:
         return bool(self._remaining)
 
     def _rank(self, name: str | None) -> int:
-        zones, _ = self._remaining[name]
-        return self._ranks.get(zones[0], len(self._ranks))
+        return self._ranks.get(self._remaining[name].zones[0], len(self._ranks))
+
+
+def _candidates(
+    context: DriverContext, zones: Sequence[str], replicas: int, source_zone: str | None
+) -> _Candidates:
+    """Return the candidates for a disk type. A zonal clone can only be in `source_zone`."""
+    if replicas > 1:
+        return _Candidates(*placement.with_replicas(context, zones, replicas))
+    return _Candidates([source_zone] if source_zone else list(zones), 1)
 
 
 def _zones_for(
@@ -73,18 +87,37 @@ def _zones_for(
     """
     key = context.region.provider.parameters.zones
     listed = lowercase_keys(request.parameters).get(key, "").split(",") if key else []
-    requirement, zones = request.accessibility_requirements, context.region.zones()
-    if context.has_topology and not topology.is_empty(requirement):
-        zones = default = placement.zones_to_try(context, requirement)
-    elif context.has_topology and isinstance(source, DiskSnapshot) and source.zones:
-        zones = default = list(source.zones)
-    else:
-        if (first := context.region.zone_of_first_instance()) is not None:
-            zones = list(dict.fromkeys([first, *zones]))
-        if not zones:
-            raise NoAccessibleZone("the cloud has no zone to create a volume in")
-        default = zones[:1] if context.has_topology else zones
+    if restricted := _restricted_zones(context, request.accessibility_requirements, source):
+        return [zone for zone in restricted if zone in listed] or restricted
+    zones = _all_zones(context)
+    default = zones[:1] if context.has_topology else zones
     return [zone for zone in zones if zone in listed] or default
+
+
+def _restricted_zones(
+    context: DriverContext,
+    requirement: csi_pb2.TopologyRequirement,
+    source: Disk | DiskSnapshot | None,
+) -> Sequence[str]:
+    """Return the zones that the requirement, or else a source snapshot, limits a volume to.
+
+    The result is empty if there is no such limit.
+    """
+    if not context.has_topology:
+        return ()
+    if not topology.is_empty(requirement):
+        return placement.zones_to_try(context, requirement)
+    return source.zones if isinstance(source, DiskSnapshot) else ()
+
+
+def _all_zones(context: DriverContext) -> list[str]:
+    """Return the cloud's zones, starting with the first instance's. Raises NoAccessibleZone."""
+    zones = context.region.zones()
+    if (first := context.region.zone_of_first_instance()) is not None:
+        zones = list(dict.fromkeys([first, *zones]))
+    if not zones:
+        raise NoAccessibleZone("the cloud has no zone to create a volume in")
+    return zones
 
 
 def _zone_of_clone(
