@@ -40,6 +40,7 @@ from mockdriver.cloud.resources import (
     DiskSnapshot,
     Gib,
     InstanceType,
+    Zone,
     to_gib,
 )
 from mockdriver.cloud.store import Store
@@ -271,8 +272,11 @@ class CloudApi:
         type: str | None = None,
         replica_zones: Sequence[str] = (),
         any_zone: bool = False,
+        new_zones: Sequence[str] = (),
     ) -> Disk:
         """Create a disk, either empty or as a copy of `source`. `id` defaults to a new id.
+
+        `new_zones` are added to the region together with the disk.
 
         Raises ZoneNotFound, ZoneFull or DiskSizeNotAllowed. An unusable source raises DiskNotFound,
         DiskSnapshotNotFound or DiskSnapshotNotReady. A source that is not available in the new
@@ -286,6 +290,8 @@ class CloudApi:
                 ).size_gib
             if not smallest_gib <= size_gib <= MAX_DISK_GIB:
                 raise DiskSizeNotAllowed(size_gib, smallest_gib, MAX_DISK_GIB)
+            for name in new_zones:
+                store.zones.put(Zone(name))
             for name in zones:
                 store.zones[name]
             disk = Disk(

@@ -34,6 +34,23 @@ class RegionInfo:
     def zones(self) -> list[str]:
         return self._cloud.zones()
 
+    def new_zones(self, names: Iterable[str]) -> list[str]:
+        """Return the `names` that the cloud does not have, but would add for a new disk.
+
+        A default zone that is missing was removed on purpose, and so was a missing zone that still
+        has resources. Neither is added again.
+        """
+        with self._cloud.core as store:
+            if store.region.zones_are_fixed:
+                return []
+            return [
+                name
+                for name in dict.fromkeys(names)
+                if name not in store.zones
+                and self.provider.is_further_zone(name, store.region.region)
+                and not store.zone_users(name)
+            ]
+
     def zones_in_use_first(self) -> list[str]:
         """Return all zones, starting with those that have an instance or a disk."""
         with self._cloud.core as store:

@@ -55,6 +55,8 @@ class Provider(Model):
     """The default of `driver.topology_keys`."""
     zones: tuple[str, ...] = ()
     """The default zones. `{region}` expands to the region's name."""
+    zone_suffixes: str | None = None
+    """A regular expression for what follows the region's name in a well-formed zone."""
     id_formats: IdFormats = GENERIC_IDS
     max_volume_id_bytes: IdSizeLimit = MAX_CSI_BYTES
     """The default of `driver.max_volume_id_bytes`."""
@@ -78,6 +80,14 @@ class Provider(Model):
     """Where the real driver deviates from the CSI spec; used by `driver.error_mapping`."""
     rpc_error_codes: dict[_RpcName, dict[_ErrorName, StatusCode]] = Field(default_factory=dict)
     """Deviations in single RPCs, which take precedence over `error_codes`."""
+
+    def is_further_zone(self, zone: str, region: str) -> bool:
+        """Return whether `zone` is a well-formed zone of `region` other than the default zones."""
+        if self.zone_suffixes is None or not zone.startswith(region):
+            return False
+        is_default = any(zone == item.format(region=region) for item in self.zones)
+        suffix = zone.removeprefix(region)
+        return not is_default and bool(re.fullmatch(self.zone_suffixes, suffix, re.ASCII))
 
     def name_parts(self, name: str) -> dict[str, str] | None:
         """Split the name of an instance type, or return None if it is not well formed."""

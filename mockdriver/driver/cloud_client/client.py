@@ -144,6 +144,7 @@ class CloudClient:
         max_attachments: int,
         tags: Mapping[str, str],
         any_zone: bool,
+        new_zones: Sequence[str] = (),
     ) -> Disk:
         """Create a disk in the first of `zones`, with replicas in the others."""
         attempt = partial(
@@ -157,6 +158,7 @@ class CloudClient:
             max_attachments=max_attachments,
             tags=tags,
             replica_zones=zones[1:],
+            new_zones=new_zones,
             any_zone=any_zone,
         )
         return self._mutate("create_disk", {"zone": zones[0]}, attempt, caller, token)

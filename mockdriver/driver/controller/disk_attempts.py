@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from itertools import islice
 from typing import NamedTuple
 
 from csi_spec import csi_pb2
@@ -12,6 +14,7 @@ from mockdriver.driver.context import DriverContext
 from mockdriver.driver.controller import placement
 from mockdriver.driver.disk_types import Choices
 from mockdriver.driver.new_volumes import lowercase_keys
+from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import NoAccessibleZone
 
 
@@ -26,7 +29,8 @@ class DiskAttempts:
     """The combinations of disk type and zone that CreateVolume has not yet ruled out.
 
     Zones are tried in order of preference, and all disk types are tried in one zone before the
-    next.
+    next. With `driver.error_mapping`, a full zone is final, because each real driver picks a zone
+    once.
     """
 
     def __init__(
@@ -41,9 +45,13 @@ class DiskAttempts:
         if len(types) > 1 and requirement.preferred and context.has_topology:
             types = placement.attachable_first(context, types, requirement.preferred[0])
         zones = _zones_for(context, request, source)
-        source_zone = _zone_of_clone(context, requirement, source)
+        source_zone = _zone_of_clone(context, request, source)
         if source_zone is not None:
             zones = list(dict.fromkeys([source_zone, *zones]))
+        self._leaves_full_zones = context.config.error_mapping == "spec"
+        if not self._leaves_full_zones and context.region.provider.parameters.type_lists is None:
+            # Only a real driver that has fallback lists tries a second disk type.
+            types = dict(islice(types.items(), 1))
         self._ranks = {zone: rank for rank, zone in enumerate(zones)}
         self._remaining = {
             name: _candidates(context, zones, replicas, source_zone)
@@ -56,11 +64,11 @@ class DiskAttempts:
         zones, count = self._remaining[name]
         return name, zones[:count]
 
-    def rule_out(self, name: str | None, zone: str) -> bool:
+    def rule_out(self, name: str | None, zone: str, *, is_full: bool) -> bool:
         """Record that a zone rejected a type, and return whether any attempt remains."""
         zones, count = self._remaining[name]
         zones.remove(zone)
-        if len(zones) < count:
+        if len(zones) < count or (is_full and not self._leaves_full_zones):
             del self._remaining[name]
         return bool(self._remaining)
 
@@ -77,21 +85,47 @@ def _candidates(
     return _Candidates([source_zone] if source_zone else list(zones), 1)
 
 
+def parameter_zones(context: DriverContext, parameters: Mapping[str, str]) -> list[str]:
+    """Return the zones that a StorageClass lists, if the provider has a parameter for that."""
+    key = context.region.provider.parameters.zones
+    value = lowercase_keys(parameters).get(key, "") if key else ""
+    return [zone for zone in dict.fromkeys(value.split(",")) if zone]
+
+
 def _zones_for(
     context: DriverContext, request: csi_pb2.CreateVolumeRequest, source: Disk | DiskSnapshot | None
 ) -> Sequence[str]:
-    """Return the zones that a new volume may be in, best first.
-
-    Some providers have a StorageClass parameter that lists zones. If the parameter names any of the
-    allowed zones, only those are returned. Otherwise, it is ignored.
-    """
-    key = context.region.provider.parameters.zones
-    listed = lowercase_keys(request.parameters).get(key, "").split(",") if key else []
+    """Return the zones that a new volume may be in, best first."""
+    if listed := parameter_zones(context, request.parameters):
+        return _best_listed(context, request.accessibility_requirements, source, listed)
     if restricted := _restricted_zones(context, request.accessibility_requirements, source):
-        return [zone for zone in restricted if zone in listed] or restricted
+        return restricted
     zones = _all_zones(context)
-    default = zones[:1] if context.has_topology else zones
-    return [zone for zone in zones if zone in listed] or default
+    return zones[:1] if context.has_topology else zones
+
+
+def _best_listed(
+    context: DriverContext,
+    requirement: csi_pb2.TopologyRequirement,
+    source: Disk | DiskSnapshot | None,
+    listed: Sequence[str],
+) -> Sequence[str]:
+    """Return the best of the zones that a StorageClass lists. Raises NoAccessibleZone.
+
+    If the requirement allows none of them, the StorageClass wins, as in Alibaba's driver.
+    """
+    with suppress(NoAccessibleZone):
+        allowed = _restricted_zones(context, requirement, source) or _all_zones(context)
+        if common := [zone for zone in allowed if zone in listed]:
+            return common
+    known = [*context.region.zones(), *context.region.new_zones(listed)]
+    if usable := [zone for zone in listed if zone in known]:
+        return usable
+    raise NoAccessibleZone(
+        f"parameters[{context.region.provider.parameters.zones}]: region {context.region.name} has "
+        f"no zone {single_quoted(','.join(listed))}; set cloud.region or cloud.zones, or use one "
+        f"of: {', '.join(known)}"
+    )
 
 
 def _restricted_zones(
@@ -122,13 +156,15 @@ def _all_zones(context: DriverContext) -> list[str]:
 
 def _zone_of_clone(
     context: DriverContext,
-    requirement: csi_pb2.TopologyRequirement,
+    request: csi_pb2.CreateVolumeRequest,
     source: Disk | DiskSnapshot | None,
 ) -> str | None:
     """Return the source volume's zone if the cloud keeps clones there and the request allows it."""
     is_bound = context.has_topology and context.region.settings.clones_stay_in_zone
     if not is_bound or not isinstance(source, Disk) or len(source.zones) > 1:
         return None
-    requisite = requirement.requisite
+    if listed := parameter_zones(context, request.parameters):
+        return source.zone if source.zone in listed else None
+    requisite = request.accessibility_requirements.requisite
     is_allowed = not requisite or placement.accessible(context, source.zones, requisite)
     return source.zone if is_allowed else None

@@ -25,12 +25,18 @@ def check(context: DriverContext, requirement: csi_pb2.TopologyRequirement) -> N
     check_preferred(requirement)
 
 
+def zones_for(context: DriverContext, topologies: Iterable[csi_pb2.Topology]) -> list[str]:
+    """Return the cloud's zones, and the zones in `topologies` that it would add for a new disk."""
+    values = [value for topology in topologies for value in topology.segments.values()]
+    return [*context.region.zones(), *context.region.new_zones(values)]
+
+
 def zones_to_try(context: DriverContext, requirement: csi_pb2.TopologyRequirement) -> list[str]:
     """Return the zones that satisfy a requirement, best first; raises NoAccessibleZone."""
     requested = _without_extra_keys(context, [*requirement.preferred, *requirement.requisite])
     return context.topology.keys.zones_to_try(
         csi_pb2.TopologyRequirement(preferred=requested),
-        context.region.zones(),
+        zones_for(context, requested),
         context.region.name,
     )
 

@@ -25,7 +25,7 @@ from mockdriver.driver.capabilities import (
 )
 from mockdriver.driver.controller import placement
 from mockdriver.driver.controller.base import ControllerBase
-from mockdriver.driver.controller.disk_attempts import DiskAttempts
+from mockdriver.driver.controller.disk_attempts import DiskAttempts, parameter_zones
 from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.new_volumes import DEFAULT_SIZE_GIB, choose_size_gib
 from mockdriver.message_text import single_quoted
@@ -139,10 +139,12 @@ class ProvisioningRpcs(ControllerBase):
                         id=next(iter(ids), None),
                         type=type_,
                         any_zone=not context.has_topology,
+                        new_zones=self._region.new_zones(zones),
                     )
             except (ZoneFull, DiskSnapshotElsewhere) as error:
                 # An error that a fault injected has no `zone` attribute, so blame the first zone.
-                if not attempts.rule_out(type_, getattr(error, "zone", zones[0])):
+                zone = getattr(error, "zone", zones[0])
+                if not attempts.rule_out(type_, zone, is_full=isinstance(error, ZoneFull)):
                     raise
 
     def _source(
@@ -187,6 +189,8 @@ class ProvisioningRpcs(ControllerBase):
 
     def _satisfies(self, disk: Disk, request: csi_pb2.CreateVolumeRequest) -> bool:
         requirement = request.accessibility_requirements
+        if disk.zone in parameter_zones(self._context, request.parameters):
+            return True  # The StorageClass takes precedence over the requirement.
         is_clone = request.volume_content_source.HasField("volume")
         if is_clone and not requirement.requisite and self._region.settings.clones_stay_in_zone:
             # A clone stays in its source's zone, regardless of the preferred topologies.

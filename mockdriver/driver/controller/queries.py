@@ -146,7 +146,9 @@ class QueryRpcs(ControllerBase):
         types = self._region.choose_disk_types(request.parameters, {})
         zones = self._region.zones()
         if request.HasField("accessible_topology") and self._context.has_topology:
-            zones = placement.accessible(self._context, zones, [request.accessible_topology])
+            requested = [request.accessible_topology]
+            zones = placement.zones_for(self._context, requested)
+            zones = placement.accessible(self._context, zones, requested)
         free = self._region.available_bytes(zones, types)
         response = csi_pb2.GetCapacityResponse(
             available_capacity=min(sum(total for total, _ in free), _INT64_MAX // GIB * GIB)

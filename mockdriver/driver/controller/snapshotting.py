@@ -58,7 +58,7 @@ class SnapshotRpcs(ControllerBase):
             return ()
         placement.check(self._context, request.accessibility_requirements)
         zones = placement.zones_to_try(self._context, request.accessibility_requirements)
-        return zones if len(zones) < len(self._region.zones()) else ()
+        return () if set(zones) >= set(self._region.zones()) else zones
 
     def DeleteSnapshot(
         self, request: csi_pb2.DeleteSnapshotRequest, caller: RpcContext

@@ -11,6 +11,8 @@ topology_keys:
   regional_volume_keys: [topology.kubernetes.io/region]
 # The region and its zone names are examples in the provider's format.
 zones: ["{region}-h", "{region}-i", "{region}-j"]
+# Both cn-hangzhou-a and ap-southeast-1a.
+zone_suffixes: '-?[a-z]'
 # The ID lengths are those in the test data of pkg/cloud/metadata.
 id_formats:
   instance: "i-{serial:0>20}"

@@ -9,6 +9,8 @@ topology_keys:
   volume_keys: [topology.kubernetes.io/zone]
 # The region and its zone names are examples in the provider's format.
 zones: ["{region}a", "{region}b", "{region}c"]
+# Availability Zones, Local Zones (us-east-1-bos-1a) and Wavelength Zones, from memory.
+zone_suffixes: '[a-z]|-[a-z]{3}-\d[a-z]|-wl\d-[a-z]{3}\d?-wlz-\d'
 # The ID lengths are from memory.
 id_formats:
   instance: "i-{serial:0>17}"

@@ -8,6 +8,7 @@ topology_keys:
   volume_keys: [topology.disk.csi.azure.com/zone]
 # The region and its zone names are examples in the provider's format.
 zones: ["{region}-1", "{region}-2", "{region}-3"]
+zone_suffixes: '-[1-9]'
 # ManagedDiskPath in pkg/azureconstants, with a resource group of up to 90 characters and a disk
 # name of up to 80 (both from memory), is at most 272 bytes.
 max_volume_id_bytes: 512
@@ -97,7 +98,7 @@ instance_rules:
   - {family: NC, variant: 'ads_A100_v4', slots: {24: 8, 48: 16, 96: 32}}
 cloud:
   region: eastus
-  # CreateVolume in pkg/azuredisk/controllerserver.go, which also gives ZRS disks three zones.
+  # CreateVolume in pkg/azuredisk/controllerserver.go.
   clones_stay_in_zone: true
   # pkg/azureutils/azure_disk_utils.go and docs/driver-parameters.md.
   disk_type_parameter: skuName
@@ -108,6 +109,7 @@ cloud:
     Premium_LRS: {}
     PremiumV2_LRS: {}
     UltraSSD_LRS: {}
+    # A ZRS disk has three replicas. The real driver reports zones 1 to 4 and the empty zone for it.
     StandardSSD_ZRS: {replicas: 3}
     Premium_ZRS: {replicas: 3}
   # Listed from the start, from azure_dd_max_disk_count.go.

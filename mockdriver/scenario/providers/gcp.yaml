@@ -5,6 +5,7 @@ date: "2026-12-25"
 topology_keys: {zone: topology.gke.io/zone}
 # The region and its zone names are examples in the provider's format.
 zones: ["{region}-a", "{region}-b", "{region}-c"]
+zone_suffixes: '-[a-z]'
 # The ID formats are in pkg/common/utils.go. A project of 30 characters and a disk name of 63 (the
 # limits are from memory) exceed 128 bytes.
 max_volume_id_bytes: 256
