@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from mockdriver.cloud import Cloud
+from mockdriver.cloud.resources import GENERIC_PROVIDER
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.matching import compile_fault
 from mockdriver.faults.node_references import node_references
@@ -59,6 +60,8 @@ def read_scenario(report: Report) -> LoadedScenario | None:
         return None
     report.nodes = dict.fromkeys(instance.id for instance in cloud.core.store.instances)
     name_warnings(report, model.driver, cloud)
+    if model.driver.provider_capabilities and model.cloud.provider == GENERIC_PROVIDER:
+        report.warn(("driver", "provider_capabilities"), "has no effect without cloud.provider")
     for index, instance in enumerate(model.cloud.instances):
         if instance.count is None and NUMBER_PLACEHOLDER in (instance.id or ""):
             text = f"{NUMBER_PLACEHOLDER} is replaced only if the instance has a count"

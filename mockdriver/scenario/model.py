@@ -37,12 +37,10 @@ class ScenarioModel(Model):
 
     @model_validator(mode="wrap")
     @classmethod
-    def _inherit_id_limit(cls, data: Any, handler: Callable[[Any], Self]) -> Self:
+    def _inherit_driver_defaults(cls, data: Any, handler: Callable[[Any], Self]) -> Self:
         model = handler(data)
-        if "max_volume_id_bytes" in model.driver.model_fields_set:
-            return model
-        limit = {"max_volume_id_bytes": provider(model.cloud.provider).max_volume_id_bytes}
-        return model.model_copy(update={"driver": model.driver.model_copy(update=limit)})
+        driver = provider(model.cloud.provider).complete_driver(model.driver)
+        return model.model_copy(update={"driver": driver})
 
 
 @dataclass(frozen=True)

@@ -11,6 +11,7 @@ from pydantic import Field
 from mockdriver.cloud import DEFAULT_REGION
 from mockdriver.cloud.ids import GENERIC_IDS, IdFormats
 from mockdriver.faults.targets import ERROR_NAMES, rpcs
+from mockdriver.scenario.capability_names import NAMES
 from mockdriver.scenario.cloud_model import (
     ApiName,
     CloudModel,
@@ -21,7 +22,7 @@ from mockdriver.scenario.cloud_model import (
     Slots,
 )
 from mockdriver.scenario.document.reader import read_document
-from mockdriver.scenario.driver_model import IdSizeLimit, TopologyKeysModel
+from mockdriver.scenario.driver_model import DriverModel, IdSizeLimit, TopologyKeysModel
 from mockdriver.scenario.instance_rules import InstanceRule
 from mockdriver.scenario.parameter_rules import ParameterRules
 from mockdriver.scenario.providers import FILES
@@ -31,6 +32,8 @@ from mockdriver.validation.models import Model, validate
 _Model = TypeVar("_Model", bound=Model)
 _ErrorName = Annotated[str, OneOf("cloud error", ERROR_NAMES)]
 _RpcName = Annotated[str, OneOf("RPC", rpcs())]
+
+_KEP_CAPABILITIES = ("GET_NODE_INFO", "NODE_INFO_FROM_CONTROLLER")
 
 
 class CloudDefaults(CloudSettingsModel):
@@ -60,6 +63,8 @@ class Provider(Model):
     id_formats: IdFormats = GENERIC_IDS
     max_volume_id_bytes: IdSizeLimit = MAX_CSI_BYTES
     """The default of `driver.max_volume_id_bytes`."""
+    capabilities: dict[str, tuple[str, ...]] = Field(default_factory=dict)
+    """The real driver's capabilities, by service, for `driver.provider_capabilities`."""
     parameters: ParameterRules = Field(default_factory=ParameterRules.model_construct)
     read_only_many_file_systems: bool = False
     """Whether `driver.reject_multi_node_file_systems` still allows MULTI_NODE_READER_ONLY."""
@@ -80,6 +85,23 @@ class Provider(Model):
     """Where the real driver deviates from the CSI spec; used by `driver.error_mapping`."""
     rpc_error_codes: dict[_RpcName, dict[_ErrorName, StatusCode]] = Field(default_factory=dict)
     """Deviations in single RPCs, which take precedence over `error_codes`."""
+
+    def complete_driver(self, driver: DriverModel) -> DriverModel:
+        """Fill in everything that a scenario's `driver` section leaves to the provider."""
+        update: dict[str, object] = {}
+        if "max_volume_id_bytes" not in driver.model_fields_set:
+            update["max_volume_id_bytes"] = self.max_volume_id_bytes
+        if driver.provider_capabilities and self.capabilities:
+            switches = {
+                service: self._switches(service) | getattr(driver.capabilities, service)
+                for service in NAMES
+            }
+            update["capabilities"] = driver.capabilities.model_copy(update=switches)
+        return driver.model_copy(update=update)
+
+    def _switches(self, service: str) -> dict[str, bool]:
+        enabled = (*self.capabilities.get(service, ()), *_KEP_CAPABILITIES)
+        return {name: name in enabled for name in NAMES[service]}
 
     def is_further_zone(self, zone: str, region: str) -> bool:
         """Return whether `zone` is a well-formed zone of `region` other than the default zones."""

@@ -19,6 +19,12 @@ id_formats:
   boot_disk: "d-{hex:.20}"
   disk: "d-{hex:.20}"
   snapshot: "s-{hex:.20}"
+# identityserver.go, controllerserver.go and nodeserver.go in pkg/disk, without feature gates.
+capabilities:
+  plugin: [CONTROLLER_SERVICE, VOLUME_ACCESSIBILITY_CONSTRAINTS, ONLINE]
+  controller: [CREATE_DELETE_VOLUME, PUBLISH_UNPUBLISH_VOLUME, CREATE_DELETE_SNAPSHOT, EXPAND_VOLUME,
+    MODIFY_VOLUME, LIST_SNAPSHOTS]
+  node: [STAGE_UNSTAGE_VOLUME, EXPAND_VOLUME, GET_VOLUME_STATS]
 # validateCapabilities in pkg/disk.
 read_only_many_file_systems: true
 # getDiskVolumeOptions, validateDiskType and parseMutableParameters in pkg/disk/utils.go.

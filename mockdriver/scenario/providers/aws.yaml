@@ -17,6 +17,13 @@ id_formats:
   boot_disk: "vol-{hex:.17}"
   disk: "vol-{hex:.17}"
   snapshot: "snap-{hex:.17}"
+# identity.go, controller.go and node.go in pkg/driver. The real driver expands attached volumes
+# without reporting ONLINE, which this driver needs for that.
+capabilities:
+  plugin: [CONTROLLER_SERVICE, VOLUME_ACCESSIBILITY_CONSTRAINTS, ONLINE]
+  controller: [CREATE_DELETE_VOLUME, PUBLISH_UNPUBLISH_VOLUME, CREATE_DELETE_SNAPSHOT, EXPAND_VOLUME,
+    MODIFY_VOLUME, CLONE_VOLUME, LIST_SNAPSHOTS]
+  node: [STAGE_UNSTAGE_VOLUME, EXPAND_VOLUME, GET_VOLUME_STATS]
 # pkg/driver/constants.go, and parseModifyVolumeParameters in controller_modify_volume.go.
 parameters:
   known: [allowautoiopsincreaseonmodify, allowautoiopspergbincrease, blockattachuntilinitialized,

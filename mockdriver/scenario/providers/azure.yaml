@@ -17,6 +17,12 @@ id_formats:
   boot_disk: "/subscriptions/00000000-0000-0000-0000-000000000000/resourceGroups/mock/providers/Microsoft.Compute/disks/os-{hex:.16}"
   disk: "/subscriptions/00000000-0000-0000-0000-000000000000/resourceGroups/mock/providers/Microsoft.Compute/disks/disk-{serial}"
   snapshot: "/subscriptions/00000000-0000-0000-0000-000000000000/resourceGroups/mock/providers/Microsoft.Compute/snapshots/s-{serial}"
+# azuredisk.go and identityserver.go in pkg/azuredisk, with the default flags.
+capabilities:
+  plugin: [CONTROLLER_SERVICE, VOLUME_ACCESSIBILITY_CONSTRAINTS, ONLINE, OFFLINE]
+  controller: [CREATE_DELETE_VOLUME, PUBLISH_UNPUBLISH_VOLUME, CREATE_DELETE_SNAPSHOT, EXPAND_VOLUME,
+    MODIFY_VOLUME, CLONE_VOLUME, SINGLE_NODE_MULTI_WRITER]
+  node: [STAGE_UNSTAGE_VOLUME, EXPAND_VOLUME, GET_VOLUME_STATS, SINGLE_NODE_MULTI_WRITER]
 # ParseDiskParameters in pkg/azureutils/azure_disk_utils.go, which also reads mutable parameters.
 parameters:
   known: [attachdiskinitialdelay, cachingmode, device-setting/*, diskaccessid, diskencryptionsetid,

@@ -15,6 +15,13 @@ id_formats:
   disk: "projects/mock/zones/{zone}/disks/disk-{serial}"
   regional_disk: "projects/mock/regions/{region}/disks/disk-{serial}"
   snapshot: "projects/mock/global/snapshots/snapshot-{serial}"
+# gce-pd-driver.go and identity.go in pkg/gce-pd-csi-driver.
+capabilities:
+  plugin: [CONTROLLER_SERVICE, VOLUME_ACCESSIBILITY_CONSTRAINTS, ONLINE, OFFLINE]
+  controller: [CREATE_DELETE_VOLUME, PUBLISH_UNPUBLISH_VOLUME, CREATE_DELETE_SNAPSHOT, EXPAND_VOLUME,
+    MODIFY_VOLUME, CLONE_VOLUME, LIST_SNAPSHOTS, LIST_VOLUMES, LIST_VOLUMES_PUBLISHED_NODES,
+    PUBLISH_READONLY]
+  node: [STAGE_UNSTAGE_VOLUME, EXPAND_VOLUME, GET_VOLUME_STATS]
 # validateVolumeCapability in pkg/gce-pd-csi-driver/utils.go.
 read_only_many_file_systems: true
 # pkg/parameters. The disk types of mutable keys are flags in deploy/kubernetes/base/controller.
