@@ -6,32 +6,42 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 
+from csi_spec import csi_pb2
 from mockdriver.cloud import Region
 from mockdriver.cloud.resources import GENERIC_PROVIDER
-from mockdriver.driver.new_volumes import KUBERNETES_PREFIX, MAX_ATTACHMENTS
+from mockdriver.driver import access
+from mockdriver.driver.new_volumes import KUBERNETES_PREFIX, MAX_ATTACHMENTS, lowercase_keys
 from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import InvalidField
 from mockdriver.scenario.driver_model import DEFAULT_MUTABLE_PARAMETERS
-from mockdriver.scenario.parameter_rules import ValueRule
+from mockdriver.scenario.parameter_rules import Rejection, ValueFormat, ValueRule
 from mockdriver.scenario.provider_model import provider
 
 _VALUE_FORMATS = {
-    "integer": (r"\+?[0-9]{1,9}", "an integer from 0 to 999999999"),
-    "quantity": (
-        r"\+?([0-9]+\.?[0-9]*|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?",
-        "a quantity such as 3000 or 150Mi",
+    "integer": ValueFormat.model_construct(
+        pattern=r"\+?[0-9]{1,9}", expected="an integer from 0 to 999999999"
     ),
-    "boolean": ("[01tTfF]|[tT]rue|TRUE|[fF]alse|FALSE", "true or false"),
-    "tag": ("(?s)[^=]+=.*", "a tag in the form key=value"),
+    "quantity": ValueFormat.model_construct(
+        pattern=r"\+?([0-9]+\.?[0-9]*|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?",
+        expected="a quantity such as 3000 or 150Mi",
+    ),
+    "boolean": ValueFormat.model_construct(
+        pattern="[01tTfF]|[tT]rue|TRUE|[fF]alse|FALSE", expected="true or false"
+    ),
+    "tag": ValueFormat.model_construct(
+        pattern="(?s)[^=]+=.*", expected="a tag in the form key=value"
+    ),
 }
-"""Maps each value type to its regular expression and its description for error messages."""
+"""The format of each kind of value that has one."""
 
 
-def check_known(region: Region, parameters: Iterable[str], mutable: Sequence[str] | None) -> None:
-    """Raise InvalidField for a key that neither the real driver nor the scenario defines."""
+def check_known(
+    region: Region, parameters: Mapping[str, str], mutable: Sequence[str] | None
+) -> None:
+    """Raise InvalidField for a key or value that neither the real driver nor the scenario knows."""
     known = provider(region.provider).parameters.known
     own = [region.disk_type_parameter, *region.regional_parameters, MAX_ATTACHMENTS]
     if mutable is None and region.provider == GENERIC_PROVIDER:
@@ -40,6 +50,15 @@ def check_known(region: Region, parameters: Iterable[str], mutable: Sequence[str
     for key in sorted(parameters):
         if not key.startswith(KUBERNETES_PREFIX) and not _find(key, supported, ignore_case=True):
             raise _unknown_key("parameters", key, supported)
+    _check_values(region, "parameters", parameters)
+
+
+def _check_values(region: Region, field: str, values: Mapping[str, str]) -> None:
+    rules = provider(region.provider).parameters.values
+    own = lowercase_keys(region.regional_parameters)
+    for key, value in sorted(values.items()):
+        if (match := _find(key, rules, ignore_case=True)) and own.get(key.lower()) != value:
+            _check_value(f"{field}[{key}]", value, rules[match])
 
 
 def check_mutable(
@@ -49,7 +68,7 @@ def check_mutable(
 
     If `listed` is given, it is the list of supported keys. Otherwise, the provider's mutable keys
     and DEFAULT_MUTABLE_PARAMETERS are supported. `strict` excludes those defaults if the provider
-    defines any mutable keys.
+    defines any mutable keys, and also applies the provider's `values`.
     """
     rules = provider(region.provider).parameters
     mutable = dict(rules.mutable)
@@ -64,6 +83,38 @@ def check_mutable(
             raise _unknown_key("mutable_parameters", key, mutable if listed is None else listed)
         if match is not None:
             _check_value(f"mutable_parameters[{key}]", value, mutable[match])
+    if strict:
+        _check_values(region, "mutable_parameters", values)
+
+
+def check_allowed_at_creation(region: Region, mutable_keys: Iterable[str]) -> None:
+    """Raise InvalidField for a mutable key that the real driver accepts only for existing disks."""
+    modify_only = provider(region.provider).parameters.modify_only
+    for key in sorted(mutable_keys):
+        if _find(key, modify_only, ignore_case=False):
+            problem = "is valid in ControllerModifyVolume, but not in CreateVolume"
+            raise InvalidField(f"mutable_parameters[{key}]", problem)
+
+
+def rejection_reason(
+    rejections: Sequence[Rejection], request: csi_pb2.CreateVolumeRequest, disk_type: str | None
+) -> str | None:
+    """Return why the real driver rejects a request for a disk of this type, or None."""
+    values = lowercase_keys(request.parameters) | lowercase_keys(request.mutable_parameters)
+    values["$disk_type"] = disk_type or ""
+    values["$source"] = request.volume_content_source.WhichOneof("type") or ""
+
+    def matches(conditions: Mapping[str, str]) -> Iterator[bool]:
+        for key, pattern in conditions.items():
+            yield bool(re.fullmatch(pattern, values.get(key, ""), re.IGNORECASE | re.DOTALL))
+
+    for capability in request.volume_capabilities:
+        values["$access_mode"] = access.name_of(capability.access_mode.mode)
+        values["$fs_type"] = capability.mount.fs_type
+        for rejection in rejections:
+            if all(matches(rejection.when)) and not any(matches(rejection.unless)):
+                return rejection.reason
+    return None
 
 
 def check_applies(region: Region, mutable_keys: Iterable[str], disk_type: str | None) -> None:
@@ -89,10 +140,10 @@ def _check_value(field: str, value: str, rule: ValueRule) -> None:
             raise InvalidField(
                 field, f"must be one of {', '.join(rule)}, got {single_quoted(value)}"
             )
-    elif rule in _VALUE_FORMATS:
-        pattern, expected = _VALUE_FORMATS[rule]
-        if not re.fullmatch(pattern, value):
-            raise InvalidField(field, f"must be {expected}, got {single_quoted(value)}")
+        return
+    format_ = rule if isinstance(rule, ValueFormat) else _VALUE_FORMATS.get(rule)
+    if format_ is not None and not re.fullmatch(format_.pattern, value):
+        raise InvalidField(field, f"must be {format_.expected}, got {single_quoted(value)}")
 
 
 def _unknown_key(field: str, key: str, supported: Iterable[str]) -> InvalidField:

@@ -9,8 +9,33 @@ from pydantic import Field
 from mockdriver.validation.models import Model
 
 ValueKind = Literal["string", "integer", "quantity", "boolean", "tag", "disk_type"]
-ValueRule = ValueKind | tuple[str, ...]
-"""A kind of value, or a list of the allowed values."""
+
+
+class ValueFormat(Model):
+    """The values that match a regular expression."""
+
+    pattern: str
+    expected: str
+    """A description of the values, for error messages."""
+
+
+ValueRule = ValueKind | tuple[str, ...] | ValueFormat
+"""A kind of value, a list of the allowed values, or a format."""
+
+
+class Rejection(Model):
+    """A kind of CreateVolume request that the real driver rejects.
+
+    `when` and `unless` map keys to case-insensitive regular expressions. A key is a parameter, or
+    one of `$access_mode`, `$fs_type`, `$disk_type` and `$source` (`snapshot` or `volume`). The
+    value of a missing key is the empty string.
+    """
+
+    when: dict[str, str]
+    """The request is rejected if all of these match."""
+    unless: dict[str, str] = Field(default_factory=dict)
+    """The request is accepted if any of these matches."""
+    reason: str
 
 
 # Some values of the disk type parameter do not name one type. They make the driver choose among
@@ -27,10 +52,16 @@ class TypeChoice(Model):
 # The `parameters` section of a provider file. "Key" means the name of a StorageClass parameter or,
 # in the `mutable` fields, of a VolumeAttributesClass parameter.
 class ParameterRules(Model):
-    """Keys are lowercase, except in `mutable`. In `known` and `mutable`, `*` is a wildcard."""
+    """Keys are lowercase, except for mutable ones. In a list or map of keys, `*` is a wildcard."""
 
     known: tuple[str, ...] = ()
     """The keys that `driver.reject_unknown_parameters` accepts besides the scenario's own."""
+    values: dict[str, ValueRule] = Field(default_factory=dict)
+    """The values that `driver.reject_unknown_parameters` accepts, for mutable parameters too."""
+    rejected_combinations: tuple[Rejection, ...] = ()
+    """The other requests that `driver.reject_unknown_parameters` rejects."""
+    rejected_access: tuple[Rejection, ...] = ()
+    """The requests that `driver.reject_multi_node_file_systems` rejects besides file systems."""
     type_aliases: tuple[str, ...] = ()
     """Other keys that select the disk type."""
     lowercase_values: bool = False
@@ -47,6 +78,8 @@ class ParameterRules(Model):
     """The key that lets a disk be attached to several nodes."""
     mutable: dict[str, ValueRule] = Field(default_factory=dict)
     """The keys of `mutable_parameters` and their values."""
+    modify_only: tuple[str, ...] = ()
+    """The mutable keys that `driver.reject_unknown_parameters` rejects in CreateVolume."""
     mutable_ignores_case: bool = False
     mutable_disk_types: dict[str, tuple[str, ...]] = Field(default_factory=dict)
     """The disk types that a mutable key applies to, for `driver.reject_unknown_parameters`."""

@@ -115,7 +115,7 @@ class ProvisioningRpcs(ControllerBase):
         context = self._context
         types = self._region.choose_disk_types(request.parameters, request.mutable_parameters)
         attempts = DiskAttempts(context, request, source, types)
-        self._check_applies(request.mutable_parameters, attempts.best()[0])
+        self._check_as_real_driver(request, attempts.best()[0])
         default_gib = DEFAULT_SIZE_GIB if source is None else source.size_gib
         size_gib = choose_size_gib(
             request.capacity_range, default_gib, context.config.size_unit_bytes
@@ -146,6 +146,25 @@ class ProvisioningRpcs(ControllerBase):
                 zone = getattr(error, "zone", zones[0])
                 if not attempts.rule_out(type_, zone, is_full=isinstance(error, ZoneFull)):
                     raise
+
+    def _check_as_real_driver(
+        self, request: csi_pb2.CreateVolumeRequest, disk_type: str | None
+    ) -> None:
+        """Apply the provider's checks of a new volume that the `reject_*` settings turn on."""
+        config, rules = self._context.config, self._region.provider.parameters
+        self._check_applies(request.mutable_parameters, disk_type)
+        if config.reject_unknown_parameters:
+            parameters.check_allowed_at_creation(self._region.settings, request.mutable_parameters)
+            if reason := parameters.rejection_reason(
+                rules.rejected_combinations, request, disk_type
+            ):
+                raise InvalidField("parameters", f"{reason} (driver.reject_unknown_parameters)")
+        if config.reject_multi_node_file_systems and (
+            reason := parameters.rejection_reason(rules.rejected_access, request, disk_type)
+        ):
+            raise InvalidField(
+                "volume_capabilities", f"{reason} (driver.reject_multi_node_file_systems)"
+            )
 
     def _source(
         self, request: csi_pb2.CreateVolumeRequest, caller: RpcContext

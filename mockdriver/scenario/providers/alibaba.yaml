@@ -30,6 +30,24 @@ read_only_many_file_systems: true
 # getDiskVolumeOptions, validateDiskType and parseMutableParameters in pkg/disk/utils.go.
 parameters:
   known: ["*"]  # The real driver ignores unknown keys.
+  values:
+    zoneid: {pattern: .+, expected: a comma-separated list of zones}
+    performancelevel:
+      pattern: '(PL[0-3](,PL[0-3])*)?'
+      expected: a comma-separated list of PL0, PL1, PL2 and PL3
+    provisionediops: integer
+    volumedeletesnapshotretentiondays: integer
+    restricttohpnzone: {pattern: 'never|always|', expected: never or always}
+  rejected_combinations:
+    - when: {storageclusterid: .+, performancelevel: ""}
+      reason: storageClusterId requires performanceLevel
+    - when: {$fs_type: .+}
+      unless: {$fs_type: ext3|ext4|xfs|ntfs, $source: snapshot}
+      reason: the fs_type must be ext3, ext4, xfs or ntfs
+  rejected_access:
+    - when: {$access_mode: MULTI_NODE_.*}
+      unless: {multiattach: true|enabled}
+      reason: a multi-node access mode requires multiAttach
   type_lists: {"": &available [cloud_ssd, cloud_efficiency], available: *available}
   zones: zoneid
   multi_attach: multiattach

@@ -30,6 +30,33 @@ parameters:
     blockexpress, blocksize, bytesperinode, encrypted, ext4bigalloc, ext4clustersize,
     ext4encryptionsupport, fstype, inodesize, iops, iopspergb, kmskeyid, numberofinodes,
     tagspecification*, throughput, volumeinitializationrate]
+  # CreateVolume in pkg/driver/controller.go.
+  values:
+    iops: integer
+    iopspergb: integer
+    throughput: integer
+    volumeinitializationrate: integer
+    tagspecification*: tag
+    blocksize: &alphanumeric {pattern: '[a-zA-Z0-9]*', expected: letters and digits}
+    bytesperinode: *alphanumeric
+    ext4clustersize: *alphanumeric
+    inodesize: *alphanumeric
+    numberofinodes: *alphanumeric
+  rejected_combinations:
+    - when: {ext4clustersize: .+}
+      unless: {ext4bigalloc: "true"}
+      reason: ext4ClusterSize requires ext4BigAlloc
+    - when: {$source: volume, encrypted: .+}
+      unless: {encrypted: "true"}
+      reason: a clone cannot be unencrypted
+  # isValidCapability in pkg/driver/controller.go, and CreateDisk in pkg/cloud/cloud.go.
+  rejected_access:
+    - when: {$access_mode: '.*_READER_ONLY|MULTI_NODE_SINGLE_WRITER'}
+      reason: read-only access modes and MULTI_NODE_SINGLE_WRITER are not supported
+    - when: {$access_mode: MULTI_NODE_MULTI_WRITER}
+      unless: {$disk_type: io2}
+      reason: MULTI_NODE_MULTI_WRITER requires the type io2
+  modify_only: [iopspergb, allowautoiopsincreaseonmodify, tagDeletion*]
   mutable:
     type: disk_type
     volumeType: disk_type

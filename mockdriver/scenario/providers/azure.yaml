@@ -30,6 +30,33 @@ parameters:
     enablebursting, enableperformanceplus, fstype, kind, location, logicalsectorsize, maxshares,
     networkaccesspolicy, perfprofile, publicnetworkaccess, resourcegroup, storageaccounttype,
     subscriptionid, tags, tagvaluedelimiter, useragent, writeacceleratorenabled, zoned]
+  # Also the Normalize and Validate functions there, which CreateVolume calls.
+  values:
+    attachdiskinitialdelay: integer
+    diskiopsreadwrite: integer
+    diskmbpsreadwrite: integer
+    logicalsectorsize: integer
+    maxshares: {pattern: '\+?0*[1-9][0-9]{0,8}', expected: a positive integer}
+    enableperformanceplus: boolean
+    perfprofile: {pattern: '(?i)none|basic|advanced', expected: "none, basic or advanced"}
+    cachingmode: {pattern: 'None|ReadOnly|ReadWrite|', expected: "None, ReadOnly or ReadWrite"}
+    networkaccesspolicy:
+      pattern: 'AllowAll|AllowPrivate|DenyAll|'
+      expected: AllowAll, AllowPrivate or DenyAll
+    publicnetworkaccess: {pattern: 'Enabled|Disabled|', expected: Enabled or Disabled}
+    diskencryptiontype:
+      pattern: 'EncryptionAtRestWith(CustomerKey|PlatformKey|PlatformAndCustomerKeys)|'
+      expected: EncryptionAtRestWithCustomerKey, EncryptionAtRestWithPlatformKey or
+        EncryptionAtRestWithPlatformAndCustomerKeys
+  rejected_combinations:
+    - when: {$disk_type: PremiumV2_LRS, cachingmode: ReadOnly|ReadWrite}
+      reason: PremiumV2_LRS supports only the cachingMode None
+    - when: {tags: .+, tagvaluedelimiter: ",?"}
+      unless: {tags: '([^,=<>%&?\\/]+=[^,]*(,(?!$)|$))+'}
+      reason: tags must have the form key1=value1,key2=value2
+  rejected_access:
+    - when: {$access_mode: MULTI_NODE_.*, maxshares: ""}
+      reason: a multi-node access mode requires maxShares of at least 2
   type_aliases: [storageaccounttype]
   max_attachments: maxshares
   mutable_ignores_case: true

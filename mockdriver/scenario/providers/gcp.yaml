@@ -31,6 +31,44 @@ parameters:
     enable-confidential-storage, enable-multi-zone-provisioning, hyperdisk-type, labels, pd-type,
     provisioned-iops-on-create, provisioned-throughput-on-create, resource-tags, storage-pools,
     use-allowed-disk-topology]
+  values:
+    replication-type: {pattern: '(?i)none|regional-pd|', expected: none or regional-pd}
+    availability-class:
+      pattern: '(?i)none|regional-hard-failover'
+      expected: none or regional-hard-failover
+    disk-type-preference: {pattern: '(?i)hyperdisk-type|pd-type|', expected: hyperdisk-type or pd-type}
+    data-cache-mode: [writeback, writethrough]
+    data-cache-size: quantity
+    provisioned-iops-on-create: quantity
+    provisioned-throughput-on-create: quantity
+    enable-confidential-storage: &boolean {pattern: '(?i)true|false', expected: true or false}
+    enable-multi-zone-provisioning: *boolean
+    labels:
+      pattern: '(\s*[^\W\dA-Z_][^\sA-Z=,./:]{0,62}\s*=\s*+[^\sA-Z=,./:]{0,63}\s*(,(?!$)|$))*'
+      expected: lowercase labels in the form key1=value1,key2=value2
+  # Also createVolumeInternal in pkg/gce-pd-csi-driver/controller.go.
+  rejected_combinations:
+    - when: {availability-class: regional-hard-failover}
+      unless: {replication-type: regional-pd, $disk_type: hyperdisk-balanced-high-availability}
+      reason: regional-hard-failover requires a regional disk
+    - when: {enable-confidential-storage: "true", disk-encryption-kms-key: ""}
+      reason: enable-confidential-storage requires disk-encryption-kms-key
+    - &dynamic
+      when: {hyperdisk-type: .+}
+      unless: {type: dynamic}
+      reason: hyperdisk-type, pd-type and disk-type-preference require the type dynamic
+    - {<<: *dynamic, when: {pd-type: .+}}
+    - {<<: *dynamic, when: {disk-type-preference: .+}}
+  rejected_access:
+    - when: {$access_mode: MULTI_NODE_SINGLE_WRITER}
+      reason: MULTI_NODE_SINGLE_WRITER is not supported
+    - when: {$access_mode: .*_READER_ONLY}
+      unless: {$source: .+, $disk_type: hyperdisk-ml}
+      reason: a read-only volume requires a volume_content_source or the type hyperdisk-ml
+    - when: {$access_mode: .*_READER_ONLY, $disk_type: hyperdisk-balanced-high-availability}
+      reason: hyperdisk-balanced-high-availability cannot be read-only
+    - when: {$access_mode: MULTI_NODE_.*, $disk_type: hyperdisk-extreme|hyperdisk-throughput}
+      reason: hyperdisk-extreme and hyperdisk-throughput support only single-node access modes
   lowercase_values: true
   type_choices:
     dynamic:
