@@ -249,10 +249,12 @@ class CloudService:
         fields = to_dict(request.instance_type, "name", "warnings")
         name = validate(Id, request.instance_type.name, "instance_type", "name")
         declared = validate(InstanceTypeModel, fields, "instance_type")
-        model = provider(self._state.cloud.settings.provider).instance_type(name, declared)
+        provider_name = self._state.cloud.settings.provider
+        model = provider(provider_name).instance_type(name, declared)
         type_ = record(InstanceType, model, name=name)
         self._operator.add_instance_type(type_)
-        return self._describe(lambda _: type_)
+        warning = instance_types.lost_limit_warning(provider_name, name, declared)
+        return _with_warning(self._describe(lambda _: type_), warning)
 
     def ChangeInstanceType(self, request: pb.InstanceType, caller: CallContext) -> Any:
         required(request, "name")

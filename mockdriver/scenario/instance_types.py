@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import replace
 from typing import NamedTuple
 
 from mockdriver.cloud import InstanceType
 from mockdriver.cloud.store import Store
 from mockdriver.message_text import quoted
-from mockdriver.scenario.codec import record
+from mockdriver.scenario.cloud_model import InstanceTypeModel
+from mockdriver.scenario.codec import differences, record
 from mockdriver.scenario.provider_model import provider
 from mockdriver.validation.errors import UnknownName, unknown_name_error
 
@@ -42,6 +44,23 @@ def resolve(store: Store, name: str | None) -> Resolved:
         record(InstanceType, profile.slot_rules, name=name, slots=slots),
         f"no {store.region.provider} rule covers instance type {quoted(name)}, so it gets the real "
         f"driver's default of {slots} slots; {_how_to_define(name, slots)}",
+    )
+
+
+def lost_limit_warning(provider_name: str, name: str, declared: InstanceTypeModel) -> str:
+    """Return a warning if a definition without `slots` removes a real type's limit, or else ""."""
+    profile = provider(provider_name)
+    if "slots" in declared.model_fields_set or name in profile.cloud.instance_types:
+        return ""
+    if profile.type_by_rule(name) is None:
+        return ""
+    real = profile.instance_type(name)
+    lost = differences(real, profile.slot_rules, InstanceTypeModel)
+    keys = {key: value for key, value in lost.items() if key not in declared.model_fields_set}
+    flow_yaml = json.dumps(keys)[1:-1].replace('"', "")
+    return (
+        f"this definition replaces the real type {quoted(name)}, so the type has no volume limit; "
+        f"to inherit the real limit, add `{flow_yaml}`"
     )
 
 

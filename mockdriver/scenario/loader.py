@@ -15,6 +15,7 @@ from mockdriver.scenario.cloud_model import CloudModel
 from mockdriver.scenario.document.source import read_text
 from mockdriver.scenario.driver_model import name_warnings
 from mockdriver.scenario.garbage import collector_paused
+from mockdriver.scenario.instance_types import lost_limit_warning
 from mockdriver.scenario.joining import check_template
 from mockdriver.scenario.model import LoadedScenario, ScenarioModel
 from mockdriver.scenario.plans import NUMBER_PLACEHOLDER, plan_cloud
@@ -60,12 +61,7 @@ def read_scenario(report: Report) -> LoadedScenario | None:
         return None
     report.nodes = dict.fromkeys(instance.id for instance in cloud.core.store.instances)
     name_warnings(report, model.driver, cloud)
-    if model.driver.provider_capabilities and model.cloud.provider == GENERIC_PROVIDER:
-        report.warn(("driver", "provider_capabilities"), "has no effect without cloud.provider")
-    for index, instance in enumerate(model.cloud.instances):
-        if instance.count is None and NUMBER_PLACEHOLDER in (instance.id or ""):
-            text = f"{NUMBER_PLACEHOLDER} is replaced only if the instance has a count"
-            report.warn(("cloud", "instances", index, "id"), text)
+    _warn_about_surprises(report, model)
     return LoadedScenario(
         file=report.file,
         text=report.text,
@@ -78,6 +74,20 @@ def read_scenario(report: Report) -> LoadedScenario | None:
         warnings=report.warnings(),
         instance_template=model.cloud.instance_template,
     )
+
+
+def _warn_about_surprises(report: Report, model: ScenarioModel) -> None:
+    """Warn about valid settings that probably do not do what their author expects."""
+    cloud = model.cloud
+    if model.driver.provider_capabilities and cloud.provider == GENERIC_PROVIDER:
+        report.warn(("driver", "provider_capabilities"), "has no effect without cloud.provider")
+    for name, type_ in cloud.instance_types.items():
+        if text := lost_limit_warning(cloud.provider, name, type_):
+            report.warn(("cloud", "instance_types", name), text)
+    for index, instance in enumerate(cloud.instances):
+        if instance.count is None and NUMBER_PLACEHOLDER in (instance.id or ""):
+            text = f"{NUMBER_PLACEHOLDER} is replaced only if the instance has a count"
+            report.warn(("cloud", "instances", index, "id"), text)
 
 
 def _build_checked(model: CloudModel, report: Report) -> Cloud | None:

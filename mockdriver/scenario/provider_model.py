@@ -75,6 +75,8 @@ class Provider(Model):
     a numeric `size`."""
     instance_rules: tuple[InstanceRule, ...] = ()
     """The limits of well-formed instance types. The first matching rule applies."""
+    slots_by_name: dict[str, Slots] = Field(default_factory=dict)
+    """Exceptions to the limits that `instance_rules` give, by lowercase name."""
     default_slots: Slots | None = None
     """The real driver's limit for an instance type that it does not know."""
     cloud: CloudDefaults = Field(default_factory=CloudDefaults.model_construct)
@@ -119,6 +121,8 @@ class Provider(Model):
     def type_by_rule(self, name: str) -> InstanceTypeModel | None:
         parts = self.name_parts(name)
         rule = parts and next((rule for rule in self.instance_rules if rule.matches(parts)), None)
+        if rule and name.lower() in self.slots_by_name:
+            rule = rule.model_copy(update={"slots": self.slots_by_name[name.lower()]})
         return rule.instance_type(int(parts["size"] or 1)) if parts and rule else None
 
     def instance_type(

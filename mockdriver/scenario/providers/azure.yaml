@@ -129,6 +129,17 @@ instance_rules:
   - {family: NC, variant: 'as_T4_v3', slots: *two_per_cpu}
   - {family: NC, variant: 'r?s_v3', slots: {6: 12, 12: 24, 24: 32}}
   - {family: NC, variant: 'ads_A100_v4', slots: {24: 8, 48: 16, 96: 32}}
+# Sizes in that table that differ from their family.
+slots_by_name:
+  standard_d16nls_v6_manadirect_experimental: 24
+  standard_d40_v3: 40
+  standard_d64nls_v6_manadirect_experimental: 48
+  standard_dc1as_v4: 4
+  standard_dc8as_v4: 32
+  standard_e8-4ds_v5: 32
+  standard_e8-4s_v5: 32
+  standard_ec32eds_v7: 48
+  standard_ec32es_v7: 48
 cloud:
   region: eastus
   # CreateVolume in pkg/azuredisk/controllerserver.go.
