@@ -54,7 +54,7 @@ def lost_limit_warning(provider_name: str, name: str, declared: InstanceTypeMode
         return ""
     if profile.type_by_rule(name) is None:
         return ""
-    real = profile.instance_type(name)
+    real = record(InstanceType, profile.instance_type(name), name=name)
     lost = differences(real, profile.slot_rules, InstanceTypeModel)
     keys = {key: value for key, value in lost.items() if key not in declared.model_fields_set}
     flow_yaml = json.dumps(keys)[1:-1].replace('"', "")
