@@ -68,7 +68,8 @@ class FaultModel(Model):
     node_id: str | None = None
     """The node to match. Supports `*` and `?`."""
     request: dict[str, FieldPattern] = Field(default_factory=dict)
-    """Request fields to match, by path. Values support `*` and `?`."""
+    """Request fields to match, by path. Values support `*` and `?`, and integer fields support
+    comparisons such as `">10Gi"`."""
     calls: CallNumbers | None = None
     """Which matching calls trigger the fault: `3`, `3-5`, `first 2`, `from 3` or `every 2`."""
     times: Annotated[int, Integer(1, INT64_MAX)] | None = None

@@ -8,6 +8,7 @@ which is either the rest of the path (`parameters.csi.storage.k8s.io/fstype`) or
 
 Values are compared as strings: an enum by name, and a boolean as `true` or `false`. A whole
 message, list or map can only be tested for presence: `*` means set and an empty string means unset.
+An integer field can also be compared with a number (see `faults.comparison`).
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ from google.protobuf.descriptor import Descriptor, FieldDescriptor, OneofDescrip
 from google.protobuf.message import Message
 
 from mockdriver.descriptors import is_map, is_repeated
+from mockdriver.faults.comparison import Comparison, is_comparison, parse_comparison
 from mockdriver.faults.pattern import Pattern
 from mockdriver.faults.secret_fields import SERVICE_ACCOUNT_TOKENS, is_secret
 from mockdriver.validation import proto_json
@@ -186,7 +188,7 @@ def parse_in_schemas(
 
 def parse_condition(
     text: str, value: str, schemas: Mapping[str, Schema]
-) -> tuple[dict[str, FieldPath], Pattern, ProblemText]:
+) -> tuple[dict[str, FieldPath], Pattern | Comparison, ProblemText]:
     """Parse a condition that the field at path `text` matches `value`.
 
     Returns the path for each schema in which the condition is valid, the normalized pattern, and
@@ -194,9 +196,16 @@ def parse_condition(
     """
     pattern = Pattern(value)
     paths, problem = parse_in_schemas(text, schemas, lambda path: _pattern_problem(path, pattern))
-    for path in paths.values():
-        pattern = Pattern(_canonical_text(path, Pattern(value)))
-    return paths, pattern, problem
+    expectations = [_expectation(path, pattern) for path in paths.values()]
+    return paths, expectations[-1] if expectations else pattern, problem
+
+
+def _expectation(path: FieldPath, pattern: Pattern) -> Pattern | Comparison:
+    """Return what the field's values are matched with. Raises InvalidInput."""
+    is_exact_field = pattern.is_exact and path.fields and path.oneof is None
+    if is_exact_field and is_comparison(path.fields[-1], pattern.text):
+        return parse_comparison(path.fields[-1], pattern.text)
+    return Pattern(_canonical_text(path, pattern))
 
 
 def _canonical_text(path: FieldPath, pattern: Pattern) -> str:
@@ -230,7 +239,7 @@ def _pattern_problem(path: FieldPath, pattern: Pattern) -> ProblemText | None:
     if any(map(is_secret, path.fields)) or path.steps[-1:] == (SERVICE_ACCOUNT_TOKENS,):
         return "secret fields cannot be matched"
     try:
-        _canonical_text(path, pattern)
+        _expectation(path, pattern)
     except InvalidInput as invalid:
         return invalid.problems[0][1]
     return None

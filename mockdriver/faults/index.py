@@ -65,6 +65,7 @@ def _literals(matcher: Matcher) -> dict[str, Condition]:
     return {
         text: condition
         for condition in matcher.conditions
+        if condition.numbers is None
         for text in _PATTERN_SYNTAX.split(condition.expected)
         if text
     }

@@ -17,6 +17,7 @@ from google.protobuf.descriptor import MethodDescriptor
 
 from mockdriver.durations import format_duration
 from mockdriver.faults import error_details, field_paths
+from mockdriver.faults.comparison import Comparison
 from mockdriver.faults.errors import InjectedFailure
 from mockdriver.faults.fault_model import ActionKind, FaultModel
 from mockdriver.faults.field_paths import FieldPath, ProblemText
@@ -80,7 +81,8 @@ class Condition(NamedTuple):
     """A condition on a call. It is met if `matches` accepts any value that `values` returns.
 
     A value of None means that the field is unset. `steps` identifies a request or response field,
-    however `name` spells it.
+    however `name` spells it. If `expected` is a numeric comparison instead of a pattern, `numbers`
+    holds the values that satisfy it.
     """
 
     name: str
@@ -88,6 +90,7 @@ class Condition(NamedTuple):
     matches: Callable[[str | None], bool]
     values: Callable[[Any], Iterable[str | None]]
     steps: Path = ()
+    numbers: range | None = None
 
     def is_met(self, call: Any) -> bool:
         return any(map(self.matches, self.values(call)))
@@ -100,7 +103,7 @@ class Condition(NamedTuple):
 
 
 def _field_condition(
-    side: str, name: str, pattern: Pattern, paths: Mapping[str, FieldPath]
+    side: str, name: str, pattern: Pattern | Comparison, paths: Mapping[str, FieldPath]
 ) -> Condition:
     """Return a condition on a request or response field. `paths` is keyed by RPC or cloud API."""
 
@@ -110,7 +113,8 @@ def _field_condition(
 
     path = next(iter(paths.values()), FieldPath(()))
     steps = (side, *path.steps, *([path.oneof.name] if path.oneof else []))
-    return Condition(name, pattern.text, pattern.matches, values, steps)
+    numbers = pattern.numbers if isinstance(pattern, Comparison) else None
+    return Condition(name, pattern.text, pattern.matches, values, steps, numbers)
 
 
 def parse_conditions(

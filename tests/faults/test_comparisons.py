@@ -1,0 +1,81 @@
+"""Numeric comparisons in fault conditions and call filters."""
+
+import json
+
+import pytest
+
+from mockdriver.journal.contradictions import contradictions
+from mockdriver.journal.filters import CallFilter
+from mockdriver.validation.errors import InvalidInput
+from tests.driver.scenario_driver import ScenarioDriver
+
+SIZE, GIB = "capacity_range.required_bytes", 1 << 30
+
+
+def failing(request):
+    fault = {"rpc": "CreateVolume", "request": request, "code": "OUT_OF_RANGE"}
+    return ScenarioDriver(text=json.dumps({"scenario": "s", "faults": [fault]}))
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        (">10Gi", [1]),
+        (">= 10Gi", [0, 1]),
+        ("<10Gi", [-1]),
+        ("<=10737418240", [-1, 0]),
+        (">=10Gi, <=10Gi", [0]),
+        ("10Gi", [0]),
+    ],
+)
+def test_faults_their_exports_and_filters_select_the_same_sizes(text, expected):
+    original = failing({SIZE: text})
+    exported = ScenarioDriver(text=original.control("State.ExportScenario").yaml)
+    for driver in (original, exported):
+        codes = {
+            n: driver.create(f"v{n}", capacity_range={"required_bytes": 10 * GIB + n}).code
+            for n in (-1, 0, 1)
+        }
+        assert [n for n, code in codes.items() if code == "OUT_OF_RANGE"] == expected
+        assert driver.create("no-size").code == "OK"
+        calls = CallFilter(request={SIZE: text}).matching(driver.driver.journal.entries())
+        assert [call.code for call in calls] == ["OUT_OF_RANGE"] * len(expected)
+
+
+def test_a_string_field_is_still_matched_literally():
+    driver = failing({"parameters.iops": ">10"})
+    assert driver.create("a", parameters={"iops": "11"}).code == "OK"
+    assert driver.create("b", parameters={"iops": ">10"}).code == "OUT_OF_RANGE"
+
+
+def test_a_wrapped_integer_in_a_response_can_be_compared():
+    driver = ScenarioDriver(capacity_gib=5)
+    driver.call("GetCapacity")
+    (call,) = driver.driver.journal.entries()
+    assert CallFilter(response={"maximum_volume_size": ">4Gi"}).matches(call)
+    assert not CallFilter(response={"maximum_volume_size": ">5Gi"}).matches(call)
+
+
+@pytest.mark.parametrize("text", [">", ">=", ">ten", ">10GiBs", ">1,", ">1,2", ">5,<6", "<>1"])
+def test_a_malformed_or_impossible_comparison_is_rejected(text):
+    with pytest.raises(InvalidInput):
+        CallFilter(request={SIZE: text})
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "count"),
+    [
+        (">1Gi", "<2Gi", 0),
+        (">1Gi", ">2Gi", 0),
+        (">1Gi", ">1Gi", 0),
+        (">=1Gi", "<=1Gi", 0),
+        (">1Gi", "2Gi", 0),
+        (">1Gi", "2*", 0),
+        (">1Gi", "<=1Gi", 1),
+        ("<1Gi", ">1Gi", 1),
+        (">1Gi", "1Gi", 1),
+    ],
+)
+def test_only_comparisons_that_exclude_each_other_are_contradictions(first, second, count):
+    call_filter = CallFilter(request={SIZE: first, "capacityRange.requiredBytes": second})
+    assert len(list(contradictions(call_filter.conditions))) == count
