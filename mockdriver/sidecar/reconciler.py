@@ -23,6 +23,16 @@ def find_entry(csinode: Json, field: str, driver_name: str) -> Json | None:
     return next((entry for entry in entries if entry["name"] == driver_name), None)
 
 
+def _require_owner(node: Json, csinode: Json) -> None:
+    """Raise LookupFailed if the CSINode belongs to an earlier Node with the same name."""
+    references = csinode["metadata"].get("ownerReferences") or []
+    owners = [item["uid"] for item in references if item["kind"] == "Node"]
+    if owners and node["metadata"]["uid"] not in owners:
+        raise LookupFailed(
+            f"the CSINode belongs to an earlier Node named {node['metadata']['name']}"
+        )
+
+
 class Reconciler:
     def __init__(
         self, kubernetes: Kubernetes, plugin: CsiPlugin, attachments: Attachments, events: Events
@@ -64,7 +74,7 @@ class Reconciler:
 
         if entry is None:
             topology = dict(info.accessible_topology.segments)
-            await self._label_node(node, topology)
+            await self._label_node(csinode, topology)
             entry = {"name": self._plugin.name, "nodeID": node_id, "topologyKeys": sorted(topology)}
         elif entry.get("allocatable") == allocatable:
             return
@@ -78,11 +88,13 @@ class Reconciler:
             )
         self._events.updated(csinode, message)
 
-    async def _label_node(self, name: str, topology: dict[str, str]) -> None:
+    async def _label_node(self, csinode: Json, topology: dict[str, str]) -> None:
+        name = csinode["metadata"]["name"]
         for attempts_left in reversed(range(_LABEL_ATTEMPTS)):
             node = await self._kubernetes.get(NODES, name)
             if node is None:
                 raise LookupFailed(f"the Node {name} does not exist")
+            _require_owner(node, csinode)
             labels = node["metadata"].get("labels", {})
             for key, value in topology.items():
                 if labels.get(key, value) != value:

@@ -177,6 +177,18 @@ def test_registration_labels_the_node_before_updating_the_csinode(
     assert events == [("Normal", "worker", message)]
 
 
+def test_a_recreated_node_does_not_get_the_labels_of_the_old_instance(server, reconcile):
+    server.update(NODE, {"metadata": {"uid": "new"}})
+    server.update(CSINODE, {"metadata": {"ownerReferences": [{"kind": "Node", "uid": "old"}]}})
+    with pytest.raises(LookupFailed, match="belongs to an earlier Node named worker"):
+        reconcile()
+    assert server.patched == []
+
+    server.update(CSINODE, {"metadata": {"ownerReferences": [{"kind": "Node", "uid": "new"}]}})
+    reconcile()
+    assert server.labels == TOPOLOGY
+
+
 def test_registration_preserves_other_labels_and_drivers(server, reconcile):
     server.update(NODE, {"metadata": {"labels": {"zone": "a", "team": "db"}}})
     server.update(CSINODE, {"spec": {"drivers": [OTHER_ENTRY]}})
