@@ -8,7 +8,6 @@ which matters for transitions that end after a number of reads.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from copy import copy
 from dataclasses import dataclass, replace
 from itertools import islice
 from math import inf
@@ -31,7 +30,7 @@ from mockdriver.cloud.errors import (
     Throttled,
     TooManyIds,
 )
-from mockdriver.cloud.quotas import UNLIMITED, Meter, Quota
+from mockdriver.cloud.quotas import UNLIMITED, BucketKey, Meter, Quota
 from mockdriver.cloud.resources import (
     NO_TAGS,
     Attachment,
@@ -44,6 +43,7 @@ from mockdriver.cloud.resources import (
     to_gib,
 )
 from mockdriver.cloud.store import Store
+from mockdriver.cloud.tables import Table
 
 _Item = TypeVar("_Item")
 
@@ -64,6 +64,13 @@ API_NAMES = (
 
 MUTATING_APIS = frozenset(name for name in API_NAMES if not name.startswith("describe_"))
 
+QUOTA_SCOPES = {
+    "max_ids": tuple(name for name in API_NAMES if name not in MUTATING_APIS),
+    "per_instance": ("attach", "detach"),
+    "per_disk": ("attach", "detach", "delete_disk", "modify_disk", "create_snapshot"),
+}
+"""The fields of a quota that only some APIs use, with those APIs."""
+
 MIN_DISK_GIB = 1
 MAX_DISK_GIB = 65_536
 
@@ -83,7 +90,6 @@ class CloudApi:
     def __init__(self, core: CloudCore) -> None:
         self._core = core
         self._meters = {name: Meter(name) for name in API_NAMES}
-        self._instance_buckets: dict[str, dict[str, Meter]] = {name: {} for name in API_NAMES}
 
     def set_quota(self, name: str, quota: Quota) -> None:
         """Replace an API's quota and refill its token bucket."""
@@ -93,7 +99,7 @@ class CloudApi:
                 del quotas[name]
             store.region = replace(store.region, quotas=quotas)
             self._meters[name].tokens = inf
-            self._instance_buckets[name].clear()
+            self._meters[name].buckets.clear()
 
     def quota(self, name: str) -> Quota:
         return self._core.store.quotas.get(name, UNLIMITED)
@@ -101,11 +107,11 @@ class CloudApi:
     def meters(self) -> list[Meter]:
         """Return a copy of each API's counters."""
         with self._core.lock:
-            return self.state()
+            return [replace(meter, buckets={}) for meter in self._meters.values()]
 
     def state(self) -> list[Meter]:
-        """Return a copy of each API's counters. The caller must already hold the lock."""
-        return [copy(meter) for meter in self._meters.values()]
+        """Return a copy of each API's counters and buckets. The caller must hold the lock."""
+        return [meter.copy() for meter in self._meters.values()]
 
     def restore(self, state: list[Meter], later_seconds: float) -> None:
         """Restore counters that `state` returned. The caller must already hold the lock.
@@ -114,9 +120,7 @@ class CloudApi:
         time.
         """
         for saved in state:
-            meter = self._meters[saved.name] = copy(saved)
-            meter.refilled_at_seconds += later_seconds
-            self._instance_buckets[saved.name].clear()
+            self._meters[saved.name] = saved.copy(later_seconds)
 
     def once(
         self, token: ClientToken, name: str, mutate: Callable[[], _Item], caller: CallContext
@@ -220,7 +224,7 @@ class CloudApi:
         Raises InstanceBusy, or one of the errors that `attaching.attach` lists, except
         AlreadyAttached.
         """
-        with self._begin_call("attach", caller, instance=instance) as store:
+        with self._begin_call("attach", caller, instance=instance, disks=[disk]) as store:
             if disk in store.disks and (disk, instance) not in store.attachments:
                 if not store.is_visible(instance):
                     raise InstanceNotFound([instance])
@@ -248,7 +252,7 @@ class CloudApi:
 
     def detach(self, disk: str, instance: str, caller: CallContext) -> Attachment | None:
         """Start detaching a disk. Returns the attachment, or None if the detach has finished."""
-        with self._begin_call("detach", caller, instance=instance) as store:
+        with self._begin_call("detach", caller, instance=instance, disks=[disk]) as store:
             existing = store.attachments.get((disk, instance))
             if existing and existing.state is not AttachmentState.DETACHING and not existing.boot:
                 attaching.check_idle(store, instance)
@@ -310,7 +314,7 @@ class CloudApi:
 
     def delete_disk(self, id: str, caller: CallContext) -> None:
         """Delete a disk; raises DiskNotFound, and DiskInUse while it is attached."""
-        with self._begin_call("delete_disk", caller) as store:
+        with self._begin_call("delete_disk", caller, disks=[id]) as store:
             disk = store.disks[id]
             instances = [item.instance for item in store.attachments_of(id)]
             if instances:
@@ -332,7 +336,7 @@ class CloudApi:
         The disk may be attached. Raises DiskNotFound, DiskSizeNotAllowed or ZoneFull. Changing the
         type can also raise DiskTypeNotFound, DiskTypeNotSupported or DiskTypeLimitExceeded.
         """
-        with self._begin_call("modify_disk", caller) as store:
+        with self._begin_call("modify_disk", caller, disks=[id]) as store:
             previous = store.disks[id]
             size_gib = max(size_gib, previous.size_gib)
             if size_gib > max(previous.size_gib, MAX_DISK_GIB):
@@ -362,7 +366,7 @@ class CloudApi:
         tags: Mapping[str, str] = NO_TAGS,
     ) -> list[DiskSnapshot]:
         """Snapshot `disks` atomically. `ids` has one snapshot id per disk. Raises DiskNotFound."""
-        with self._begin_call("create_snapshot", caller):
+        with self._begin_call("create_snapshot", caller, disks=disks):
             return [
                 self._core.take_snapshot(id, disk, zones=tuple(zones), tags=dict(tags))
                 for id, disk in zip(ids, disks, strict=True)
@@ -397,21 +401,25 @@ class CloudApi:
             return page
 
     def _begin_call(
-        self, name: str, caller: CallContext, ids: int = 0, instance: str = ""
+        self,
+        name: str,
+        caller: CallContext,
+        ids: int = 0,
+        instance: str = "",
+        disks: Sequence[str] = (),
     ) -> CloudCore:
         """Apply an API's rate limit and latency, and return the core for the caller to lock.
 
-        `ids` is the number of ids in the request. `instance` selects the token bucket if the rate
-        limit is per instance. Raises Throttled, TooManyIds or CallerGone.
+        `ids` is the number of ids in the request. `instance` and `disks` select the token buckets
+        if the rate limit is per instance or per disk. Raises Throttled, TooManyIds or CallerGone.
         """
         core, meter = self._core, self._meters[name]
         with core.lock:
             meter.calls += 1
             quota, now = self.quota(name), core.runtime.now()
-            bucket = meter
-            if quota.per_instance and instance in core.store.instances:
-                bucket = self._instance_buckets[name].setdefault(instance, Meter(name))
-            if not bucket.take(quota, now):
+            if meter.buckets:
+                _drop_stale_buckets(core.store, meter)
+            if not meter.take(quota, now, _bucket_keys(core.store, quota, instance, disks)):
                 meter.throttled += 1
                 raise Throttled(name)
         if quota.max_ids is not None and ids > quota.max_ids:
@@ -434,6 +442,26 @@ class CloudApi:
         for attachment in description.attachments:
             self._core.read(attachment)
         return description
+
+
+def _bucket_keys(
+    store: Store, quota: Quota, instance: str, disks: Sequence[str]
+) -> list[BucketKey]:
+    """Return the separate buckets that a call uses. A resource that does not exist has none."""
+    keys = []
+    if quota.per_instance and instance in store.instances:
+        keys.append(("instance", store.instances.position(instance)))
+    if quota.per_disk:
+        existing = (id for id in dict.fromkeys(disks) if id in store.disks)
+        keys += [("disk", store.disks.position(id)) for id in existing]
+    return keys
+
+
+def _drop_stale_buckets(store: Store, meter: Meter) -> None:
+    """Drop the buckets of deleted resources, once they are at least half of all buckets."""
+    if len(meter.buckets) > 2 * (len(store.instances) + len(store.disks)):
+        tables: dict[str, Table[str, Any]] = {"instance": store.instances, "disk": store.disks}
+        meter.keep_buckets(lambda key: tables[key[0]].at(key[1]) is not None)
 
 
 def _page(remaining: Iterator[tuple[int, _Item]], limit: int) -> Page[_Item]:

@@ -139,7 +139,10 @@ class AttachedElsewhere(CloudError):
 
     disk: str
     instances: Sequence[str]
-    text = "disk {disk} is attached to instance {instances}"
+    text = (
+        "disk {disk} is attached to instance {instances}; sharing a disk requires "
+        "max_attachments above 1 and access modes that allow it"
+    )
 
 
 class TooManyAttachments(CloudError):

@@ -452,7 +452,7 @@ class CloudService:
     GetDiskSnapshot = _get("snapshots", "id")
 
     def AddDiskSnapshot(self, request: pb.DiskSnapshot, caller: CallContext) -> Any:
-        required(request, "id", "disk")
+        required(request, "id")
         self._state.loaded.driver.check_volume_id(request.id, "id")
         model = validate(SnapshotModel, _new_resource_fields(request))
         snapshot = add_snapshot(self._state.cloud, model)
@@ -549,15 +549,18 @@ class CloudService:
     def SetQuota(self, request: pb.SetQuotaRequest, caller: CallContext) -> pb.Api:
         required(request, "api")
         validate(ApiName, request.api, "api")
-        quota = validate(QuotaModel, to_dict(request.quota), "quota").quota()
-        self._state.cloud.api.set_quota(request.api, quota)
-        return next(api for api in self._apis() if api.name == request.api)
+        model = validate(QuotaModel, to_dict(request.quota), "quota")
+        self._state.cloud.api.set_quota(request.api, model.quota())
+        response = next(api for api in self._apis() if api.name == request.api)
+        for key, text in model.ignored_keys(request.api):
+            _with_warning(response, f"quota.{key}: {text}")
+        return response
 
     def _apis(self) -> Iterator[pb.Api]:
         api = self._state.cloud.api
         for meter in api.meters():
             quota = pb.Quota(**data_without_defaults(api.quota(meter.name), QuotaModel))
-            yield message(pb.Api, meter, quota=quota)
+            yield message(pb.Api, meter, quota=quota, warnings=())
 
 
 def _sizes(item: Disk | DiskSnapshot) -> dict[str, int | None]:

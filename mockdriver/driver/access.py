@@ -28,6 +28,9 @@ def name_of(mode: int) -> str:
 
 _MULTI_NODE_NAMES = frozenset(map(name_of, MULTI_NODE))
 
+SINGLE_NODE = "can be attached to only one node at a time, because its max_attachments is 1"
+"""Completes an error message about a volume that does not support multi-node access modes."""
+
 ACCESS_MODE = "csi-access-mode"
 ACCESS_TYPE = "csi-access-type"
 READONLY = "csi-readonly"
@@ -100,9 +103,7 @@ def check_multi_node(disk: Disk, volume_capability: csi_pb2.VolumeCapability) ->
     """Raise NotUsable for a multi-node access mode on a disk that allows only one attachment."""
     if wants_many_nodes([volume_capability]) and disk.max_attachments == 1:
         raise NotUsable(
-            f"volume_capability.access_mode.mode: volume {single_quoted(disk.id)} can "
-            "be attached to "
-            "only one node at a time"
+            f"volume_capability.access_mode.mode: volume {single_quoted(disk.id)} {SINGLE_NODE}"
         )
 
 

@@ -61,6 +61,7 @@ class DriverConfig:
     max_volume_id_bytes: int = MAX_CSI_BYTES
     create_missing_directories: bool = False
     follow_symlinks: bool = False
+    ignored_mount_options: tuple[str, ...] = ()
 
 
 class DriverContext:

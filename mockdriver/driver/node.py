@@ -21,7 +21,7 @@ from mockdriver.driver.context import DriverConfig, NodeInfoReply
 from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.node_metadata import NO_INSTANCE, NodeMetadata
 from mockdriver.message_text import single_quoted
-from mockdriver.mounts import safe_path
+from mockdriver.mounts import mount_options, safe_path
 from mockdriver.mounts.mount_table import MountTable, Published
 from mockdriver.mounts.targets import Target, Targets, VolumeAccess
 from mockdriver.request_errors import (
@@ -382,6 +382,9 @@ class NodeService:
             attachment is not None and attachment.tags.get(access.READONLY) == "true"
         )
         capability = access.without_unknown_fields(capability, self._capabilities)
+        if (ignored := self._config.ignored_mount_options) and capability.mount.mount_flags:
+            flags = capability.mount.mount_flags
+            flags[:] = mount_options.without(flags, ignored)
         return VolumeAccess(
             capability=capability.SerializeToString(deterministic=True),
             access_mode=capability.access_mode.mode,

@@ -47,12 +47,16 @@ class Stream:
             self._sent += 1
 
     def _parts(self, response: Any) -> Iterator[Message]:
-        part_size = min(self._request().max_results or MAX_BLOCKS, MAX_BLOCKS)
-        for first in range(0, max(1, len(response.block_metadata)), part_size):
+        request = self._request()
+        blocks, start = response.block_metadata, request.starting_offset
+        if start > 0:  # A `reply` fault sets the same blocks for every offset.
+            blocks = [item for item in blocks if item.byte_offset + item.size_bytes > start]
+        part_size = min(request.max_results or MAX_BLOCKS, MAX_BLOCKS)
+        for first in range(0, max(1, len(blocks)), part_size):
             yield type(response)(
                 block_metadata_type=response.block_metadata_type,
                 volume_capacity_bytes=response.volume_capacity_bytes,
-                block_metadata=response.block_metadata[first : first + part_size],
+                block_metadata=blocks[first : first + part_size],
             )
 
 

@@ -167,7 +167,8 @@ class BindTargets(DirectoryTargets):
                 name = single_quoted(options[0].partition("=")[0])
                 raise InvalidField(
                     mount_options.FIELD,
-                    f"a volume without fs_type does not support the option {name}",
+                    f"a volume without fs_type does not support the option {name}; "
+                    f"{mount_options.HOW_TO_IGNORE}",
                 )
             with volume.mounted(kind, target.size_bytes, options, readonly) as mount:
                 yield mount, attributes

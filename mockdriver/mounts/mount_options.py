@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from pathlib import Path
 
 from mockdriver.mounts.mount_api import NOSYMFOLLOW
 from mockdriver.request_errors import InvalidField
 
 FIELD = "volume_capability.mount.mount_flags"
+HOW_TO_IGNORE = "to ignore it, add its name to driver.ignored_mount_options"
 
 READ_ONLY, _NOSUID, _NODEV, _NOEXEC = 1, 2, 4, 8
 _NOATIME, _STRICTATIME, _ATIME, _NODIRATIME = 0x10, 0x20, 0x70, 0x80
@@ -65,6 +66,16 @@ def parse(mount_flags: Iterable[str], *, directory: bool) -> tuple[int, list[str
             elif _applies(option, directory):
                 options.append(option.replace('"', ""))
     return attributes, options
+
+
+def without(mount_flags: Iterable[str], names: Collection[str]) -> list[str]:
+    """Remove the options with these names. A malformed flag is kept, for `parse` to reject."""
+    remaining = []
+    for flag in mount_flags:
+        options = [flag] if flag.count('"') % 2 else _OPTION.findall(flag)
+        if kept := [option for option in options if option.partition("=")[0] not in names]:
+            remaining.append(",".join(kept))
+    return remaining
 
 
 def _applies(option: str, directory: bool) -> bool:

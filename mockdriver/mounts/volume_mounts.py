@@ -196,7 +196,7 @@ def reporting_errors(id: str) -> Iterator[None]:
     try:
         yield
     except mount_api.UnknownOption as error:
-        raise InvalidField(mount_options.FIELD, str(error)) from None
+        raise InvalidField(mount_options.FIELD, f"{error}; {mount_options.HOW_TO_IGNORE}") from None
     except OSError as error:
         if error.errno in {errno.ENOSPC, errno.EDQUOT}:
             raise OutOfSpace(

@@ -97,6 +97,9 @@ def _build_checked(model: CloudModel, report: Report) -> Cloud | None:
     except InvalidInput as error:
         report.add_all(("cloud",), error.problems)
         return None
+    for api, quota in plan.model.api.items():
+        for key, text in quota.ignored_keys(api):
+            report.warn(("cloud", "api", api, key), text)
     cloud = build_from_plan(plan, report)
     if not report.errors and plan.model.instance_template is not None:
         check_template(plan.model.instance_template, cloud, report)

@@ -124,6 +124,7 @@ def driver_config(driver: DriverModel, overrides: DriverOverrides = NO_OVERRIDES
         contents=overrides.contents,
         create_missing_directories=driver.create_missing_directories,
         follow_symlinks=driver.follow_symlinks,
+        ignored_mount_options=driver.ignored_mount_options,
         size_unit_bytes=overrides.size_unit_bytes or driver.size_unit_bytes,
         error_mapping=driver.error_mapping,
         mutable_parameters=driver.mutable_parameters,

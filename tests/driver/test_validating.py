@@ -72,7 +72,8 @@ def test_mount_group_is_confirmed_only_with_the_capability(enabled: bool) -> Non
 def test_multi_node_mode_is_not_confirmed_for_a_single_attach_disk(mode: AccessMode) -> None:
     requested = [capability(), capability(mode)]
     assert reason(small_driver(), volume_capabilities=requested) == (
-        "volume_capabilities: the volume can be attached to only one node at a time"
+        "volume_capabilities: the volume can be attached to only one node at a time, "
+        "because its max_attachments is 1"
     )
 
 

@@ -189,7 +189,8 @@ def test_file_system_options_are_passed_to_the_kernel(node: BoundNode) -> None:
 def test_unknown_mount_option_is_named_in_the_error(
     kind: str, option: str, message: str, node: BoundNode
 ) -> None:
-    assert stage_error(node, kind, "noatime", option) == f"mount_flags: {message}"
+    hint = "to ignore it, add its name to driver.ignored_mount_options"
+    assert stage_error(node, kind, "noatime", option) == f"mount_flags: {message}; {hint}"
 
 
 # ------------------------------------------------------------------------------------------- groups

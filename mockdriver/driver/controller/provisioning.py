@@ -196,9 +196,7 @@ class ProvisioningRpcs(ControllerBase):
         if not new_volumes.has_mutable_parameters(disk, request.mutable_parameters):
             raise IncompatibleRepeat(f"mutable_parameters: {exists} with different values")
         if access.wants_many_nodes(request.volume_capabilities) and disk.max_attachments == 1:
-            raise IncompatibleRepeat(
-                f"volume_capabilities: {exists} and can be attached to only one node at a time"
-            )
+            raise IncompatibleRepeat(f"volume_capabilities: {exists} and {access.SINGLE_NODE}")
         if self._has_requirements(request) and not self._satisfies(disk, request):
             raise IncompatibleRepeat(
                 f"accessibility_requirements: {exists} in zone {single_quoted(disk.zone)}, "
@@ -228,7 +226,9 @@ class ProvisioningRpcs(ControllerBase):
         description = self._context.describe_volume(request.volume_id, caller)
         disk = description.disk
         if access.wants_many_nodes(requested) and disk.max_attachments == 1:
-            raise InvalidField("volume_capability.access_mode.mode", "the volume is single-node")
+            raise InvalidField(
+                "volume_capability.access_mode.mode", f"the volume {access.SINGLE_NODE}"
+            )
         size_gib = new_volumes.expanded_gib(
             disk.size_gib, request.capacity_range, self._context.config.size_unit_bytes
         )

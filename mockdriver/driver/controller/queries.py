@@ -64,7 +64,7 @@ class QueryRpcs(ControllerBase):
         self, disk: Disk, request: csi_pb2.ValidateVolumeCapabilitiesRequest
     ) -> str | None:
         if access.wants_many_nodes(request.volume_capabilities) and disk.max_attachments == 1:
-            return "volume_capabilities: the volume can be attached to only one node at a time"
+            return f"volume_capabilities: the volume {access.SINGLE_NODE}"
         try:
             self._check_modes_supported(request.volume_capabilities)
             self._context.contents.check(request.volume_capabilities, disk.id)

@@ -54,6 +54,10 @@ def _position(mark: Mark | None) -> Position:
     return (1, 1) if mark is None else (mark.line + 1, mark.column + 1)
 
 
+_KUBERNETES_KEYS = {"apiVersion", "kind"}
+_NOT_A_SCENARIO = "this is a Kubernetes object, not a scenario; see `mockdriver scenarios`"
+
+
 class Document(NamedTuple):
     """The data of a scenario file, and warnings about YAML that may be misread."""
 
@@ -135,6 +139,9 @@ class _Reader:
             if not isinstance(event, DocumentStartEvent):
                 continue
             if (value := self._node(next(self._events))) not in (None, {}):
+                if isinstance(value, dict) and value.keys() >= _KUBERNETES_KEYS:
+                    self.mark = event.start_mark
+                    raise InvalidInput((), _NOT_A_SCENARIO)
                 if data is not None:
                     raise InvalidInput((), "found a second document; a file holds one scenario")
                 data = value
