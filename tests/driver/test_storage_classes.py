@@ -136,7 +136,8 @@ def test_rejecting_unknown_parameters_and_multi_node_file_systems_is_opt_in(enab
     assert driver.create("b", mutable_parameters={"iops": "3000"}).code == code
     many_writers = [capability(Mode.MULTI_NODE_MULTI_WRITER)]
     assert driver.create("c", volume_capabilities=many_writers).code == code
-    assert_ok(driver.create("d", volume_capabilities=[capability(Mode.MULTI_NODE_READER_ONLY)]))
+    readers = [capability(Mode.MULTI_NODE_READER_ONLY)]
+    assert_ok(driver.create("d", volume_capabilities=readers, parameters={"type": "hyperdisk-ml"}))
     assert_ok(driver.create("e", parameters={"csi.storage.k8s.io/pv/name": "e", "Labels": "a=b"}))
 
 

@@ -6,7 +6,8 @@ import pytest
 
 from mockdriver.journal.contradictions import contradictions
 from mockdriver.journal.filters import CallFilter
-from mockdriver.validation.errors import InvalidInput
+from mockdriver.scenario.loader import loads
+from mockdriver.validation.errors import InvalidInput, ScenarioErrors
 from tests.driver.scenario_driver import ScenarioDriver
 
 SIZE, GIB = "capacity_range.required_bytes", 1 << 30
@@ -46,6 +47,15 @@ def test_a_string_field_is_still_matched_literally():
     driver = failing({"parameters.iops": ">10"})
     assert driver.create("a", parameters={"iops": "11"}).code == "OK"
     assert driver.create("b", parameters={"iops": ">10"}).code == "OUT_OF_RANGE"
+
+
+def test_an_unquoted_comparison_is_explained():
+    fault = "scenario: s\nfaults:\n- rpc: ListVolumes\n  code: ABORTED\n  request:"
+    (warning,) = loads(f"{fault}\n    max_entries: >5\n").warnings
+    assert "quote a comparison" in warning.text
+    for request in ("\n    max_entries: >=5", " {max_entries: >5}"):
+        with pytest.raises(ScenarioErrors, match="quote values that start with"):
+            loads(fault + request)
 
 
 def test_a_wrapped_integer_in_a_response_can_be_compared():

@@ -26,6 +26,8 @@ _KEYWORDS = _BOOLEANS | {"none", "nil", "undefined"}
 _SEPARATOR = re.compile(r"[\s,;]")
 _VARIABLE = re.compile(r"\$\{\w+\}|\$\(\w+\)|^\$[A-Z_]+$")
 
+EMPTY_BLOCK = 'YAML reads this as an empty string; quote a comparison, as in ">5"'
+
 ORDINARY_WORD = re.compile(rf"(?!(?i:null|{'|'.join(_KEYWORDS)})$)[A-Za-z][\w./-]*", re.ASCII)
 """Matches text that is the same string with or without quotes, and never causes a warning.
 

@@ -138,9 +138,10 @@ class _Reader:
         for event in self._events:
             if not isinstance(event, DocumentStartEvent):
                 continue
-            if (value := self._node(next(self._events))) not in (None, {}):
+            root = next(self._events)
+            if (value := self._node(root)) not in (None, {}):
                 if isinstance(value, dict) and value.keys() >= _KUBERNETES_KEYS:
-                    self.mark = event.start_mark
+                    self.mark = root.start_mark
                     raise InvalidInput((), _NOT_A_SCENARIO)
                 if data is not None:
                     raise InvalidInput((), "found a second document; a file holds one scenario")
@@ -190,6 +191,8 @@ class _Reader:
             value = self._plain_scalar(event.value) if is_plain else event.value
             if not is_key and (is_plain or (event.tag == "!" and not event.style)):
                 self._warn(pitfalls.scalar_warning(event, self.path))
+            elif event.style == ">" and not value:
+                self._warn(pitfalls.EMPTY_BLOCK)
         else:
             self._count(1, 0)
             is_mapping = isinstance(event, MappingStartEvent)

@@ -70,4 +70,4 @@ cloud:
 #> 33: cloud.snapshots[0].created: "2026-13-01T00:00:00Z" is not allowed; expected a time such as 2026-01-31T12:00:00Z
 #> 64: cloud.snapshots[0].zones: "z" is not allowed; expected a list
     - {id: snap-2}
-#> 7: cloud.snapshots[1].disk: this key is required
+#> 7: cloud.snapshots[1]: a snapshot requires disk, size_gib or size_bytes
