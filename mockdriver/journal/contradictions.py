@@ -25,6 +25,9 @@ def contradictions(conditions: Iterable[Condition]) -> Iterator[str]:
 
 def _excludes(condition: Condition, other: Condition) -> bool:
     if condition.steps == other.steps:
+        if (ours := condition.numbers) is not None:
+            theirs = other.numbers
+            return theirs is not None and ours.stop <= theirs.start
         is_literal = Pattern(condition.expected).is_exact and "\\" not in condition.expected
         return is_literal and not other.matches(condition.expected)
     is_parent = other.steps[: len(condition.steps)] == condition.steps
