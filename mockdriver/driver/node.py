@@ -109,7 +109,11 @@ class NodeService:
     def NodeStageVolume(
         self, request: csi_pb2.NodeStageVolumeRequest, caller: RpcContext
     ) -> csi_pb2.NodeStageVolumeResponse:
-        """Record that a volume is staged. Nothing is mounted at the staging path."""
+        """Record that a volume is staged. Nothing is mounted at the staging path.
+
+        It returns NOT_FOUND for a missing volume, FAILED_PRECONDITION if the volume is not
+        attached, and ALREADY_EXISTS if it is staged at the path with another capability.
+        """
         path = safe_path.validate("staging_target_path", request.staging_target_path)
         self._check_mode_supported(request.volume_capability)
         disk = self._disk(request.volume_id)
@@ -147,7 +151,11 @@ class NodeService:
     def NodePublishVolume(
         self, request: csi_pb2.NodePublishVolumeRequest, caller: RpcContext
     ) -> csi_pb2.NodePublishVolumeResponse:
-        """Publish the volume at the target path. A repeated call restores a missing target."""
+        """Publish the volume at the target path. A repeated call restores a missing target.
+
+        It returns the errors of NodeStageVolume, and FAILED_PRECONDITION if the volume is not
+        staged.
+        """
         path = safe_path.validate("target_path", request.target_path)
         staging = request.staging_target_path
         if staging:
@@ -204,6 +212,9 @@ class NodeService:
         """Grow the file system or device at the path to the size of the disk.
 
         If the controller cannot expand volumes, this call also resizes the disk.
+
+        It returns NOT_FOUND if the volume is not at the path, and OUT_OF_RANGE if the controller
+        has not grown the disk yet.
         """
         new_volumes.check_range(request.capacity_range)
         if request.HasField("volume_capability"):

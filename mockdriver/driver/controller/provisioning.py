@@ -44,6 +44,9 @@ class ProvisioningRpcs(ControllerBase):
 
         The request is recorded in the disk's tags. If the existing disk is incompatible with the
         request, the call fails with ALREADY_EXISTS (CSI spec, CreateVolume).
+
+        It returns RESOURCE_EXHAUSTED if no allowed zone has capacity, OUT_OF_RANGE for an
+        impossible size, and NOT_FOUND for a missing source.
         """
         self._check_create_request(request)
         new_volumes.check_range(request.capacity_range)
@@ -61,7 +64,10 @@ class ProvisioningRpcs(ControllerBase):
     def DeleteVolume(
         self, request: csi_pb2.DeleteVolumeRequest, caller: RpcContext
     ) -> csi_pb2.DeleteVolumeResponse:
-        """Delete a disk unless it is in use. A missing disk counts as deleted."""
+        """Delete a disk unless it is in use. A missing disk counts as deleted.
+
+        A disk in use returns FAILED_PRECONDITION.
+        """
         nodes = self._mounted_on(request.volume_id)
         if len(nodes) > 0 and self._region.has_disk(request.volume_id):
             raise NotUsable(
@@ -219,7 +225,11 @@ class ProvisioningRpcs(ControllerBase):
     def ControllerExpandVolume(
         self, request: csi_pb2.ControllerExpandVolumeRequest, caller: RpcContext
     ) -> csi_pb2.ControllerExpandVolumeResponse:
-        """Expand a disk. The call succeeds without a change if the disk is large enough."""
+        """Expand a disk. The call succeeds without a change if the disk is large enough.
+
+        It returns NOT_FOUND for a missing volume, OUT_OF_RANGE for an impossible size, and
+        FAILED_PRECONDITION for a volume in use without the capability ONLINE.
+        """
         new_volumes.check_range(request.capacity_range)
         requested = [request.volume_capability] if request.HasField("volume_capability") else []
         self._check_modes_supported(requested, "volume_capability")

@@ -29,6 +29,9 @@ class SnapshotRpcs(ControllerBase):
 
         The data is captured before the call returns. `ready_to_use` stays false until the cloud has
         finished creating the snapshot, which a scenario can delay.
+
+        It returns NOT_FOUND for a missing source, and ALREADY_EXISTS if the name is in use for
+        another volume.
         """
         zones = self._snapshot_zones(request)
         volume_id = request.source_volume_id
