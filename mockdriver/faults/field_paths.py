@@ -26,12 +26,7 @@ from mockdriver.faults.comparison import Comparison, is_comparison, parse_compar
 from mockdriver.faults.pattern import Pattern
 from mockdriver.faults.secret_fields import SERVICE_ACCOUNT_TOKENS, is_secret
 from mockdriver.validation import proto_json
-from mockdriver.validation.errors import (
-    InvalidInput,
-    UnknownName,
-    not_allowed,
-    unknown_name_error,
-)
+from mockdriver.validation.errors import InvalidInput, UnknownName, not_allowed, unknown_name_error
 from mockdriver.validation.keys import by_fold, fold
 from mockdriver.validation.scalars import as_text
 

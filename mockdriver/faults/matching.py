@@ -25,12 +25,7 @@ from mockdriver.faults.overrides import override_problem
 from mockdriver.faults.pattern import Pattern
 from mockdriver.faults.secret_fields import redact_mount_flag
 from mockdriver.faults.targets import CLOUD_ERRORS, CLOUD_FIELDS, rpc_matcher, rpcs
-from mockdriver.validation.errors import (
-    Path,
-    Problem,
-    not_allowed,
-    unknown_name_error,
-)
+from mockdriver.validation.errors import Path, Problem, not_allowed, unknown_name_error
 from mockdriver.validation.status_codes import OK, STATUS_CODES
 
 KUBELET_REGISTRATION = "pluginregistration.Registration"

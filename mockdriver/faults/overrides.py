@@ -19,10 +19,7 @@ from mockdriver.faults.field_paths import (
     to_json_dict,
 )
 from mockdriver.validation import proto_json
-from mockdriver.validation.errors import (
-    InvalidInput,
-    unknown_name_error,
-)
+from mockdriver.validation.errors import InvalidInput, unknown_name_error
 
 _Message = TypeVar("_Message", bound=Message)
 

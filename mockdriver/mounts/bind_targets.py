@@ -21,13 +21,7 @@ from mockdriver.mounts.directory_targets import DirectoryTargets, parse_group_id
 from mockdriver.mounts.file_tree import grant_group_access
 from mockdriver.mounts.safe_path import PathEntry, closing, opened
 from mockdriver.mounts.targets import Amount, Identity, Target, VolumeAccess
-from mockdriver.mounts.volume_data import (
-    BLOCK,
-    FILES,
-    INLINE_SUFFIX,
-    VolumeData,
-    check_fs_type,
-)
+from mockdriver.mounts.volume_data import BLOCK, FILES, INLINE_SUFFIX, VolumeData, check_fs_type
 from mockdriver.mounts.volume_mounts import VolumeMounts, reporting_errors
 from mockdriver.request_errors import DriverError, InvalidField
 

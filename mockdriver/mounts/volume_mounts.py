@@ -15,13 +15,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from mockdriver.message_text import single_quoted
-from mockdriver.mounts import (
-    file_systems,
-    loop_devices,
-    mount_api,
-    mount_options,
-    mount_records,
-)
+from mockdriver.mounts import file_systems, loop_devices, mount_api, mount_options, mount_records
 from mockdriver.mounts.safe_path import PathEntry, opened
 from mockdriver.mounts.volume_data import BLOCK, INLINE_SUFFIX, VolumeData, directory_name
 from mockdriver.request_errors import InvalidField, NotUsable, OutOfSpace, PathInTheWay

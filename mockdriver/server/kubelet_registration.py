@@ -21,12 +21,7 @@ from google.protobuf.message import DecodeError, Message
 from kubelet_spec import pluginregistration_pb2
 from mockdriver.driver.driver import Role
 from mockdriver.driver.pipeline import Handler
-from mockdriver.endpoint import (
-    EndpointError,
-    TcpAddress,
-    check_socket_path_length,
-    parse_endpoint,
-)
+from mockdriver.endpoint import EndpointError, TcpAddress, check_socket_path_length, parse_endpoint
 from mockdriver.journal import Journal
 from mockdriver.runtime import Runtime, WallRuntime
 from mockdriver.server.listening import ListeningPlan

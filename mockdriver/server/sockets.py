@@ -13,11 +13,7 @@ from pathlib import Path
 
 import grpc
 
-from mockdriver.endpoint import (
-    EndpointError,
-    TcpAddress,
-    grpc_target,
-)
+from mockdriver.endpoint import EndpointError, TcpAddress, grpc_target
 from mockdriver.grpc_options import METADATA_LIMIT, QUEUE_LIMITS
 from mockdriver.server.router import Router
 from mockdriver.server.runtime_files import RuntimeFile

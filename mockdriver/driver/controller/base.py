@@ -5,13 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from csi_spec import csi_pb2
-from mockdriver.cloud import (
-    Disk,
-)
+from mockdriver.cloud import Disk
 from mockdriver.driver import access, new_volumes, parameters
-from mockdriver.driver.capabilities import (
-    SINGLE_NODE_MULTI_WRITER,
-)
+from mockdriver.driver.capabilities import SINGLE_NODE_MULTI_WRITER
 from mockdriver.driver.context import DriverContext
 
 

@@ -5,15 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from mockdriver.cloud import (
-    Page,
-)
+from mockdriver.cloud import Page
 from mockdriver.journal.violations import Rule
 from mockdriver.message_text import single_quoted
-from mockdriver.request_errors import (
-    InvalidField,
-    InvalidToken,
-)
+from mockdriver.request_errors import InvalidField, InvalidToken
 
 MAX_PAGE_BYTES = 3 * 1024 * 1024
 """Keeps a page below gRPC's default 4 MiB receive limit, even if max_entries is 0."""

@@ -6,11 +6,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 from csi_spec import csi_pb2
-from mockdriver.cloud import (
-    Disk,
-    DiskSnapshot,
-    DiskType,
-)
+from mockdriver.cloud import Disk, DiskSnapshot, DiskType
 from mockdriver.cloud.api import ClientToken
 from mockdriver.cloud.errors import DiskNotFound, DiskSnapshotElsewhere, ZoneFull
 from mockdriver.cloud.resources import format_size
@@ -29,11 +25,7 @@ from mockdriver.driver.controller.disk_attempts import DiskAttempts, parameter_z
 from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.new_volumes import DEFAULT_SIZE_GIB, choose_size_gib
 from mockdriver.message_text import single_quoted
-from mockdriver.request_errors import (
-    IncompatibleRepeat,
-    InvalidField,
-    NotUsable,
-)
+from mockdriver.request_errors import IncompatibleRepeat, InvalidField, NotUsable
 
 
 class ProvisioningRpcs(ControllerBase):

@@ -3,24 +3,16 @@
 from __future__ import annotations
 
 from csi_spec import csi_pb2
-from mockdriver.cloud import (
-    AttachmentState,
-    Disk,
-    DiskDescription,
-)
+from mockdriver.cloud import AttachmentState, Disk, DiskDescription
 from mockdriver.cloud.api import MAX_DISK_GIB
 from mockdriver.cloud.resources import GIB
 from mockdriver.driver import access, health, new_volumes
-from mockdriver.driver.capabilities import (
-    LIST_VOLUMES_PUBLISHED_NODES,
-)
+from mockdriver.driver.capabilities import LIST_VOLUMES_PUBLISHED_NODES
 from mockdriver.driver.controller import paging, placement
 from mockdriver.driver.controller.base import ControllerBase
 from mockdriver.driver.in_flight import RpcContext
 from mockdriver.faults.secret_fields import SERVICE_ACCOUNT_TOKENS
-from mockdriver.request_errors import (
-    InvalidField,
-)
+from mockdriver.request_errors import InvalidField
 
 _INT64_MAX = 2**63 - 1
 

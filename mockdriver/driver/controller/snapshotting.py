@@ -8,17 +8,12 @@ from contextlib import suppress
 from csi_spec import csi_pb2
 from mockdriver.cloud.errors import DiskSnapshotNotFound
 from mockdriver.driver import snapshots, topology
-from mockdriver.driver.capabilities import (
-    SNAPSHOT_ACCESSIBILITY_CONSTRAINTS,
-)
+from mockdriver.driver.capabilities import SNAPSHOT_ACCESSIBILITY_CONSTRAINTS
 from mockdriver.driver.controller import paging, placement
 from mockdriver.driver.controller.base import ControllerBase
 from mockdriver.driver.in_flight import RpcContext
 from mockdriver.message_text import single_quoted
-from mockdriver.request_errors import (
-    IncompatibleRepeat,
-    InvalidField,
-)
+from mockdriver.request_errors import IncompatibleRepeat, InvalidField
 
 
 class SnapshotRpcs(ControllerBase):
