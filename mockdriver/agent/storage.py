@@ -192,8 +192,7 @@ def _require_shared(directory: Path, token: str) -> None:
     if token != (ownership.stored_token(directory) or ownership.LEGACY):
         raise NotUsable(
             f"{single_quoted(str(directory.parent))} is not the directory that the "
-            "controller uses; "
-            "check the agent's --volumes-dir"
+            "controller uses; check the agent's --volumes-dir"
         )
 
 

@@ -130,8 +130,7 @@ class NodeService:
             else:
                 raise IncompatibleRepeat(
                     f"volume {single_quoted(disk.id)} is already staged at "
-                    f"{single_quoted(path)} with a "
-                    "different volume_capability"
+                    f"{single_quoted(path)} with a different volume_capability"
                 )
         return csi_pb2.NodeStageVolumeResponse()
 
@@ -327,8 +326,7 @@ class NodeService:
         if use is None:
             raise NotAtPath(
                 f"volume_path: volume {single_quoted(request.volume_id)} is not staged "
-                "or published "
-                f"at {single_quoted(path)}"
+                f"or published at {single_quoted(path)}"
             )
         return disk, path, use
 
@@ -348,8 +346,7 @@ class NodeService:
             node_id = self._metadata.node_id()
             raise NotUsable(
                 f"volume {single_quoted(disk.id)} is not attached to node "
-                f"{single_quoted(node_id)}; "
-                "call ControllerPublishVolume first"
+                f"{single_quoted(node_id)}; call ControllerPublishVolume first"
             )
 
     def _require_staged(self, table: MountTable, volume_id: str, staging: str) -> None:
@@ -448,8 +445,8 @@ def _require_no_conflicting_target(table: MountTable, target: Target) -> None:
             if path != target.path and mode not in access.SEVERAL_TARGETS:
                 raise NotUsable(
                     f"target_path: volume {single_quoted(target.volume_id)} is already "
-                    "published at "
-                    f"{single_quoted(path)}, and {access.name_of(mode)} allows only one target"
+                    f"published at {single_quoted(path)}, and {access.name_of(mode)} allows only "
+                    "one target"
                 )
 
 

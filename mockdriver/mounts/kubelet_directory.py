@@ -33,8 +33,7 @@ def explaining_invisible(field: str, directory: Path) -> Iterator[None]:
         raise PathInTheWay(
             field,
             f"the driver cannot see {single_quoted(invisible)}; mount the kubelet's root "
-            "directory into "
-            "the driver's container at the same path, for example with "
+            "directory into the driver's container at the same path, for example with "
             "deploy/components/kubelet-directory",
         ) from None
 

@@ -71,8 +71,7 @@ def require_not_foreign(directory: Path, id: str, token: str | None) -> None:
 def foreign_data_error(id: str, place: str) -> NotUsable:
     return NotUsable(
         f"{place} holds the data of another volume with the ID {single_quoted(id)}; start "
-        "the controller "
-        "with the state file of that volume, or move its directory away"
+        "the controller with the state file of that volume, or move its directory away"
     )
 
 

@@ -153,8 +153,7 @@ class RelayedContext(RpcContext):
         except (grpc.RpcError, StopIteration):
             raise errors.NodeUnavailable(
                 f"the call ended before the agent on node {single_quoted(self._node)} "
-                "completed the "
-                f"{operation.name} operation"
+                f"completed the {operation.name} operation"
             ) from None
         finally:
             self._awaits_agent = False

@@ -307,8 +307,7 @@ class ServerState:
         if records := sorted(in_use + deleted):
             named = [
                 f"{single_quoted(record.volume_id)} is {record.state} on node "
-                f"{single_quoted(record.node_id)} "
-                f"at {single_quoted(record.path)}"
+                f"{single_quoted(record.node_id)} at {single_quoted(record.path)}"
                 for record in records[:_MAX_NAMED_RECORDS]
             ]
             if len(records) > len(named):

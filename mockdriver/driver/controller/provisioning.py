@@ -198,8 +198,7 @@ class ProvisioningRpcs(ControllerBase):
         if self._has_requirements(request) and not self._satisfies(disk, request):
             raise IncompatibleRepeat(
                 f"accessibility_requirements: {exists} in zone {single_quoted(disk.zone)}, "
-                "which does not "
-                "satisfy the requirements"
+                "which does not satisfy the requirements"
             )
 
     def _satisfies(self, disk: Disk, request: csi_pb2.CreateVolumeRequest) -> bool:

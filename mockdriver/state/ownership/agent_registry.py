@@ -109,14 +109,12 @@ class AgentRegistry(Contents):
         if location.source:
             return (
                 f"it is a copy of volume {single_quoted(location.source)}, and copying "
-                "data requires a "
-                "shared volumes directory"
+                "data requires a shared volumes directory"
             )
         if location.latest:
             return (
                 f"it was last used on node {single_quoted(location.latest)}, and moving "
-                "data requires a "
-                "shared volumes directory"
+                "data requires a shared volumes directory"
             )
         return None
 
@@ -163,8 +161,7 @@ class AgentRegistry(Contents):
         self.keep_only(ids)
         return [
             f"node {single_quoted(node)} keeps the data of volume {single_quoted(id)} in its "
-            "--volumes-dir while "
-            f"it is mounted at {path}"
+            f"--volumes-dir while it is mounted at {path}"
             for node, path, id in self.ledger.mounts()
             if self.ledger.deletion(node, id) is not None
         ]
