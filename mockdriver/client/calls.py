@@ -141,22 +141,30 @@ class Calls:
         list is empty, `len` and `bool` raise it too.
         """
         calls, reason = self._fetch(limit)
-        problem = "" if 0 < limit == len(calls) else self._warn_if_incomplete(reason)
+        problem = self._warn_if_incomplete(reason)
         return PartialList(calls, problem) if problem else calls
 
     def _count(self) -> journal_pb2.CountCallsResponse:
         return self._warnings.check(self._journal.CountCalls(filter=self._filter))
 
     def _fetch(self, limit: int) -> tuple[_Calls, str]:
-        """Return the newest `limit` calls, and why older ones may be missing ("" if none are)."""
+        """Return the newest `limit` calls, and why some of them may be missing, or ""."""
         response = self._warnings.check(self._journal.ListCalls(filter=self._filter, limit=limit))
         calls = [Call(call) for call in response.calls]
+        has_gap = response.has_gap
         if 0 < len(calls) < min(response.total, limit or response.total):
             # A response has a size limit, so the older calls come from a stream.
             first = calls[0].sequence
             with self.watch(from_start=True, timeout_seconds=_REPLAY_SECONDS) as stream:
                 calls[:0] = takewhile(lambda call: call.sequence < first, stream)
-        return calls[-limit:], response.incomplete
+            calls = calls[-limit:]
+            has_gap = bool(response.incomplete) and self._has_dropped_since(calls[0])
+        return calls, "" if 0 < limit == len(calls) and not has_gap else response.incomplete
+
+    def _has_dropped_since(self, call: Call) -> bool:
+        """Return whether the journal has dropped a later call that could match."""
+        later = filter_message({**self._conditions, "after": call.sequence})
+        return bool(self._journal.CountCalls(filter=later).incomplete)
 
     def _warn_if_incomplete(self, reason: str) -> str:
         """Warn that calls may be missing, unless the server's `reason` is empty.
@@ -213,11 +221,13 @@ class Calls:
     __hash__ = object.__hash__
 
     def last(self) -> Call:
-        """Return the newest call. Raises LookupError if there is none."""
+        """Return the newest call. Raises LookupError if there is none, or if it may be lost."""
         calls, reason = self._fetch(1)
-        if calls:
+        if calls and not reason:
             return calls[0]
         self._warn_if_incomplete(reason)
+        if calls:
+            raise LookupError(f"the newest match for {self!r} may be missing ({reason})")
         suffix = f" ({reason})" if reason else ""
         raise LookupError(f"the journal has no match for {self!r}{suffix}")
 

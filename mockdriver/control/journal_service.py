@@ -53,7 +53,9 @@ class JournalService:
             calls=messages,
             total=len(matching),
             forgotten=dropped,
-            incomplete=self._journal.gap(call_filter.after),
+            incomplete=self._journal.gap(call_filter.after, call_filter.could_match),
+            has_gap=bool(messages)
+            and self._journal.has_dropped(messages[0].sequence, call_filter.could_match),
         )
 
     def GetCall(self, request: pb.GetCallRequest, caller: CallContext) -> pb.Call:
@@ -62,6 +64,8 @@ class JournalService:
             if call.sequence == request.sequence:
                 return call_to_message(call, self._runtime)
         retained = f"{calls[0].sequence} to {calls[-1].sequence}" if calls else "none"
+        if calls and self._journal.has_dropped(calls[0].sequence):
+            retained = f"some of {retained}"
         raise CallNotFound(
             f"call {request.sequence} is not in the journal; retained calls: {retained}"
         )
@@ -72,7 +76,7 @@ class JournalService:
         call_filter = _parse_filter(request.filter, "filter")
         return pb.CountCallsResponse(
             count=len(call_filter.matching(self._journal.calls())),
-            incomplete=self._journal.gap(call_filter.after),
+            incomplete=self._journal.gap(call_filter.after, call_filter.could_match),
             last_sequence=self._journal.sequence or BEFORE_FIRST_CALL,
             cleared=bool(self._journal.outside_window(call_filter.after)),
         )

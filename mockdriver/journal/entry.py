@@ -121,6 +121,11 @@ class Entry:
         return self.code is not RUNNING
 
     @property
+    def size_bytes(self) -> int:
+        """The size of the request, and of the response once the call has ended."""
+        return len(self.request_bytes) + (len(self.response_bytes) if self.ended else 0)
+
+    @property
     def codes(self) -> tuple[str, ...]:
         """The status codes by which a filter finds the call: the driver's and the client's.
 

@@ -34,7 +34,7 @@ def check_count(
     An upper bound fails if the journal lacks calls that might have matched, because the true count
     is unknown.
     """
-    calls, gap = journal.calls(), journal.gap(call_filter.after)
+    calls, gap = journal.calls(), journal.gap(call_filter.after, call_filter.could_match)
     matching = call_filter.matching(calls)
     count = len(matching)
     problem = f"expected {_describe_bounds(at_least, at_most)}{call_filter}, found {count}"
@@ -65,7 +65,7 @@ def in_this_order(journal: Journal, within: CallFilter, steps: Sequence[CallFilt
 
     Only calls that match `within` are considered. Other calls may come between the steps.
     """
-    all_calls, gap = journal.calls(), journal.gap(within.after)
+    all_calls, gap = journal.calls(), journal.gap(within.after, within.could_match)
     calls = within.matching(all_calls)
     start = 0
     for matched, step in enumerate(steps):

@@ -6,11 +6,13 @@ from collections.abc import Callable, Iterable, Mapping
 from heapq import nlargest
 from typing import Any
 
+from mockdriver.faults.field_paths import parse_condition
 from mockdriver.faults.matching import Condition, parse_conditions, size_problems
 from mockdriver.faults.pattern import Pattern
 from mockdriver.faults.targets import rpc_matcher
 from mockdriver.journal.entry import RUNNING, TIMED_OUT, Entry, parse_message
 from mockdriver.journal.journal import BEFORE_FIRST_CALL
+from mockdriver.journal.older_calls import DroppedKind
 from mockdriver.message_text import quoted
 from mockdriver.validation.errors import not_allowed, raise_if_any, unknown_code
 from mockdriver.validation.status_codes import STATUS_CODES, code_name
@@ -81,6 +83,7 @@ class CallFilter:
             if text
         ]
         self.conditions += field_conditions
+        self._request, self._response = request, response
 
     def matches(self, call: Entry) -> bool:
         if call.sequence <= self.after:
@@ -89,6 +92,22 @@ class CallFilter:
 
     def matching(self, calls: Iterable[Entry]) -> list[Entry]:
         return [call for call in calls if self.matches(call)]
+
+    def could_match(self, dropped: DroppedKind) -> bool:
+        """Return whether a dropped call could have met the conditions, apart from `after`."""
+        known: dict[str, list[Any]] = {"rpc": [dropped.rpc], "service": [dropped.service]}
+        if dropped.uneventful:
+            known |= {"code": [("OK",)], "message": [""], "fault": [], "note": []}
+        relevant = (item for item in self.conditions if item.name in known)
+        if not all(any(map(item.matches, known[item.name])) for item in relevant):
+            return False
+        # A condition on a field matches only the RPCs that have that field.
+        sides = (self._request, dropped.request_type), (self._response, dropped.response_type)
+        return all(
+            parse_condition(path, expected, {dropped.rpc: type_.DESCRIPTOR})[0]
+            for fields, type_ in sides
+            for path, expected in fields.items()
+        )
 
     def selects_timeouts_of(self, rpc: str) -> bool:
         """Return whether the filter selects by status code, and a timeout of `rpc` could match."""

@@ -10,6 +10,8 @@ from google.protobuf.message import Message
 
 from mockdriver.cloud import CallContext
 from mockdriver.journal.entry import MAX_REQUEST_BYTES, Entry
+from mockdriver.journal.older_calls import OlderCalls, Relevance
+from mockdriver.journal.polling import POLLING_RPCS
 from mockdriver.journal.violations import Deviation, Finding, Hazard, Rule, Violations
 from mockdriver.runtime import Runtime
 from mockdriver.validation.errors import plural
@@ -21,7 +23,10 @@ MAX_CAPACITY = 1_000_000
 """The largest allowed capacity. An entry uses about 1 KiB in addition to its messages."""
 
 MAX_BYTES = 256 * 1024 * 1024
-"""The limit on the total size of retained messages. The newest call is always retained."""
+"""The limit on the total size of the messages in the ring. The newest call is always retained.
+
+The older calls can use another quarter of this.
+"""
 
 
 BEFORE_FIRST_CALL = -1
@@ -40,6 +45,8 @@ MAX_BUFFERED_EVENTS = 10_000
 class Journal:
     """Retains the newest `capacity` calls, or fewer if their messages exceed `max_bytes`.
 
+    It also retains the older calls that only polling has displaced; see `OlderCalls`.
+
     `on_end` is called with each completed call. Recording a call takes constant time, and messages
     are decoded only when they are read.
     """
@@ -56,6 +63,9 @@ class Journal:
         self._runtime = runtime
         self._lock = runtime.lock()
         self._ring: deque[Entry] = deque()
+        self._operations = 0
+        """The number of calls in the ring that are not polling."""
+        self._older = OlderCalls(capacity, max_bytes // 4)
         self._max_bytes = max_bytes
         self._bytes = 0
         self._on_end = on_end
@@ -81,8 +91,6 @@ class Journal:
         Each value is the sequence number of the newest call at that time.
         """
         self._in_flight = 0
-        self._dropped = 0
-        self._newest_dropped = 0
         # Copy-on-write, so that subscribers can be woken outside the lock without a copy.
         self._subscribers: tuple[CallContext, ...] = ()
         self._events: deque[Entry] = deque()
@@ -114,7 +122,10 @@ class Journal:
             self._ring.append(entry)
             self._bytes += len(entry.request_bytes)
             if len(self._ring) > self.capacity or self._bytes > self._max_bytes:
-                self._drop_oldest()
+                self._evict_oldest()
+            if rpc not in POLLING_RPCS:
+                self._operations += 1
+                self._older.make_room(self._operations)
             if not self._subscribers:
                 return entry
             subscribers = self._publish(entry.snapshot(ended=False))
@@ -141,13 +152,14 @@ class Journal:
         with self._lock:
             entry.code = code
             self._in_flight -= 1
-            # Count the response's size only if the entry is still in the ring. Comparing sequence
-            # numbers is enough, because only the oldest entries are dropped and clear() keeps calls
-            # in flight.
+            # Comparing sequence numbers shows whether the entry is still in the ring, because only
+            # the oldest entries leave it and clear() keeps calls in flight.
             if self._ring and entry.sequence >= self._ring[0].sequence:
                 self._bytes += len(response_bytes)
                 if self._bytes > self._max_bytes:
-                    self._drop_oldest()
+                    self._evict_oldest()
+            else:
+                self._older.count_response(entry)
             if self._subscribers:
                 subscribers = self._publish(entry.snapshot(ended=True))
         if subscribers:
@@ -181,12 +193,13 @@ class Journal:
         The number of calls includes those that the journal has dropped.
         """
         with self._lock:
-            return list(self._violations.values()), len(self._ring) + self._dropped
+            calls = len(self._ring) + len(self._older) + self._older.dropped
+            return list(self._violations.values()), calls
 
     def entries(self) -> list[Entry]:
         """Return the live entries, oldest first. The entry of a call in flight can still change."""
         with self._lock:
-            return list(self._ring)
+            return self._retained()
 
     def calls(self) -> list[Entry]:
         """Return snapshots of the entries, oldest first."""
@@ -195,8 +208,8 @@ class Journal:
     def view(self) -> tuple[list[Entry], int]:
         """Return snapshots of the entries, and the number of calls dropped since `clear`."""
         with self._lock:
-            entries = list(self._ring)
-            dropped = self._dropped
+            entries = self._retained()
+            dropped = self._older.dropped
         return [entry.snapshot(ended=entry.ended) for entry in entries], dropped
 
     def outside_window(self, after: int) -> str:
@@ -212,11 +225,16 @@ class Journal:
             return f"the journal was cleared or the server restarted after {point}"
         return ""
 
-    def gap(self, after: int) -> str:
-        """Explain why some calls since `after` are missing, or return an empty string."""
+    def has_dropped(self, after: int, is_relevant: Relevance | None = None) -> bool:
+        """Return whether a call since `after` was dropped. By default, every call is relevant."""
         with self._lock:
-            if self._newest_dropped > max(after, 0):
-                dropped = plural(self._dropped, "older call")
+            return self._older.newest_dropped(is_relevant) > max(after, 0)
+
+    def gap(self, after: int, is_relevant: Relevance | None = None) -> str:
+        """Explain why some relevant calls since `after` are missing, or return an empty string."""
+        with self._lock:
+            if self._older.newest_dropped(is_relevant) > max(after, 0):
+                dropped = plural(self._older.dropped, "older call")
                 return f"the journal dropped {dropped}; raise --journal-size"
             return self.outside_window(after)
 
@@ -227,20 +245,21 @@ class Journal:
         violations are reset.
         """
         with self._lock:
-            before = len(self._ring)
-            cleared = (entry.sequence for entry in reversed(self._ring) if entry.ended)
-            start = max(self.window_start, self._newest_dropped, next(cleared, 0))
-            running = deque(entry for entry in self._ring if not entry.ended)
-            carried_over = frozenset(entry.sequence for entry in running)
+            entries = self._retained()
+            cleared = (entry.sequence for entry in reversed(entries) if entry.ended)
+            start = max(self.window_start, self._older.newest_dropped(), next(cleared, 0))
+            carried_over = frozenset(entry.sequence for entry in entries if not entry.ended)
             if self.persist_clear is not None:
                 self.persist_clear(start, carried_over)
             self.window_start = self.cleared_through = start
-            self._ring, self.carried_over = running, carried_over
+            self.carried_over = carried_over
+            self._ring = deque(entry for entry in self._ring if not entry.ended)
+            self._operations = sum(entry.rpc not in POLLING_RPCS for entry in self._ring)
             self._bytes = sum(len(entry.request_bytes) for entry in self._ring)
-            self._dropped = self._newest_dropped = 0
+            self._older.clear()
             self._violations.clear()
             self.unread = {}
-            return before - len(self._ring)
+            return len(entries) - len(carried_over)
 
     def in_flight(self) -> int:
         with self._lock:
@@ -258,7 +277,7 @@ class Journal:
         delivered twice.
         """
         with self._lock:
-            existing = [(entry, entry.ended) for entry in self._ring] if from_start else []
+            existing = [(entry, entry.ended) for entry in self._retained()] if from_start else []
             self._subscribers = (*self._subscribers, caller)
             cursor = self._event_count
 
@@ -288,16 +307,19 @@ class Journal:
             self._events.popleft()
         return self._subscribers
 
-    def _drop_oldest(self) -> None:
-        """Drop the oldest calls until the limits are met, in amortized constant time."""
+    def _retained(self) -> list[Entry]:
+        """Return all entries, oldest first. The lock must be held."""
+        return [*self._older, *self._ring]
+
+    def _evict_oldest(self) -> None:
+        """Move calls out of the ring until it meets its limits, in amortized constant time."""
         ring, over_byte_limit = self._ring, self._bytes > self._max_bytes
         while len(ring) > self.capacity or (self._bytes > self._max_bytes and len(ring) > 1):
             oldest = ring.popleft()
-            self._bytes -= len(oldest.request_bytes)
-            if oldest.ended:
-                self._bytes -= len(oldest.response_bytes)
-            self._dropped += 1
-            self._newest_dropped = oldest.sequence
+            self._bytes -= oldest.size_bytes
+            if oldest.rpc not in POLLING_RPCS:
+                self._operations -= 1
+            self._older.add(oldest)
         # Also drop their events, so that a stalled subscriber cannot retain large messages.
         while over_byte_limit and self._events and self._events[0].sequence < ring[0].sequence:
             self._events.popleft()

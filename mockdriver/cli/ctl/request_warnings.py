@@ -41,7 +41,7 @@ def after_call(request: Any, response: Any) -> list[str]:
     if response.DESCRIPTOR.name == "Timeline":
         return [*warnings, *missing_events(response, request.limit)]
     is_list = response.DESCRIPTOR.name == "ListCallsResponse"
-    if is_list and 0 < request.limit == len(response.calls):
+    if is_list and 0 < request.limit == len(response.calls) and not response.has_gap:
         return warnings
     if reason := getattr(response, "incomplete", ""):
         warnings.append(f"the result may be incomplete: {reason}")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable
+from itertools import filterfalse
 from operator import attrgetter
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
@@ -13,6 +14,8 @@ from mockdriver.control.diagnostics.changes import Change
 from mockdriver.driver.new_volumes import NAME_TAG
 from mockdriver.driver.snapshots import GROUP_TAG
 from mockdriver.journal.entry import RUNNING, Entry, parse_message
+from mockdriver.journal.older_calls import DroppedKind
+from mockdriver.journal.polling import LOOKUP_RPCS, POLLING_RPCS, is_uneventful
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.id_fields import GROUP, ID_FIELDS, ID_LISTS, SNAPSHOT, VOLUME
 
@@ -24,8 +27,9 @@ _PATHS = {
 }
 _VOLUME_FIELDS = [path for path, kind in _PATHS.items() if kind == VOLUME]
 _SNAPSHOT_FIELDS = [path for path, kind in _PATHS.items() if kind in (SNAPSHOT, GROUP)]
-_POLLING_WORDS = ("Capabilities", "Stats", "Capacity", "Health", "List", "Probe")
-_POLLING_RPCS = ("GetPluginInfo", "ControllerGetVolume", "GetSnapshot", "GetVolumeGroupSnapshot")
+
+HIDDEN_RPCS = POLLING_RPCS - LOOKUP_RPCS
+"""The RPCs that timelines hide by default. Lookups stay, because they report a node's limit."""
 
 
 class References(NamedTuple):
@@ -69,9 +73,7 @@ class IndexedCall(NamedTuple):
         entry = self.entry
         if self.failed or entry.faults or entry.notes or entry.warnings:
             return False
-        if entry.rpc == "ValidateVolumeCapabilities":
-            return False
-        return entry.rpc in _POLLING_RPCS or any(word in entry.rpc for word in _POLLING_WORDS)
+        return entry.rpc in HIDDEN_RPCS
 
 
 class CallIndex(NamedTuple):
@@ -106,6 +108,14 @@ class Indexer:
                 volumes.extend(sources.get(snapshot, ()))
         return CallIndex(calls, names, sources)
 
+    def eventful_calls(self) -> list[IndexedCall]:
+        """Return the calls that could have a problem, without their volumes.
+
+        This is much faster than `index`, which reads every disk and decodes every call.
+        """
+        entries = filterfalse(is_uneventful, self._state.journal.entries())
+        return [IndexedCall(entry, self._references(entry), []) for entry in entries]
+
     def _references(self, entry: Entry) -> References:
         references = self._cache.get(entry)
         if references is None:
@@ -114,6 +124,12 @@ class Indexer:
             if ended:
                 self._cache[entry] = references
         return references
+
+
+def can_name_volume(kind: DroppedKind) -> bool:
+    """Return whether the request of a dropped call has a field for a volume or a snapshot."""
+    fields = kind.request_type.DESCRIPTOR.fields_by_name
+    return any(path.partition(".")[0] in fields for path in (*_VOLUME_FIELDS, *_SNAPSHOT_FIELDS))
 
 
 def _names_and_sources(store: Store) -> tuple[dict[str, str], dict[str, list[str]]]:

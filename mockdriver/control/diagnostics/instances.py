@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Mapping
 from math import inf
 
 from mockdriver.cloud import InstanceState
@@ -15,16 +16,18 @@ NEARLY_FULL = 0.8
 
 
 def rank_instances(
-    store: Store, request: pb.SearchInstancesRequest
-) -> tuple[list[str], pb.SlotUsage]:
-    """Return the IDs of the matching instances, and the slot usage summed over all instances.
+    store: Store, request: pb.SearchInstancesRequest, problems: Mapping[str, pb.NodeProblems]
+) -> tuple[list[str], pb.SlotUsage, list[str]]:
+    """Return the IDs of the matching instances, and the slot usage and types of all instances.
 
-    The fullest instance comes first, unless the request sets `unsorted`.
+    Unless the request sets `unsorted`, the instances in `problems` come first, then the fullest.
     """
     id_pattern, usage = Pattern(request.id or "*"), Counter[str]()
     holders = _holders(store, request.volume_id.casefold()) if request.volume_id else None
-    ranks: dict[str, tuple[float, int]] = {}
+    ranks: dict[str, tuple[int, float, int]] = {}
+    types: set[str] = set()
     for instance in store.instances:
+        types.add(instance.type)
         slots, used = store.type_of(instance).slots, store.slot_users(instance)
         fraction = _fraction(used, slots)
         usage["unlimited" if slots is None else _level(fraction)] += 1
@@ -38,9 +41,16 @@ def rank_instances(
             and request.zone in ("", instance.zone)
             and (holders is None or instance.id in holders)
         ):
-            ranks[instance.id] = (-fraction, -used)
+            ranks[instance.id] = (-_severity(problems.get(instance.id)), -fraction, -used)
     ids = list(ranks) if request.unsorted else sorted(ranks, key=ranks.__getitem__)
-    return ids, pb.SlotUsage(**{name: min(count, 2**63 - 1) for name, count in usage.items()})
+    totals = pb.SlotUsage(**{name: min(count, 2**63 - 1) for name, count in usage.items()})
+    return ids, totals, sorted(filter(None, types))
+
+
+def _severity(problems: pb.NodeProblems | None) -> int:
+    if problems is None:
+        return 0
+    return 3 if problems.violations else 2 if problems.warnings else 1
 
 
 def _fraction(used: int, slots: int | None) -> float:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 
+from mockdriver.cloud.store import Store
 from mockdriver.control.diagnostics.call_index import IndexedCall
 from mockdriver.control.v1 import diagnostics_pb2 as pb
+from mockdriver.driver.new_volumes import KUBERNETES_PREFIX, parameters_of
 from mockdriver.journal.violations import Rule, Violations, merge
 
 MAX_GROUPS = 100
@@ -47,6 +49,29 @@ def group_problems(
         groups.setdefault((kind, name, ""), dropped).count = tally.times
     ordered = sorted(groups.values(), key=lambda item: (_KINDS.index(item.kind), -item.sequence))
     return ordered[:MAX_GROUPS]
+
+
+def problems_by_node(calls: Iterable[IndexedCall]) -> dict[str, pb.NodeProblems]:
+    """Count the violations, warnings and errors of the calls that concern each node."""
+    nodes: dict[str, pb.NodeProblems] = defaultdict(pb.NodeProblems)
+    for call in calls:
+        entry = call.entry
+        if call.node and (call.failed or entry.notes or entry.warnings):
+            counts = nodes[call.node]
+            counts.violations += len(entry.notes)
+            counts.warnings += len(entry.warnings)
+            counts.errors += call.failed
+    return dict(nodes)
+
+
+def claim_of(volume_id: str, store: Store) -> str:
+    """Return the `namespace/name` of the PVC in a volume's parameters, or an empty string."""
+    disk = store.disks.get(volume_id)
+    parameters = None if disk is None else parameters_of(disk)
+    if not isinstance(parameters, dict):
+        return ""
+    parts = (parameters.get(f"{KUBERNETES_PREFIX}pvc/{key}") for key in ("namespace", "name"))
+    return "/".join(part for part in parts if part and isinstance(part, str))
 
 
 def _problems(call: IndexedCall) -> Iterator[tuple[str, str, str]]:

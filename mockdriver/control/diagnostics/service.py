@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
+from functools import partial
 from typing import Annotated
 
 from pydantic import Field
@@ -12,10 +13,16 @@ from pydantic import Field
 from mockdriver.cloud import CallContext
 from mockdriver.cloud.errors import InstanceNotFound
 from mockdriver.control.cloud_service import CloudService
-from mockdriver.control.diagnostics.call_index import CallIndex, IndexedCall, Indexer
+from mockdriver.control.diagnostics.call_index import (
+    HIDDEN_RPCS,
+    CallIndex,
+    IndexedCall,
+    Indexer,
+    can_name_volume,
+)
 from mockdriver.control.diagnostics.changes import FAULT_RPCS, Change, ChangeLog
 from mockdriver.control.diagnostics.instances import rank_instances
-from mockdriver.control.diagnostics.problems import group_problems
+from mockdriver.control.diagnostics.problems import claim_of, group_problems, problems_by_node
 from mockdriver.control.diagnostics.timeline import Event, Selection
 from mockdriver.control.journal_service import DEFAULT_LIMIT, Mark, call_to_message, newest_calls
 from mockdriver.control.name_warnings import known_ids
@@ -23,6 +30,7 @@ from mockdriver.control.paging import MAX_PAGE_SIZE
 from mockdriver.control.truncation import MAX_RESPONSE_BYTES, while_fitting
 from mockdriver.control.v1 import cloud_pb2, journal_pb2
 from mockdriver.control.v1 import diagnostics_pb2 as pb
+from mockdriver.journal.older_calls import DroppedKind
 from mockdriver.message_text import quoted
 from mockdriver.runtime.utc import timestamp
 from mockdriver.state.server_state import ServerState
@@ -69,20 +77,26 @@ class DiagnosticsService:
             for event in events
             if request.polling or isinstance(event, Change) or not event.is_routine_polling
         ]
+        calls_gap = self._journal.gap(mark, partial(_timeline_could_show, request))
         return pb.Timeline(
             title=selection.title,
             events=while_fitting(map(self._event, reversed(shown[-limit:])), _MAX_LIST_BYTES)[::-1],
             total=len(shown),
             hidden=len(events) - len(shown),
-            incomplete="; ".join(filter(None, (self._journal.gap(mark), changes_gap))),
+            incomplete="; ".join(filter(None, (calls_gap, changes_gap))),
             warnings=self._unknown_names(request, index, changes),
         )
 
     def ListProblems(
         self, request: pb.ListProblemsRequest, caller: CallContext
     ) -> pb.ListProblemsResponse:
-        groups = group_problems(self._indexer.index().calls, self._journal.violations()[0])
-        return pb.ListProblemsResponse(problems=groups, incomplete=self._journal.gap(0))
+        index = self._indexer.index()
+        groups = group_problems(index.calls, self._journal.violations()[0])
+        for group in groups:
+            group.volume_name = index.names.get(group.volume_id, "")
+            group.claim = self._state.cloud.inspect(partial(claim_of, group.volume_id))
+        gap = self._journal.gap(0, lambda dropped: not dropped.uneventful)
+        return pb.ListProblemsResponse(problems=groups, incomplete=gap)
 
     def SearchCalls(
         self, request: pb.SearchCallsRequest, caller: CallContext
@@ -93,17 +107,25 @@ class DiagnosticsService:
         index = self._indexer.index()
         entries = [call.entry for call in _search(index, request)]
         newest = [entry.snapshot(ended=entry.ended) for entry in entries[-limit:]]
+        calls = newest_calls(newest, limit, self._runtime)
+        could_find = partial(_search_could_find, request)
         return journal_pb2.ListCallsResponse(
-            calls=newest_calls(newest, limit, self._runtime),
+            calls=calls,
             total=len(entries),
-            incomplete=self._journal.gap(0),
+            incomplete=self._journal.gap(0, could_find),
+            has_gap=bool(calls) and self._journal.has_dropped(calls[0].sequence, could_find),
         )
 
     def SearchInstances(
         self, request: pb.SearchInstancesRequest, caller: CallContext
     ) -> pb.SearchInstancesResponse:
         size = validate(_PageSize, request.page_size, "page_size") or DEFAULT_PAGE_SIZE
-        ids, usage = self._state.cloud.inspect(lambda store: rank_instances(store, request))
+        problems = (
+            problems_by_node(self._indexer.eventful_calls()) if request.problems_first else {}
+        )
+        ids, usage, types = self._state.cloud.inspect(
+            lambda store: rank_instances(store, request, problems)
+        )
         token = request.page_token
         if token and not (re.fullmatch("[0-9]{1,9}", token) and int(token) < len(ids)):
             problem = f"{quoted(token)} is not a page token of this search"
@@ -116,6 +138,8 @@ class DiagnosticsService:
             next_page_token=str(end) if end < len(ids) else "",
             total=len(ids),
             usage=usage,
+            types=types,
+            problems={item.id: problems[item.id] for item in page if item.id in problems},
         )
 
     def _instances(self, ids: Iterable[str], caller: CallContext) -> Iterator[cloud_pb2.Instance]:
@@ -167,6 +191,21 @@ class DiagnosticsService:
             if name and name not in known:
                 names = list(dict.fromkeys(filter(None, known)))
                 yield f"{kind}_id: {unknown_name_error(kind, name, names)}"
+
+
+def _timeline_could_show(request: pb.GetTimelineRequest, dropped: DroppedKind) -> bool:
+    if dropped.uneventful and dropped.rpc in HIDDEN_RPCS and not request.polling:
+        return False
+    return not request.volume_id or can_name_volume(dropped)
+
+
+def _search_could_find(request: pb.SearchCallsRequest, dropped: DroppedKind) -> bool:
+    is_hidden = request.hide_polling and dropped.rpc in HIDDEN_RPCS
+    if dropped.uneventful and (request.only or is_hidden):
+        return False
+    if request.volume_id and not can_name_volume(dropped):
+        return False
+    return request.rpc.casefold() in dropped.rpc.casefold()
 
 
 def _search(index: CallIndex, request: pb.SearchCallsRequest) -> Iterable[IndexedCall]:
