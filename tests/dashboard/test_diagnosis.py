@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import pairwise
+
 import pytest
 from playwright.sync_api import expect
 
@@ -17,6 +19,15 @@ scenario: large
 cloud:
   instance_types: {m: {slots: 3}}
   instances: [{count: 5000, id: "node-{n}", type: m, attached: 1}]
+"""
+FLEET = """
+scenario: fleet
+cloud:
+  instance_types: {m: {slots: 3}, none: {slots: 1}, unused: {slots: 3}}
+  instances:
+    - {count: 20, id: "node-{n}", type: m}
+    - {id: full, type: none, attached: 1}
+    - {id: last, type: m, attached: [foreign]}
 """
 MARKUP = "<img src=x onerror=alert(1)>"
 
@@ -72,6 +83,50 @@ def test_old_failure_is_traced_to_its_cause_among_5000_nodes(open_tab, tmp_path)
         events.nth(1).get_by_role("button", name="Timeline of node node-4321").click()
         expect(page.locator("#timeline-title")).to_have_text("Timeline of node node-4321")
         expect(events).to_have_count(3)
+
+
+def test_view_of_a_problem_can_be_linked_and_reloaded(open_tab):
+    claim = {"csi.storage.k8s.io/pvc/namespace": "shop", "csi.storage.k8s.io/pvc/name": MARKUP}
+    with serve_dashboard(scenario=FLEET) as dashboard, dashboard.server.connect() as client:
+        controller = client.controller
+        request = create("pvc-1", parameters=claim)
+        volume = call_ok(controller.CreateVolume, request).volume.volume_id
+        for publishes, node in ((20, "node-1"), (1, "full"), (20, "node-1")):
+            for _ in range(publishes):
+                call(controller.ControllerPublishVolume, publish(volume, node))
+            unpublish = csi_pb2.ControllerUnpublishVolumeRequest(volume_id=volume, node_id=node)
+            call_ok(controller.ControllerUnpublishVolume, unpublish)
+        unpublish = csi_pb2.ControllerUnpublishVolumeRequest(volume_id="foreign", node_id="last")
+        call_ok(controller.ControllerUnpublishVolume, unpublish)
+        page = open_tab(dashboard, viewport={"width": 1024, "height": 700}).page
+
+        cards = page.locator("li.card:not(.compact)")
+        expect(cards.locator("h3")).to_have_text(["last", "full"])
+        expect(cards.locator(".card-problems")).to_have_text(["1 spec violation", "1 error"])
+        expect(page.locator("#type option")).to_have_text(["all", "m", "none"])
+        expect(page.locator("#call-list > li").nth(5)).to_be_in_viewport()
+        page.locator("#call-list summary").first.click()
+        expect(page.locator(".call-body").first).to_contain_text("from a local client")
+
+        page.get_by_label("Type").select_option("m")
+        page.locator("#calls-text").fill(f"{MARKUP}&view=#")
+        page.get_by_role("button", name=f"volume {volume} (PVC shop/{MARKUP})").click()
+        page.reload()
+
+        failed = page.locator("#timeline-events > li").filter(has_text="RESOURCE_EXHAUSTED")
+        expect(failed).to_be_focused()
+        expect(failed).to_be_in_viewport()
+        marks = page.locator("#timeline-axis .lane").nth(1).locator(".mark").all()
+        boxes = [mark.bounding_box() for mark in marks]
+        assert all(a["x"] + a["width"] <= b["x"] + 1 for a, b in pairwise(boxes))
+        page.keyboard.press("Escape")
+        expect(page.locator("#calls-text")).to_have_value(f"{MARKUP}&view=#")
+        expect(page.locator("#range")).to_have_text("1 to 21 of 21 instances")
+
+        page.get_by_role("button", name="last", exact=True).click()
+        page.reload()
+        expect(page.get_by_role("dialog").locator("h2")).to_have_text("last")
+        expect(page.locator("img[src=x]")).to_have_count(0)
 
 
 def test_violation_and_long_error_are_shown_in_full_as_text(tab, tmp_path):

@@ -2,6 +2,7 @@
 
 import { call } from "./api.js";
 import { byId, debounced, throttled } from "./dom.js";
+import { saveFields } from "./url.js";
 
 const CALLS_PER_PAGE = 200;
 const TYPING_MILLISECONDS = 150;
@@ -38,6 +39,7 @@ export class CallSearch {
   /** Replace the filters. Those that `values` omits are cleared. */
   set(values) {
     for (const [field, id] of Object.entries(INPUTS)) byId(id).value = values[field] ?? "";
+    saveFields();
     this.#restart();
   }
 

@@ -149,7 +149,7 @@ class Row {
     this.details = h(
       "details",
       { ontoggle: () => this.#fill() },
-      h("summary", {}, this.time, this.rpc, this.code, this.took, this.about, this.message),
+      h("summary", {}, this.time, this.rpc, this.about, this.code, this.took, this.message),
       this.body,
     );
     this.element = h("li", { class: "call" }, this.details);
@@ -191,7 +191,7 @@ class Row {
     if (item.cloud_calls.length) {
       parts.push(["Cloud API calls", item.cloud_calls.map(cloudCall).join("\n")]);
     }
-    const facts = [`call ${item.sequence}`, `from ${item.peer}`];
+    const facts = [`call ${item.sequence}`, `from ${item.peer === "unix:" ? "a local client" : item.peer}`];
     const others = Number(item.calls_in_flight);
     if (others) facts.push(`${counted(others, "other call", "other calls")} in flight`);
     if (item.faults.length) facts.push(`faults: ${item.faults.join(", ")}`);
@@ -201,6 +201,7 @@ class Row {
         volume: item.request?.volume_id || item.request?.source_volume_id || item.request?.snapshot_id
           || (item.rpc === "CreateVolume" ? item.response?.volume?.volume_id || item.request?.name : ""),
         node: item.request?.node_id || item.node_id,
+        sequence: item.sequence,
       })),
       ...parts.flatMap(([title, text]) => [h("h4", {}, title), h("pre", { tabindex: 0 }, text)]),
     );

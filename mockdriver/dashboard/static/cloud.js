@@ -4,9 +4,12 @@ import { batch, isMissing, Refused } from "./api.js";
 import { byId, count, counted, debounced, h, setText, throttled } from "./dom.js";
 import { draw, formulaOf, keyOf, limitOf, slotsOf, usersOf } from "./slots.js";
 import { showUsage } from "./usage.js";
+import { saveFields } from "./url.js";
 
 const POLL_MILLISECONDS = 2500;
 const SOON_MILLISECONDS = 250;
+const MAX_DETAILED_CARDS = 12; // With more matches, healthy instances get one line each.
+const PROBLEM_NAMES = { violation: "spec violation", warning: "warning", error: "error" };
 
 /** Shows the cloud. `onOpen` is called with the id of an instance that somebody wants to see. */
 export class Cloud {
@@ -100,6 +103,7 @@ export class Cloud {
       zone: byId("zone").value,
       volume_id: byId("search-volume").value.trim(),
       unsorted: byId("order").value === "created",
+      problems_first: true,
       page_size: Number(byId("page-size").value),
       page_token: this.tokens.at(-1),
     };
@@ -107,11 +111,10 @@ export class Cloud {
 
   async #refresh() {
     const wanted = this.#wanted();
-    const [server, summary, settings, types, page] = await batch([
+    const [server, summary, settings, page] = await batch([
       ["State/GetServer"],
       ["Cloud/GetCloud"],
       ["Cloud/GetCloudSettings"],
-      ["Cloud/ListInstanceTypes"],
       ["Diagnostics/SearchInstances", wanted],
     ]);
     if (page instanceof Refused) {
@@ -127,9 +130,7 @@ export class Cloud {
       this.onSummary(server instanceof Refused ? {} : server, summary, settings);
       options(byId("zone"), summary.zones);
     }
-    if (!(types instanceof Refused)) {
-      options(byId("type"), types.instance_types.map((type) => type.name));
-    }
+    options(byId("type"), page.types);
     const infos = await batch(
       page.instances.map(({ id }) => ["Cloud/GetNodeInfo", { node_id: id }]));
     if (wanted.page_token !== this.tokens.at(-1)) return; // another page is wanted by now
@@ -154,7 +155,7 @@ export class Cloud {
     enable(byId("first"), this.tokens.length > 1);
     enable(byId("previous"), this.tokens.length > 1);
     enable(byId("next"), page.next_page_token !== "");
-    this.#showCards(page.instances, infos);
+    this.#showCards(page, infos);
     const none = byId("no-instances");
     none.hidden = page.instances.length > 0;
     const { id, type, zone, volume_id: volume } = this.#wanted();
@@ -167,7 +168,7 @@ export class Cloud {
     return this.tokens.length === 1 ? 0 : this.starts.get(this.tokens.at(-1)) ?? 0;
   }
 
-  #showCards(instances, infos) {
+  #showCards({ instances, problems, total }, infos) {
     const list = byId("instances");
     const shown = new Set(instances.map(({ id }) => id));
     for (const [id, card] of this.cards) {
@@ -183,6 +184,10 @@ export class Cloud {
         this.cards.set(instance.id, card);
       }
       card.show(instance, infos[place]);
+      const counts = Object.hasOwn(problems, instance.id) ? problems[instance.id] : null;
+      card.showProblems(counts);
+      card.element.classList.toggle(
+        "compact", Number(total) > MAX_DETAILED_CARDS && !counts && isHealthy(instance));
       // Moved only if it is elsewhere: moving takes the focus away.
       if (list.children[place] !== card.element) {
         list.insertBefore(card.element, list.children[place] ?? null);
@@ -197,6 +202,7 @@ class Card {
     this.button = h("button", { type: "button", class: "open" }, id);
     this.place = h("p", { class: "muted place" });
     this.stopped = h("p", { class: "stopped" }, "Stopped");
+    this.problems = h("p", { class: "buttons card-problems" });
     this.used = h("p", { class: "used" });
     this.slots = h("div");
     this.beside = h("p", { class: "muted beside" });
@@ -204,7 +210,7 @@ class Card {
     this.element = h(
       "li", { class: "card", onclick: onOpen },
       h("div", { class: "card-head" }, h("h3", {}, this.button), this.used),
-      this.place, this.stopped, this.slots, this.beside, this.info,
+      this.problems, this.place, this.stopped, this.slots, this.beside, this.info,
     );
     this.seen = "";
     this.keys = null;
@@ -229,6 +235,16 @@ class Card {
     this.#showInfo(instance, info);
   }
 
+  /** Show the numbers of violations, warnings and errors. `counts` is null if there are none. */
+  showProblems(counts) {
+    const kinds = Object.keys(PROBLEM_NAMES).filter((kind) => Number(counts?.[`${kind}s`]));
+    this.element.dataset.problem = kinds[0] ?? "";
+    this.problems.replaceChildren(...kinds.map((kind) => h(
+      "span", { class: "annotation", "data-kind": kind },
+      counted(Number(counts[`${kind}s`]), PROBLEM_NAMES[kind], `${PROBLEM_NAMES[kind]}s`),
+    )));
+  }
+
   #showInfo(instance, info) {
     if (info instanceof Refused) {
       setText(this.info, isMissing(info) ? "" : info.message);
@@ -242,6 +258,13 @@ class Card {
     this.info.title = "The number of volumes that a CO can publish on this node: "
       + "max_volumes_per_node minus the attachments made outside CSI";
   }
+}
+
+/** Return whether an instance is running, has a free slot and has no attachment in transition. */
+function isHealthy(instance) {
+  return instance.state !== "stopped"
+    && Number(instance.slot_users) < (slotsOf(instance) ?? Infinity)
+    && instance.attachments.every(({ state }) => state === "attached");
 }
 
 /** Say what is on an instance without using a slot. */
@@ -265,5 +288,6 @@ function options(select, values) {
   select.replaceChildren(
     h("option", { value: "" }, "all"), ...values.map((value) => h("option", { value }, value)));
   select.value = values.includes(chosen) ? chosen : "";
+  saveFields();
 }
 

@@ -3,6 +3,7 @@
 import { batch, call, Refused } from "./api.js";
 import { byId, count, h, say, setText } from "./dom.js";
 import { draw, formulaOf, keyOf, limitOf, nameOf, pendingOf, usersOf } from "./slots.js";
+import { setParameters } from "./url.js";
 
 /** The dialog of an instance. `onChange` is called after something was done. */
 export class InstanceDialog {
@@ -16,7 +17,10 @@ export class InstanceDialog {
     this.keys = null;
     this.disks = new Map(); // the attached disks, by id
     byId("instance-close").addEventListener("click", () => this.dialog.close());
-    this.dialog.addEventListener("close", () => { this.id = null; });
+    this.dialog.addEventListener("close", () => {
+      this.id = null;
+      setParameters({ instance: "" });
+    });
     this.dialog.addEventListener("click", (event) => {
       if (event.target === this.dialog) this.dialog.close(); // beside it
     });
@@ -45,6 +49,7 @@ export class InstanceDialog {
     for (const element of ["instance-slots", "node-info", "users"]) byId(element).replaceChildren();
     byId("attach-form").reset();
     this.dialog.showModal();
+    setParameters({ instance: id });
     await this.refresh();
   }
 
@@ -114,6 +119,8 @@ export class InstanceDialog {
     const ids = info.published_volumes;
     const topology = Object.entries(info.accessible_topology);
     byId("node-info").replaceChildren(
+      h("dt", {}, "Effective limit"),
+      h("dd", {}, found ? `${count(found.limit)} (${formulaOf(found)})` : "no limit"),
       h("dt", {}, "max_volumes_per_node"),
       h("dd", {}, max === 0 ? "0 (unspecified)" : count(max)),
       h("dt", {}, `published_volumes (${count(ids.length)})`),
@@ -122,8 +129,6 @@ export class InstanceDialog {
       h("dd", {}, topology.length
         ? h("ul", { class: "ids" }, ...topology.map(([key, value]) => h("li", {}, `${key}: ${value}`)))
         : "none"),
-      h("dt", {}, "Effective limit"),
-      h("dd", {}, found ? `${count(found.limit)} (${formulaOf(found)})` : "no limit"),
     );
   }
 

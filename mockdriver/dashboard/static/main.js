@@ -8,6 +8,7 @@ import { Faults } from "./faults.js";
 import { InstanceDialog } from "./instance.js";
 import { Problems } from "./problems.js";
 import { TimelineDialog } from "./timeline.js";
+import { parameter, restoreFields } from "./url.js";
 
 const PROBLEM_MILLISECONDS = 8000;
 const THEMES = ["system", "light", "dark"];
@@ -115,6 +116,7 @@ function offerScenarios(names) {
 startTheme();
 startKeys();
 startScenarios();
+restoreFields();
 
 const timeline = new TimelineDialog();
 const links = (names) => timeline.links(names);
@@ -159,3 +161,5 @@ cloud.start();
 calls.start();
 faults.start();
 problems.start();
+if (parameter("instance")) dialog.open(parameter("instance"));
+timeline.restore();

@@ -65,9 +65,14 @@ export class Problems {
           { type: "button", class: "small", title: "List these calls", onclick: () => onSearch(search) },
           counted(Number(group.count), "call", "calls"),
         ),
-        ...links({ volume: group.volume_id, node: group.node_id }),
       ),
       h("p", { class: "muted" }, group.message),
+      h("div", { class: "buttons" }, ...links({
+        volume: group.volume_id,
+        volumeName: group.claim ? `PVC ${group.claim}` : group.volume_name,
+        node: group.node_id,
+        sequence: group.sequence,
+      })),
     );
   }
 }

@@ -4,12 +4,14 @@ import { timeOf } from "./calls.js";
 import { h } from "./dom.js";
 
 const PIXELS_PER_TICK = 160;
+const MARK_PIXELS = 20;
 
 /**
  * Replace the contents of `container`, keeping the middle of the visible range in place.
  *
  * A mark has `lane`, `start` (Unix milliseconds), `milliseconds`, `style`, `symbol`, `title` and
- * `onSelect`. At a `zoom` of 1, the whole axis fits in the container.
+ * `onSelect`. At a `zoom` of 1, the whole axis fits in the container. Marks that would overlap are
+ * drawn as one.
  */
 export function drawTimeAxis(container, marks, zoom) {
   if (!marks.length) {
@@ -24,18 +26,6 @@ export function drawTimeAxis(container, marks, zoom) {
     return element;
   };
 
-  const lanes = new Map();
-  for (const mark of marks) {
-    // The list below the axis has the same events for keyboards and screen readers.
-    const element = h(
-      "span",
-      { class: "mark", "data-style": mark.style, title: mark.title, onclick: mark.onSelect },
-      mark.symbol,
-    );
-    element.style.width = `${(100 * mark.milliseconds) / span}%`;
-    if (!lanes.has(mark.lane)) lanes.set(mark.lane, []);
-    lanes.get(mark.lane).push(place(element, mark.start));
-  }
   const fitting = Math.floor((container.parentElement.clientWidth * zoom) / PIXELS_PER_TICK) - 2;
   const intervals = Math.max(1, Math.min(fitting, Math.floor(span)));
   const ticks = Array.from({ length: intervals + 1 }, (_, index) => {
@@ -43,10 +33,55 @@ export function drawTimeAxis(container, marks, zoom) {
     return place(h("span", { class: "tick" }, timeOf(time)), time);
   });
 
-  const chart = h("div", { class: "chart" }, ...[...lanes, ["", ticks]].map(([name, children]) =>
-    h("div", { class: "lane" }, h("span", { class: "lane-name" }, name), h("div", { class: "track" }, ...children))));
+  const lanes = [...new Set(marks.map(({ lane }) => lane))];
+  const tracks = lanes.map(() => h("div", { class: "track" }));
+  const lane = (name, track) => h("div", { class: "lane" }, h("span", { class: "lane-name" }, name), track);
+  const chart = h(
+    "div", { class: "chart" },
+    ...lanes.map((name, index) => lane(name, tracks[index])),
+    lane("", h("div", { class: "track" }, ...ticks)),
+  );
   chart.style.width = `${100 * zoom}%`;
   const middle = (container.scrollLeft + container.clientWidth / 2) / container.scrollWidth;
   container.replaceChildren(chart);
+
+  // Which marks overlap depends on the width of a track, so the chart must be laid out first.
+  const markMilliseconds = (span * MARK_PIXELS) / Math.max(tracks[0].clientWidth, 1);
+  lanes.forEach((name, index) => {
+    for (const group of groupOverlapping(marks.filter((mark) => mark.lane === name), markMilliseconds)) {
+      const element = drawGroup(group.marks);
+      element.style.width = `${(100 * (group.end - group.start)) / span}%`;
+      tracks[index].append(place(element, group.start));
+    }
+  });
   container.scrollLeft = middle * container.scrollWidth - container.clientWidth / 2;
+}
+
+/** Group the marks that would overlap if each were at least `markMilliseconds` wide. */
+function groupOverlapping(marks, markMilliseconds) {
+  const groups = [];
+  for (const mark of marks.toSorted((one, other) => one.start - other.start)) {
+    let group = groups.at(-1);
+    if (!group || mark.start >= group.end) {
+      group = { start: mark.start, end: mark.start, marks: [] };
+      groups.push(group);
+    }
+    group.marks.push(mark);
+    group.end = Math.max(group.end, mark.start + Math.max(mark.milliseconds, markMilliseconds));
+  }
+  return groups;
+}
+
+/** Draw one mark, or the number of marks in the style of the most severe one. */
+function drawGroup(marks) {
+  const withStyle = (wanted) => marks.find(({ style }) => style === wanted);
+  const worst = withStyle("error") ?? withStyle("warning") ?? marks[0];
+  const isSingle = marks.length === 1;
+  const title = isSingle ? worst.title : `${marks.length} events, including ${worst.title}`;
+  // The list below the axis has the same events for keyboards and screen readers.
+  return h(
+    "span",
+    { class: "mark", "data-style": worst.style, title, onclick: worst.onSelect },
+    isSingle ? worst.symbol : String(marks.length),
+  );
 }

@@ -4,6 +4,7 @@ import { call } from "./api.js";
 import { duration, timeOf } from "./calls.js";
 import { byId, count, counted, debounced, h, setText } from "./dom.js";
 import { drawTimeAxis } from "./time-axis.js";
+import { parameter, saveFields, setParameters } from "./url.js";
 
 const POLL_MILLISECONDS = 2500;
 const TYPING_MILLISECONDS = 250;
@@ -17,12 +18,16 @@ export class TimelineDialog {
   #shownResponse = "";
   #latestRequest = 0;
   #pendingRequests = 0;
+  /** The sequence number of the call that the timeline was opened from, or "". */
+  #sequence = "";
+  #shouldScroll = false;
 
   constructor() {
     byId("timeline-close").addEventListener("click", () => this.#dialog.close());
     this.#dialog.addEventListener("click", (event) => {
       if (event.target === this.#dialog) this.#dialog.close();
     });
+    this.#dialog.addEventListener("close", () => this.#saveInUrl());
     const form = byId("timeline-form");
     form.addEventListener("submit", (event) => event.preventDefault());
     form.addEventListener("input", debounced(() => this.#refresh(), TYPING_MILLISECONDS));
@@ -37,7 +42,9 @@ export class TimelineDialog {
   }
 
   /** Show the timeline of a volume, a node or, without either, everything. */
-  open({ volume = "", node = "" } = {}) {
+  open({ volume = "", node = "", sequence = "" } = {}) {
+    this.#sequence = sequence;
+    this.#shouldScroll = true;
     byId("timeline-volume").value = volume;
     byId("timeline-node").value = node;
     byId("timeline-zoom").value = 0;
@@ -48,22 +55,44 @@ export class TimelineDialog {
       byId(id).replaceChildren();
     }
     if (!this.#dialog.open) this.#dialog.showModal();
+    this.#saveInUrl();
     this.#refresh();
   }
 
-  /** Return buttons that open the timelines of a volume and a node. Empty names are skipped. */
-  links({ volume = "", node = "" }) {
+  /** Open the timeline that the URL names, if any. */
+  restore() {
+    if (parameter("view") !== "timeline") return;
+    this.open({
+      volume: parameter("timeline-volume"),
+      node: parameter("timeline-node"),
+      sequence: parameter("call"),
+    });
+  }
+
+  /**
+   * Return buttons that open the timelines of a volume and a node at the call `sequence`.
+   *
+   * Empty names are skipped. `volumeName` is shown after the volume's ID.
+   */
+  links({ volume = "", volumeName = "", node = "", sequence = "" }) {
+    const labels = { volume: volumeName ? `${volume} (${volumeName})` : volume, node };
     return Object.entries({ volume, node }).filter(([, name]) => name).map(([kind, name]) => h(
       "button",
       {
         type: "button",
         class: "small timeline-link",
-        "aria-label": `Timeline of ${kind} ${name}`,
+        "aria-label": `Timeline of ${kind} ${labels[kind]}`,
         title: `Show the timeline of this ${kind}`,
-        onclick: () => this.open({ [kind]: name }),
+        onclick: () => this.open({ [kind]: name, sequence }),
       },
-      `${kind} ${name}`,
+      `${kind} ${labels[kind]}`,
     ));
+  }
+
+  #saveInUrl() {
+    const { open } = this.#dialog;
+    setParameters({ view: open ? "timeline" : "", call: open ? this.#sequence : "" });
+    saveFields();
   }
 
   async #refresh() {
@@ -106,6 +135,21 @@ export class TimelineDialog {
     this.#rows = timeline.events.map((event) => this.#row(event));
     byId("timeline-events").replaceChildren(...this.#rows);
     this.#drawAxis();
+    if (this.#shouldScroll) this.#scrollToCall(total);
+  }
+
+  /** Scroll to the call that the timeline was opened from, or else to the latest problem. */
+  #scrollToCall(total) {
+    const selected = this.#rows.find((row) => row.ariaCurrent);
+    if (!selected && Number(this.#sequence) && this.#limit < total) {
+      this.#limit = total;
+      this.#refresh();
+      return;
+    }
+    this.#shouldScroll = false;
+    const row = selected ?? this.#rows.findLast(({ dataset }) => dataset.style === "error");
+    row?.scrollIntoView({ block: "center" });
+    row?.focus();
   }
 
   #drawAxis() {
@@ -127,9 +171,11 @@ export class TimelineDialog {
     const links = this.links({
       volume: byId("timeline-volume").value.trim() ? "" : event.volume_id,
       node: byId("timeline-node").value.trim() ? "" : event.node_id,
+      sequence: item?.sequence,
     });
+    const current = item?.sequence === this.#sequence && "true";
     return h(
-      "li", { class: "event", "data-style": style, tabindex: -1 },
+      "li", { class: "event", "data-style": style, "aria-current": current, tabindex: -1 },
       h("span", { class: "mark", "data-style": style, "aria-hidden": "true" }, symbol),
       h("span", { class: "muted" }, timeOf(event.time)),
       h("span", { class: "muted" }, label),
