@@ -7,13 +7,14 @@ from pathlib import Path
 
 import click
 
-from benchmarks import call_rate, explore, fixtures, startup, states
+from benchmarks import call_rate, explore, fixtures, polling, startup, states
 
 COMPARISONS = {"startup": startup.main, "lookups": call_rate.lookups, "cycle": call_rate.cycle}
 BENCHMARKS: dict[str, Callable[..., None]] = {
     **COMPARISONS,
     "faults": call_rate.faults,
     "burst": call_rate.burst,
+    "polling": polling.main,
     "explore": explore.main,
     "fixtures": fixtures.main,
     "snapshots": states.main,

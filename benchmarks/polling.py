@@ -17,7 +17,6 @@ from mockdriver.scenario.build import build
 from mockdriver.scenario.loader import loads
 from mockdriver.server.mock_server import MockServer, make_server
 
-ROUNDS = 60
 PERIOD_SECONDS = 10
 _CAPABILITY = {"mount": {}, "access_mode": {"mode": "SINGLE_NODE_WRITER"}}
 
@@ -35,27 +34,34 @@ class _Peer:
 
 def main() -> None:
     """Keep an error through ten virtual minutes of lookups of 5,000 nodes."""
-    print("other calls  failed lookups  calls kept  journal size  timeline of the volume")
-    for other_calls, failed_lookups in ((0, 0), (9_000, 0), (9_000, NODES // 2)):
-        runtime = VirtualRuntime()
-        scenario = loads(str({"scenario": "fleet", "cloud": FLEET}))
-        server = make_server(scenario, build(scenario, runtime), runtime)
-        _call(server, "CreateVolume", [{"name": "pvc-1", "volume_capabilities": [_CAPABILITY]}])
-        volume_id = server.journal.entries()[0].response()["volume"]["volume_id"]
-        publish = {"volume_id": volume_id, "node_id": "gone", "volume_capability": _CAPABILITY}
-        _call(server, "ControllerPublishVolume", [publish])
-        _call(server, "DeleteVolume", [{"volume_id": f"old-{n}"} for n in range(other_calls)])
-        nodes = [f"gone-{n}" if n <= failed_lookups else f"i-{n}" for n in range(1, NODES + 1)]
-        for _ in range(ROUNDS):
-            _call(server, "ControllerGetNodeInfo", [{"node_id": node} for node in nodes])
-            _call(server, "ListVolumes", [{"max_entries": 500}])
-            runtime.advance(PERIOD_SECONDS)
-        entries = server.journal.entries()
-        print(
-            f"{other_calls:11,}  {failed_lookups * ROUNDS:14,}  {len(entries):10,}  "
-            f"{_size_bytes(entries) / 2**20:8.1f} MiB  {_timeline(server, volume_id)}",
-            flush=True,
-        )
+    print("lookups  other calls  failed lookups  calls kept  journal size  timeline of the volume")
+    _run(rounds=60, other_calls=0, failed_lookups=0)
+    # This nearly fills every part of the journal, which stops growing after four rounds.
+    _run(rounds=6, other_calls=9_000, failed_lookups=NODES // 2)
+
+
+def _run(rounds: int, other_calls: int, failed_lookups: int) -> None:
+    """Fail a publish, make `other_calls`, and then poll. `failed_lookups` is per round."""
+    runtime = VirtualRuntime()
+    scenario = loads(str({"scenario": "fleet", "cloud": FLEET}))
+    server = make_server(scenario, build(scenario, runtime), runtime)
+    _call(server, "CreateVolume", [{"name": "pvc-1", "volume_capabilities": [_CAPABILITY]}])
+    volume_id = server.journal.entries()[0].response()["volume"]["volume_id"]
+    publish = {"volume_id": volume_id, "node_id": "gone", "volume_capability": _CAPABILITY}
+    _call(server, "ControllerPublishVolume", [publish])
+    _call(server, "DeleteVolume", [{"volume_id": f"old-{n}"} for n in range(other_calls)])
+    nodes = [f"gone-{n}" if n <= failed_lookups else f"i-{n}" for n in range(1, NODES + 1)]
+    for _ in range(rounds):
+        _call(server, "ControllerGetNodeInfo", [{"node_id": node} for node in nodes])
+        _call(server, "ListVolumes", [{"max_entries": 500}])
+        runtime.advance(PERIOD_SECONDS)
+    entries = server.journal.entries()
+    print(
+        f"{NODES * rounds:7,}  {other_calls:11,}  {failed_lookups * rounds:14,}",
+        f"{len(entries):11,}  {_size_bytes(entries) / 2**20:8.1f} MiB ",
+        _timeline(server, volume_id),
+        flush=True,
+    )
 
 
 def _call(server: MockServer, rpc: str, requests: Iterable[dict[str, Any]]) -> None:

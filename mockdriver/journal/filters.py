@@ -102,10 +102,13 @@ class CallFilter:
         if not all(any(map(item.matches, known[item.name])) for item in relevant):
             return False
         # A condition on a field matches only the RPCs that have that field.
-        sides = (self._request, dropped.request_type), (self._response, dropped.response_type)
+        sides: list[tuple[Mapping[str, str], Any]] = [
+            (self._request, dropped.request_type.DESCRIPTOR),
+            (self._response, dropped.response_type.DESCRIPTOR),
+        ]
         return all(
-            parse_condition(path, expected, {dropped.rpc: type_.DESCRIPTOR})[0]
-            for fields, type_ in sides
+            parse_condition(path, expected, {dropped.rpc: schema})[0]
+            for fields, schema in sides
             for path, expected in fields.items()
         )
 

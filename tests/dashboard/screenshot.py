@@ -11,11 +11,11 @@ from mockdriver.co.calling import call
 from tests.dashboard.client import serve_dashboard
 from tests.docs.blocks import ROOT
 from tests.requests import begin_publish, create, published_ids
-from tests.waiting import wait_until
+from tests.waiting import TIMEOUT_SECONDS, wait_until
 from tools import chromium
 
 SCREENSHOT = ROOT / "docs" / "dashboard.png"
-SIZE: ViewportSize = {"width": 1280, "height": 860}
+SIZE: ViewportSize = {"width": 1440, "height": 900}
 
 SCENARIO = """
 scenario: kep-6011-example
@@ -38,6 +38,7 @@ faults:
 
 def main() -> None:
     """Serve the scenario, make some calls and save the screenshot."""
+    expect.set_options(timeout=TIMEOUT_SECONDS * 1000)
     with (
         serve_dashboard("--seed", "0", scenario=SCENARIO) as dashboard,
         sync_playwright() as playwright,

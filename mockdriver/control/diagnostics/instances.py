@@ -25,7 +25,7 @@ def rank_instances(
     id_pattern, usage = Pattern(request.id or "*"), Counter[str]()
     holders = _holders(store, request.volume_id.casefold()) if request.volume_id else None
     ranks: dict[str, tuple[int, float, int]] = {}
-    types: set[str] = set()
+    types: set[str | None] = set()
     for instance in store.instances:
         types.add(instance.type)
         slots, used = store.type_of(instance).slots, store.slot_users(instance)
