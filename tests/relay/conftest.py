@@ -1,0 +1,3 @@
+from tests.agent.conftest import cluster
+
+__all__ = ["cluster"]
