@@ -16,6 +16,11 @@ from tests.serving import RUNNING, ServerHandle, serving
 
 _LOG_TAIL_CHARACTERS = 10_000
 
+# By default, pytest shows the values of a failed assertion only in test modules.
+pytest.register_assert_rewrite(
+    "tests.driver.publish_cycle", "tests.driver.random_calls", "tests.scenario.export_machine"
+)
+
 # A slow or busy machine must not fail a property test.
 settings.register_profile(
     "no-deadline",

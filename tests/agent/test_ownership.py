@@ -17,7 +17,7 @@ from mockdriver.state.ownership.data_guard import DataGuard
 from mockdriver.state.ownership.ledger import OwnershipLedger
 from mockdriver.state.state_file import StateFile
 from tests.agent.cluster import kill
-from tests.agent.test_volume_data import NOT_FORKED, bind, local_agent, mounted_file
+from tests.agent.real_mounts import NOT_FORKED, bind, local_agent, mounted_file
 from tests.mounts.bound_node import capability_for, private_mount_namespace, read, write
 from tests.waiting import wait_until
 

@@ -5,36 +5,17 @@ import shutil
 import pytest
 
 from tests.agent.cluster import kill
+from tests.agent.real_mounts import NOT_FORKED, bind, local_agent, mounted_file
 from tests.mounts.bound_node import capability_for, private_mount_namespace, read, write
 from tests.waiting import wait_until
 
 pytestmark = [pytest.mark.mounts, pytest.mark.slow]
-
-NOT_FORKED = {"PYTHONIOENCODING": "utf-8"}
-"""Environment variables that make tests/serving.py start a new interpreter for the process.
-
-That process inherits the test's mount namespace. By default it would be forked from a shared fork
-server, which is outside the namespace.
-"""
 
 
 @pytest.fixture(autouse=True)
 def _own_mounts():
     with private_mount_namespace():
         yield
-
-
-def bind(directory):
-    return "--node-mounts", "bind", "--volumes-dir", directory
-
-
-def local_agent(cluster, name):
-    return cluster.agent(name, *bind(cluster.directory / name), variables=NOT_FORKED)
-
-
-def mounted_file(node, volume, kind="directory"):
-    target = node.mount(volume, capability_for(kind))
-    return target if kind == "block" else target / "file"
 
 
 def clone(cluster, volume, kind="directory"):

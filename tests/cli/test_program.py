@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import signal
-import subprocess
 import sys
 from pathlib import Path
 
@@ -14,16 +13,10 @@ from click.testing import CliRunner
 
 import mockdriver
 from mockdriver.cli import COMMANDS, main
-from tests.serving import environment
+from tests.cli.program import run
 
 SCRIPT = str(Path(sys.executable).with_name("mockdriver"))
 MODULE = (sys.executable, "-m", "mockdriver")
-
-
-def run(*command: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(
-        command, capture_output=True, text=True, env=environment(), check=False, timeout=60
-    )
 
 
 @pytest.mark.parametrize("command", [(SCRIPT,), MODULE], ids=["script", "module"])

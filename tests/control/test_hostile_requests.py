@@ -19,8 +19,7 @@ from google.protobuf.message import Message
 from mockdriver.control.services import DESCRIPTORS
 from mockdriver.driver.status import MAX_MESSAGE_CHARACTERS
 from tests.control.live_server import LiveServer, run_live_server
-
-_F = FieldDescriptor
+from tests.control.valid_requests import _F, SCENARIO, UNARY, valid_request
 
 STRINGS = ("x" * 100_000, "\x00", "a\nb", "\u2028", "none", "*" * 5_000 + "?", "-", "😀" * 70)
 NUMBERS = (-1, -(2**31), 2**31 - 1)
@@ -34,15 +33,6 @@ BY_TYPE: dict[int, tuple[Any, ...]] = {
     _F.TYPE_DOUBLE: FRACTIONS,
 }
 
-STREAMING = {"Journal.WatchCalls"}
-"""Streaming RPCs, which never end on their own and are therefore tested separately."""
-
-UNARY = [
-    (service, method.name)
-    for service, descriptor in DESCRIPTORS.items()
-    for method in descriptor.methods
-    if f"{service}.{method.name}" not in STREAMING
-]
 
 ALLOWED_CODES = {
     "OK",
@@ -56,28 +46,6 @@ ALLOWED_CODES = {
     "DEADLINE_EXCEEDED",
 }
 """The acceptable status codes. INTERNAL, UNKNOWN or UNAVAILABLE would indicate a server bug."""
-
-SCENARIO = """\
-scenario: hostile
-cloud:
-  instance_types: {small: {slots: 3}}
-  instances: [{id: i-1, type: small, attached: [vol]}]
-"""
-VALID_VALUES = {
-    "instance": "i-1",
-    "id": "i-1",
-    "disk": "vol",
-    "node_id": "i-1",
-    "api": "attach",
-    "name": "small",
-    "timeout": "1ms",
-    "barrier": "b",
-    "by": "1ms",
-}
-"""Valid values by field name.
-
-They fill the fields that are not under test, so that validation reaches the one that is.
-"""
 
 
 @pytest.fixture(scope="module")
@@ -124,15 +92,6 @@ def _set(message: Message, field: FieldDescriptor, value: Any) -> None:
         getattr(message, field.name).CopyFrom(value)
     else:
         setattr(message, field.name, value)
-
-
-def valid_request(request_type: type[Message]) -> Message:
-    """Return a request that refers to existing resources."""
-    request = request_type()
-    for field in request_type.DESCRIPTOR.fields:
-        if field.type == _F.TYPE_STRING and not field.is_repeated and field.name in VALID_VALUES:
-            setattr(request, field.name, VALID_VALUES[field.name])
-    return request
 
 
 @pytest.mark.parametrize(("service", "rpc"), UNARY)

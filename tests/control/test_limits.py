@@ -16,7 +16,7 @@ from mockdriver.control.v1 import faults_pb2, journal_pb2
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.runtime.utc import timestamp
 from tests.control.live_server import LiveServer, run_live_server
-from tests.control.test_hostile_requests import SCENARIO, UNARY, valid_request
+from tests.control.valid_requests import SCENARIO, UNARY, valid_request
 from tests.waiting import wait_until
 
 MANY = 16_000

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import shutil
 import sqlite3
-import weakref
 from collections.abc import Callable
 from contextlib import closing
-from itertools import count
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -18,38 +16,11 @@ from mockdriver.cloud import CallContext
 from mockdriver.cloud.errors import ChangeNotKept
 from mockdriver.mounts.mount_table import Published
 from mockdriver.mounts.targets import VolumeAccess
-from mockdriver.runtime import VirtualRuntime
-from mockdriver.state.persistence import StatePersister
 from mockdriver.state.state_file import FORMAT, StateFileError
-from tests.control.small_server import SCENARIO, SmallServer
+from tests.control.persisted_server import PersistedServer
+from tests.control.small_server import SmallServer
 
 ACCESS = VolumeAccess(b"\xff\x00", 1, mount_group="7")
-
-
-class PersistedServer(SmallServer):
-    """A server with a state file."""
-
-    def __init__(self, path: Path, scenario: str = SCENARIO, *, reset: bool = False) -> None:
-        super().__init__(scenario, VirtualRuntime())
-        self.path = path
-        self.state = StatePersister(path, self.server.state, reset=reset)
-        self.state.open()
-        # Python 3.13 and newer warn about a connection that is collected while it is open.
-        weakref.finalize(self.state._file, self.state._file._database.close)
-        self.state.start()
-        self._crashes = count(1)
-
-    def contents(self) -> Any:
-        store, mounts = self.cloud.core.store, self.server.state.mounts
-        records = {table.kind: table.items() for table in store.tables}
-        return records, mounts.state()
-
-    def crash(self) -> Path:
-        """Simulate a crash: copy the open SQLite file and its write-ahead log to a new path."""
-        copy_path = self.path.with_name(f"left-{next(self._crashes)}")
-        for suffix in ("", "-wal"):
-            shutil.copyfile(f"{self.path}{suffix}", f"{copy_path}{suffix}")
-        return copy_path
 
 
 STEPS: list[tuple[str, dict[str, Any]]] = [

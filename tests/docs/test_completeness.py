@@ -6,7 +6,7 @@ import re
 import shlex
 import subprocess
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 
 import click
 import pytest
@@ -32,33 +32,17 @@ from mockdriver.story.shorthands import EXTRA_ARGUMENTS
 from mockdriver.testing import ServeOptions, start
 from mockdriver.validation.status_codes import STATUS_CODES
 from tests.docs.blocks import ROOT, all_blocks, documents, prose_of, text_of
+from tests.docs.tables import Row, codes_in, tables
 from tools.document_tables import with_updated_tables
 
 ARCHITECTURE, SERVE = "docs/architecture.md", "docs/serve.md"
 CONTROL, CSI, FAULTS = "docs/control.md", "docs/csi.md", "docs/faults.md"
 FIXTURES, RULES, STORIES = "docs/fixtures.md", "docs/rules.md", "docs/stories.md"
 
-Row = list[str]
-
-
-def tables(document: str) -> Iterator[tuple[str, Row]]:
-    """Yield the rows of a document's tables, each with the heading above it."""
-    heading = ""
-    for _, line in prose_of(document):
-        if line.startswith("#"):
-            heading = line.lstrip("#").strip()
-        elif line.startswith("|") and not re.fullmatch(r"[|\-]+", line):
-            yield heading, [cell.strip() for cell in line.strip("|").split("|")]
-
 
 def rows(document: str, heading: str) -> list[Row]:
     """Return the rows of the tables under one heading."""
     return [cells for above, cells in tables(document) if above == heading]
-
-
-def codes_in(text: str) -> list[str]:
-    """Return the inline code spans."""
-    return re.findall(r"`([^`]+)`", text)
 
 
 def names_under(document: str, *headings: str) -> list[str]:

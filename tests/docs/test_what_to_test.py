@@ -10,7 +10,7 @@ from click.testing import CliRunner
 from csi_spec import csi_pb2
 from mockdriver.cli import main
 from mockdriver.co.calling import call
-from tests.docs.test_completeness import codes_in, tables
+from tests.docs.tables import codes_in, tables
 from tests.requests import CAPABILITY, publish
 from tests.waiting import wait_until
 

@@ -342,3 +342,11 @@ def add_untyped_instance(region: SmallRegion, name: str, boot_disk: str | None =
     """Add an instance without a type."""
     region.operator.add_instance(Instance(id=name, zone=ZONE), boot_disk=boot_disk)
     return name
+
+
+def ids_of(page: csi_pb2.ListVolumesResponse) -> list[str]:
+    return [entry.volume.volume_id for entry in page.entries]
+
+
+def size(gib: int, limit: int = 0) -> dict[str, int]:
+    return {"required_bytes": gib * GIB, "limit_bytes": limit * GIB}

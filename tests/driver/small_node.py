@@ -16,6 +16,8 @@ from mockdriver.mounts.targets import Targets
 from tests.cloud.small_region import ZONE, SmallRegion
 from tests.driver.small_driver import AccessMode, Mode, SmallDriver, assert_ok, capability
 
+EPHEMERAL_KEY = "csi.storage.k8s.io/ephemeral"
+
 BLOCK = csi_pb2.VolumeCapability(
     block=csi_pb2.VolumeCapability.BlockVolume(),
     access_mode=csi_pb2.VolumeCapability.AccessMode(mode=Mode.SINGLE_NODE_WRITER),
@@ -143,3 +145,7 @@ class SmallNode:
         """Return the same node with a new driver, whose mount table is empty."""
         driver = SmallDriver(self.driver.region)
         return SmallNode(self.directory, driver=driver, with_volume=False)
+
+
+def publish_inline(node, volume="csi-abc", **fields):
+    return node.publish(volume, staging="", volume_context={EPHEMERAL_KEY: "true"}, **fields)

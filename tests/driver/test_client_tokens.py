@@ -6,9 +6,8 @@ import pytest
 
 from mockdriver.cloud.api import MUTATING_APIS
 from tests.cloud.small_region import OTHER_ZONE, ZONE
+from tests.driver.faulty_driver import call, cloud_calls, driver_with, last_entry
 from tests.driver.small_driver import assert_ok, in_zone
-from tests.driver.test_cloud_faults import call, cloud_calls, driver_with
-from tests.driver.test_faults import last_entry
 from tests.faults.calls import make_fault
 
 

@@ -8,47 +8,20 @@ import pytest
 
 from mockdriver.cloud import IMMEDIATELY, Transition, errors
 from mockdriver.driver.status import CODES
-from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.targets import CLOUD_ERRORS
-from mockdriver.journal import Entry
-from tests.cloud.small_region import SmallRegion
+from tests.driver.faulty_driver import (
+    attached,
+    call,
+    cloud_calls,
+    driver_with,
+    last_entry,
+    populate,
+)
 from tests.driver.racing_driver import RacingDriver
-from tests.driver.small_driver import SmallDriver
-from tests.driver.test_faults import attached, last_entry, populate
 from tests.faults.calls import make_fault
 from tests.seeds import seeds
 
 SEEDS = seeds(6)
-
-
-def driver_with(*faults: FaultModel, **region_options: Any) -> Any:
-    """Return a driver with these faults, the instance `i-1` and the unattached disk `vol`."""
-    return populate(SmallDriver(SmallRegion(**region_options)), *faults)
-
-
-def cloud_calls(entry: Entry) -> list[tuple[str, str]]:
-    """Return the API name and error of each cloud call in a journal entry."""
-    return [(call.api, call.error) for call in entry.cloud_calls]
-
-
-def call(driver: Any, api: str) -> str:
-    """Call an RPC that uses this cloud API, and return its status code."""
-    result = {
-        "describe_instances": driver.get_controller_info,
-        "describe_types": driver.get_controller_info,
-        "describe_disks": lambda: driver.call("ListVolumes"),
-        "attach": lambda: driver.publish("vol"),
-        "detach": lambda: driver.unpublish("vol"),
-        "create_disk": lambda: driver.create("pvc-1"),
-        "delete_disk": lambda: driver.delete("vol"),
-        "modify_disk": lambda: driver.call_with_fields("ControllerModifyVolume", volume_id="vol"),
-        "create_snapshot": lambda: driver.call_with_fields(
-            "CreateSnapshot", source_volume_id="vol", name="s"
-        ),
-        "delete_snapshot": lambda: driver.call_with_fields("DeleteSnapshot", snapshot_id="snap"),
-        "describe_snapshots": lambda: driver.call_with_fields("GetSnapshot", snapshot_id="snap"),
-    }[api]()
-    return str(result.code)
 
 
 @pytest.mark.parametrize(

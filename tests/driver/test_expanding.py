@@ -20,9 +20,8 @@ from mockdriver.driver.capabilities import (
 from mockdriver.mounts.directory_targets import DirectoryTargets
 from mockdriver.mounts.targets import Target
 from tests.cloud.small_region import ZONE, SmallRegion
-from tests.driver.small_driver import GIB, Mode, SmallDriver, assert_ok, capability
+from tests.driver.small_driver import GIB, Mode, SmallDriver, assert_ok, capability, size
 from tests.driver.small_node import SmallNode
-from tests.driver.test_snapshots import size
 
 
 def driver_with(switches: Mapping[Capability, bool] | None = None, **region: Any) -> SmallDriver:

@@ -14,9 +14,9 @@ from mockdriver.driver.rpcs import RPCS
 from mockdriver.faults.engine import FaultState
 from mockdriver.faults.errors import ERROR_DETAILS_KEY
 from mockdriver.faults.fault_model import ActionKind, FaultModel, fault_to_dict
-from mockdriver.journal import Entry
 from mockdriver.validation.errors import InvalidInput
 from tests.cloud.small_region import SmallRegion
+from tests.driver.faulty_driver import attached, last_entry, populate
 from tests.driver.racing_driver import RacingDriver
 from tests.driver.small_driver import Peer, SmallDriver, assert_ok
 from tests.faults.calls import decode_status, make_fault
@@ -30,21 +30,6 @@ SEEDS = seeds(6)
 def driver_with(*faults: FaultModel, **region_options: Any) -> Any:
     """Return a driver with the given faults, the disk `vol` and the instance `i-1`."""
     return populate(SmallDriver(SmallRegion(**region_options)), *faults)
-
-
-def populate(driver: Any, *faults: FaultModel) -> Any:
-    driver.region.add_instance(slots=3)
-    driver.region.add_disk("vol")
-    driver.faults.load(faults)
-    return driver
-
-
-def last_entry(driver: SmallDriver) -> Entry:
-    return driver.journal.entries()[-1]
-
-
-def attached(driver: SmallDriver) -> list[str]:
-    return [item.disk for item in driver.operator.attachments("i-1")]
 
 
 # ----------------------------------------------------------------------------------- status codes

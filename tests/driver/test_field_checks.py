@@ -11,6 +11,7 @@ from csi_spec import csi_pb2
 from mockdriver.driver.field_checks import RequestParser
 from mockdriver.driver.rpcs import RPCS
 from mockdriver.request_errors import InvalidField
+from tests.driver.request_fields import complete_request
 from tests.driver.small_driver import Mode, capability, request_class
 
 
@@ -29,25 +30,6 @@ def validation_error(message: Message, *required: str) -> str | None:
 def required_fields() -> list[tuple[str, str]]:
     """Return an (RPC, field) pair for each required field in the RPC table."""
     return [(rpc.name, field) for rpc in RPCS for field in rpc.required]
-
-
-def complete_request(rpc: str) -> Any:
-    """Return a request for `rpc` in which every field that could be required is set."""
-    request: Any = request_class(rpc)()
-    names = request.DESCRIPTOR.fields_by_name
-    for name, field in names.items():
-        if field.type == field.TYPE_STRING and not field.is_repeated:
-            setattr(request, name, "given")
-    for name in ("source_volume_ids", "snapshot_ids"):
-        if name in names:
-            getattr(request, name).append("given")
-    if "capacity_range" in names:
-        request.capacity_range.required_bytes = 1
-    if "volume_capability" in names:
-        request.volume_capability.CopyFrom(capability())
-    if "volume_capabilities" in names:
-        request.volume_capabilities.append(capability())
-    return request
 
 
 @pytest.mark.parametrize(("rpc", "field"), required_fields())

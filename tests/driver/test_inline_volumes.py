@@ -3,19 +3,14 @@
 import pytest
 
 from tests.driver.small_driver import GIB, assert_ok
-from tests.driver.small_node import BLOCK, SmallNode
+from tests.driver.small_node import BLOCK, EPHEMERAL_KEY, SmallNode, publish_inline
 
-KEY = "csi.storage.k8s.io/ephemeral"
 KUBELET_ID = "csi-" + "0123abcd" * 8
 
 
 @pytest.fixture
 def node(tmp_path):
     return SmallNode(tmp_path)
-
-
-def publish_inline(node, volume="csi-abc", **fields):
-    return node.publish(volume, staging="", volume_context={KEY: "true"}, **fields)
 
 
 @pytest.mark.parametrize("volume", ["csi-abc", "scratch"])
@@ -42,7 +37,11 @@ def test_inline_volume_unpublish_is_idempotent(node):
 
 @pytest.mark.parametrize(
     ("volume", "context", "code"),
-    [(KUBELET_ID, {}, "OK"), (KUBELET_ID, {KEY: "false"}, "NOT_FOUND"), ("csi-a", {}, "NOT_FOUND")],
+    [
+        (KUBELET_ID, {}, "OK"),
+        (KUBELET_ID, {EPHEMERAL_KEY: "false"}, "NOT_FOUND"),
+        ("csi-a", {}, "NOT_FOUND"),
+    ],
 )
 def test_inline_volume_is_recognized_by_its_id_without_pod_info(node, volume, context, code):
     assert node.publish(volume, staging="", volume_context=context).code == code

@@ -7,17 +7,11 @@ import logging
 import pytest
 
 from csi_spec import csi_pb2
-from mockdriver.driver.capabilities import (
-    ALL,
-    CREATE_DELETE_VOLUME,
-    LIST_SNAPSHOTS,
-    Capability,
-)
+from mockdriver.driver.capabilities import ALL, CREATE_DELETE_VOLUME, LIST_SNAPSHOTS, Capability
 from mockdriver.driver.controller import ControllerService
 from mockdriver.driver.rpcs import RPCS, SERVICE_CAPABILITIES
+from tests.driver.request_fields import ALL_RPCS
 from tests.driver.small_driver import SmallDriver, assert_ok
-
-ALL_RPCS = [rpc.name for rpc in RPCS]
 
 
 def small_driver() -> SmallDriver:

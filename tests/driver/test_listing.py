@@ -12,12 +12,10 @@ from hypothesis import strategies as st
 from csi_spec import csi_pb2
 from mockdriver.cloud import Disk, Instance, Transition
 from mockdriver.co.calling import CallResult
-from mockdriver.driver.capabilities import (
-    LIST_VOLUMES_PUBLISHED_NODES,
-)
+from mockdriver.driver.capabilities import LIST_VOLUMES_PUBLISHED_NODES
 from mockdriver.driver.controller import paging
 from tests.cloud.small_region import ZONE, SmallRegion
-from tests.driver.small_driver import SmallDriver, assert_ok
+from tests.driver.small_driver import SmallDriver, assert_ok, ids_of
 from tests.seeds import examples
 
 
@@ -43,10 +41,6 @@ def pages(driver: SmallDriver, max_entries: int = 0) -> Iterator[csi_pb2.ListVol
         token = page.next_token
         if not token:
             return
-
-
-def ids_of(page: csi_pb2.ListVolumesResponse) -> list[str]:
-    return [entry.volume.volume_id for entry in page.entries]
 
 
 def all_ids(driver: SmallDriver, max_entries: int = 0) -> list[str]:

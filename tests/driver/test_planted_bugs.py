@@ -21,15 +21,11 @@ from mockdriver.cloud import (
 )
 from mockdriver.cloud.core import CloudCore
 from mockdriver.cloud.tables import Table
-from mockdriver.driver import (
-    new_volumes,
-    snapshots,
-    volume_limits,
-)
+from mockdriver.driver import new_volumes, snapshots, volume_limits
 from mockdriver.driver.in_flight import InFlight, InFlightKey
 from mockdriver.driver.node import NodeService
-from tests.driver.test_publish_cycle import PublishCycle
-from tests.driver.test_random_calls import RandomCalls
+from tests.driver.publish_cycle import PublishCycle
+from tests.driver.random_calls import RandomCalls
 from tests.planting import Plant, assert_caught_by, patch_attribute
 
 

@@ -24,40 +24,14 @@ from mockdriver.journal.log_writer import LogWriter
 from mockdriver.journal.redaction import STRIPPED
 from mockdriver.runtime import VirtualRuntime
 from tests.cloud.small_region import SmallRegion
+from tests.driver.request_fields import KEY, SECRET, can_hold_secrets, fill_secrets
 from tests.driver.small_driver import SERVICES, SmallDriver, capability, request_class
 
-SECRET = "hunter2"
-KEY = "visible-key"
 RPCS = [
     method.name
     for service in SERVICES
     for method in csi_pb2.DESCRIPTOR.services_by_name[service].methods
 ]
-
-
-def can_hold_secrets(field: Any) -> bool:
-    """Return whether a field is marked as secret or can hold service account tokens."""
-    marked = bool(field.GetOptions().Extensions[csi_pb2.csi_secret])
-    return marked or field.name == "volume_context"
-
-
-def fill_secrets(message: Message) -> int:
-    """Recursively fill every field that can hold secrets. Return the number of fields filled."""
-    planted = 0
-    for field in message.DESCRIPTOR.fields:
-        value: Any = getattr(message, field.name)
-        if field.name == "volume_context":
-            value.update({SERVICE_ACCOUNT_TOKENS: json.dumps({"": {"token": SECRET}}), KEY: "x"})
-            planted += 1
-        elif can_hold_secrets(field):
-            value.update({KEY: SECRET, "password": SECRET * 3})
-            planted += 1
-        elif field.message_type is not None and not field.message_type.GetOptions().map_entry:
-            inner = getattr(csi_pb2, field.message_type.name, None)
-            if inner is not None and (count := fill_secrets(filled := inner())):
-                (value.append if field.is_repeated else value.MergeFrom)(filled)
-                planted += count
-    return planted
 
 
 class LoggedDriver:

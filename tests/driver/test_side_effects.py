@@ -5,8 +5,8 @@ import pytest
 from mockdriver.cloud import AttachmentState, Quota
 from mockdriver.cloud.errors import ChangeNotKept
 from mockdriver.driver import in_flight
+from tests.driver.slow_cloud import HELD, TWO_SECONDS, racing_driver_with_disks, sequential_driver
 from tests.driver.small_driver import Peer, add_shared_disk, assert_ok, capability, request_class
-from tests.driver.test_waiting import HELD, TWO_SECONDS, racing_driver_with_disks, sequential_driver
 from tests.faults.calls import make_fault
 
 MUTATIONS = {

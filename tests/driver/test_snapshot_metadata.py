@@ -11,35 +11,11 @@ from hypothesis import strategies as st
 
 from csi_spec import csi_pb2
 from mockdriver.mounts.blocks import BLOCK_BYTES, allocated, changed
-from mockdriver.mounts.contents import Contents
 from tests.cloud.small_region import SmallRegion
+from tests.driver.block_images import BLOCKS, Images, write_image
 from tests.driver.small_driver import GIB, Aborted, Peer, SmallDriver, assert_ok
 from tests.faults.calls import make_fault
 from tests.seeds import examples
-
-BLOCKS = 600
-"""The number of blocks in a test image, enough for the driver to read it in several chunks."""
-
-
-class Images(Contents):
-    """Snapshot images stored as files in a directory."""
-
-    def __init__(self, directory: Path) -> None:
-        self.directory = directory
-
-    def image(self, id: str) -> Path | None:
-        path = self.directory / id
-        return path if path.exists() else None
-
-
-def write_image(path: Path, blocks: dict[int, bytes]) -> Path:
-    """Write a sparse file, filling each of the given blocks with its byte."""
-    with path.open("wb") as file:
-        file.truncate(BLOCKS * BLOCK_BYTES)
-        for number, letter in blocks.items():
-            file.seek(number * BLOCK_BYTES)
-            file.write(letter * BLOCK_BYTES)
-    return path
 
 
 def blocks_of(extents: Any) -> list[int]:

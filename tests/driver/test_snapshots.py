@@ -18,8 +18,8 @@ from mockdriver.mounts.contents import Contents
 from mockdriver.request_errors import PathInTheWay
 from tests.cloud.small_region import OTHER_ZONE, ZONE, SmallRegion
 from tests.driver.scenario_driver import ScenarioDriver
-from tests.driver.small_driver import GIB, SmallDriver, assert_ok, in_zone, topology
-from tests.driver.test_listing import ids_of as volume_ids_of
+from tests.driver.small_driver import GIB, SmallDriver, assert_ok, in_zone, size, topology
+from tests.driver.small_driver import ids_of as volume_ids_of
 
 
 class InMemoryContents(Contents):
@@ -70,10 +70,6 @@ def restore(driver: SmallDriver, snapshot_id: str, name: str = "new", **fields: 
 
 def clone(driver: SmallDriver, volume_id: str, name: str = "new", **fields: Any) -> CallResult:
     return driver.create(name, volume_content_source={"volume": {"volume_id": volume_id}}, **fields)
-
-
-def size(gib: int, limit: int = 0) -> dict[str, int]:
-    return {"required_bytes": gib * GIB, "limit_bytes": limit * GIB}
 
 
 # ----------------------------------------------------------------------------------------- creating

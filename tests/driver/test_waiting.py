@@ -4,40 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from mockdriver.cloud import IMMEDIATELY, AttachmentState, Quota, Transition
+from mockdriver.cloud import AttachmentState, Quota, Transition
 from mockdriver.driver import in_flight
-from tests.cloud.small_region import SmallRegion
-from tests.driver.racing_driver import RacingDriver
-from tests.driver.small_driver import Mode, Peer, SmallDriver, add_shared_disk, assert_ok
+from tests.driver.slow_cloud import HELD, TWO_SECONDS, racing_driver_with_disks, sequential_driver
+from tests.driver.small_driver import Mode, Peer, assert_ok
 from tests.faults.calls import make_fault
 from tests.seeds import seeds
 
 SEEDS = seeds(8)
-HELD = Transition(held=True)
-TWO_SECONDS = Transition(after_seconds=2)
 THREE_READS = Transition(after_reads=3)
-
-
-def sequential_driver(
-    *, attach: Transition = IMMEDIATELY, detach: Transition = IMMEDIATELY
-) -> SmallDriver:
-    """Return a driver for sequential calls, with the disk `vol` and the instance `i-1`."""
-    region = SmallRegion(attach=attach, detach=detach)
-    region.add_instance(slots=3)
-    region.add_disk("vol")
-    return SmallDriver(region)
-
-
-def racing_driver_with_disks(
-    seed: int = 0, *, attach: Transition = IMMEDIATELY, detach: Transition = IMMEDIATELY
-) -> RacingDriver:
-    """Return a driver for concurrent calls, with `vol`, `vol-shared`, `i-1` and `i-2`."""
-    driver = RacingDriver(seed, attach=attach, detach=detach)
-    driver.region.add_instance("i-1", slots=3)
-    driver.region.add_instance("i-2", slots=3)
-    driver.region.add_disk("vol")
-    add_shared_disk(driver.region, "vol-shared")
-    return driver
 
 
 # ----------------------------------------------------------------------------------- one caller

@@ -9,6 +9,10 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
+from tests.packaging.tree import ROOT
+
+EXAMPLE = ROOT / "docs" / "fixtures" / "go"
+
 MOUNT = {"mount": {}, "access_mode": {"mode": "SINGLE_NODE_WRITER"}}
 BLOCK = {"block": {}, "access_mode": {"mode": "SINGLE_NODE_WRITER"}}
 

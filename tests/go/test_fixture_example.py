@@ -8,11 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.packaging.tree import ROOT
+from tests.go.go_client import EXAMPLE
 from tests.serving import environment
 from tools.go_toolchain import FAST_BUILD_FLAGS, go, go_environment
-
-EXAMPLE = ROOT / "docs" / "fixtures" / "go"
 
 pytestmark = [pytest.mark.go, pytest.mark.slow]
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.go.test_fixture_example import EXAMPLE
+from tests.go.go_client import EXAMPLE
 from tests.serving import environment
 from tools.go_toolchain import FAST_BUILD_FLAGS, go, go_environment
 

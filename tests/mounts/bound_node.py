@@ -13,7 +13,7 @@ from mockdriver.mounts import ownership
 from mockdriver.mounts.bind_targets import BindTargets
 from mockdriver.mounts.volumes_directory import VolumesDirectory
 from tests.cloud.small_region import SmallRegion
-from tests.driver.small_driver import AccessMode, Mode, SmallDriver
+from tests.driver.small_driver import AccessMode, Mode, SmallDriver, assert_ok
 from tests.driver.small_node import SmallNode
 
 _CLONE_FS = 0x200
@@ -110,3 +110,18 @@ def read(path: Path) -> str:
     """Return the first five characters of a file or of a device."""
     with path.open("rb") as file:
         return file.read(5).decode()
+
+
+def mount_volume(
+    node: BoundNode, kind: str, *mount_flags: str, group: str = "", readonly: bool = False
+) -> Path:
+    """Stage and publish `vol-1`, and return a path to write to."""
+    capability = capability_for(kind, *mount_flags, group=group)
+    assert_ok(node.stage(volume_capability=capability))
+    assert_ok(node.publish(volume_capability=capability, readonly=readonly))
+    return node.target if kind == "block" else node.target / "file"
+
+
+def unmount_volume(node: BoundNode) -> None:
+    assert_ok(node.unpublish())
+    assert_ok(node.unstage())

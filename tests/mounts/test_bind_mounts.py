@@ -12,7 +12,14 @@ import pytest
 from mockdriver.co.calling import CallResult
 from mockdriver.mounts import loop_devices, mount_api
 from tests.driver.small_driver import GIB, Mode, assert_ok
-from tests.mounts.bound_node import BoundNode, capability_for, read, write
+from tests.mounts.bound_node import (
+    BoundNode,
+    capability_for,
+    mount_volume,
+    read,
+    unmount_volume,
+    write,
+)
 from tests.mounts.watched_tree import canaries, state_of
 from tests.waiting import wait_until
 
@@ -20,21 +27,6 @@ pytestmark = pytest.mark.mounts
 
 every_kind = pytest.mark.parametrize("kind", ["directory", "ext4", "xfs", "block"])
 every_mount_kind = pytest.mark.parametrize("kind", ["directory", "ext4", "xfs"])
-
-
-def mount_volume(
-    node: BoundNode, kind: str, *mount_flags: str, group: str = "", readonly: bool = False
-) -> Path:
-    """Stage and publish `vol-1`, and return a path to write to."""
-    capability = capability_for(kind, *mount_flags, group=group)
-    assert_ok(node.stage(volume_capability=capability))
-    assert_ok(node.publish(volume_capability=capability, readonly=readonly))
-    return node.target if kind == "block" else node.target / "file"
-
-
-def unmount_volume(node: BoundNode) -> None:
-    assert_ok(node.unpublish())
-    assert_ok(node.unstage())
 
 
 # ------------------------------------------------------------------------------------- persistence

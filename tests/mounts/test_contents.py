@@ -13,26 +13,11 @@ from mockdriver.cloud import Disk
 from mockdriver.mounts.targets import Target, VolumeAccess
 from tests.cloud.small_region import ZONE
 from tests.driver.small_driver import GIB, assert_ok
-from tests.mounts.bound_node import (
-    BoundNode,
-    capability_for,
-    private_mount_namespace,
-    read,
-    write,
-)
+from tests.mounts.bound_node import BoundNode, capability_for, private_mount_namespace, read, write
+from tests.mounts.volume_contents import every_kind, mount_volume
 from tests.waiting import wait_until
 
 pytestmark = pytest.mark.mounts
-
-every_kind = pytest.mark.parametrize("kind", ["directory", "ext4", "xfs", "block"])
-
-
-def mount_volume(node: BoundNode, kind: str, volume: str = "vol-1") -> Path:
-    """Stage and publish a volume, and return a path to write to."""
-    target = node.pods / volume
-    assert_ok(node.stage(volume, volume_capability=capability_for(kind)))
-    assert_ok(node.publish(volume, target, volume_capability=capability_for(kind)))
-    return target if kind == "block" else target / "file"
 
 
 def unmount_volume(node: BoundNode, volume: str = "vol-1") -> None:

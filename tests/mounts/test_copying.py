@@ -8,15 +8,8 @@ from mockdriver.mounts import file_systems
 from mockdriver.mounts.volume_data import VolumeData
 from mockdriver.testing import ControlError, start
 from tests.driver.small_driver import GIB, assert_ok
-from tests.mounts.bound_node import (
-    BoundNode,
-    capability_for,
-    private_mount_namespace,
-    read,
-    write,
-)
-from tests.mounts.test_contents import mount_volume
-from tests.mounts.test_snapshots import call_ok, publish_copy, snapshot
+from tests.mounts.bound_node import BoundNode, capability_for, private_mount_namespace, read, write
+from tests.mounts.volume_contents import call_ok, mount_volume, publish_copy, snapshot
 
 pytestmark = pytest.mark.mounts
 

@@ -10,15 +10,16 @@ import pytest
 from mockdriver.mounts.safe_path import closing
 from mockdriver.mounts.targets import Target, VolumeAccess
 from tests.driver.small_driver import Mode, assert_ok
-from tests.driver.test_inline_volumes import publish_inline
+from tests.driver.small_node import publish_inline
 from tests.mounts.bound_node import (
     BoundNode,
     capability_for,
+    mount_volume,
     private_mount_namespace,
     read,
+    unmount_volume,
     write,
 )
-from tests.mounts.test_bind_mounts import mount_volume, unmount_volume
 
 pytestmark = pytest.mark.mounts
 

@@ -4,36 +4,15 @@ from __future__ import annotations
 
 import threading
 from itertools import count
-from pathlib import Path
-from typing import Any
 
 import pytest
 
 from mockdriver.mounts.blocks import BLOCK_BYTES
-from tests.driver.small_driver import GIB, assert_ok
-from tests.mounts.bound_node import BoundNode, capability_for, read, write
-from tests.mounts.test_contents import every_kind, mount_volume
+from tests.driver.small_driver import GIB
+from tests.mounts.bound_node import BoundNode, read, write
+from tests.mounts.volume_contents import call_ok, every_kind, mount_volume, publish_copy, snapshot
 
 pytestmark = pytest.mark.mounts
-
-
-def call_ok(node: BoundNode, rpc: str, **fields: Any) -> Any:
-    return assert_ok(node.driver.call_with_fields(rpc, **fields))
-
-
-def snapshot(node: BoundNode, name: str, volume: str = "vol-1") -> str:
-    created = call_ok(node, "CreateSnapshot", name=name, source_volume_id=volume).snapshot
-    return str(created.snapshot_id)
-
-
-def publish_copy(node: BoundNode, kind: str, **source: Any) -> Path:
-    """Create a volume from a content source, publish it, and return a path to read from."""
-    response = node.driver.create(
-        f"of-{source}", volume_capabilities=[capability_for(kind)], volume_content_source=source
-    )
-    volume = str(assert_ok(response).volume.volume_id)
-    assert_ok(node.driver.publish(volume))
-    return mount_volume(node, kind, volume)
 
 
 @every_kind

@@ -11,7 +11,7 @@ from hypothesis.stateful import run_state_machine_as_test
 from mockdriver.scenario import cloud_data
 from mockdriver.scenario.cloud_data import _CloudData
 from mockdriver.validation.errors import ScenarioErrors
-from tests.scenario.test_cloud_data import ExportMachine
+from tests.scenario.export_machine import ExportMachine
 
 pytestmark = pytest.mark.slow
 

@@ -12,7 +12,7 @@ from mockdriver.runtime import WallRuntime
 from mockdriver.server import threads
 from mockdriver.server.call_queue import CallQueue
 from tests.requests import begin_publish, published_ids
-from tests.server.test_limits import HELD, ThreadLimitedRuntime
+from tests.server.thread_limits import HELD, ThreadLimitedRuntime
 from tests.waiting import wait_until
 
 

@@ -20,7 +20,7 @@ from mockdriver.driver.in_flight import MAX_WAITING
 from mockdriver.endpoint import grpc_target
 from tests.conftest import Serve
 from tests.requests import is_ready, publish
-from tests.server.test_health import SERVING, check, health_client
+from tests.server.health_checks import SERVING, check, health_client
 from tests.waiting import wait_until
 
 NODES, VOLUMES = 50, 5_000

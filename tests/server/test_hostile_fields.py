@@ -23,8 +23,13 @@ from csi_spec import csi_pb2
 from mockdriver.co.calling import CallResult, call
 from mockdriver.driver.rpcs import RPCS, Rpc
 from mockdriver.endpoint import grpc_target
-from tests.driver.test_secrets import SECRET, fill_secrets
-from tests.driver.test_size_limits import LIMITED_FIELDS, LimitedField, limited_fields
+from tests.driver.request_fields import (
+    LIMITED_FIELDS,
+    SECRET,
+    LimitedField,
+    fill_secrets,
+    limited_fields,
+)
 from tests.mounts.watched_tree import State, canaries, state_of
 from tests.requests import CAPABILITY, is_ready
 from tests.serving import ServerHandle, serving

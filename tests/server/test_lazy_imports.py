@@ -4,7 +4,7 @@ import grpc
 
 from mockdriver.client import ControlClient
 from mockdriver.endpoint import grpc_target
-from tests.go.test_e2e_lines import SCENARIO, Recorder, make_calls
+from tests.go.recorded_calls import SCENARIO, Recorder, make_calls
 
 
 def test_no_module_is_imported_after_the_server_is_ready(serve):

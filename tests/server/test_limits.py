@@ -6,7 +6,6 @@ import resource
 import socket
 import threading
 from collections import Counter
-from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -20,33 +19,16 @@ from csi_spec import csi_pb2
 from mockdriver.client import ControlClient
 from mockdriver.co.csi_client import CsiClient
 from mockdriver.endpoint import EndpointError, grpc_target
-from mockdriver.runtime import Thread, WallRuntime
+from mockdriver.runtime import WallRuntime
 from mockdriver.server import threads
 from mockdriver.server.call_queue import CallQueue
 from tests.conftest import Serve
 from tests.dashboard.client import serve_dashboard
 from tests.requests import begin_publish, is_ready, published_ids
+from tests.server.health_checks import NOT_SERVING, check, health_client
 from tests.server.in_process import make
-from tests.server.test_health import NOT_SERVING, check, health_client
+from tests.server.thread_limits import HELD, ThreadLimitedRuntime
 from tests.waiting import wait_until
-
-DISKS = ", ".join(f"{{id: vol-{n}}}" for n in range(10))
-HELD = f"""
-scenario: held
-cloud: {{instances: [{{id: i-1}}], disks: [{DISKS}], transitions: {{attach: held}}}}
-"""
-
-
-class ThreadLimitedRuntime(WallRuntime):
-    """A runtime that can start only `threads_left` more threads."""
-
-    threads_left = 1_000
-
-    def start(self, target: Callable[[], None], name: str) -> Thread:
-        if self.threads_left == 0:
-            raise RuntimeError("can't start new thread")
-        self.threads_left -= 1
-        return super().start(target, name)
 
 
 def test_control_api_has_a_spare_thread_when_none_can_be_started(tmp_path):

@@ -13,7 +13,7 @@ import pytest
 from csi_spec import csi_pb2
 from mockdriver.client import ControlClient
 from mockdriver.server.router import NODE_KEY
-from tests.control.test_persistence import PersistedServer
+from tests.control.persisted_server import PersistedServer
 from tests.mounts.bound_node import capability_for, private_mount_namespace, read, write
 from tests.requests import call_ok, create, publish
 from tests.serving import ServerHandle, serving

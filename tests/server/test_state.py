@@ -13,7 +13,7 @@ from csi_spec import csi_pb2
 from mockdriver.client import ControlClient
 from soak.__main__ import Run
 from soak.attacks import many_kills
-from tests.control.test_persistence import PersistedServer
+from tests.control.persisted_server import PersistedServer
 from tests.requests import call_ok, create
 from tests.serving import ServerHandle, serving
 

@@ -10,7 +10,7 @@ import grpc
 from csi_spec import csi_pb2, csi_pb2_grpc
 from mockdriver.endpoint import grpc_target
 from mockdriver.server.mock_server import DriverOverrides
-from tests.driver.test_snapshot_metadata import Images, write_image
+from tests.driver.block_images import Images, write_image
 from tests.server.in_process import make
 from tests.waiting import TIMEOUT_SECONDS
 

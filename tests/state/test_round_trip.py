@@ -13,8 +13,8 @@ from mockdriver.cloud import CloudSnapshot
 from mockdriver.cloud.store import Store
 from mockdriver.state import persistence
 from mockdriver.state.ownership.agent_registry import RECORD_TYPES
+from tests.control.persisted_server import PersistedServer
 from tests.control.small_server import SmallServer
-from tests.control.test_persistence import PersistedServer
 from tests.seeds import seeds
 from tests.state.records import consistent_store, value_of
 

@@ -12,7 +12,7 @@ from mockdriver.cli.ctl import ctl as ctl_command
 from mockdriver.cli.ctl import views
 from mockdriver.control.v1 import cloud_pb2, faults_pb2, journal_pb2, state_pb2
 from tests.cli.ctl.runner import ctl
-from tests.cli.test_program import run
+from tests.cli.program import run
 from tests.client.fake_control import FakeControl
 
 Attachment = cloud_pb2.Attachment
