@@ -182,7 +182,7 @@ def test_documented_driver_attributes_exist() -> None:
 
 @pytest.mark.parametrize("rpc", [rpc for _, rpc in BY_NAME])
 def test_every_rpc_is_documented(rpc: str) -> None:
-    assert rpc in text_of(CSI)
+    assert re.search(rf"\b{rpc}\b", text_of(CSI))
 
 
 def test_documented_status_codes_are_ones_the_driver_returns() -> None:
