@@ -8,7 +8,7 @@ start_server() {
         builtin wait "$__server"
     fi
     : >"$HOME/$2.log"
-    "$@" >>"$HOME/$2.log" 2>&1 &
+    env "$@" >>"$HOME/$2.log" 2>&1 &
     if [ "$2" = serve ]; then __server=$!; fi
     until grep -q 'is ready' "$HOME/$2.log"; do
         kill -0 $! 2>/dev/null || { cat "$HOME/$2.log"; return 1; }
@@ -26,4 +26,17 @@ wait() {
     local status=$?
     cat "$HOME/job.log"
     return $status
+}
+
+# Runs the later `mockdriver ctl` commands through preloaded_ctl.py.
+preload_ctl() {
+    __script=$HOME/tests/docs/preloaded_ctl.py
+    start_server python -P "$__script" serve "$HOME/ctl.sock"
+    mockdriver() {
+        if [ "$1" = ctl ]; then
+            python -IS "$__script" run "$HOME/ctl.sock" "$@"
+        else
+            command mockdriver "$@"
+        fi
+    }
 }

@@ -45,6 +45,9 @@ PAUSES = {
 }
 """Shell code to run after a command succeeds, by the start of that command."""
 
+PRELOADED = {"docs/rules.md"}
+"""Pages that run `mockdriver ctl` too often to start a new interpreter each time."""
+
 
 @dataclass(frozen=True)
 class Command:
@@ -148,6 +151,8 @@ def run(commands: Sequence[Command], *, before: str = "") -> list[tuple[str, int
         if any(command.text.startswith("mockdriver serve") for command in commands):
             assert not server, "a page that starts its own servers cannot also use server="
             socket = str(directory / "default.sock")
+        if PRELOADED & {command.document for command in commands}:
+            before += "\npreload_ctl"
         return _run(commands, directory, socket, before)
 
 
