@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import ctypes
 import multiprocessing
 import os
 import signal
+import threading
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -27,11 +29,23 @@ class ForkedProcess:
     """A forked `mockdriver` process, with the subset of subprocess.Popen that tests use."""
 
     def __init__(
-        self, arguments: Sequence[str], directory: Path, variables: Mapping[str, str]
+        self,
+        arguments: Sequence[str],
+        directory: Path,
+        variables: Mapping[str, str],
+        *,
+        share_mounts: bool,
     ) -> None:
-        """Run `mockdriver` in `directory`, writing to the files `stdout` and `stderr` there."""
+        """Run `mockdriver` in `directory`, writing to the files `stdout` and `stderr` there.
+
+        With `share_mounts`, the process joins the mount namespace of the calling thread.
+        """
+        thread = f"/proc/{os.getpid()}/task/{threading.get_native_id()}"
+        namespace = f"{thread}/ns/mnt" if share_mounts else None
         self.args = ["mockdriver", *arguments]
-        self._process = _fork_server.Process(target=_run, args=(arguments, directory, variables))
+        self._process = _fork_server.Process(
+            target=_run, args=(arguments, directory, variables, namespace)
+        )
         self._process.start()
         assert self._process.pid is not None
         self.pid = self._process.pid
@@ -59,8 +73,13 @@ class ForkedProcess:
         self.send_signal(signal.SIGKILL)
 
 
-def _run(arguments: Sequence[str], directory: Path, variables: Mapping[str, str]) -> None:
+def _run(
+    arguments: Sequence[str], directory: Path, variables: Mapping[str, str], namespace: str | None
+) -> None:
     """Set up the child's working directory, environment and standard streams, and run the CLI."""
+    if namespace is not None:
+        with Path(namespace).open("rb") as file:
+            assert ctypes.CDLL(None).setns(file.fileno(), 0) == 0, f"cannot join {namespace}"
     os.chdir(directory)
     # Keep GRPC_VERBOSITY, which mockdriver.cli set when the parent imported it.
     for name in os.environ.keys() - variables.keys() - {"GRPC_VERBOSITY"}:

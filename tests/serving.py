@@ -94,6 +94,7 @@ def serving(
     stdout: IO[bytes] | None = None,
     ready: bool = True,
     add_endpoint: bool = True,
+    share_mounts: bool = False,
 ) -> Iterator[ServerHandle]:
     """Run `mockdriver serve` in a temporary directory for the duration of the block.
 
@@ -101,6 +102,7 @@ def serving(
     `endpoint` is the socket path, absolute or relative to the directory. It defaults to `csi.sock`,
     unless a flag or variable sets the endpoint or `add_endpoint` is false. `stdout` redirects
     standard output. If `ready` is false, the block starts without waiting for the ready line.
+    With `share_mounts`, the process runs in the test's private mount namespace.
     """
     # pytest's tmp_path can be too long for a Unix socket path.
     with tempfile.TemporaryDirectory(prefix="mockdriver-test-") as name:
@@ -114,7 +116,9 @@ def serving(
         has_endpoint = any(setting in ENDPOINT_SETTINGS for setting in settings)
         if endpoint is not None or (add_endpoint and not has_endpoint):
             arguments += ["--endpoint", str(path)]
-        with _process(arguments, directory, environment(variables), stdout) as process:
+        with _process(
+            arguments, directory, environment(variables), stdout, share_mounts=share_mounts
+        ) as process:
             server = ServerHandle(path, directory, process)
             RUNNING.append(server)
             try:
@@ -127,13 +131,18 @@ def serving(
 
 @contextmanager
 def _process(
-    arguments: list[str], directory: Path, variables: Mapping[str, str], stdout: IO[bytes] | None
+    arguments: list[str],
+    directory: Path,
+    variables: Mapping[str, str],
+    stdout: IO[bytes] | None,
+    *,
+    share_mounts: bool,
 ) -> Iterator[Process]:
     """Start `mockdriver`, and kill it at the end of the block if it is still running."""
     process: Process
     with (directory / "stdout").open("wb") as out, (directory / "stderr").open("wb") as log:
         if stdout is None and "PYTHONIOENCODING" not in variables:
-            process = ForkedProcess(arguments, directory, variables)
+            process = ForkedProcess(arguments, directory, variables, share_mounts=share_mounts)
         else:
             # A forked process cannot apply `stdout` or PYTHONIOENCODING, because Python configures
             # its standard streams at startup. Start a new interpreter instead.

@@ -17,7 +17,7 @@ from mockdriver.state.ownership.data_guard import DataGuard
 from mockdriver.state.ownership.ledger import OwnershipLedger
 from mockdriver.state.state_file import StateFile
 from tests.agent.cluster import kill
-from tests.agent.real_mounts import NOT_FORKED, bind, local_agent, mounted_file
+from tests.agent.real_mounts import bind, local_agent, mounted_file
 from tests.mounts.bound_node import capability_for, private_mount_namespace, read, write
 from tests.waiting import wait_until
 
@@ -85,7 +85,7 @@ def test_mounted_data_survives_a_reboot_a_reset_and_a_restart(cluster, tmp_path,
     flags = ("--state", tmp_path / "state.db", *(bind(tmp_path / "a") if shared else ()))
     cluster.start(*flags)
     options = (*bind(tmp_path / "a"), *["--shared-volumes"] * shared)
-    node, volume = cluster.agent("a", *options, variables=NOT_FORKED), cluster.create()
+    node, volume = cluster.agent("a", *options, share_mounts=True), cluster.create()
     file = mounted_file(node, volume)
     write(file, "hello")
 
@@ -105,7 +105,7 @@ def test_mounted_data_survives_a_reboot_a_reset_and_a_restart(cluster, tmp_path,
 @pytest.mark.parametrize("kind", ["ext4", "block"])
 def test_shared_image_is_freed_after_its_target_is_unmounted_by_hand(cluster, tmp_path, kind):
     cluster.start(*bind(tmp_path / "a"))
-    node = cluster.agent("a", *bind(tmp_path / "a"), "--shared-volumes", variables=NOT_FORKED)
+    node = cluster.agent("a", *bind(tmp_path / "a"), "--shared-volumes", share_mounts=True)
     volume = cluster.create("pvc", capability_for(kind))
     file = mounted_file(node, volume, kind)
     write(file, "hello")
@@ -121,7 +121,7 @@ def test_controller_that_lost_its_state_leaves_shared_data_alone(cluster, tmp_pa
     flags = ("--state", tmp_path / "state.db", "--seed", "1", *bind(tmp_path / "shared"))
     cluster.start(*flags)
     options = (*bind(tmp_path / "shared"), "--shared-volumes")
-    node, volume = cluster.agent("a", *options, variables=NOT_FORKED), cluster.create()
+    node, volume = cluster.agent("a", *options, share_mounts=True), cluster.create()
     write(mounted_file(node, volume), "hello")
     node.unmount(volume)
     assert cluster.server.stop() == 0

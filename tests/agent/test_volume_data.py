@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from tests.agent.cluster import kill
-from tests.agent.real_mounts import NOT_FORKED, bind, local_agent, mounted_file
+from tests.agent.real_mounts import bind, local_agent, mounted_file
 from tests.mounts.bound_node import capability_for, private_mount_namespace, read, write
 from tests.waiting import wait_until
 
@@ -116,7 +116,7 @@ def test_missing_data_is_reported_after_a_state_snapshot_restores_a_deleted_volu
 def test_shared_directory_keeps_data_when_a_volume_is_moved_or_cloned(cluster, tmp_path):
     flags = bind(tmp_path / "shared")
     cluster.start(*flags, scenario=None)
-    a, b = (cluster.agent(name, *flags, "--shared-volumes", variables=NOT_FORKED) for name in "ab")
+    a, b = (cluster.agent(name, *flags, "--shared-volumes", share_mounts=True) for name in "ab")
 
     for kind in ("directory", "ext4", "block"):
         volume = cluster.create(kind, capability_for(kind))

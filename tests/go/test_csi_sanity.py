@@ -86,9 +86,7 @@ def test_csi_sanity_passes_repeatedly_in_random_order(
         endpoints = ["--csi.endpoint=nodes/0.sock", "--csi.controllerendpoint=csi.sock"]
     with (
         private_mount_namespace() if mounts == "bind" else nullcontext(),
-        # Setting PYTHONIOENCODING makes `serving` start a new interpreter. A forked server
-        # would run outside this mount namespace.
-        serving(*flags, variables={"PYTHONIOENCODING": "utf-8"}) as server,
+        serving(*flags, share_mounts=mounts == "bind") as server,
     ):
         for seed in range(1, 6):
             access = f"--csi.testvolumeaccesstype={['mount', 'block'][seed % 2]}"
@@ -106,7 +104,7 @@ def test_csi_sanity_passes_with_byte_granular_volume_sizes(
     flags = ["--scenario", "csi-sanity", "--node-mounts", mounts, "--size-unit-bytes", "1"]
     with (
         private_mount_namespace() if mounts == "bind" else nullcontext(),
-        serving(*flags, variables={"PYTHONIOENCODING": "utf-8"}) as server,
+        serving(*flags, share_mounts=mounts == "bind") as server,
     ):
         assert run_sanity(csi_sanity, server, f"--csi.testvolumesize={size}") == ALL_PASS
 

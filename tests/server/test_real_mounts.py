@@ -29,15 +29,12 @@ def _own_mounts() -> Iterator[None]:
 
 
 def start(state: Path, *flags: str, **variables: str) -> AbstractContextManager[ServerHandle]:
-    """Start a server in this process's mount namespace.
-
-    Setting PYTHONIOENCODING makes `serving` start a new interpreter. By default, it forks the
-    server from a helper process, which may be in another mount namespace.
-    """
+    """Start a server in this process's mount namespace."""
     return serving(
         *("--state", state, "--node-mounts", "bind", "--capability", "STAGE_UNSTAGE_VOLUME=off"),
         *flags,
-        variables={"PYTHONIOENCODING": "utf-8", **variables},
+        variables=variables,
+        share_mounts=True,
     )
 
 
