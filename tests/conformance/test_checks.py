@@ -24,6 +24,7 @@ from tests.conformance.stub_driver import (
     services,
     volumes,
 )
+from tests.waiting import with_short_deadline
 
 RPCS = [name for name in vars(StubDriver) if name[0].isupper()]
 MOVED = TOPOLOGY | {"example.com/zone": "b"}
@@ -277,10 +278,12 @@ def test_malformed_response_or_driver_exception_is_reported(stub, rpc, respond):
 @pytest.mark.slow
 @pytest.mark.parametrize("rpc", ["NodeGetCapabilities", "ControllerGetNodeInfo", "CreateVolume"])
 def test_hanging_call_times_out(stub, rpc):
-    result = check(stub(**{rpc: hang}).endpoint, "--attach", "--timeout=500ms")
+    def time_out(seconds):
+        result = check(stub(**{rpc: hang}).endpoint, "--attach", f"--timeout={seconds}s")
+        assert result.exit_code in {1, 2}
+        assert f"{rpc}: DEADLINE_EXCEEDED" in result.output
 
-    assert result.exit_code in {1, 2}
-    assert f"{rpc}: DEADLINE_EXCEEDED" in result.output
+    with_short_deadline(time_out)
 
 
 def test_no_volume_is_created_if_list_volumes_pagination_never_ends(stub):

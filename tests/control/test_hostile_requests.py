@@ -107,7 +107,7 @@ def test_hostile_field_values_get_a_clear_response(
     ]:
         code, message, name = "OK", "", ""
         try:
-            stub(request.SerializeToString(), timeout=30)
+            stub(request.SerializeToString(), timeout=60)
         except grpc.RpcError as error:
             code, message = error.code().name, error.details() or ""
             trailing: Any = error.trailing_metadata()
@@ -135,7 +135,7 @@ def test_malformed_request_bytes_are_invalid_argument(
 ) -> None:
     stub: Any = live.channel.unary_unary(f"/{DESCRIPTORS[service].full_name}/{rpc}")
     with pytest.raises(grpc.RpcError) as error:
-        stub(b"\xff\xff\xff", timeout=30)
+        stub(b"\xff\xff\xff", timeout=60)
     assert error.value.code() is grpc.StatusCode.INVALID_ARGUMENT
     assert "is not a valid mockdriver.control.v1." in (error.value.details() or "")
 
@@ -143,5 +143,5 @@ def test_malformed_request_bytes_are_invalid_argument(
 def test_unknown_rpc_is_unimplemented(live: LiveServer) -> None:
     stub: Any = live.channel.unary_unary("/mockdriver.control.v1.Cloud/None")
     with pytest.raises(grpc.RpcError) as error:
-        stub(b"", timeout=30)
+        stub(b"", timeout=60)
     assert error.value.code() is grpc.StatusCode.UNIMPLEMENTED

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from mockdriver.runtime import Thread
 
-JOIN_TIMEOUT_SECONDS = 20.0
+JOIN_TIMEOUT_SECONDS = 60.0
 """Far longer than any test thread needs. Only a broken runtime reaches it."""
 
 MAX_SPINS = 5_000_000

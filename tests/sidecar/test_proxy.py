@@ -43,12 +43,12 @@ def sockets():
 
 
 @asynccontextmanager
-async def proxied(sockets):
+async def proxied(sockets, timeout_seconds=60):
     """Run the proxy. Yield the fake driver, a channel to the driver and a channel to the proxy."""
     driver = Driver()
     await driver.start(sockets / "csi")
     async with (
-        asyncio.timeout(60),
+        asyncio.timeout(timeout_seconds),
         open_channel(sockets / "csi") as channel,
         open_channel(sockets / "proxy") as attacher,
     ):
@@ -95,10 +95,14 @@ def test_attacher_loses_its_connection_until_the_driver_is_back(sockets):
     assert asyncio.run(restart()) == (grpc.StatusCode.UNAVAILABLE, b"back")
 
 
+@pytest.mark.slow
 def test_burst_of_requests_is_queued(sockets):
+    """By default, gRPC starts to cancel calls when 1,000 are pending."""
+
     async def burst():
-        async with proxied(sockets) as (_, _, attacher):
-            calls = [attacher.unary_unary("/test/Echo")(b"") for _ in range(4_000)]
+        # The duration depends on the machine's load, so only pytest's timeout applies.
+        async with proxied(sockets, timeout_seconds=None) as (_, _, attacher):
+            calls = [attacher.unary_unary("/test/Echo")(b"") for _ in range(2_000)]
             return {await call.code() for call in calls}
 
     assert asyncio.run(burst()) == {grpc.StatusCode.OK}

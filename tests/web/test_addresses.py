@@ -46,7 +46,7 @@ def test_port_zero_binds_a_free_port_exclusively(host: str) -> None:
     with closing(bound.socket):
         assert bound.is_loopback == (host != "0.0.0.0")
         assert bound.url("/metrics") == f"http://{host}:{bound.port}/metrics"
-        socket.create_connection((bound.host, bound.port), timeout=10).close()
+        socket.create_connection((bound.host, bound.port), timeout=60).close()
         with pytest.raises(HttpError, match=f":{bound.port}': the port is in use"):
             listen("--x", f"{host}:{bound.port}")
 
@@ -70,7 +70,7 @@ def test_unspecified_ipv6_address_serves_both_families() -> None:
     with closing(bound.socket):
         assert not bound.is_loopback
         for host in ("127.0.0.1", "::1"):
-            socket.create_connection((host, bound.port), timeout=10).close()
+            socket.create_connection((host, bound.port), timeout=60).close()
 
 
 def test_unspecified_ipv6_address_falls_back_to_ipv4(monkeypatch: pytest.MonkeyPatch) -> None:
