@@ -1,6 +1,6 @@
 # Run `make help` for the targets. They are implemented in tools/ and e2e/.
 .DEFAULT_GOAL := help
-.PHONY: help serve check test soak e2e explore storage-suite cluster kubernetes lock format clean environment-run environment-dev lint go-programs chromium eslint
+.PHONY: help serve check test test-extended soak e2e explore storage-suite cluster kubernetes lock format clean environment-run environment-dev lint go-programs chromium eslint
 
 # The dashboard address for `make serve`. Port 0 selects a free port.
 DASHBOARD ?= 127.0.0.1:0
@@ -18,12 +18,17 @@ programs := env $(call setting,PROGRAMS,$(PROGRAMS)) $(call setting,ATTACHER,$(A
 pytest := env -u PYTHONDONTWRITEBYTECODE $(venv)/pytest -n auto --dist worksteal
 
 # `make check` runs the in-process tests, with a sample of the seeds; see tests/seeds.py.
-quick := $(addprefix tests/,checks cloud co driver faults journal mounts runtime scenario sidecar state)
+quick := $(addprefix tests/,checks cli cloud co control driver faults journal kube mounts play runtime scenario sidecar state story validation)
+
+# Runs the tests that match a marker expression. The expressions of `make test` and
+# `make test-extended` are complementary; see tests/extended.py.
+run_tests = mounts=$$($(venv)/python -m tools.real_mounts) && $(pytest) -m "$(1) $$mounts"
 
 help:
 	@echo "make serve          Start the driver. Options: SCENARIO=name|file ENDPOINT=unix:///path DASHBOARD=host:port"
-	@echo "make check          Run the linters, the type checker and the unit tests, in about a minute."
-	@echo "make test           Run the linters and all tests except e2e, with all seeds."
+	@echo "make check          Run the linters, the type checker and the in-process tests, in about a minute."
+	@echo "make test           Run the linters and tests of every kind except e2e, in about 4 minutes."
+	@echo "make test-extended  Run the long repetitions and slow variants that make test omits."
 	@echo "make soak           Run the soak test. Options: MINUTES=10 SEED=number ATTACKS='names'"
 	@echo "make e2e            Run the tests against a real Kubernetes cluster. Options: ARGS='pytest options' PROGRAMS=dir ATTACHER=file GATE=off"
 	@echo "make explore        Explore faults on real orchestrators. For options, pass ARGS=--help"
@@ -37,11 +42,15 @@ serve: environment-run
 	@exec $(venv)/mockdriver serve $(if $(SCENARIO),--scenario '$(SCENARIO)') $(if $(ENDPOINT),--endpoint '$(ENDPOINT)') $(if $(DASHBOARD),--dashboard '$(DASHBOARD)')
 
 check: lint
-	QUICK_TESTS=1 $(pytest) -q -m 'not mounts and not slow' $(quick)
+	QUICK_TESTS=1 $(pytest) -q -o faulthandler_timeout=60 -m 'not (mounts or slow or extended)' $(quick)
 
 test:
 	$(MAKE) --jobs lint go-programs chromium eslint
-	options=$$($(venv)/python -m tools.real_mounts) && $(pytest) $$options
+	$(call run_tests,not extended)
+
+test-extended:
+	$(MAKE) --jobs go-programs chromium
+	$(call run_tests,extended)
 
 soak: environment-dev
 	@exec $(venv)/python -m soak $(if $(MINUTES),--minutes $(MINUTES)) $(if $(SEED),--seed $(SEED)) $(if $(ATTACKS),--only $(ATTACKS))

@@ -1,7 +1,8 @@
-"""Shared test configuration: the `serve` fixture, and server logs in failure reports."""
+"""Shared test configuration: the `serve` fixture, test selection and failure reports."""
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 from collections.abc import Generator, Iterator
@@ -11,6 +12,7 @@ from typing import Any, Protocol
 import pytest
 from hypothesis import HealthCheck, settings
 
+from tests.extended import mark_extended
 from tests.seeds import examples
 from tests.serving import RUNNING, ServerHandle, serving
 
@@ -47,6 +49,22 @@ def pytest_xdist_auto_num_workers() -> int:
     return (os.cpu_count() or 1) + 1
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
+    """Exempt the modules and the collected tests from garbage collection, which would scan them."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
+
+
+@pytest.hookimpl(tryfirst=True)  # before `-m` selects by marker
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    mark_extended(items)
+
+
 class Serve(Protocol):
     """Starts a server. See `tests.serving.serving` for the arguments."""
 
@@ -68,7 +86,13 @@ def serve() -> Iterator[Serve]:
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """Show server logs for a failed test, and mockdriver's warnings only for a failed test.
+
+    Many tests provoke warnings on purpose. Strict mode has already seen them at this point.
+    """
     report = yield
+    if report.passed:
+        vars(report).pop("mockdriver_warnings", None)
     if report.failed:
         for server in RUNNING:
             log = server.log()[-_LOG_TAIL_CHARACTERS:]

@@ -1,7 +1,7 @@
 """Prepare this machine for the tests that make real mounts: `python -m tools.real_mounts`.
 
-If the machine allows mounts, this installs the mkfs programs. Otherwise, it prints the pytest
-options that deselect those tests. Standard library only.
+If the machine allows mounts, this installs the mkfs programs. Otherwise, it prints a suffix for
+pytest's `-m` expression that deselects those tests. Standard library only.
 """
 
 from __future__ import annotations
@@ -26,10 +26,10 @@ def can_mount() -> bool:
 
 
 def main() -> None:
-    """Install missing packages, or print the pytest options that deselect the mount tests."""
+    """Install missing packages, or print the expression that deselects the mount tests."""
     if not can_mount():
         print("real_mounts: skipping the mount tests, which need Linux and root", file=sys.stderr)
-        print("-m not(mounts)")
+        print("and not mounts")
         return
     with file_lock("real-mounts"):
         packages = [PACKAGES[name] for name in PACKAGES if shutil.which(name) is None]

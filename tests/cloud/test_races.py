@@ -17,9 +17,9 @@ from mockdriver.cloud.errors import CloudError
 from mockdriver.cloud.store import Store
 from tests.cloud.small_region import SmallRegion
 from tests.seeded_runtime import SeededRuntime
-from tests.seeds import seeds
+from tests.seeds import seed_batches
 
-SEEDS = seeds(40)
+SEEDS = seed_batches(40)
 
 
 class YieldingStore(Store):
@@ -75,8 +75,11 @@ def publish_action(region: SmallRegion, disk: str, instance: str = "i-1") -> Cal
 
 @pytest.mark.parametrize("quota", [Quota(), Quota(delay_seconds=0.05)], ids=["no delay", "a delay"])
 @pytest.mark.parametrize("free", [1, 4, 11])
-def test_concurrent_attaches_fill_exactly_the_free_slots(free: int, quota: Quota) -> None:
-    for seed in SEEDS:
+@pytest.mark.parametrize("seeds", SEEDS)
+def test_concurrent_attaches_fill_exactly_the_free_slots(
+    free: int, quota: Quota, seeds: range
+) -> None:
+    for seed in seeds:
         region = yielding_region(seed, quotas={"attach": quota})
         region.add_instance(slots=free + 2, shared=True, interfaces=1, boot_disk="vol-boot")
         disks = region.add_disks(12)
@@ -100,8 +103,9 @@ def test_only_one_of_two_instances_gets_a_single_attach_disk() -> None:
     assert winners == {"i-1", "i-2"}
 
 
-def test_concurrent_attaches_of_one_disk_create_one_attachment() -> None:
-    for seed in SEEDS:
+@pytest.mark.parametrize("seeds", SEEDS)
+def test_concurrent_attaches_of_one_disk_create_one_attachment(seeds: range) -> None:
+    for seed in seeds:
         region = yielding_region(seed)
         region.add_instance(slots=1)
         region.add_disk("vol")
@@ -109,9 +113,10 @@ def test_concurrent_attaches_of_one_disk_create_one_attachment() -> None:
         assert [item.number for item in region.operator.attachments("i-1")] == [1]
 
 
-def test_concurrent_detaches_and_attaches_never_exceed_the_slot_limit() -> None:
+@pytest.mark.parametrize("seeds", SEEDS)
+def test_concurrent_detaches_and_attaches_never_exceed_the_slot_limit(seeds: range) -> None:
     outcomes: set[int] = set()
-    for seed in SEEDS:
+    for seed in seeds:
         region = yielding_region(seed, detach=Transition(after_seconds=1))
         region.add_instance(slots=3)
         old = region.attach_new(3, prefix="old")
@@ -143,8 +148,9 @@ def test_concurrent_detaches_and_attaches_never_exceed_the_slot_limit() -> None:
     assert outcomes == {3}
 
 
-def test_rate_limit_admits_exactly_its_burst_of_concurrent_calls() -> None:
-    for seed in SEEDS:
+@pytest.mark.parametrize("seeds", SEEDS)
+def test_rate_limit_admits_exactly_its_burst_of_concurrent_calls(seeds: range) -> None:
+    for seed in seeds:
         region = yielding_region(seed, quotas={"attach": Quota(burst=5)})
         region.add_instance(slots=12)
         disks = region.add_disks(12)

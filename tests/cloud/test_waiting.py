@@ -14,9 +14,9 @@ from mockdriver.cloud import IMMEDIATELY, Attachment, CallContext, Transition
 from mockdriver.cloud.errors import CallerGone
 from tests.cloud.small_region import SmallRegion
 from tests.seeded_runtime import SeededRuntime
-from tests.seeds import seeds
+from tests.seeds import seed_batches
 
-SEEDS = seeds(200)
+SEEDS = seed_batches(200)
 HELD = Transition(held=True)
 
 
@@ -97,16 +97,18 @@ def test_waiting_for_an_attachment_does_not_count_as_a_describe_call() -> None:
 
 
 @pytest.mark.parametrize("waiters", [1, 3])
-def test_release_wakes_all_waiters_of_a_held_attach(waiters: int) -> None:
-    for seed in SEEDS:
+@pytest.mark.parametrize("seeds", SEEDS)
+def test_release_wakes_all_waiters_of_a_held_attach(waiters: int, seeds: range) -> None:
+    for seed in seeds:
         setup = Waiters(seed, attach=HELD)
         results = setup.run(setup.region.operator.release, waiters=waiters)
         assert results == ["attached"] * waiters, seed
 
 
 @pytest.mark.parametrize("by", ["api", "operator"])
-def test_detach_wakes_all_waiters_of_an_attach(by: str) -> None:
-    for seed in SEEDS:
+@pytest.mark.parametrize("seeds", SEEDS)
+def test_detach_wakes_all_waiters_of_an_attach(by: str, seeds: range) -> None:
+    for seed in seeds:
         setup = Waiters(seed, attach=HELD)
         region = setup.region
 
@@ -118,8 +120,9 @@ def test_detach_wakes_all_waiters_of_an_attach(by: str) -> None:
         assert setup.run(detach, waiters=2) == ["gone"] * 2, seed
 
 
-def test_wait_continues_when_a_held_detach_replaces_a_held_attach() -> None:
-    for seed in SEEDS:
+@pytest.mark.parametrize("seeds", SEEDS)
+def test_wait_continues_when_a_held_detach_replaces_a_held_attach(seeds: range) -> None:
+    for seed in seeds:
         setup = Waiters(seed, attach=HELD, detach=HELD)
         operator = setup.region.operator
 
@@ -133,8 +136,9 @@ def test_wait_continues_when_a_held_detach_replaces_a_held_attach() -> None:
 
 
 @pytest.mark.parametrize("reads", [1, 3])
-def test_describe_call_that_ends_a_transition_wakes_all_waiters(reads: int) -> None:
-    for seed in SEEDS:
+@pytest.mark.parametrize("seeds", SEEDS)
+def test_describe_call_that_ends_a_transition_wakes_all_waiters(reads: int, seeds: range) -> None:
+    for seed in seeds:
         setup = Waiters(seed, attach=Transition(after_reads=reads))
         region = setup.region
 
@@ -148,8 +152,9 @@ def test_describe_call_that_ends_a_transition_wakes_all_waiters(reads: int) -> N
         assert results == ["attached"] * 2, seed
 
 
-def test_canceling_one_waiter_does_not_affect_the_others() -> None:
-    for seed in SEEDS:
+@pytest.mark.parametrize("seeds", SEEDS)
+def test_canceling_one_waiter_does_not_affect_the_others(seeds: range) -> None:
+    for seed in seeds:
         setup = Waiters(seed, attach=HELD)
         operator, caller = setup.region.operator, CallContext(setup.runtime)
         canceled: list[str] = []

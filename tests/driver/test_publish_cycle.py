@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import pytest
 from hypothesis import settings
+from hypothesis.stateful import run_state_machine_as_test
 
 from tests.driver.publish_cycle import PublishCycle
-from tests.seeds import examples
 
-TestPublishCycle = pytest.mark.slow(PublishCycle.TestCase)
-TestPublishCycle.settings = settings(
-    max_examples=examples(60), stateful_step_count=30, deadline=None
-)
+
+@pytest.mark.slow
+@pytest.mark.parametrize("examples", [15, pytest.param(45, marks=pytest.mark.extended)])
+def test_random_publish_cycles_match_the_model(examples):
+    limits = settings(max_examples=examples, stateful_step_count=30)
+    run_state_machine_as_test(PublishCycle, settings=limits)

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import pytest
 from hypothesis import settings
+from hypothesis.stateful import run_state_machine_as_test
 
 from tests.driver.random_calls import RandomCalls
-from tests.seeds import examples
 
-TestRandomCalls = pytest.mark.slow(RandomCalls.TestCase)
-TestRandomCalls.settings = settings(
-    max_examples=examples(60), stateful_step_count=30, deadline=None
-)
+
+@pytest.mark.slow
+@pytest.mark.parametrize("examples", [15, pytest.param(45, marks=pytest.mark.extended)])
+def test_random_calls_match_the_model(examples):
+    limits = settings(max_examples=examples, stateful_step_count=30)
+    run_state_machine_as_test(RandomCalls, settings=limits)
