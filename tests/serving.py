@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import signal
 import subprocess
 import sys
@@ -141,11 +142,12 @@ def _process(
     """Start `mockdriver`, and kill it at the end of the block if it is still running."""
     process: Process
     with (directory / "stdout").open("wb") as out, (directory / "stderr").open("wb") as log:
-        if stdout is None and "PYTHONIOENCODING" not in variables:
+        same_path = variables.get("PATH") == os.environ.get("PATH")
+        if stdout is None and same_path and "PYTHONIOENCODING" not in variables:
             process = ForkedProcess(arguments, directory, variables, share_mounts=share_mounts)
         else:
-            # A forked process cannot apply `stdout` or PYTHONIOENCODING, because Python configures
-            # its standard streams at startup. Start a new interpreter instead.
+            # A forked process cannot apply `stdout`, PATH or PYTHONIOENCODING, because they are
+            # read at startup. Start a new interpreter instead.
             process = subprocess.Popen(
                 [sys.executable, "-m", "mockdriver", *arguments],
                 cwd=directory,
