@@ -47,6 +47,7 @@ def test_each_case_belongs_to_one_target(pytester, monkeypatch, expression, expe
         """
     )
 
-    items, _ = pytester.inline_genitems("-m", expression)
+    [collected] = pytester.inline_run("-m", expression).getcalls("pytest_collection_finish")
 
+    items = collected.session.items
     assert [item.name.removeprefix("test_") for item in items] == expected.split()
