@@ -50,6 +50,7 @@ def large_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LiveServe
         yield live
 
 
+@pytest.mark.slow
 def test_pagination_returns_every_record_exactly_once(large_server: LiveServer) -> None:
     names: list[str] = []
     page = large_server.call("Cloud.ListZones")

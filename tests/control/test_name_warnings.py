@@ -79,6 +79,7 @@ def test_mount_filter_on_an_unknown_volume_gets_a_warning(driver):
 
 
 @pytest.mark.parametrize("with_state", [False, True])
+@pytest.mark.slow
 def test_maximum_call_count_assertion_fails_with_a_sequence_number_from_before_a_restart(
     mockdriver_factory, tmp_path, with_state
 ):
@@ -95,6 +96,7 @@ def test_maximum_call_count_assertion_fails_with_a_sequence_number_from_before_a
         driver.calls("DeleteVolume", after=mark).expect(never=True)
 
 
+@pytest.mark.slow
 def test_server_that_resumes_a_state_file_reuses_no_sequence_number(mockdriver_factory, tmp_path):
     sequences = []
     for _ in range(3):
@@ -127,6 +129,7 @@ def test_misspelled_csi_name_in_a_filter_gets_a_suggestion(driver, name, suggest
 
 
 @pytest.mark.parametrize("lose_calls", ["reset", "restart"])
+@pytest.mark.slow
 def test_assertions_after_a_mark_on_an_empty_journal_fail_once_the_journal_is_cleared(
     new_driver, lose_calls
 ):
