@@ -445,7 +445,11 @@ def test_stopped_clock_blocks_a_transition_until_advanced(server: LiveServer) ->
     server.call("Clock.StopClock")
     server.call("Cloud.SetTransitions", attach="after 1h")
     call = begin_publish(server.csi, "free", "i-2")
-    server.wait_until_in_flight("ControllerPublishVolume")
+    # The transition starts a moment after the call arrives.
+    wait_until(
+        lambda: any(it.disk == "free" for it in server.call("Cloud.ListAttachments").attachments),
+        "the attachment",
+    )
     reading = server.call("Clock.AdvanceClock", by="59m")
     assert reading.stopped
     assert server.call("Cloud.GetAttachment", instance="i-2", disk="free").waits_for == "60s"
