@@ -195,6 +195,7 @@ def test_invalid_files_are_reported_and_valid_ones_are_played(directory: Path) -
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT, signal.SIGHUP])
+@pytest.mark.slow
 def test_signal_stops_the_story_and_removes_temporary_files(
     directory: Path, number: signal.Signals
 ) -> None:

@@ -88,6 +88,7 @@ LOWER_BOUNDS = [
 
 
 @pytest.mark.parametrize("event", EVENTS)
+@pytest.mark.slow
 def test_assertions_do_not_pass_wrongly_after_the_journal_loses_a_call(verdicts, event):
     starts_window = event not in ("overflow", "restart")
     # The window is the range of calls that assertions check by default. A new one starts when the
