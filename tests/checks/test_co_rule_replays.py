@@ -6,34 +6,17 @@ import pytest
 
 from mockdriver.checks import steps
 from mockdriver.validation.errors import InvalidInput
+from tests.checks.replays import NOTHING, TIMEOUT, fail, new_volume, succeed
 from tests.driver.model_orchestrator import CLOUD, SETUP, TEARDOWN, ZONE_KEY, Client, sized
 from tests.driver.small_driver import GIB, Mode, assert_ok
 
 ATTACH, STAGE, PUBLISH = SETUP
 DETACH, UNSTAGE, UNPUBLISH = TEARDOWN
-TIMEOUT = {"code": "DEADLINE_EXCEEDED", "when": "after"}
-NOTHING = set(), set()
 
 
 @pytest.fixture
 def co(tmp_path):
     return Client(tmp_path)
-
-
-def new_volume(co, *rpcs):
-    volume = co.volume_of(co.provision())
-    succeed(co, volume, *rpcs)
-    return volume
-
-
-def succeed(co, volume, *rpcs):
-    for rpc in rpcs:
-        assert_ok(co.step(rpc, volume))
-
-
-def fail(co, volume, rpc, **fault):
-    co.inject(rpc, **fault)
-    assert co.step(rpc, volume).code == fault["code"]
 
 
 def leaks(co):

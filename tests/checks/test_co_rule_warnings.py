@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.checks.test_co_rule_replays import NOTHING, TIMEOUT, fail, new_volume, succeed
+from tests.checks.replays import NOTHING, TIMEOUT, fail, new_volume, succeed
 from tests.driver.model_orchestrator import CLOUD, SETUP, TEARDOWN, ZONE_KEY, Client
 from tests.driver.small_driver import assert_ok
 

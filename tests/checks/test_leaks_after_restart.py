@@ -12,8 +12,8 @@ from mockdriver.client import ControlClient
 from mockdriver.cloud.errors import ChangeNotKept
 from mockdriver.journal.journal import RESTART_STRIDE
 from mockdriver.state.state_file import StateFile
-from tests.checks.test_leaks import Orchestrator
-from tests.control.test_persistence import PersistedServer
+from tests.checks.orchestrator import Orchestrator
+from tests.control.persisted_server import PersistedServer
 from tests.driver.small_driver import assert_ok
 from tests.requests import CAPABILITY, create
 from tests.serving import serving

@@ -12,7 +12,7 @@ import pytest
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.state.state_file import StateFile
 from tests.agent.cluster import Cluster, Node
-from tests.agent.test_volume_data import NOT_FORKED, bind, mounted_file
+from tests.agent.real_mounts import bind, mounted_file
 from tests.mounts.bound_node import private_mount_namespace, read, write
 from tests.waiting import wait_until
 
@@ -70,13 +70,13 @@ def test_volume_of_an_earlier_release_keeps_its_data_until_a_reset(
         (directory / volume / "owner").write_text(token)
 
     if role == "server":
-        cluster.start("--state", state, "--node", "a", *bind(directory), variables=NOT_FORKED)
+        cluster.start("--state", state, "--node", "a", *bind(directory), share_mounts=True)
         node = Node(cluster, "a", cluster.server)
     else:
         shared = role == "shared"
         cluster.start("--state", state, *(bind(directory) if shared else ()))
         flags = (*bind(directory), *["--shared-volumes"] * shared)
-        node = cluster.agent("a", *flags, variables=NOT_FORKED)
+        node = cluster.agent("a", *flags, share_mounts=True)
 
     assert read(mounted_file(node, volume)) == "hello"
     node.unmount(volume)

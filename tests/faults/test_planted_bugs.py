@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from mockdriver.faults.engine import FaultEngine, FaultState
-from tests.faults.test_state_machine import FaultMachine
+from tests.faults.fault_machine import FaultMachine
 from tests.planting import Plant, assert_caught_by, patch_attribute
 
 

@@ -12,8 +12,8 @@ import pytest
 
 from csi_spec import csi_pb2
 from mockdriver.journal.journal_file import JournalFile, JournalFileError
+from tests.journal.limited_file import LimitedFile
 from tests.journal.small_journal import SmallJournal
-from tests.journal.test_log_writer import LimitedFile
 
 
 def delete_call(volume_id: str, recorder: SmallJournal | None = None) -> Any:

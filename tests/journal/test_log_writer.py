@@ -20,6 +20,7 @@ from mockdriver.journal import Entry, log_writer
 from mockdriver.journal.log_lines import LogFormat
 from mockdriver.journal.log_writer import LogWriter
 from mockdriver.runtime import VirtualRuntime
+from tests.journal.limited_file import LimitedFile
 from tests.journal.small_journal import SmallJournal
 from tests.waiting import wait_until
 
@@ -90,19 +91,6 @@ def test_log_record_is_formatted_before_its_arguments_change() -> None:
 
 
 # -------------------------------------------------------------------------------------- lost lines
-
-
-class LimitedFile(io.BytesIO):
-    """A file that raises ENOSPC after `free_bytes` bytes."""
-
-    free_bytes = 10**9
-
-    def write(self, data: Any) -> int:
-        if not self.free_bytes:
-            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
-        written = super().write(data[: self.free_bytes])
-        self.free_bytes -= written
-        return written
 
 
 @pytest.mark.parametrize("free_bytes", [0, 1, 30])
