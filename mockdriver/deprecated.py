@@ -67,11 +67,10 @@ MODULES: Mapping[str, tuple[str, ...]] = {
     "driver.co_rules": ("checks",),
     **{
         f"driver.co_rules.{name}": (f"checks.{name}",)
-        for name in (
-            *("bounded", "call", "checker", "fields", "history", "ordering", "references"),
-            *("retries", "steps"),
-        )
+        for name in ("checker", "fields", "history", "ordering", "references", "retries", "steps")
     },
+    "driver.co_rules.bounded": ("checks.steps",),
+    "driver.co_rules.call": ("checks.steps", "journal.violations"),
     "driver.disk_attempts": ("driver.controller.disk_attempts",),
     "driver.errors": ("request_errors",),
     "driver.mounts": ("mounts",),

@@ -7,14 +7,14 @@ from collections.abc import Callable, Mapping
 from google.protobuf.message import Message
 
 from mockdriver.checks import fields, ordering, references
-from mockdriver.checks.call import Call, Findings
 from mockdriver.checks.history import History
 from mockdriver.checks.retries import Retries
+from mockdriver.checks.steps import Call
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.status import truncate
 from mockdriver.journal import Entry, Journal
 from mockdriver.journal.entry import parse_message
-from mockdriver.journal.violations import Finding, Hazard, Rule
+from mockdriver.journal.violations import Finding, Findings, Hazard, Rule
 from mockdriver.request_errors import DriverError, PathInTheWay
 from mockdriver.runtime import Runtime
 

@@ -9,9 +9,9 @@ from functools import partial
 
 from google.protobuf.message import Message
 
-from mockdriver.checks.call import Call
 from mockdriver.checks.checker import RuleChecker
 from mockdriver.checks.origins import Origin, Origins
+from mockdriver.checks.steps import Call
 from mockdriver.cloud import Cloud
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.in_flight import RpcContext

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from mockdriver.checks.call import Call, Findings
+from mockdriver.checks.steps import Call
 from mockdriver.driver import capabilities as can
-from mockdriver.journal.violations import Deviation, Finding, Hazard, Rule
+from mockdriver.journal.violations import Deviation, Finding, Findings, Hazard, Rule
 from mockdriver.message_text import single_quoted
 
 _GATED_FIELDS = {

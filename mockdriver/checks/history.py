@@ -7,9 +7,16 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from csi_spec import csi_pb2
-from mockdriver.checks.bounded import BoundedDict
-from mockdriver.checks.call import Call
-from mockdriver.checks.steps import MAX_RECORDS, SETUP, STEP_RPCS, Step, Steps, step_of
+from mockdriver.checks.steps import (
+    MAX_RECORDS,
+    SETUP,
+    STEP_RPCS,
+    BoundedDict,
+    Call,
+    Step,
+    Steps,
+    step_of,
+)
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.snapshots import GROUP_TAG
 

@@ -5,14 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from csi_spec import csi_pb2
-from mockdriver.checks.call import Call, Findings
 from mockdriver.checks.history import History
-from mockdriver.checks.steps import ATTACHED, PUBLISHED, STAGED, Belief, Step, step_of
+from mockdriver.checks.steps import ATTACHED, PUBLISHED, STAGED, Belief, Call, Step, step_of
 from mockdriver.cloud import InstanceState
 from mockdriver.driver import access, inline_volumes
 from mockdriver.driver import capabilities as can
 from mockdriver.driver.context import DriverContext
-from mockdriver.journal.violations import Deviation, Finding, Hazard, Rule
+from mockdriver.journal.violations import Deviation, Finding, Findings, Hazard, Rule
 from mockdriver.message_text import single_quoted
 from mockdriver.mounts import safe_path
 

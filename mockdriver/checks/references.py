@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from mockdriver.checks.call import Call, Findings
 from mockdriver.checks.history import History, Segments, SnapshotHistory, segments_of
+from mockdriver.checks.steps import Call
 from mockdriver.driver import capabilities as can
 from mockdriver.driver import snapshots, topology
 from mockdriver.driver.access import is_out_of_band
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.new_volumes import KUBERNETES_PREFIX, NAME_TAG
 from mockdriver.driver.status import truncate
-from mockdriver.journal.violations import Deviation, Finding, Hazard, Rule
+from mockdriver.journal.violations import Deviation, Finding, Findings, Hazard, Rule
 from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import InvalidField
 

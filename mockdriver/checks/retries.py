@@ -4,15 +4,13 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from mockdriver.checks.bounded import BoundedDict
-from mockdriver.checks.call import Call, Findings
-from mockdriver.checks.steps import UNKNOWN_OUTCOME
+from mockdriver.checks.steps import UNKNOWN_OUTCOME, BoundedDict, Call
 from mockdriver.cloud import Cloud
 from mockdriver.cloud.errors import DiskTypeLimitExceeded, Throttled
 from mockdriver.driver.access import is_out_of_band
 from mockdriver.driver.fault_layer import is_injected
 from mockdriver.journal import Journal
-from mockdriver.journal.violations import Finding, Hazard, Rule
+from mockdriver.journal.violations import Finding, Findings, Hazard, Rule
 from mockdriver.request_errors import DriverError, PatienceExhausted
 
 MAX_FAILURES = 1_000

@@ -7,12 +7,11 @@ for a step, as for volumes that a scenario starts with, the actual state is used
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
-from mockdriver.checks.bounded import BoundedDict
-from mockdriver.checks.call import Call
 from mockdriver.cloud import AttachmentState
 from mockdriver.cloud.resources import NO_TAGS
 from mockdriver.driver import access
@@ -45,6 +44,33 @@ _PATH_FIELDS = {STAGED: "staging_target_path", PUBLISHED: "target_path"}
 _NO_RESPONSE = frozenset({"DEADLINE_EXCEEDED", "CANCELLED", RUNNING})
 UNKNOWN_OUTCOME = _NO_RESPONSE | {"UNAVAILABLE", "ABORTED"}
 """The status codes that leave open whether the operation happened. Other errors are final."""
+
+
+_Key = TypeVar("_Key")
+_Value = TypeVar("_Value")
+
+
+class BoundedDict(OrderedDict[_Key, _Value]):
+    """Drops the least recently assigned item when it exceeds `limit` items."""
+
+    def __init__(self, limit: int) -> None:
+        super().__init__()
+        self._limit = limit
+
+    def __setitem__(self, key: _Key, value: _Value) -> None:
+        super().__setitem__(key, value)
+        self.move_to_end(key)
+        if len(self) > self._limit:
+            self.popitem(last=False)
+
+
+class Call(NamedTuple):
+    """A parsed request. `node_id` comes from the request or the socket, and can be empty."""
+
+    rpc: str
+    request: Any
+    node_id: str
+    sequence: int
 
 
 class Step(NamedTuple):

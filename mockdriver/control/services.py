@@ -18,6 +18,7 @@ from mockdriver.control.diagnostics.changes import ChangeLog
 from mockdriver.control.diagnostics.service import DiagnosticsService
 from mockdriver.control.errors import NoSuchRpc, TooManyWaiting
 from mockdriver.control.faults_service import FaultsService
+from mockdriver.control.journal_service import JournalService
 from mockdriver.control.name_warnings import add_warnings
 from mockdriver.control.state_service import ClockService, StateService
 from mockdriver.control.status import ERROR_KEY, status_of
@@ -54,13 +55,20 @@ class ControlServices:
         self._lock = server_state.runtime.lock()
         self._active = dict.fromkeys(CONCURRENCY_LIMITS, 0)
         self._changes = ChangeLog(server_state)
-        self._services = {
-            "Cloud": CloudService(server_state),
-            "Faults": FaultsService(server_state.faults, server_state.runtime),
-            "Journal": VerdictRpcs(server_state),
-            "State": StateService(server_state),
-            "Clock": ClockService(server_state),
-            "Diagnostics": DiagnosticsService(server_state, self._changes),
+        implementations = (
+            ("Cloud", CloudService(server_state)),
+            ("Faults", FaultsService(server_state.faults, server_state.runtime)),
+            ("Journal", JournalService(server_state.journal, server_state.runtime)),
+            ("Journal", VerdictRpcs(server_state)),
+            ("State", StateService(server_state)),
+            ("Clock", ClockService(server_state)),
+            ("Diagnostics", DiagnosticsService(server_state, self._changes)),
+        )
+        self._methods = {
+            (service, rpc): getattr(implementation, rpc)
+            for service, implementation in implementations
+            for rpc in DESCRIPTORS[service].methods_by_name
+            if hasattr(implementation, rpc)
         }
 
     def call(self, service: str, rpc: str, request: Message, caller: CallContext) -> Any:
@@ -68,8 +76,8 @@ class ControlServices:
 
         Returns the response, or an iterator for a stream. Raises the errors in `status.CODES`.
         """
-        method = getattr(self._services.get(service), rpc, None)
-        if method is None or rpc not in DESCRIPTORS[service].methods_by_name:
+        method = self._methods.get((service, rpc))
+        if method is None:
             raise NoSuchRpc(f"unknown RPC {service}.{rpc}")
         descriptor = DESCRIPTORS[service].methods_by_name[rpc]
         if descriptor.server_streaming:
@@ -102,10 +110,10 @@ class ControlServices:
     def handlers(self) -> Mapping[str, Mapping[str, grpc.RpcMethodHandler[Any, Any]]]:
         """Return the gRPC handlers, keyed by full service name and then by RPC name."""
         return {
-            DESCRIPTORS[name].full_name: {
-                method.name: self._handler(name, method) for method in DESCRIPTORS[name].methods
+            service.full_name: {
+                method.name: self._handler(name, method) for method in service.methods
             }
-            for name in self._services
+            for name, service in DESCRIPTORS.items()
         }
 
     def _handler(self, service: str, method: MethodDescriptor) -> grpc.RpcMethodHandler[Any, Any]:

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from mockdriver.checks.origins import KINDS, Leak
 from mockdriver.cloud import CallContext
-from mockdriver.control.journal_service import JournalService, Mark
+from mockdriver.control.journal_service import Mark
 from mockdriver.control.v1 import journal_pb2 as pb
 from mockdriver.journal.violations import PRESETS, Hazard, Rule, Violations, merge
 from mockdriver.state.server_state import ServerState
@@ -20,9 +20,10 @@ POLL_SECONDS = 0.05
 """The shortest interval between two leak checks while waiting for cleanup."""
 
 
-class VerdictRpcs(JournalService):
+class VerdictRpcs:
     def __init__(self, state: ServerState) -> None:
-        super().__init__(state.journal, state.runtime)
+        self._journal = state.journal
+        self._runtime = state.runtime
         self._state = state
 
     def VerifyRules(

@@ -5,7 +5,7 @@ A preset lists the known deviations of one orchestrator, which a check can toler
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from enum import StrEnum, auto
 from typing import NamedTuple
 
@@ -132,6 +132,9 @@ class Finding(NamedTuple):
         if isinstance(self.rule, Hazard):
             return self
         return self._replace(rule=hazard, former_rule=self.rule)
+
+
+Findings = Iterator[Finding]
 
 
 class Violations(NamedTuple):

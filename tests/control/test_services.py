@@ -28,8 +28,7 @@ RPCS = [
 @pytest.mark.parametrize("rpc", RPCS)
 def test_every_declared_rpc_has_a_handler(rpc: str) -> None:
     service, _, name = rpc.partition(".")
-    served = SmallServer().control._services[service]
-    assert inspect.ismethod(getattr(served, name)), rpc
+    assert inspect.ismethod(SmallServer().control._methods[service, name]), rpc
 
 
 def test_private_methods_and_unknown_rpcs_cannot_be_called() -> None:
