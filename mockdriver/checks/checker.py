@@ -8,6 +8,7 @@ from google.protobuf.message import Message
 
 from mockdriver.checks import fields, ordering, references
 from mockdriver.checks.history import History
+from mockdriver.checks.optional.checker import OptionalChecker
 from mockdriver.checks.retries import Retries
 from mockdriver.checks.steps import Call
 from mockdriver.driver.context import DriverContext
@@ -65,16 +66,18 @@ class RuleChecker:
         self._journal = journal
         self._lock = runtime.lock()
         self._history, self._retries = History(driver), Retries(driver.cloud, journal)
+        self.optional = OptionalChecker(driver, self._history, runtime, journal, self._lock)
 
     def reset(self) -> None:
         """Forget earlier calls, because the cloud that they referred to was replaced."""
         with self._lock:
             self._history = History(self._driver)
             self._retries = Retries(self._driver.cloud, self._journal)
+            self.optional.reset(self._history)
 
     def continue_with(self, driver: DriverContext) -> None:
         """Check the calls of a restarted driver, and keep the history of the earlier calls."""
-        self._driver = driver
+        self._driver = self.optional.driver = driver
 
     def before(self, entry: Entry, request: object) -> Call:
         """Check a request that has passed field validation."""
@@ -90,6 +93,7 @@ class RuleChecker:
     def succeeded(self, entry: Entry, call: Call, response: Message) -> None:
         with self._lock:
             self._record(entry, self._retries.succeed(call, response))
+            self.optional.succeed(call, response)
             self._history.succeed(call, response)
 
     def rejected(self, entry: Entry, error: Exception) -> None:
@@ -115,6 +119,7 @@ class RuleChecker:
             call = _call(entry, request)
         with self._lock:
             self._record(entry, self._retries.fail(call, error, code))
+            self.optional.fail(call, error, code)
             self._history.fail(call, code)
 
     def _record(self, entry: Entry, findings: Findings) -> None:

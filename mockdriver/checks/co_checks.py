@@ -10,6 +10,7 @@ from functools import partial
 from google.protobuf.message import Message
 
 from mockdriver.checks.checker import RuleChecker
+from mockdriver.checks.optional.checker import CHECKED_RPCS
 from mockdriver.checks.origins import Origin, Origins
 from mockdriver.checks.steps import Call
 from mockdriver.cloud import Cloud
@@ -60,6 +61,8 @@ class CoChecks(CallObserver):
         call.origin = self.origins.track(caller.entry, call.call.request)
         if call.origin is not None:
             caller.on_block = partial(self.origins.block, call.origin)
+        if call.call.rpc in CHECKED_RPCS:
+            self.rules.optional.start(call.call, caller)
 
     def rejected(self, entry: Entry, error: Exception) -> None:
         self.rules.rejected(entry, error)

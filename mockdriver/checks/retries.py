@@ -87,7 +87,7 @@ class Retries:
 
     def succeed(self, call: Call, response: Any) -> Findings:
         if self._failures.get(call.rpc):
-            yield from self._check(call, _key(call), "OK")
+            yield from self._check(call, request_key(call), "OK")
         if call.rpc in _REMEDY_RPCS:
             self._remedies[call.rpc, _subject(call.rpc, call)] = self._journal.sequence
         if call.rpc == "GetCapacity":
@@ -101,7 +101,7 @@ class Retries:
         # waiting is all that a CO can do about it.
         if isinstance(error, Throttled | PatienceExhausted) and code == _EXHAUSTED:
             return
-        key, injected = _key(call), is_injected(error)
+        key, injected = request_key(call), is_injected(error)
         yield from self._check(call, key, code, inconclusive=injected or code in UNKNOWN_OUTCOME)
         # The CO may retry RESOURCE_EXHAUSTED unchanged in two cases. If a fault injected the error,
         # freeing resources would not fix it. If the node reached its limit for one disk type, the
@@ -165,7 +165,8 @@ class Retries:
         return not 0 < response.max_volumes_per_node <= used
 
 
-def _key(call: Call) -> int:
+def request_key(call: Call) -> int:
+    """Return a hash that is equal for a request and its unchanged retries."""
     return hash((call.node_id, call.request.SerializeToString(deterministic=True)))
 
 

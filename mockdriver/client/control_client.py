@@ -175,13 +175,18 @@ class ControlClient:
         self.warnings.report([*response.warnings, *missing_events(response, limit)])
         return Timeline(response)
 
-    def verify_rules(self, *, ignore: Sequence[str] = (), preset: str = "") -> None:
+    def verify_rules(
+        self, *, ignore: Sequence[str] = (), preset: str = "", enable: Sequence[str] = ()
+    ) -> None:
         """Raise CallsNotAsExpected, an AssertionError, if the CO has violated the CSI spec.
 
         `ignore` lists rules to tolerate, such as "unchanged-retry". `preset="kubernetes"` tolerates
-        the documented deviations of Kubernetes.
+        the documented deviations of Kubernetes. `enable` lists optional checks, such as
+        "no-backoff" or "all". Their findings are warnings, so they raise only in strict mode.
         """
-        result = self.journal.VerifyRules(ignore=_as_list(ignore), preset=preset)
+        result = self.journal.VerifyRules(
+            ignore=_as_list(ignore), preset=preset, enable=_as_list(enable)
+        )
         if not self.warnings.check(result).met:
             raise CallsNotAsExpected(f"the CO violated the CSI specification:\n{result.problem}")
 

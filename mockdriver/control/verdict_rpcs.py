@@ -8,7 +8,7 @@ from mockdriver.checks.origins import KINDS, Leak
 from mockdriver.cloud import CallContext
 from mockdriver.control.journal_service import Mark
 from mockdriver.control.v1 import journal_pb2 as pb
-from mockdriver.journal.violations import PRESETS, Hazard, Rule, Violations, merge
+from mockdriver.journal.violations import PRESETS, Hazard, OptionalCheck, Rule, Violations, merge
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import InvalidInput, plural, unknown_name_error
 from mockdriver.validation.field_types import Seconds
@@ -31,13 +31,14 @@ class VerdictRpcs:
     ) -> pb.VerifyRulesResponse:
         tolerated = _tolerated(request)
         tallies, calls = self._journal.violations()
+        tallies += self._optional_findings(_enabled(request))
         reported = merge(
             item
             for item in tallies
             if not {item.rule, item.former_rule, item.deviation} & tolerated
         )
         violations = [item for item in reported if isinstance(item.rule, Rule)]
-        hazards = [item for item in reported if isinstance(item.rule, Hazard)]
+        hazards = [item for item in reported if not isinstance(item.rule, Rule)]
         return pb.VerifyRulesResponse(
             met=not violations,
             count=calls,
@@ -84,6 +85,14 @@ class VerdictRpcs:
             warnings=warnings,
         )
 
+    def _optional_findings(self, enabled: set[str]) -> list[Violations]:
+        if not enabled:
+            return []
+        checks, journal = self._state.checks, self._journal
+        resources = checks.origins.leaks(journal.cleared_through, journal.carried_over)
+        local = [item for item in resources if item.node_id not in self._state.agents.nodes]
+        return [item for item in checks.rules.optional.findings(local) if item.rule in enabled]
+
     def _wait_for_cleanup(
         self,
         after: int,
@@ -122,13 +131,22 @@ class VerdictRpcs:
         return self._journal.outside_window(after)
 
 
+def _enabled(request: pb.VerifyRulesRequest) -> set[str]:
+    """Return the names of the optional checks that the request's `enable` selects."""
+    names = ["all", *(item.value for item in OptionalCheck)]
+    for index, name in enumerate(request.enable):
+        if name not in names:
+            raise InvalidInput(("enable", index), unknown_name_error("optional check", name, names))
+    return {*OptionalCheck} if "all" in request.enable else {*request.enable}
+
+
 def _tolerated(request: pb.VerifyRulesRequest) -> set[str]:
     """Return the names of the findings to ignore, from the request's `ignore` and `preset`.
 
     `ignore` names rules and warnings. A preset can also name a `Deviation`, which tolerates a
     finding only in the circumstances in which a particular CO is known to cause it.
     """
-    names = [item.value for item in (*Rule, *Hazard)]
+    names = [item.value for item in (*Rule, *Hazard, *OptionalCheck)]
     for index, name in enumerate(request.ignore):
         if name not in names:
             raise InvalidInput(("ignore", index), unknown_name_error("rule", name, names))

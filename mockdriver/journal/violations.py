@@ -56,6 +56,17 @@ class Hazard(StrEnum):
     FUTILE_RETRY = "futile-retry"  # 1989, 2495, 2697, 3499, 3701, 3754, 3910, 4004
 
 
+class OptionalCheck(StrEnum):
+    """A warning that VerifyRules reports only if its request enables it. The journal omits it."""
+
+    NO_BACKOFF = "no-backoff"
+    NO_DEADLINE = "no-deadline"
+    CONCURRENT_CALLS = "concurrent-calls"
+    OVER_LIMIT = "over-limit"
+    LOST_EXPANSION = "lost-expansion"
+    REMOVED_TARGET = "removed-target"
+
+
 NOTE_NAMES = (*Rule, Hazard.NODE_EXPANSION)
 """The names that a call filter's `note` can select. See `Finding.former_rule`."""
 
@@ -93,7 +104,7 @@ class Deviation(StrEnum):
     """external-provisioner copies a StorageClass's `allowedTopologies`, whatever their keys."""
 
 
-PRESETS: Mapping[str, frozenset[Rule | Hazard | Deviation]] = {
+PRESETS: Mapping[str, frozenset[Rule | Hazard | OptionalCheck | Deviation]] = {
     # The sidecars retry after every error. external-resizer also tries to expand a volume that is
     # in use, and relies on the error to learn that the driver does not support that. The kubelet
     # calls NodeExpandVolume only after the claim's status asks for it, which a pod may not outlast.
@@ -104,6 +115,7 @@ PRESETS: Mapping[str, frozenset[Rule | Hazard | Deviation]] = {
             Hazard.FUTILE_RETRY,
             Rule.OFFLINE_EXPANSION,
             Hazard.NODE_EXPANSION,
+            OptionalCheck.LOST_EXPANSION,
             *Deviation,
         }
     ),
@@ -140,7 +152,7 @@ Findings = Iterator[Finding]
 class Violations(NamedTuple):
     """How often one rule was broken or one warning was given, and the first occurrence."""
 
-    rule: Rule | Hazard
+    rule: Rule | Hazard | OptionalCheck
     times: int
     sequence: int
     rpc: str
@@ -155,7 +167,7 @@ class Violations(NamedTuple):
 
 def merge(tallies: Iterable[Violations]) -> list[Violations]:
     """Combine the tallies of each rule, which the journal keeps by deviation and former rule."""
-    merged: dict[Rule | Hazard, Violations] = {}
+    merged: dict[str, Violations] = {}
     for tally in tallies:
         first = merged.get(tally.rule)
         merged[tally.rule] = first._replace(times=first.times + tally.times) if first else tally

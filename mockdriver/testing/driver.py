@@ -206,13 +206,16 @@ class Driver(ServerProcess):
             volume_id, node_id=node_id, after=after, limit=limit, polling=polling
         )
 
-    def verify_rules(self, *, ignore: Sequence[str] = (), preset: str = "") -> None:
+    def verify_rules(
+        self, *, ignore: Sequence[str] = (), preset: str = "", enable: Sequence[str] = ()
+    ) -> None:
         """Raise CallsNotAsExpected, an AssertionError, if the CO has violated the CSI spec.
 
         `ignore` lists rules to tolerate, such as "unchanged-retry". `preset="kubernetes"` tolerates
-        the documented deviations of Kubernetes.
+        the documented deviations of Kubernetes. `enable` lists optional checks, such as
+        "no-backoff" or "all". Their findings are warnings, so they raise only in strict mode.
         """
-        self.control.verify_rules(ignore=ignore, preset=preset)
+        self.control.verify_rules(ignore=ignore, preset=preset, enable=enable)
 
     def mark(self) -> int:
         """Return the newest call's sequence number, to pass as `after` later."""

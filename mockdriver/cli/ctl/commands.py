@@ -278,12 +278,14 @@ def expect(session: Session, args: Args) -> None:
     "ctl verify",
     "ctl verify preset=kubernetes",
     "ctl verify ignore=unchanged-retry ignore=exhausted-retry",
+    "ctl --strict verify enable=all",
     rpc="VerifyRules",
 )
 def verify(session: Session, args: Args) -> None:
     """Assert that the CO has not violated the CSI spec.
 
-    Prints the first violation of each rule, and exits with 1 if there is any.
+    Prints the first violation of each rule, and exits with 1 if there is any. enable=NAME or
+    enable=all adds the warnings of optional checks.
     """
     call_and_print(session, "VerifyRules", args)
 

@@ -1,0 +1,189 @@
+"""Runs the optional checks, and counts their findings."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+from typing import Any
+
+from mockdriver.checks.history import History
+from mockdriver.checks.optional import targets
+from mockdriver.checks.optional.backoff import Backoff
+from mockdriver.checks.optional.concurrency import VOLUME_RPCS, Concurrency
+from mockdriver.checks.optional.expansion import Expansions
+from mockdriver.checks.optional.limits import Limits
+from mockdriver.checks.origins import Leak
+from mockdriver.checks.steps import PUBLISHED, Call, Step, step_of
+from mockdriver.driver.capabilities import NODE_EXPAND_VOLUME
+from mockdriver.driver.context import DriverContext
+from mockdriver.driver.in_flight import RpcContext
+from mockdriver.driver.rpcs import RPCS
+from mockdriver.journal import Journal
+from mockdriver.journal.violations import OptionalCheck, Violations, merge
+from mockdriver.request_errors import OperationPending
+from mockdriver.runtime import Lock, Runtime
+
+CHECKED_RPCS = frozenset(
+    {*(rpc.name for rpc in RPCS if rpc.key is not None), "ControllerGetNodeInfo", "NodeGetInfo"}
+)
+"""The RPCs that change something or look up a node.
+
+The others are exempt, because unrelated parts of a CO poll them with identical requests.
+"""
+
+_NO_DEADLINE_SECONDS = 10 * 365 * 86_400
+"""gRPC reports a missing deadline as one that is much further away than this."""
+
+_NO_RELAYED_DEADLINE_SECONDS = 3_590
+"""An agent gives a call without a deadline one of an hour."""
+
+
+class OptionalChecker:
+    """Follows the calls in CHECKED_RPCS.
+
+    `lock` guards `history` and this object. The caller must hold it for `reset`, `succeed` and
+    `fail`.
+    """
+
+    def __init__(
+        self,
+        driver: DriverContext,
+        history: History,
+        runtime: Runtime,
+        journal: Journal,
+        lock: Lock,
+    ) -> None:
+        self.driver = driver
+        self._runtime = runtime
+        self._journal = journal
+        self._lock = lock
+        self._concurrency = Concurrency()
+        self._expansions = Expansions()
+        self._cleared = journal.cleared_through, journal.carried_over
+        self._first: dict[str, Violations] = {}
+        self._times = Counter[str]()
+        self.reset(history)
+
+    def reset(self, history: History) -> None:
+        """Forget earlier calls, because the cloud was replaced. Their findings remain."""
+        for tally in self._skipped_expansions():
+            self._add(tally)
+        self._history = history
+        self._backoff = Backoff(self._runtime, self._journal)
+        self._limits = Limits(self.driver.cloud)
+        self._expansions = Expansions()
+
+    def start(self, call: Call, caller: RpcContext) -> None:
+        """Check a call that has locked its volume, before any fault applies."""
+        is_local = caller.targets is None
+        if caller.entry.deadline is not None:
+            context: Any = caller.peer
+            seconds = context.time_remaining()
+            limit = _NO_DEADLINE_SECONDS if is_local else _NO_RELAYED_DEADLINE_SECONDS
+            if seconds is None or seconds > limit:
+                with self._lock:
+                    detail = "the call has no deadline, so the CO may wait for it forever"
+                    self._note(OptionalCheck.NO_DEADLINE, call, detail)
+        rpc = call.rpc
+        if rpc not in VOLUME_RPCS:
+            return
+        self._concurrency.running[call.sequence] = call, caller
+        if rpc == "ControllerPublishVolume":
+            with self._lock:
+                if detail := self._limits.check(call, self._history.steps):
+                    self._note(OptionalCheck.OVER_LIMIT, call, detail)
+        elif rpc in ("NodePublishVolume", "NodeUnpublishVolume"):
+            self._check_target(call, is_local=is_local)
+
+    def succeed(self, call: Call, response: Any) -> None:
+        """Record a response, before the history does."""
+        rpc = call.rpc
+        if rpc in self._backoff.streaks:
+            self._backoff.succeed(call)
+        if rpc == "ControllerGetNodeInfo":
+            limit, published = response.max_volumes_per_node, response.published_volumes
+            self._limits.tell(call.node_id, limit, published)
+        elif rpc in VOLUME_RPCS:
+            if overlaps := self._concurrency.end(call):
+                self._add(overlaps)
+            lost = self._expansions.lost
+            if lost and getattr(call.request, "volume_id", "") in lost:
+                self._expansions.succeed(call, response, self._history)
+        elif rpc == "NodeGetInfo" and not call.request.controller_get_node_info:
+            self._limits.tell(response.node_id, response.max_volumes_per_node, ())
+
+    def fail(self, call: Call, error: Exception, code: str) -> None:
+        if call.rpc not in CHECKED_RPCS:
+            return
+        if overlaps := self._concurrency.end(call):
+            self._add(overlaps)
+        if isinstance(error, OperationPending):
+            self._concurrency.abort(call)
+        if detail := self._backoff.fail(call, error, code):
+            self._note(OptionalCheck.NO_BACKOFF, call, detail)
+        if NODE_EXPAND_VOLUME in self.driver.config.capabilities:
+            self._expansions.fail(call, code, self._history)
+
+    def findings(self, local_resources: Iterable[Leak]) -> list[Violations]:
+        """Return the findings since the journal was cleared, oldest first.
+
+        `local_resources` are those that calls have created since then, except on agents' nodes.
+        """
+        missing = [
+            (item, step)
+            for item in local_resources
+            if item.rpc == "NodePublishVolume"
+            and targets.is_missing(
+                item.id, step := Step(PUBLISHED, item.node_id, item.path), self.driver
+            )
+        ]
+        with self._lock:
+            self._forget_cleared()
+            tallies = [item._replace(times=self._times[item.rule]) for item in self._first.values()]
+            tallies += filter(self._is_current, self._concurrency.in_flight())
+            tallies += filter(self._is_current, self._skipped_expansions())
+            tallies += [
+                Violations(OptionalCheck.REMOVED_TARGET, 1, item.sequence, item.rpc, detail)
+                for item, step in missing
+                if (detail := targets.blame(item.id, step, self._history.steps))
+            ]
+        return merge(sorted(tallies, key=lambda item: item.sequence))
+
+    def _check_target(self, call: Call, *, is_local: bool) -> None:
+        volume_id, step = call.request.volume_id, step_of(call)
+        if is_local and targets.is_missing(volume_id, step, self.driver):
+            with self._lock:
+                if detail := targets.blame(volume_id, step, self._history.steps, call.sequence):
+                    self._note(OptionalCheck.REMOVED_TARGET, call, detail)
+        if self._expansions.lost and call.rpc == "NodeUnpublishVolume":
+            with self._lock:
+                if volume_id in self._expansions.lost:
+                    self._expansions.unpublish(call, self.driver)
+
+    def _skipped_expansions(self) -> list[Violations]:
+        return [lost.finding for lost in self._expansions.lost.values() if lost.finding]
+
+    def _note(self, check: OptionalCheck, call: Call, detail: str) -> None:
+        self._forget_cleared()
+        if check not in self._first:
+            self._first[check] = Violations(check, 1, call.sequence, call.rpc, detail)
+        self._times[check] += 1
+
+    def _add(self, tally: Violations) -> None:
+        """Count findings about earlier calls, unless the journal has been cleared of them."""
+        self._forget_cleared()
+        if self._is_current(tally):
+            self._first.setdefault(tally.rule, tally)
+            self._times[tally.rule] += tally.times
+
+    def _is_current(self, tally: Violations) -> bool:
+        cleared_through, carried_over = self._cleared
+        return tally.sequence > cleared_through or tally.sequence in carried_over
+
+    def _forget_cleared(self) -> None:
+        """Reset the counts if the journal has been cleared since the last use."""
+        cleared = self._journal.cleared_through, self._journal.carried_over
+        if cleared != self._cleared:
+            self._cleared = cleared
+            self._first.clear()
+            self._times.clear()
