@@ -78,6 +78,7 @@ class RuleChecker:
     def continue_with(self, driver: DriverContext) -> None:
         """Check the calls of a restarted driver, and keep the history of the earlier calls."""
         self._driver = self.optional.driver = driver
+        self._history.steps.capabilities = driver.config.capabilities
 
     def before(self, entry: Entry, request: object) -> Call:
         """Check a request that has passed field validation."""

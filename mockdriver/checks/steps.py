@@ -150,7 +150,8 @@ class Steps:
     def __init__(self, context: DriverContext) -> None:
         self._cloud = context.cloud
         self._mounts = context.mounts
-        self._supports_readonly = PUBLISH_READONLY in context.config.capabilities
+        self.capabilities = context.config.capabilities
+        """The capabilities of the current driver. A new scenario can change them."""
         self._volumes = BoundedDict[str, dict[str, dict[Step, _Record]]](MAX_RECORDS)
         self._volume_by_path = BoundedDict[tuple[str, str], str](MAX_RECORDS)
         self.last_listing = 0
@@ -190,7 +191,8 @@ class Steps:
         """Return the attachment tags that describe a ControllerPublishVolume request."""
         request = call.request
         tags = access.publish_tags(request.volume_capability.access_mode.mode, request.readonly)
-        return tags if self._supports_readonly else {**tags, access.READONLY: "unknown"}
+        supports_readonly = PUBLISH_READONLY in self.capabilities
+        return tags if supports_readonly else {**tags, access.READONLY: "unknown"}
 
     def begin(self, call: Call) -> None:
         """Record the state of the steps that a call affects, before the call runs.

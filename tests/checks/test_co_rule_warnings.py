@@ -4,7 +4,7 @@ import pytest
 
 from tests.checks.test_co_rule_replays import NOTHING, TIMEOUT, fail, new_volume, succeed
 from tests.driver.model_orchestrator import CLOUD, SETUP, TEARDOWN, ZONE_KEY, Client
-from tests.driver.small_driver import assert_ok
+from tests.driver.small_driver import Mode, assert_ok
 
 ATTACH, STAGE, PUBLISH = SETUP
 DETACH, UNSTAGE, UNPUBLISH = TEARDOWN
@@ -157,3 +157,20 @@ def test_message_does_not_claim_an_unconfirmed_state(tmp_path, fault, undone, st
     call = co.state.journal.entries()[-1]
     [text] = call.notes + call.warnings
     assert f"the volume may be {state} " in text
+
+
+@pytest.mark.parametrize(("before", "after"), [(True, False), (False, True)])
+def test_readonly_is_judged_by_the_capabilities_of_the_loaded_scenario(tmp_path, before, after):
+    def warnings_for_two_nodes(co):
+        co.mode = Mode.MULTI_NODE_SINGLE_WRITER
+        volume = co.volume_of(co.provision())
+        for node in "n1", "n2":
+            co.step("ControllerPublishVolume", volume, node_id=node, readonly=False)
+        return co.findings()[1]
+
+    fresh = Client(tmp_path, {"controller": {"PUBLISH_READONLY": after}})
+    loaded = Client(tmp_path, {"controller": {"PUBLISH_READONLY": before}})
+    loaded.control("State.LoadScenario", yaml=fresh.control_server.loaded.text)
+
+    expected = {"second-node"} if after else set()
+    assert warnings_for_two_nodes(loaded) == warnings_for_two_nodes(fresh) == expected
