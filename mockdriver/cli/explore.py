@@ -8,25 +8,29 @@ import re
 import shlex
 import shutil
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import click
 
 from mockdriver import junit, testing
-from mockdriver.cli.options import Duration, junit_option, option, pattern
+from mockdriver.cli.options import Duration, junit_option, option
 from mockdriver.cli.output_files import Files, open_junit, require_distinct, scenario_path
 from mockdriver.cli.shutdown import interrupt_on_signals
 from mockdriver.client import ControlClient, ControlError
-from mockdriver.explore import output
-from mockdriver.explore.explorer import Explorer, Plan, Report
-from mockdriver.explore.kinds import DEFAULT_KINDS, KINDS, Injection
-from mockdriver.explore.rpcs import RPCS
-from mockdriver.explore.runner import ExploreError, Runner, Settings
-from mockdriver.message_text import quoted
+from mockdriver.durations import format_duration
+from mockdriver.explore import output, saved_runs
+from mockdriver.explore.explorer import Explorer, Plan
+from mockdriver.explore.kinds import DEFAULT_KINDS, KINDS, THOROUGH_KINDS, Injection
+from mockdriver.explore.pool import Pool
+from mockdriver.explore.problems import IGNORABLE, Criteria
+from mockdriver.explore.report import Report
+from mockdriver.explore.run import ExploreError, Settings
+from mockdriver.explore.selection import Catalog, parse_actions, rpc_pattern
+from mockdriver.validation.errors import not_allowed
 
 FOUND, CANNOT_EXPLORE, INTERRUPTED = 1, 2, 130
 
@@ -38,11 +42,14 @@ _REPEATED_OPTIONS = (
     "ignore",
     "timeout",
     "settle",
+    "check",
+    "enable",
 )
-"""The options that `_reproduce` copies into the command line that reproduces a finding.
+"""The options that `_reproduce` copies as they are into the command that reproduces a finding."""
 
-It also copies --strict, which takes no value.
-"""
+_DEFAULT_FINDINGS = "findings"
+_MAX_JOBS = 64
+_MAX_REPEAT = 10_000
 
 
 _PREFIX = "MOCKDRIVER_EXPLORE_"
@@ -52,25 +59,21 @@ _PREFIX = "MOCKDRIVER_EXPLORE_"
 
 _option = partial(option, prefix=_PREFIX)
 
-_FINDING_DIRECTORIES = ("without-faults", "[A-Z]*-[0-9]*-*")
-_FINDING_FILES = ("calls.txt", "timeline.txt", "output.txt", "scenario.yaml")
+_Item = TypeVar("_Item")
+
 _PATH_IN_WORD = re.compile(r"""[^\s=:,;'"<>|&()@]+""")
 
 
-def _parse_injections(texts: Sequence[str]) -> list[Injection]:
-    injections = []
-    for text in texts:
-        match text.split(":"):
-            case [rpc, position, kind] if (
-                rpc in RPCS and position.isdecimal() and 0 < int(position) < 2**31 and kind in KINDS
-            ):
-                injections.append(Injection(rpc, int(position), kind))
-            case _:
-                raise ValueError(
-                    f"{quoted(text)} is not allowed; expected RPC:POSITION:KIND as the report "
-                    "prints it, such as CreateVolume:1:timeout"
-                )
-    return injections
+class _Line(click.types.StringParamType):
+    """A string that may contain spaces. An environment variable has one value on each line."""
+
+    envvar_list_splitter = "\n"
+
+
+def _template(text: str) -> str:
+    if "{}" not in text:
+        raise ValueError(not_allowed(text, "a command that contains {}"))
+    return text
 
 
 @click.command(context_settings={"allow_interspersed_args": False})
@@ -91,29 +94,72 @@ def _parse_injections(texts: Sequence[str]) -> list[Injection]:
 )
 @_option(
     "--rpc",
-    type=pattern,
+    type=rpc_pattern,
+    metavar="PATTERN",
     multiple=True,
     help="Inject faults only into these RPCs. Repeatable.  [default: all that change state, and "
     "the node lookups]",
 )
 @_option(
     "--kind",
-    type=click.Choice(list(KINDS)),
     multiple=True,
-    help="Inject only these kinds of fault. Repeatable.  [default: all except hang]",
+    metavar="KIND",
+    help=f"Inject only these kinds of fault: {', '.join(KINDS)}, or a --while-held name. "
+    "Repeatable.  [default: the first six]",
+)
+@_option(
+    "--thorough",
+    is_flag=True,
+    help="Inject every kind of fault except hang, and turn on all optional checks. Also report a "
+    "crash, and a failure under a fault that any CO should survive.",
+)
+@_option(
+    "--while-held",
+    type=_Line(),
+    multiple=True,
+    read=parse_actions,
+    metavar="NAME=COMMAND",
+    help="Hold each call in turn and run this shell command. Adds the kinds NAME-before, "
+    "NAME-after and NAME-timeout. Repeatable.",
+)
+@_option(
+    "--check",
+    metavar="COMMAND",
+    help="Run this shell command after each run has settled. Its failure is a finding.",
+)
+@_option(
+    "--enable",
+    multiple=True,
+    metavar="NAME|all",
+    help="Turn on an optional check, also in the run without faults. Repeatable.",
 )
 @_option(
     "--only",
     multiple=True,
-    read=_parse_injections,
     metavar="RPC:POSITION:KIND",
     help="Inject only this fault, to reproduce a finding. Repeatable.",
 )
 @_option("--max-runs", type=click.IntRange(0), metavar="N", help="Stop after N faults.")
 @_option(
+    "--repeat",
+    type=click.IntRange(1, _MAX_REPEAT),
+    default=1,
+    metavar="N",
+    help="Make each run N times, to expose races.",
+)
+@_option(
+    "--jobs",
+    "-j",
+    type=click.IntRange(1, _MAX_JOBS),
+    default=1,
+    metavar="N",
+    help="Make N runs at a time, each with its own private driver.",
+)
+@_option(
     "--timeout",
     type=Duration(),
-    help="Report a hang if the command runs longer.  [default: 30s plus ten times the first run]",
+    help="Report a hang if the command runs longer.  [default: 30s plus ten times the first run, "
+    "and more for a command that may be backing off]",
 )
 @_option(
     "--settle",
@@ -125,21 +171,29 @@ def _parse_injections(texts: Sequence[str]) -> list[Injection]:
     "--ignore",
     multiple=True,
     metavar="NAME",
-    help="Tolerate a rule, a warning, or leaks of a kind: volume, snapshot, attachment or mount. "
-    "Repeatable.",
+    help=f"Tolerate a rule, a warning, {', '.join(IGNORABLE)}, or leaks of a kind: volume, "
+    "snapshot, attachment or mount. Repeatable.",
 )
 @option(
     "--strict",
     is_flag=True,
-    help="Also fail on a new warning, and on a resource whose ID the command never received.",
+    help="Also fail on a new warning, on a resource whose ID the command never received, and if no "
+    "fault is reached.",
 )
 @_option(
     "--findings",
     "directory",
     type=click.Path(file_okay=False, path_type=Path),
-    default="findings",
+    default=_DEFAULT_FINDINGS,
     show_default=True,
     help="Save the calls, output and scenario of each finding here.",
+)
+@_option(
+    "--reproduce-as",
+    read=_template,
+    metavar="TEMPLATE",
+    help="Print this as each finding's reproduce command, with {} replaced by the option that "
+    "selects its run. For scripts that wrap explore.",
 )
 @_option("--output", "-o", "format", type=click.Choice(["text", "json"]), default="text")
 @junit_option("Also write a JUnit XML report.", prefix=_PREFIX)
@@ -150,36 +204,32 @@ def explore(**options: Any) -> None:
     COMMAND finds the driver in CSI_ENDPOINT and MOCKDRIVER_ENDPOINT. It must pass without faults,
     and remove what it creates. Progress goes to standard error.
 
-    The exit code is 1 for a leak, a rule violation or a hang; 2 if the run without faults fails or
-    makes no CSI call; and otherwise 0.
+    The exit code is 1 for a finding, such as a leak, a rule violation or a hang; 2 if the run
+    without faults fails or makes no CSI call, or a --while-held command fails; and otherwise 0.
     """
     if options["endpoint"] and (options["scenario"] or options["serve_option"]):
         raise click.UsageError("--scenario and --serve-option do not apply to --endpoint")
+    if options["endpoint"] and options["jobs"] > 1:
+        raise click.UsageError("--jobs needs private drivers, so it does not apply to --endpoint")
+    explorer = Explorer(_plan(options), partial(click.echo, err=True))
     inputs = _inputs(options)
-    require_distinct(_earlier_findings(options["directory"]), inputs)
+    saved = saved_runs.replaceable_files(options["directory"])
+    require_distinct([("--findings", path) for path in saved], inputs)
     write_junit = open_junit(options["junit_file"], inputs)
-    plan = Plan(
-        directory=options["directory"],
-        rpcs=options["rpc"] or ("*",),
-        kinds=options["kind"] or DEFAULT_KINDS,
-        only=options["only"],
-        max_runs=options["max_runs"],
-        timeout_seconds=options["timeout"],
-        strict=options["strict"],
-    )
-    report, error, exit_code = Report(), "", 0
+    report, error, exit_code = explorer.report, "", 0
     try:
-        with interrupt_on_signals(), _runner(options) as runner:
-            explorer = Explorer(runner, plan, _show_progress)
-            report = explorer.report
-            explorer.explore()
+        with (
+            interrupt_on_signals(),
+            Pool(partial(_control, options), _settings(options), options["jobs"]) as pool,
+        ):
+            explorer.explore(pool)
     except KeyboardInterrupt:
         error, exit_code = "interrupted", INTERRUPTED
     except (ExploreError, ControlError, testing.StartFailed, OSError) as failure:
         error, exit_code = str(failure), CANNOT_EXPLORE
     reproduce = partial(_reproduce, options)
     _print_report(report, error, options["format"], reproduce)
-    cases = [output.junit_case(result, reproduce) for result in report.results]
+    cases = list(output.junit_cases(report, reproduce))
     cases += [junit.Case("exploration", "error", error)] if error else []
     write_junit({"mockdriver explore": cases})
     if error:
@@ -187,50 +237,60 @@ def explore(**options: Any) -> None:
     sys.exit(exit_code or (FOUND if any(g.is_finding for g in report.groups.values()) else 0))
 
 
+def _plan(options: dict[str, Any]) -> Plan:
+    catalog = Catalog(options["while_held"])
+    defaults = THOROUGH_KINDS if options["thorough"] else DEFAULT_KINDS
+    return Plan(
+        directory=options["directory"],
+        criteria=Criteria(options["strict"], options["thorough"], options["ignore"]),
+        rpcs=options["rpc"] or ("*",),
+        kinds=_parsed("--kind", catalog.kinds, options["kind"]) or [*defaults, *catalog.held],
+        only=_parsed("--only", catalog.injections, options["only"]),
+        max_runs=options["max_runs"],
+        repeat=options["repeat"],
+        timeout_seconds=options["timeout"],
+    )
+
+
+def _parsed(
+    flag: str, parse: Callable[[Sequence[str]], list[_Item]], texts: Sequence[str]
+) -> list[_Item]:
+    try:
+        return parse(texts)
+    except ValueError as error:
+        raise click.BadParameter(str(error), param_hint=f"'{flag}'") from None
+
+
+def _settings(options: dict[str, Any]) -> Settings:
+    return Settings(
+        command=options["command"],
+        is_shared=bool(options["endpoint"]),
+        settle_seconds=options["settle"] or 0.0,
+        preset=options["preset"] or "",
+        ignore=[name for name in options["ignore"] if name not in IGNORABLE],
+        enable=[*options["enable"], *(["all"] if options["thorough"] else [])],
+        check=options["check"] or "",
+    )
+
+
 def _inputs(options: dict[str, Any]) -> Files:
-    """Return the scenario, and the existing files that the command or a --serve-option names."""
+    """Return the scenario, and the existing files that a command or a --serve-option names."""
     command = options["command"]
     inputs = [
         ("--scenario", scenario_path(options["scenario"])),
         ("the command", shutil.which(command[0])),
     ]
-    for name, words in (("the command", command), ("--serve-option", options["serve_option"])):
+    for name, words in (
+        ("the command", command),
+        ("--serve-option", options["serve_option"]),
+        ("--while-held", options["while_held"].values()),
+        ("--check", [options["check"] or ""]),
+    ):
         for word in words:
             # A path may be part of a word, as in --config=FILE, FILE::test or a shell script.
             parts = {word, word.partition("=")[2], *_PATH_IN_WORD.findall(word)}
             inputs += [(name, part) for part in parts if os.path.isfile(part)]  # noqa: PTH113 - Path raises for long names
     return inputs
-
-
-def _earlier_findings(directory: Path) -> Files:
-    """Return the existing files that saving a finding can overwrite."""
-    return [
-        ("--findings", path)
-        for pattern in _FINDING_DIRECTORIES
-        for name in _FINDING_FILES
-        for path in Path(os.path.realpath(directory)).glob(f"{pattern}/{name}")
-    ]
-
-
-@contextmanager
-def _runner(options: dict[str, Any]) -> Iterator[Runner]:
-    with _control(options) as control:
-        # If the control API has its own socket, CSI_ENDPOINT must name the driver's other socket.
-        server = control.state.GetServer()
-        has_csi = control.endpoint != server.control_endpoint or not server.endpoint
-        variables = {
-            "CSI_ENDPOINT": control.endpoint if has_csi else server.endpoint,
-            "MOCKDRIVER_ENDPOINT": control.endpoint,
-        }
-        settings = Settings(
-            command=options["command"],
-            variables=variables,
-            is_shared=bool(options["endpoint"]),
-            settle_seconds=options["settle"] or 0.0,
-            preset=options["preset"] or "",
-            ignore=options["ignore"],
-        )
-        yield Runner(control, settings)
 
 
 @contextmanager
@@ -247,10 +307,6 @@ def _control(options: dict[str, Any]) -> Iterator[ControlClient]:
         yield control
 
 
-def _show_progress(report: Report) -> None:
-    click.echo(output.progress_line(report), err=True)
-
-
 def _print_report(report: Report, error: str, format: str, reproduce: output.Reproduce) -> None:
     if format == "json":
         click.echo(json.dumps(output.to_dict(report, reproduce) | {"error": error}, indent=2))
@@ -259,11 +315,29 @@ def _print_report(report: Report, error: str, format: str, reproduce: output.Rep
 
 
 def _reproduce(options: dict[str, Any], injection: Injection | None) -> str:
-    words = ["mockdriver", "explore"]
+    selection = "--max-runs=0" if injection is None else f"--only={injection}"
+    if template := options["reproduce_as"]:
+        return str(template.replace("{}", selection))
+    words = [*_program(), "explore"]
     for name in _REPEATED_OPTIONS:
         values = options[name] if isinstance(options[name], tuple) else [options[name]]
-        unit = "s" if name in ("timeout", "settle") else ""
-        words += [f"--{name.replace('_', '-')}={value}{unit}" for value in values if value]
-    words += ["--strict"] if options["strict"] else []
-    words.append("--max-runs=0" if injection is None else f"--only={injection}")
-    return shlex.join([*words, "--", *options["command"]])
+        for value in filter(None, values):
+            text = format_duration(value) if isinstance(value, float) else value
+            words.append(f"--{name.replace('_', '-')}={text}")
+    words += [f"--{name}" for name in ("strict", "thorough") if options[name]]
+    for name, script in options["while_held"].items():
+        if injection is not None and injection.kind.name.rpartition("-")[0] == name:
+            words.append(f"--while-held={name}={script}")
+    if options["repeat"] > 1:
+        words.append(f"--repeat={options['repeat']}")
+    if options["directory"] != Path(_DEFAULT_FINDINGS):
+        words.append(f"--findings={options['directory']}")
+    return shlex.join([*words, selection, "--", *options["command"]])
+
+
+def _program() -> list[str]:
+    """Return the words that start this installation of mockdriver from the user's shell."""
+    found = shutil.which("mockdriver")
+    if found and Path(found).resolve().parent == Path(sys.executable).parent.resolve():
+        return ["mockdriver"]
+    return [sys.executable, "-m", "mockdriver"]

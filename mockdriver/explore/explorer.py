@@ -6,23 +6,26 @@ such as a leak. Lesser problems are "suspicious".
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass, field
+from collections import deque
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass
 from fnmatch import fnmatchcase
+from functools import partial
 from pathlib import Path
-from typing import Literal, NamedTuple
+from typing import NamedTuple
 
-from mockdriver.client import Call
-from mockdriver.explore.kinds import DEFAULT_KINDS, Injection
-from mockdriver.explore.problems import Problem, explain, new_problems
-from mockdriver.explore.rpcs import SETUP_RPCS
-from mockdriver.explore.runner import ExploreError, Run, Runner
+from mockdriver.explore import saved_runs
+from mockdriver.explore.kinds import DEFAULT_KINDS, Injection, Kind, run_name
+from mockdriver.explore.output import first_few
+from mockdriver.explore.pool import Pool
+from mockdriver.explore.problems import Criteria, Problem, explain
+from mockdriver.explore.report import Group, Outcome, Report, Result
+from mockdriver.explore.run import ExploreError, Run, Timeout
+from mockdriver.explore.runner import Runner
 from mockdriver.message_text import printable
+from mockdriver.validation.errors import plural
 
 FIRST_RUN_TIMEOUT_SECONDS = 600.0
-SHOWN_OUTPUT_LINES = 20
-
-Outcome = Literal["passed", "finding", "suspicious", "failed-cleanly", "not-reached"]
 
 
 @dataclass(frozen=True)
@@ -30,150 +33,179 @@ class Plan:
     """The faults to inject, and the limits of the exploration.
 
     By default, each of `kinds` is injected into each call of the RPCs that match `rpcs`. If `only`
-    is not empty, exactly those injections are run instead.
+    is not empty, exactly those injections are run instead. Each is run `repeat` times.
     """
 
     directory: Path
+    criteria: Criteria
     rpcs: Collection[str] = ("*",)
-    kinds: Sequence[str] = DEFAULT_KINDS
+    kinds: Sequence[Kind] = DEFAULT_KINDS
     only: Sequence[Injection] = ()
     max_runs: int | None = None
+    repeat: int = 1
     timeout_seconds: float | None = None
-    strict: bool = False
 
 
-@dataclass
-class Group:
-    """Runs in which a fault on the same RPC caused the same problems.
+class _Judged(NamedTuple):
+    """A run and its problems. Only a run that has problems has details and evidence."""
 
-    In `injections`, None stands for the run without faults.
-    """
-
-    injections: list[Injection | None]
+    run: Run
+    problems: list[Problem]
     details: list[str]
-    is_finding: bool
-    directory: Path
-    confirmed: bool | None = None
-    """Whether a second run had the same problems. Only findings are run again."""
-
-
-class Result(NamedTuple):
-    injection: Injection | None
-    outcome: Outcome
-    seconds: float
-    exit_code: int | None
-    group: Group | None
-
-
-@dataclass
-class Report:
-    results: list[Result] = field(default_factory=list)
-    groups: dict[tuple[str, tuple[Problem, ...]], Group] = field(default_factory=dict)
-    planned: int = 0
-    """The number of injections, including those beyond `max_runs`."""
+    evidence: saved_runs.Evidence | None
 
 
 class Explorer:
-    def __init__(self, runner: Runner, plan: Plan, on_result: Callable[[Report], None]) -> None:
-        self._runner = runner
+    def __init__(self, plan: Plan, show_progress: Callable[[str], None]) -> None:
         self._plan = plan
-        self._on_result = on_result
-        self.report = Report()
+        self._show_progress = show_progress
+        self._baseline: Run | None = None
+        self._timeout = Timeout(plan.timeout_seconds or FIRST_RUN_TIMEOUT_SECONDS)
+        self.report = Report(repeat=plan.repeat)
         """The results so far, which remain available if `explore` is interrupted."""
 
-    def explore(self) -> None:
-        """Run the command once without faults, and then once for each planned injection.
+    def explore(self, pool: Pool) -> None:
+        """Run the command without faults, and then with each planned injection.
 
-        Raises ExploreError if the first run fails, or makes no call that the planned faults apply
-        to.
+        The results are in the order of the plan, whichever run ends first. Raises ExploreError if
+        the first run fails or makes no call that the planned faults apply to, and in strict mode
+        also if no fault is reached.
         """
         plan = self._plan
-        timeout = plan.timeout_seconds or FIRST_RUN_TIMEOUT_SECONDS
-        baseline = self._runner.run(None, timeout)
-        if baseline.exit.code != 0:
-            raise ExploreError(_describe_failure(baseline))
-        injections = self._injections(baseline)
+        first, counts = pool.submit(self._run_baseline).result()
+        injections = self._injections(counts)
         self.report.planned = len(injections)
-        self._record(baseline, None, timeout)
-        timeout = plan.timeout_seconds or 30 + 10 * baseline.seconds
-        for injection in injections[: plan.max_runs]:
-            self._record(self._runner.run(injection, timeout), baseline, timeout)
+        self._baseline = first.run
+        if not plan.timeout_seconds:
+            self._timeout = Timeout(30 + 10 * first.run.exit.seconds, allows_backoff=True)
+        selected = [None, *injections[: plan.max_runs]]
+        self._remove_outdated(selected)
+        runs = [injection for injection in selected for _ in range(plan.repeat)]
+        pending = deque(pool.submit(partial(self._run, injection)) for injection in runs[1:])
+        self._record(first, len(runs))
+        while pending:
+            self._record(pending.popleft().result(), len(runs))
+        self._confirm(pool)
+        outcomes = {result.outcome for result in self.report.results if result.injection}
+        if plan.criteria.strict and outcomes == {"not-reached"}:
+            raise ExploreError(
+                "no fault was reached; the command must make the same calls each time"
+            )
 
-    def _injections(self, baseline: Run) -> Sequence[Injection]:
-        if not self._runner.count(baseline.after):
-            raise ExploreError("the command made no CSI call; it must connect to $CSI_ENDPOINT")
-        counts = self._runner.call_counts(baseline)
-        for pattern in () if self._plan.only else self._plan.rpcs:
+    def _run_baseline(self, runner: Runner) -> tuple[_Judged, dict[str, int]]:
+        run = runner.run(None, self._timeout)
+        if run.exit.code != 0:
+            directory = saved_runs.run_directory(self._plan.directory, None)
+            problem = f"without any fault, the command {run.exit.with_output()}"
+            if runner.calls(run):
+                saved_runs.save(directory, _investigate(runner, run, [])[1])
+                problem += f"\nIts calls and output are saved in {directory}"
+            raise ExploreError(problem)
+        counts = runner.call_counts(run)
+        return self._judge(runner, run), counts
+
+    def _injections(self, counts: Mapping[str, int]) -> Sequence[Injection]:
+        plan = self._plan
+        if plan.only:
+            return plan.only
+        for pattern in plan.rpcs:
             if not any(count and fnmatchcase(rpc, pattern) for rpc, count in counts.items()):
                 raise ExploreError(
                     f"the command made no call that the selected faults apply to: {pattern}"
                 )
-        injections = self._plan.only or [
+        injections = [
             Injection(rpc, position, kind)
             for rpc, count in counts.items()
-            if any(fnmatchcase(rpc, pattern) for pattern in self._plan.rpcs)
+            if any(fnmatchcase(rpc, pattern) for pattern in plan.rpcs)
             for position in range(1, count + 1)
-            for kind in self._plan.kinds
-            if kind != "outage" or rpc in SETUP_RPCS
+            for kind in plan.kinds
+            if rpc in kind.rpcs and (position == 1 or not kind.every_call)
         ]
         if not injections:
             raise ExploreError("the command made no call that the selected faults apply to")
         return injections
 
-    def _record(self, run: Run, baseline: Run | None, timeout_seconds: float) -> None:
-        problems, group = new_problems(run, baseline), None
+    def _remove_outdated(self, selected: Sequence[Injection | None]) -> None:
+        """Remove what earlier explorations saved. Reproducing one finding keeps the others."""
+        findings = self._plan.directory
+        if self._plan.only or self._plan.max_runs == 0:
+            saved_runs.remove(saved_runs.run_directory(findings, item) for item in selected)
+        else:
+            saved_runs.remove(saved_runs.existing_directories(findings))
+        if kept := saved_runs.existing_directories(findings):
+            self._show_progress(
+                f"Kept from earlier explorations: {first_few(list(map(str, kept)))}"
+            )
+
+    def _run(self, injection: Injection | None, runner: Runner) -> _Judged:
+        return self._judge(runner, runner.run(injection, self._timeout))
+
+    def _problems(self, run: Run) -> list[Problem]:
+        return self._plan.criteria.new_problems(run, self._baseline if run.injection else None)
+
+    def _judge(self, runner: Runner, run: Run) -> _Judged:
+        problems = self._problems(run)
+        details, evidence = _investigate(runner, run, problems) if problems else ([], None)
+        return _Judged(run, problems, details, evidence)
+
+    def _record(self, judged: _Judged, total: int) -> None:
+        run, group, report = judged.run, None, self.report
         outcome: Outcome = "failed-cleanly" if run.exit.code else "passed"
-        if problems:
-            key = (run.injection.rpc if run.injection else "", tuple(problems))
-            if key not in self.report.groups:
-                self.report.groups[key] = self._investigate(run, problems)
-                self._confirm(self.report.groups[key], run, baseline, timeout_seconds)
-            group = self.report.groups[key]
+        if judged.evidence is not None:
+            key = (run.injection.rpc if run.injection else "", tuple(judged.problems))
+            if key not in report.groups:
+                directory = self._unused_directory(run.injection)
+                saved_runs.save(directory, judged.evidence)
+                is_finding = self._plan.criteria.is_finding(judged.problems)
+                report.groups[key] = Group([], judged.details, is_finding, directory)
+            group = report.groups[key]
             group.injections.append(run.injection)
             outcome = "finding" if group.is_finding else "suspicious"
         elif run.injection is not None and not run.was_reached:
             outcome = "not-reached"
-        self.report.results.append(
-            Result(run.injection, outcome, run.seconds, run.exit.code, group)
+        report.results.append(
+            Result(run.injection, outcome, run.exit.seconds, run.exit.code, group)
         )
-        self._on_result(self.report)
+        self._show_progress(f"[{len(report.results)}/{total}] {run_name(run.injection)}: {outcome}")
 
-    def _investigate(self, run: Run, problems: Sequence[Problem]) -> Group:
-        """Explain the problems of the latest run, and save its calls, output and scenario."""
-        calls = self._runner.calls(run)
-        name = str(run.injection or "without-faults").replace(":", "-")
-        group = Group(
-            injections=[],
-            details=[explain(problem, run, calls) for problem in problems],
-            is_finding=any(problem.is_finding(strict=self._plan.strict) for problem in problems),
-            directory=self._plan.directory / name,
-        )
-        # Exporting the scenario resets the driver unless it is shared, so read the timelines first.
-        timelines = self._runner.timelines(run, group.details)
-        _save(group.directory, run, calls, timelines, self._runner.scenario(run.injection))
-        return group
+    def _unused_directory(self, injection: Injection | None) -> Path:
+        """Return a directory for a new group. Repeated runs of a fault can start several groups."""
+        directory = saved_runs.run_directory(self._plan.directory, injection)
+        earlier = sum(group.injections[0] == injection for group in self.report.groups.values())
+        return directory.with_name(f"{directory.name}.{earlier + 1}") if earlier else directory
 
-    def _confirm(self, group: Group, run: Run, baseline: Run | None, timeout: float) -> None:
-        if group.is_finding:
-            again = self._runner.run(run.injection, timeout)
-            group.confirmed = new_problems(again, baseline) == new_problems(run, baseline)
+    def _confirm(self, pool: Pool) -> None:
+        """Run the first fault of each finding again, unless every fault was already repeated."""
 
+        def problems_of(injection: Injection | None, runner: Runner) -> tuple[Problem, ...]:
+            return tuple(self._problems(runner.run(injection, self._timeout)))
 
-def _save(
-    directory: Path, run: Run, calls: Sequence[Call], timelines: str, scenario: str | None
-) -> None:
-    directory.mkdir(parents=True, exist_ok=True)
-    lines = "".join(f"{printable(str(call))}\n" for call in calls)
-    (directory / "calls.txt").write_text(lines, encoding="utf-8")
-    (directory / "timeline.txt").write_text(f"{timelines}\n", encoding="utf-8")
-    (directory / "output.txt").write_text(run.exit.output, encoding="utf-8")
-    if scenario is not None:
-        (directory / "scenario.yaml").write_text(scenario, encoding="utf-8")
+        reruns = []
+        for (_, problems), group in self.report.groups.items():
+            first = group.injections[0]
+            if self._plan.repeat > 1:
+                group.confirmed = group.injections.count(first) > 1
+            elif group.is_finding:
+                reruns.append((group, problems, pool.submit(partial(problems_of, first))))
+        if reruns:
+            self._show_progress(f"Confirming {plural(len(reruns), 'finding')}")
+        for group, problems, rerun in reruns:
+            group.confirmed = rerun.result() == problems
 
 
-def _describe_failure(run: Run) -> str:
-    result = f"exited with {run.exit.code}"
-    if run.exit.code is None:
-        result = f"did not exit within {run.seconds:.0f} s"
-    tail = map(printable, run.exit.output.splitlines()[-SHOWN_OUTPUT_LINES:])
-    return "\n".join([f"without any fault, the command {result}", *tail])
+def _investigate(
+    runner: Runner, run: Run, problems: Sequence[Problem]
+) -> tuple[list[str], saved_runs.Evidence]:
+    """Explain the problems of the runner's latest run, and collect the files to save."""
+    calls = runner.calls(run)
+    details = explain(problems, run, calls)
+    # Exporting the scenario resets the driver unless it is shared, so read the timelines first.
+    timelines = runner.timelines(run, details)
+    return details, saved_runs.Evidence(
+        calls="".join(f"{printable(str(call))}\n" for call in calls),
+        timeline=f"{timelines}\n",
+        output=run.exit.output,
+        action=run.held.action.output if run.held and run.held.action else None,
+        check=run.check.output if run.check else None,
+        scenario=runner.scenario(run.injection),
+    )

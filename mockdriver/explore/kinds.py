@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
-from typing import Any, NamedTuple
+from dataclasses import dataclass
+from typing import Any, Literal, NamedTuple
 
 from mockdriver.client import ControlClient, ControlError
 from mockdriver.control.v1.faults_pb2 import Fault
-from mockdriver.explore.rpcs import SETUP_RPCS
+from mockdriver.explore.cloud_changes import slow_snapshots
+from mockdriver.explore.rpcs import LIST_RPCS, RPCS, SETUP_RPCS, TEARDOWN_RPCS
 
 Action = Mapping[str, Any]
 """The fields of a fault that say what happens to a call."""
@@ -18,29 +20,125 @@ LOST: Action = {"code": "UNAVAILABLE", "when": "after"}
 TIMEOUT: Action = {"code": "DEADLINE_EXCEEDED", "when": "after"}
 NO_RESPONSE: Action = {"no_answer": True}
 
+_CONTEXT = {"mockdriver.explore/context": "pass this back"}
 
-class Kind(NamedTuple):
-    """A kind of failure. `first` applies to the chosen call, `second` to the RPC's next call."""
 
+@dataclass(frozen=True, eq=False)
+class Kind:
+    """A kind of failure. `first` applies to the chosen call, `later` to the RPC's next calls."""
+
+    name: str
     first: Action
-    second: Action | None = None
+    later: Action | None = None
+    later_calls: int = 1
     persists: bool = False
-    """Whether `second` applies to all later calls of the RPC, instead of only the next one.
+    """Whether `later` applies to all later calls of the RPC, instead of `later_calls`.
 
     This is ignored for teardown RPCs, because no CO can clean up while every attempt fails.
     """
+    rpcs: Collection[str] = RPCS
+    """The RPCs that an exploration injects this kind into."""
+    every_call: bool = False
+    """Whether `first` also applies to all later calls, so that one run for each RPC is enough."""
+    by_rpc: Mapping[str, Action] | None = None
+    """Replaces `first` for a kind whose fault names fields of the request or the response."""
+    may_fail: bool = False
+    """Whether a correct CO may give up."""
+    may_leak: Literal["never", "after-failure", "always"] = "never"
+    """When a correct CO may leave resources behind, because this kind obstructed its teardown."""
+    cloud_change: Literal["fill-node", "slow-snapshots"] | None = None
+    while_held: str = ""
+    """The user's shell command, which runs while the chosen call is held."""
+
+    @property
+    def holds(self) -> bool:
+        return bool(self.while_held) or self.cloud_change == "fill-node"
 
 
+_DEFAULT = (
+    Kind("refused", REFUSED),
+    Kind("twice", REFUSED, REFUSED),
+    Kind("lost", LOST),
+    Kind("timeout", TIMEOUT),
+    Kind("timeout-then-refused", TIMEOUT, REFUSED, persists=True),
+    Kind("outage", TIMEOUT, TIMEOUT, persists=True, rpcs=SETUP_RPCS),
+)
+_THOROUGH = (
+    Kind("aborted", {"code": "ABORTED"}),
+    Kind(
+        "not-found",
+        {"code": "NOT_FOUND"},
+        # For a delete, NOT_FOUND can only mean success. NodeGetInfo names nothing to look for.
+        rpcs=[rpc for rpc in RPCS if not rpc.startswith(("Delete", "NodeGetInfo"))],
+        may_fail=True,
+        may_leak="after-failure",
+    ),
+    Kind(
+        "four-times",
+        REFUSED,
+        REFUSED,
+        later_calls=3,
+        rpcs=TEARDOWN_RPCS,
+        may_fail=True,
+        may_leak="always",
+    ),
+    Kind("slow", {"delay": "1s"}),
+    Kind("slow-response", {"delay": "1s", "when": "after"}),
+    Kind(
+        "full-node",
+        {},
+        rpcs=("NodeGetInfo", "ControllerGetNodeInfo", "ControllerPublishVolume"),
+        may_fail=True,
+        cloud_change="fill-node",
+    ),
+    Kind(
+        "unready-snapshot",
+        {"delay": "1ms"},  # The fault only marks the calls in the journal.
+        rpcs=("CreateSnapshot", "CreateVolumeGroupSnapshot"),
+        every_call=True,
+        cloud_change="slow-snapshots",
+    ),
+    Kind(
+        "short-pages",
+        {},
+        rpcs=LIST_RPCS,
+        every_call=True,
+        by_rpc={
+            rpc: {
+                "request": dict.fromkeys(unset_fields, ""),
+                "reply": {"entries": [], "next_token": "start"},
+            }
+            for rpc, unset_fields in (
+                ("ListVolumes", ["starting_token"]),
+                ("ListSnapshots", ["starting_token", "snapshot_id"]),
+            )
+        },
+    ),
+    Kind(
+        "context",
+        {},
+        rpcs=("CreateVolume", "ControllerPublishVolume"),
+        every_call=True,
+        by_rpc={
+            "CreateVolume": {"reply": {"volume.volume_context": _CONTEXT}},
+            "ControllerPublishVolume": {"reply": {"publish_context": _CONTEXT}},
+        },
+    ),
+)
 KINDS: Mapping[str, Kind] = {
-    "refused": Kind(REFUSED),
-    "twice": Kind(REFUSED, REFUSED),
-    "lost": Kind(LOST),
-    "timeout": Kind(TIMEOUT),
-    "timeout-then-refused": Kind(TIMEOUT, REFUSED, persists=True),
-    "outage": Kind(TIMEOUT, TIMEOUT, persists=True),
-    "hang": Kind(NO_RESPONSE),
+    kind.name: kind for kind in (*_DEFAULT, Kind("hang", NO_RESPONSE, may_fail=True), *_THOROUGH)
 }
-DEFAULT_KINDS = tuple(name for name in KINDS if name != "hang")
+DEFAULT_KINDS = _DEFAULT
+THOROUGH_KINDS = (*_DEFAULT, *_THOROUGH)
+
+
+def held_kinds(name: str, command: str) -> list[Kind]:
+    """Return the three kinds that `--while-held NAME=COMMAND` defines."""
+    variants: dict[str, Action] = {"before": {}, "after": {"when": "after"}, "timeout": TIMEOUT}
+    return [
+        Kind(f"{name}-{variant}", action, may_fail=True, while_held=command)
+        for variant, action in variants.items()
+    ]
 
 
 class Injection(NamedTuple):
@@ -48,21 +146,59 @@ class Injection(NamedTuple):
 
     rpc: str
     position: int
-    kind: str
+    kind: Kind
 
     def __str__(self) -> str:
-        return f"{self.rpc}:{self.position}:{self.kind}"
+        return f"{self.rpc}:{self.position}:{self.kind.name}"
+
+    @property
+    def persists(self) -> bool:
+        """Whether all later calls of the RPC fail."""
+        return self.kind.persists and self.rpc in SETUP_RPCS
+
+    @property
+    def is_survivable(self) -> bool:
+        """Whether any CO should complete its work despite this fault."""
+        return not (self.kind.may_fail or self.persists)
 
     def faults(self, name: str) -> list[Fault]:
-        kind = KINDS[self.kind]
-        faults = [Fault(name=name, rpc=self.rpc, calls=str(self.position), **kind.first)]
-        if kind.second is not None:
-            # The call that triggers the first fault is not counted by the second fault. For the
-            # second fault, call number `position` is therefore the call after it.
-            persists = kind.persists and self.rpc in SETUP_RPCS
-            calls = f"from {self.position}" if persists else str(self.position)
-            faults.append(Fault(name=f"{name}-later", rpc=self.rpc, calls=calls, **kind.second))
-        return faults
+        """Return the faults to install. A call is held at a barrier that is also called `name`."""
+        kind, position = self.kind, self.position
+        first = Fault(
+            name=name,
+            rpc=self.rpc,
+            calls=f"from {position}" if kind.every_call else str(position),
+            hold=name if kind.holds else "",
+            **(kind.by_rpc[self.rpc] if kind.by_rpc else kind.first),
+        )
+        if kind.later is None:
+            return [first]
+        # The call that triggers the first fault is not counted by the second fault. For the second
+        # fault, call number `position` is therefore the call after it.
+        calls = f"from {position}" if self.persists else str(position)
+        if kind.later_calls > 1:
+            calls = f"{position}-{position + kind.later_calls - 1}"
+        return [first, Fault(name=f"{name}-later", rpc=self.rpc, calls=calls, **kind.later)]
+
+
+def run_name(injection: Injection | None) -> str:
+    return "without faults" if injection is None else str(injection)
+
+
+@contextmanager
+def injected(
+    control: ControlClient, injection: Injection | None, name: str, lifetime: str
+) -> Iterator[None]:
+    """Apply an injection until the block exits. Its faults expire after `lifetime`, if set."""
+    with ExitStack() as stack:
+        if injection is not None:
+            faults = injection.faults(name)
+            for fault in faults:
+                fault.lifetime = lifetime
+            stack.enter_context(installed(control, faults))
+            if injection.kind.cloud_change == "slow-snapshots":
+                stack.enter_context(slow_snapshots(control))
+        yield
 
 
 @contextmanager

@@ -3,66 +3,80 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, get_args
 
 from mockdriver import junit
-from mockdriver.explore.explorer import Group, Outcome, Report, Result
-from mockdriver.explore.kinds import Injection
+from mockdriver.explore.kinds import Injection, run_name
+from mockdriver.explore.report import Group, Outcome, Report
 from mockdriver.validation.errors import plural
 
 Reproduce = Callable[[Injection | None], str]
 """Returns the command line that repeats one run."""
 
 _JUNIT_OUTCOMES: Mapping[Outcome, junit.Outcome] = {"finding": "failure", "not-reached": "skipped"}
-_LISTED: Mapping[Outcome, str] = {
+_MESSAGES: Mapping[Outcome, str] = {
     "failed-cleanly": "The command failed, but left nothing behind",
     "not-reached": "The fault was not reached",
 }
-
-
-def progress_line(report: Report) -> str:
-    result = report.results[-1]
-    position = f"[{len(report.results) - 1}/{report.planned}]"
-    return f"{position} {_name(result.injection)}: {result.outcome}"
+_SHOWN_NAMES = 8
 
 
 def text_lines(report: Report, reproduce: Reproduce) -> Iterator[str]:
-    for outcome, heading in _LISTED.items():
-        if names := [_name(item.injection) for item in report.results if item.outcome == outcome]:
-            yield from (f"{heading}:", *(f"  {name}" for name in names), "")
-    for group in sorted(report.groups.values(), key=lambda group: group.is_finding):
+    """Yield the findings, then the suspicious groups, and then a summary."""
+    for group in sorted(report.groups.values(), key=lambda group: not group.is_finding):
         if group.injections:
-            yield from _group_lines(group, reproduce)
+            yield from _group_lines(group, report, reproduce)
             yield ""
+    missed = [result.injection for result in report.results if result.outcome == "not-reached"]
+    if missed:
+        yield from (f"{_MESSAGES['not-reached']}:", f"  {first_few(_names(missed))}", "")
     counts = Counter(result.outcome for result in report.results)
     summary = ", ".join(_counted(counts[name], name) for name in get_args(Outcome) if counts[name])
-    omitted = report.planned + 1 - len(report.results)
+    omitted = (report.planned + 1) * report.repeat - len(report.results)
     runs = plural(len(report.results), "run")
     yield f"{runs}: {summary}" + (f"; {omitted} not run" if omitted else "")
+
+
+def first_few(names: Sequence[str]) -> str:
+    more = len(names) - _SHOWN_NAMES
+    return ", ".join(names[:_SHOWN_NAMES]) + (f" and {more} more" if more > 0 else "")
 
 
 def _counted(count: int, outcome: Outcome) -> str:
     return plural(count, outcome) if outcome == "finding" else f"{count} {outcome}"
 
 
-def _group_lines(group: Group, reproduce: Reproduce) -> Iterator[str]:
-    first, *others = group.injections
+def _group_lines(group: Group, report: Report, reproduce: Reproduce) -> Iterator[str]:
+    first, *others = (
+        f"{name} (in {count['seen']} of {plural(count['runs'], 'run')})"
+        if report.repeat > 1
+        else name
+        for name, count in _frequencies(group, report).items()
+    )
     label = "FINDING" if group.is_finding else "Suspicious (a finding with --strict)"
-    doubt = " (not reproduced by a second run)" if group.confirmed is False else ""
-    yield f"{label}: {_name(first)}{doubt}"
+    is_doubtful = group.confirmed is False and report.repeat == 1
+    yield f"{label}: {first}" + (" (not reproduced by a second run)" if is_doubtful else "")
     yield from (f"  {detail}" for detail in group.details)
     if others:
-        yield f"  also with: {', '.join(map(_name, others))}"
+        yield f"  also with: {first_few(others)}"
     yield f"  saved in:  {group.directory}"
-    yield f"  reproduce: {reproduce(first)}"
+    yield f"  reproduce: {reproduce(group.injections[0])}"
+
+
+def _frequencies(group: Group, report: Report) -> dict[str, dict[str, int]]:
+    """Return how often each fault of a group was run, and how often it caused the problems."""
+    runs = Counter(run_name(result.injection) for result in report.results)
+    seen = Counter(map(run_name, group.injections))
+    return {name: {"seen": count, "runs": runs[name]} for name, count in seen.items()}
 
 
 def to_dict(report: Report, reproduce: Reproduce) -> dict[str, Any]:
     def groups(*, is_finding: bool) -> list[dict[str, Any]]:
         return [
             {
-                "faults": [_name(injection) for injection in group.injections],
+                "faults": _names(group.injections),
+                "frequency": _frequencies(group, report),
                 "problems": [problem._asdict() for problem in problems],
                 "details": group.details,
                 "confirmed": group.confirmed,
@@ -77,7 +91,7 @@ def to_dict(report: Report, reproduce: Reproduce) -> dict[str, Any]:
         "planned": report.planned,
         "runs": [
             {
-                "fault": _name(result.injection),
+                "fault": run_name(result.injection),
                 "outcome": result.outcome,
                 "exit_code": result.exit_code,
                 "seconds": round(result.seconds, 3),
@@ -89,13 +103,16 @@ def to_dict(report: Report, reproduce: Reproduce) -> dict[str, Any]:
     }
 
 
-def junit_case(result: Result, reproduce: Reproduce) -> junit.Case:
-    lines = [*result.group.details, reproduce(result.injection)] if result.group else []
-    message = "\n".join(lines) or _LISTED.get(result.outcome, "")
-    outcome = _JUNIT_OUTCOMES.get(result.outcome, "passed")
-    output = message if outcome == "passed" else ""
-    return junit.Case(_name(result.injection), outcome, message, output, result.seconds)
+def junit_cases(report: Report, reproduce: Reproduce) -> Iterator[junit.Case]:
+    for index, result in enumerate(report.results):
+        number = f" (run {index % report.repeat + 1})" if report.repeat > 1 else ""
+        lines = [*result.group.details, reproduce(result.injection)] if result.group else []
+        message = "\n".join(lines) or _MESSAGES.get(result.outcome, "")
+        outcome = _JUNIT_OUTCOMES.get(result.outcome, "passed")
+        output = message if outcome == "passed" else ""
+        name = run_name(result.injection) + number
+        yield junit.Case(name, outcome, message, output, result.seconds)
 
 
-def _name(injection: Injection | None) -> str:
-    return "without faults" if injection is None else str(injection)
+def _names(injections: Sequence[Injection | None]) -> list[str]:
+    return list(dict.fromkeys(map(run_name, injections)))

@@ -1,61 +1,113 @@
-"""Finds the leaks, violations, warnings and hangs that a fault caused.
+"""Finds the leaks, violations, warnings, hangs and failures that a fault caused.
 
-Each run is compared with the baseline, which is the run without faults.
+Each run is compared with the baseline, which is the first run without faults.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
 from enum import StrEnum
 from typing import NamedTuple
 
 from mockdriver.client import Call
 from mockdriver.control.v1.journal_pb2 import Leak
-from mockdriver.explore.runner import Run
+from mockdriver.explore.rpcs import TEARDOWN_RPCS
+from mockdriver.explore.run import Run
 from mockdriver.message_text import printable
+
+_SHOWN_CHECK_LINES = 5
 
 
 class Category(StrEnum):
     LEAK = "leak"
     VIOLATION = "violation"
     HANG = "hang"
+    CHECK = "check"
+    """The user's --check command failed."""
+    CRASH = "crash"
+    FAILURE = "failure"
+    """The command failed under a fault that any CO should survive."""
     WARNING = "warning"
     UNRETURNED_ID = "unreturned-id"
     """A volume or snapshot remains, but the command failed without ever learning its ID."""
 
 
-_ALWAYS_FINDINGS = (Category.LEAK, Category.VIOLATION, Category.HANG)
+IGNORABLE = (Category.UNRETURNED_ID, Category.FAILURE, Category.CRASH)
+"""The categories that --ignore accepts."""
+
+_SUSPICIOUS = (Category.WARNING, Category.UNRETURNED_ID)
 
 
 class Problem(NamedTuple):
     """A problem in a run. It omits IDs and paths, so that it can be compared across runs."""
 
     category: Category
-    subject: str
-    """The name of the rule or warning, or of the RPC that created the leak. Empty for a hang."""
-
-    def is_finding(self, *, strict: bool) -> bool:
-        return strict or self.category in _ALWAYS_FINDINGS
+    subject: str = ""
+    """The name of the rule or warning, the RPC that created the leak, or the check's exit code."""
 
 
-def new_problems(run: Run, baseline: Run | None) -> list[Problem]:
-    """Return the problems that occur more often in `run` than in the run without faults."""
-    if run.exit.code is None:  # A command that was killed had no chance to clean up.
-        run = run._replace(leaks=())
-    counts = _count(run) - (Counter() if baseline is None else _count(baseline))
-    if baseline is None:
-        return sorted(problem for problem in counts if problem.category is not Category.WARNING)
-    return sorted(counts)
+@dataclass(frozen=True)
+class Criteria:
+    """What counts as a problem. With `thorough`, the way in which the command ended counts too."""
+
+    strict: bool = False
+    thorough: bool = False
+    ignored: Collection[str] = ()
+    """Categories to tolerate."""
+
+    def is_finding(self, problems: Sequence[Problem]) -> bool:
+        return self.strict or any(problem.category not in _SUSPICIOUS for problem in problems)
+
+    def new_problems(self, run: Run, baseline: Run | None) -> list[Problem]:
+        """Return the problems that occur more often in `run` than in `baseline`."""
+        counts = self._count(run)
+        if baseline is None:
+            counts -= _warnings(run)
+        else:
+            counts -= self._count(baseline)
+        return sorted(problem for problem in counts if problem.category not in self.ignored)
+
+    def _count(self, run: Run) -> Counter[Problem]:
+        counts = Counter(_leak_problem(leak, run) for leak in _avoidable_leaks(run))
+        counts.update({Problem(Category.VIOLATION, rule): n for rule, n in run.violations.items()})
+        counts.update(_warnings(run))
+        # Count each once. Otherwise every retry by a CO without deadlines would be a new problem.
+        counts.update(Problem(Category.WARNING, name) for name in run.optional_warnings)
+        if run.check is not None and run.check.code != 0:
+            counts[Problem(Category.CHECK, str(run.check.code or "hang"))] = 1
+        if ending := self._ending(run):
+            counts[Problem(ending)] = 1
+        return counts
+
+    def _ending(self, run: Run) -> Category | None:
+        code, injection = run.exit.code, run.injection
+        if code is None:
+            return Category.HANG
+        if not self.thorough or code == 0:
+            return None
+        may_be_killed = run.held is not None and run.held.action is not None
+        if run.exit.crashed or (code < 0 and not may_be_killed):
+            return Category.CRASH
+        if injection is None or (run.was_reached and injection.is_survivable):
+            return Category.FAILURE
+        return None
 
 
-def _count(run: Run) -> Counter[Problem]:
-    counts = Counter(_leak_problem(leak, run) for leak in run.leaks)
-    counts.update({Problem(Category.VIOLATION, rule): n for rule, n in run.violations.items()})
-    counts.update({Problem(Category.WARNING, name): n for name, n in run.warnings.items()})
-    if run.exit.code is None:
-        counts[Problem(Category.HANG, "")] = 1
-    return counts
+def _warnings(run: Run) -> Counter[Problem]:
+    return Counter({Problem(Category.WARNING, name): n for name, n in run.warnings.items()})
+
+
+def _avoidable_leaks(run: Run) -> Sequence[Leak]:
+    if run.exit.code is None:  # A command that timed out had no chance to clean up.
+        return ()
+    injection = run.injection
+    if injection is None or not run.was_reached or injection.rpc not in TEARDOWN_RPCS:
+        return run.leaks
+    may_leak = injection.kind.may_leak
+    is_excused = may_leak == "always" or (may_leak == "after-failure" and run.exit.code != 0)
+    return () if is_excused else run.leaks
 
 
 def _leak_problem(leak: Leak, run: Run) -> Problem:
@@ -67,15 +119,26 @@ def _leak_problem(leak: Leak, run: Run) -> Problem:
     )
 
 
-def explain(problem: Problem, run: Run, calls: Sequence[Call]) -> str:
-    """Describe the first occurrence of a problem in a run."""
-    return f"{problem.category}: {printable(next(_occurrences(problem, run, calls)))}"
+def explain(problems: Sequence[Problem], run: Run, calls: Sequence[Call]) -> list[str]:
+    """Describe the first occurrence of each problem, and then the call that was held, if any."""
+    details = [
+        f"{problem.category}: {printable(next(_occurrences(problem, run, calls)))}"
+        for problem in problems
+    ]
+    for call in calls:
+        if run.held is not None and call.sequence == run.held.sequence:
+            result = printable(f"{call.code} {call.message}".strip())
+            details.append(f"held: call {call.sequence}, {call.rpc}: {result}")
+    return details
 
 
 def _occurrences(problem: Problem, run: Run, calls: Sequence[Call]) -> Iterator[str]:
-    if problem.category is Category.HANG:
-        running = ", ".join(f"call {call.sequence}, {call.rpc}" for call in calls[-1:])
-        yield f"the command did not exit within {run.seconds:.0f} s; last: {running or 'no call'}"
+    if problem.category is Category.CHECK and run.check is not None:
+        last_lines = " | ".join(run.check.output.strip().splitlines()[-_SHOWN_CHECK_LINES:])
+        yield f"the check {run.check}" + (f": {last_lines}" if last_lines else "")
+    if problem.category in (Category.HANG, Category.CRASH, Category.FAILURE):
+        last = ", ".join(f"call {call.sequence}, {call.rpc}" for call in calls[-1:])
+        yield f"the command {run.exit}; last: {last or 'no call'}"
     for leak in run.leaks:
         if _leak_problem(leak, run) == problem:
             yield leak.description
@@ -83,4 +146,4 @@ def _occurrences(problem: Problem, run: Run, calls: Sequence[Call]) -> Iterator[
         for text in call.notes if problem.category is Category.VIOLATION else call.warnings:
             if text.startswith(f"{problem.subject}:"):
                 yield f"call {call.sequence}, {call.rpc}: {text}"
-    yield problem.subject
+    yield run.optional_warnings.get(problem.subject, problem.subject)

@@ -22,4 +22,9 @@ TEARDOWN_RPCS = (
     "DeleteVolume",
 )
 RPCS = (*SETUP_RPCS, *TEARDOWN_RPCS)
-"""All RPCs that get faults. Probe, capability and statistics RPCs get none: COs poll them."""
+"""All RPCs that get errors. Probe, capability and statistics RPCs get none: COs poll them."""
+
+LIST_RPCS = ("ListVolumes", "ListSnapshots")
+"""The RPCs that get only the `short-pages` kind of fault."""
+
+EXPLORED_RPCS = (*RPCS, *LIST_RPCS)

@@ -2,114 +2,69 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
-from collections.abc import Mapping, Sequence
-from contextlib import ExitStack
-from dataclasses import dataclass
-from typing import NamedTuple
+from collections.abc import Sequence
 
 from mockdriver.client import Call, ControlClient, ControlError
-from mockdriver.client.timeline import relevant_timelines
+from mockdriver.client.timeline import Timeline, relevant_timelines
 from mockdriver.control.v1 import journal_pb2
 from mockdriver.durations import format_duration
-from mockdriver.explore.command import Exit, finished
-from mockdriver.explore.kinds import KINDS, Injection, installed
-from mockdriver.explore.rpcs import RPCS
-from mockdriver.runtime import WallRuntime
-
-LEAK_KINDS = ("volume", "snapshot", "attachment", "mount")
+from mockdriver.explore.execution import Execution
+from mockdriver.explore.kinds import Injection, injected
+from mockdriver.explore.rpcs import EXPLORED_RPCS
+from mockdriver.explore.run import LEAK_KINDS, ExploreError, Run, Settings, Timeout
+from mockdriver.runtime import Event, WallRuntime
 
 MAX_SAVED_CALLS = 10_000
 
-
-class ExploreError(Exception):
-    """The exploration cannot start or continue."""
-
-
-@dataclass(frozen=True)
-class Settings:
-    """The settings that apply to every run of the command.
-
-    `ignore` lists the rules, warnings and kinds of leak to tolerate. If `is_shared` is set, the
-    driver may have other users, so it is not reset between runs.
-    """
-
-    command: Sequence[str]
-    variables: Mapping[str, str]
-    is_shared: bool
-    settle_seconds: float = 0.0
-    preset: str = ""
-    ignore: Sequence[str] = ()
-
-
-class Run(NamedTuple):
-    """The result of one run. `violations` and `warnings` count only this run's calls."""
-
-    injection: Injection | None
-    exit: Exit
-    seconds: float
-    after: int
-    """The sequence number of the last call before the run."""
-    was_reached: bool
-    leaks: Sequence[journal_pb2.Leak]
-    violations: Counter[str]
-    warnings: Counter[str]
+_SETTLE_STEP_SECONDS = 1.0
+"""The longest single wait for cleanup, so that an interrupt takes effect promptly."""
 
 
 class Runner:
-    def __init__(self, control: ControlClient, settings: Settings) -> None:
+    """Runs the command against one driver. Setting `stop` ends a run with ExploreError."""
+
+    def __init__(self, control: ControlClient, settings: Settings, stop: Event) -> None:
         self._control = control
         self._settings = settings
-        self._clock = WallRuntime()
+        self._stop = stop
         # A shared driver may still have faults from other explorations, so the name must be unique.
-        self._fault_name = f"explore-{self._clock.id}" if settings.is_shared else "explore"
+        self._fault_name = f"explore-{WallRuntime().id}" if settings.is_shared else "explore"
 
-    def run(self, injection: Injection | None, timeout_seconds: float) -> Run:
+    def run(self, injection: Injection | None, timeout: Timeout) -> Run:
         """Run the command, remove the fault, wait for cleanup, and check the driver."""
-        settings, journal = self._settings, self._control.journal
+        settings, check = self._settings, None
         if not settings.is_shared:
             self._control.state.Reset()
-        after, rules_before = journal.CountCalls().last_sequence, self._verify_rules()
-        started = self._clock.now()
-        with ExitStack() as command, ExitStack() as faults:
-            if injection is not None:
-                expiring = injection.faults(self._fault_name)
-                # A CO may retry forever, so a fault that fails every later call expires halfway to
-                # the timeout, which leaves the command time to finish.
-                lifetime = timeout_seconds / (2 if KINDS[injection.kind].persists else 1)
-                for fault in expiring:
-                    fault.lifetime = format_duration(round(lifetime, 3))
-                faults.enter_context(installed(self._control, expiring))
-            exit = command.enter_context(
-                finished(settings.command, settings.variables, timeout_seconds)
-            )
-            seconds = self._clock.now() - started
-            faults.close()
-            leaks = self._leaks(after)
+        before = self._verify_rules()
+        with Execution(self._control, self._fault_name, timeout, self._stop) as execution:
+            exit = execution.run_command(settings.command, injection)
+            leaks = self._leaks(execution)
+            if settings.check and exit.code is not None:
+                check = execution.run_check(settings.check, exit.code)
         rules = self._verify_rules()
         return Run(
             injection=injection,
             exit=exit,
-            seconds=seconds,
-            after=after,
-            was_reached=injection is not None and self.count(after, fault=self._fault_name) > 0,
+            after=execution.after,
+            was_reached=injection is not None and self._was_reached(injection, execution),
+            held=execution.held,
+            check=check,
             leaks=leaks,
-            violations=Counter(rules.reported_violations)
-            - Counter(rules_before.reported_violations),
-            warnings=Counter(rules.reported_warnings) - Counter(rules_before.reported_warnings),
+            violations=Counter(rules.reported_violations) - Counter(before.reported_violations),
+            warnings=Counter(rules.reported_warnings) - Counter(before.reported_warnings),
+            optional_warnings={},
         )
-
-    def count(self, after: int, *, rpc: str = "", fault: str = "") -> int:
-        response = self._control.journal.CountCalls(
-            filter=journal_pb2.CallFilter(after=after, rpc=rpc, fault=fault)
-        )
-        if response.incomplete:
-            raise ExploreError(f"some calls of the run are unknown: {response.incomplete}")
-        return response.count
 
     def call_counts(self, run: Run) -> dict[str, int]:
-        """Return how often the latest run called each RPC that can be explored."""
-        return {rpc: self.count(run.after, rpc=rpc) for rpc in RPCS}
+        """Return how often the latest run called each RPC that can be explored.
+
+        Raises ExploreError if it made no CSI call at all.
+        """
+        if not self._count(run.after):
+            raise ExploreError("the command made no CSI call; it must connect to $CSI_ENDPOINT")
+        return {rpc: self._count(run.after, rpc) for rpc in EXPLORED_RPCS}
 
     def calls(self, run: Run) -> list[Call]:
         """Return the calls of the latest run."""
@@ -126,38 +81,76 @@ class Runner:
         """
         timelines = relevant_timelines(
             self._control.diagnostics, "\n".join(details), after=run.after, limit=MAX_SAVED_CALLS
-        )
-        return "\n\n".join(map(str, timelines or [self._control.timeline(after=run.after)]))
+        ) or [self._control.timeline(after=run.after)]
+        return "\n\n".join(str(self._without_own_events(timeline)) for timeline in timelines)
 
     def scenario(self, injection: Injection | None) -> str | None:
         """Return scenario YAML with the driver's starting state and the injected faults.
 
-        Returns None if the state is too large for a scenario. Resets the driver unless it is
-        shared.
+        Returns None if a scenario cannot express the fault, or if the state is too large for one.
+        Resets the driver unless it is shared.
         """
+        if injection is not None and injection.kind.holds:
+            return None
         if not self._settings.is_shared:
             self._control.state.Reset()
-        faults = [] if injection is None else injection.faults(self._fault_name)
-        for fault in faults if self._settings.is_shared else ():
-            fault.lifetime = "1m"
+        lifetime = "1m" if self._settings.is_shared else ""
         try:
-            with installed(self._control, faults):
+            with injected(self._control, injection, self._fault_name, lifetime):
                 return self._control.state.ExportScenario().yaml
         except ControlError as error:
             if error.error != "StateNotSayable":
                 raise
             return None
 
-    def _leaks(self, after: int) -> Sequence[journal_pb2.Leak]:
-        response = self._control.journal.ExpectNoLeaks(
-            after=after,
-            timeout=format_duration(self._settings.settle_seconds),
-            ignore=[name for name in self._settings.ignore if name in LEAK_KINDS],
-        )
-        if not response.met and not response.leaks:
-            raise ExploreError(f"the command must not reset the driver: {response.problem}")
-        return response.leaks
+    def _count(self, after: int, rpc: str = "") -> int:
+        selected = journal_pb2.CallFilter(after=after, rpc=rpc)
+        response = self._control.journal.CountCalls(filter=selected)
+        if response.incomplete:
+            raise ExploreError(f"some calls of the run are unknown: {response.incomplete}")
+        return response.count
+
+    def _was_reached(self, injection: Injection, execution: Execution) -> bool:
+        with_fault = journal_pb2.CallFilter(after=execution.after, fault=self._fault_name)
+        response = self._control.journal.CountCalls(filter=with_fault)
+        if response.cleared:
+            raise ExploreError(f"some calls of the run are unknown: {response.incomplete}")
+        if injection.kind.holds:
+            return execution.held is not None
+        # The run without faults fitted in the journal. If this one does not, the fault has made
+        # the CO retry in a tight loop.
+        return response.count > 0 or bool(response.incomplete)
+
+    def _leaks(self, execution: Execution) -> Sequence[journal_pb2.Leak]:
+        remaining = self._settings.settle_seconds
+        while True:
+            step = min(remaining, _SETTLE_STEP_SECONDS)
+            response = self._control.journal.ExpectNoLeaks(
+                after=execution.after,
+                timeout=format_duration(step),
+                ignore=[name for name in self._settings.ignore if name in LEAK_KINDS],
+            )
+            if not response.met and not response.leaks:
+                raise ExploreError(f"the command must not reset the driver: {response.problem}")
+            remaining = round(remaining - step, 6)
+            is_busy = any("in flight" in warning for warning in response.warnings)
+            if remaining <= 0 or (response.met and not is_busy):
+                return response.leaks
+            execution.raise_if_stopped()
 
     def _verify_rules(self) -> journal_pb2.VerifyRulesResponse:
         ignore = [name for name in self._settings.ignore if name not in LEAK_KINDS]
         return self._control.journal.VerifyRules(ignore=ignore, preset=self._settings.preset)
+
+    def _without_own_events(self, timeline: Timeline) -> Timeline:
+        """Drop the control calls that set up and ended the run. A call still shows its fault."""
+        own_name = re.compile(rf"(?<![\w/.-]){self._fault_name}(-later|-\d+)?(?![\w/.-])")
+        message = timeline.original
+        kept = [
+            event
+            for event in timeline.events
+            if event.kind == "call" or not (event.rpc == "Reset" or own_name.search(event.summary))
+        ]
+        message.total -= len(timeline.events) - len(kept)
+        timeline.events = kept
+        return timeline

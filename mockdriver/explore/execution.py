@@ -1,0 +1,162 @@
+"""Executes the user's commands for one run: the command, the --while-held action and the check."""
+
+from __future__ import annotations
+
+import tempfile
+from collections.abc import Mapping, Sequence
+from contextlib import ExitStack
+from datetime import UTC
+
+from mockdriver.client import Call, ControlClient
+from mockdriver.control.v1 import journal_pb2
+from mockdriver.durations import format_duration
+from mockdriver.explore.cloud_changes import filled_node
+from mockdriver.explore.command import Exit, Process, started
+from mockdriver.explore.kinds import Injection, injected
+from mockdriver.explore.run import ExploreError, Held, Timeout
+from mockdriver.runtime import Event, WallRuntime
+
+POLL_SECONDS = 0.02
+
+REACTION_SECONDS = 0.1
+"""How long a call stays held after the action, so that the driver notices a killed caller."""
+
+BACKOFF_FACTOR = 5
+"""The longest pause before a retry, as a multiple of the time until the last error.
+
+With exponential backoff, each pause is proportional to the time that the CO has already waited.
+"""
+
+
+class Execution(ExitStack):
+    """One run. Exiting the `with` block stops its background processes and removes its files."""
+
+    def __init__(
+        self, control: ControlClient, fault_name: str, timeout: Timeout, stop: Event
+    ) -> None:
+        super().__init__()
+        self._control = control
+        self._fault_name = fault_name
+        self._timeout = timeout
+        self._stop = stop
+        self._clock = WallRuntime()
+        self._variables: dict[str, str] = {}
+        self.after = control.journal.CountCalls().last_sequence
+        self.held: Held | None = None
+        """The call that was held, once the kind's action has been applied."""
+
+    def run_command(self, command: Sequence[str], injection: Injection | None) -> Exit:
+        """Run the command with a fault, and remove the fault when it exits or times out."""
+        directory = tempfile.TemporaryDirectory(prefix="explore-", ignore_cleanup_errors=True)
+        self._variables = {
+            **_endpoint_variables(self._control),
+            "MOCKDRIVER_RUN_DIRECTORY": self.enter_context(directory),
+            "MOCKDRIVER_RUN_FAULT": str(injection or ""),
+        }
+        with ExitStack() as faults, ExitStack() as filling:
+            lifetime = self._lifetime(injection)
+            faults.enter_context(injected(self._control, injection, self._fault_name, lifetime))
+            process = self.enter_context(started(command, self._variables))
+            self._variables["MOCKDRIVER_RUN_PID"] = str(process.pid)
+            began, limit = self._clock.now(), self._timeout.seconds
+            if injection is not None and injection.kind.holds:
+                limit += self._act_while_held(injection, process, began + limit, filling)
+                faults.close()
+                # A CO may wait forever for a free slot, so free the slots halfway to the timeout.
+                self._wait(process, began + limit / 2)
+                filling.close()
+            if not self._wait(process, began + limit) and self._timeout.allows_backoff:
+                self._wait(process, began + limit + BACKOFF_FACTOR * self._last_error(began))
+            return process.result(self._clock.now() - began)
+
+    def run_check(self, script: str, exit_code: int) -> Exit:
+        return self._shell(script, {"MOCKDRIVER_RUN_EXIT_CODE": str(exit_code)})
+
+    def raise_if_stopped(self) -> None:
+        if self._stop.is_set():
+            raise ExploreError("the exploration was stopped")
+
+    def _lifetime(self, injection: Injection | None) -> str:
+        # A CO may retry forever, so a fault that fails every later call expires halfway to the
+        # timeout, which leaves the command time to finish. A hold must outlast its action.
+        share = 1.0
+        if injection is not None:
+            share = 0.5 if injection.persists else 2.0 if injection.kind.holds else 1.0
+        return format_duration(round(self._timeout.seconds * share, 3))
+
+    def _act_while_held(
+        self, injection: Injection, process: Process, deadline: float, filling: ExitStack
+    ) -> float:
+        """Wait until the call is held, and act. Return how many seconds the action took."""
+        while not (call := self._held_call()):
+            if self._wait(process, self._clock.now()) or self._clock.now() >= deadline:
+                return 0.0
+        began = self._clock.now()
+        variables = _held_variables(call)
+        if script := injection.kind.while_held:
+            action = self._shell(script, variables)
+            if action.code != 0:
+                raise ExploreError(
+                    f"at {injection}, the --while-held command {action.with_output()}"
+                )
+            self.held = Held(call.sequence, action)
+            self._clock.wait(self._stop, self._clock.now() + REACTION_SECONDS)
+        elif filling.enter_context(
+            filled_node(self._control, variables["MOCKDRIVER_HELD_NODE"], self._fault_name)
+        ):
+            self.held = Held(call.sequence)
+        return self._clock.now() - began
+
+    def _held_call(self) -> Call | None:
+        for barrier in self._control.faults.ListBarriers().barriers:
+            if barrier.name == self._fault_name and barrier.calls:
+                return Call(self._control.journal.GetCall(sequence=barrier.calls[0]))
+        return None
+
+    def _last_error(self, began: float) -> float:
+        """Return how many seconds after `began` the last failed call arrived, or 0."""
+        failed = journal_pb2.CallFilter(after=self.after, code="!OK")
+        calls = self._control.journal.ListCalls(filter=failed, limit=1).calls
+        if not calls:
+            return 0.0
+        age = self._control.clock.GetClock().now.ToDatetime(tzinfo=UTC) - Call(calls[0]).start
+        return self._clock.now() - began - age.total_seconds()
+
+    def _shell(self, script: str, variables: Mapping[str, str]) -> Exit:
+        began = self._clock.now()
+        process = self.enter_context(
+            started(["sh", "-c", script], {**self._variables, **variables})
+        )
+        self._wait(process, began + self._timeout.seconds)
+        return process.result(self._clock.now() - began)
+
+    def _wait(self, process: Process, deadline: float) -> bool:
+        """Wait for one poll interval or until `deadline`. Return whether the process has exited."""
+        while not process.wait(POLL_SECONDS):
+            self.raise_if_stopped()
+            if self._clock.now() >= deadline:
+                return False
+        return True
+
+
+def _endpoint_variables(control: ControlClient) -> dict[str, str]:
+    # If the control API has its own socket, CSI_ENDPOINT must name the driver's other socket.
+    server = control.state.GetServer()
+    has_csi = control.endpoint != server.control_endpoint or not server.endpoint
+    return {
+        "CSI_ENDPOINT": control.endpoint if has_csi else server.endpoint,
+        "MOCKDRIVER_ENDPOINT": control.endpoint,
+    }
+
+
+def _held_variables(call: Call) -> dict[str, str]:
+    request = call.request
+    volume = request.get("volume_id") or request.get("source_volume_id", "")
+    values = {
+        "RPC": call.rpc,
+        "CALL": str(call.sequence),
+        "NODE": call.node_id or request.get("node_id", ""),
+        "VOLUME": request.get("name", "") if call.rpc == "CreateVolume" else volume,
+    }
+    # An environment variable cannot contain NUL.
+    return {f"MOCKDRIVER_HELD_{name}": text.replace("\0", "") for name, text in values.items()}

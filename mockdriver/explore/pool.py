@@ -1,0 +1,66 @@
+"""Runs tasks in parallel, each on a driver that no other task is using."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import AbstractContextManager, ExitStack
+from queue import SimpleQueue
+from typing import Self, TypeVar
+
+from mockdriver.client import ControlClient
+from mockdriver.explore.run import Settings
+from mockdriver.explore.runner import Runner
+from mockdriver.runtime import WallRuntime
+
+Connect = Callable[[], AbstractContextManager[ControlClient]]
+"""Starts a private driver or connects to a shared one."""
+
+_Result = TypeVar("_Result")
+
+
+class Pool:
+    """Starts tasks in the order of submission. After one fails, the rest raise its error."""
+
+    def __init__(self, connect: Connect, settings: Settings, size: int) -> None:
+        self._connect = connect
+        self._settings = settings
+        self._size = size
+        self._stop = WallRuntime().event()
+        self._drivers = ExitStack()
+        self._threads = ThreadPoolExecutor(size)
+        self._idle = SimpleQueue[Future[Runner]]()
+        self._error: Exception | None = None
+
+    def __enter__(self) -> Self:
+        """Start the first driver. The others start while the first task runs."""
+        first = Future[Runner]()
+        first.set_result(self._open())
+        self._idle.put(first)
+        for _ in range(self._size - 1):
+            self._idle.put(self._threads.submit(self._open))
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        """End the running tasks, wait until they have cleaned up, and stop the drivers."""
+        with self._drivers:
+            self._stop.set()
+            self._threads.shutdown(cancel_futures=True)
+
+    def submit(self, task: Callable[[Runner], _Result]) -> Future[_Result]:
+        return self._threads.submit(self._run, task)
+
+    def _open(self) -> Runner:
+        return Runner(self._drivers.enter_context(self._connect()), self._settings, self._stop)
+
+    def _run(self, task: Callable[[Runner], _Result]) -> _Result:
+        if self._error is not None:
+            raise self._error
+        runner = self._idle.get()
+        try:
+            return task(runner.result())
+        except Exception as error:
+            self._error = error
+            raise
+        finally:
+            self._idle.put(runner)
