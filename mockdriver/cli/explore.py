@@ -171,7 +171,7 @@ def _template(text: str) -> str:
     "--ignore",
     multiple=True,
     metavar="NAME",
-    help=f"Tolerate a rule, a warning, {', '.join(IGNORABLE)}, or leaks of a kind: volume, "
+    help="Tolerate a rule, a warning, unreturned-id, failure, crash, or leaks of a kind: volume, "
     "snapshot, attachment or mount. Repeatable.",
 )
 @option(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import tempfile
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from datetime import UTC
@@ -29,10 +28,10 @@ With exponential backoff, each pause is proportional to the time that the CO has
 
 
 class Execution(ExitStack):
-    """One run. Exiting the `with` block stops its background processes and removes its files."""
+    """One run. Exiting the `with` block stops its background processes."""
 
     def __init__(
-        self, control: ControlClient, fault_name: str, timeout: Timeout, stop: Event
+        self, control: ControlClient, fault_name: str, timeout: Timeout, stop: Event, directory: str
     ) -> None:
         super().__init__()
         self._control = control
@@ -40,19 +39,14 @@ class Execution(ExitStack):
         self._timeout = timeout
         self._stop = stop
         self._clock = WallRuntime()
-        self._variables: dict[str, str] = {}
+        self._variables = {**_endpoint_variables(control), "MOCKDRIVER_RUN_DIRECTORY": directory}
         self.after = control.journal.CountCalls().last_sequence
         self.held: Held | None = None
         """The call that was held, once the kind's action has been applied."""
 
     def run_command(self, command: Sequence[str], injection: Injection | None) -> Exit:
         """Run the command with a fault, and remove the fault when it exits or times out."""
-        directory = tempfile.TemporaryDirectory(prefix="explore-", ignore_cleanup_errors=True)
-        self._variables = {
-            **_endpoint_variables(self._control),
-            "MOCKDRIVER_RUN_DIRECTORY": self.enter_context(directory),
-            "MOCKDRIVER_RUN_FAULT": str(injection or ""),
-        }
+        self._variables["MOCKDRIVER_RUN_FAULT"] = str(injection or "")
         with ExitStack() as faults, ExitStack() as filling:
             lifetime = self._lifetime(injection)
             faults.enter_context(injected(self._control, injection, self._fault_name, lifetime))

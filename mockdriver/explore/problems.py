@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from mockdriver.client import Call
 from mockdriver.control.v1.journal_pb2 import Leak
+from mockdriver.explore.ignored_responses import DETECTORS
 from mockdriver.explore.rpcs import TEARDOWN_RPCS
 from mockdriver.explore.run import Run
 from mockdriver.message_text import printable
@@ -34,8 +35,11 @@ class Category(StrEnum):
     """A volume or snapshot remains, but the command failed without ever learning its ID."""
 
 
-IGNORABLE = (Category.UNRETURNED_ID, Category.FAILURE, Category.CRASH)
-"""The categories that --ignore accepts."""
+IGNORABLE = (
+    *(Category.UNRETURNED_ID, Category.FAILURE, Category.CRASH),
+    *(detector.warning for detector in DETECTORS.values()),
+)
+"""The names that --ignore accepts besides those that the driver knows."""
 
 _SUSPICIOUS = (Category.WARNING, Category.UNRETURNED_ID)
 
@@ -55,7 +59,7 @@ class Criteria:
     strict: bool = False
     thorough: bool = False
     ignored: Collection[str] = ()
-    """Categories to tolerate."""
+    """The categories and warnings to tolerate."""
 
     def is_finding(self, problems: Sequence[Problem]) -> bool:
         return self.strict or any(problem.category not in _SUSPICIOUS for problem in problems)
@@ -67,14 +71,17 @@ class Criteria:
             counts -= _warnings(run)
         else:
             counts -= self._count(baseline)
-        return sorted(problem for problem in counts if problem.category not in self.ignored)
+        return sorted(problem for problem in counts if set(problem).isdisjoint(self.ignored))
 
     def _count(self, run: Run) -> Counter[Problem]:
-        counts = Counter(_leak_problem(leak, run) for leak in _avoidable_leaks(run))
+        could_clean_up = _could_clean_up(run)
+        counts = Counter(_leak_problem(leak, run) for leak in run.leaks if could_clean_up)
         counts.update({Problem(Category.VIOLATION, rule): n for rule, n in run.violations.items()})
         counts.update(_warnings(run))
         # Count each once. Otherwise every retry by a CO without deadlines would be a new problem.
         counts.update(Problem(Category.WARNING, name) for name in run.optional_warnings)
+        if not could_clean_up:  # A test that gives up removes its directory with the targets in it.
+            del counts[Problem(Category.WARNING, "removed-target")]
         if run.check is not None and run.check.code != 0:
             counts[Problem(Category.CHECK, str(run.check.code or "hang"))] = 1
         if ending := self._ending(run):
@@ -99,15 +106,15 @@ def _warnings(run: Run) -> Counter[Problem]:
     return Counter({Problem(Category.WARNING, name): n for name, n in run.warnings.items()})
 
 
-def _avoidable_leaks(run: Run) -> Sequence[Leak]:
-    if run.exit.code is None:  # A command that timed out had no chance to clean up.
-        return ()
+def _could_clean_up(run: Run) -> bool:
+    """Return false if the command timed out, or if the fault obstructed its teardown."""
+    if run.exit.code is None:
+        return False
     injection = run.injection
     if injection is None or not run.was_reached or injection.rpc not in TEARDOWN_RPCS:
-        return run.leaks
+        return True
     may_leak = injection.kind.may_leak
-    is_excused = may_leak == "always" or (may_leak == "after-failure" and run.exit.code != 0)
-    return () if is_excused else run.leaks
+    return may_leak == "never" or (may_leak == "after-failure" and run.exit.code == 0)
 
 
 def _leak_problem(leak: Leak, run: Run) -> Problem:

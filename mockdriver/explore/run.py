@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -62,5 +62,5 @@ class Run(NamedTuple):
     leaks: Sequence[journal_pb2.Leak]
     violations: Counter[str]
     warnings: Counter[str]
-    optional_warnings: Mapping[str, str]
+    optional_warnings: dict[str, str]
     """The warnings of the optional checks, by name, each with a description of an occurrence."""

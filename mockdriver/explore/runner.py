@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import tempfile
 from collections import Counter
 from collections.abc import Sequence
 
@@ -11,6 +12,7 @@ from mockdriver.client.timeline import Timeline, relevant_timelines
 from mockdriver.control.v1 import journal_pb2
 from mockdriver.durations import format_duration
 from mockdriver.explore.execution import Execution
+from mockdriver.explore.ignored_responses import DETECTORS
 from mockdriver.explore.kinds import Injection, injected
 from mockdriver.explore.rpcs import EXPLORED_RPCS
 from mockdriver.explore.run import LEAK_KINDS, ExploreError, Run, Settings, Timeout
@@ -34,11 +36,22 @@ class Runner:
 
     def run(self, injection: Injection | None, timeout: Timeout) -> Run:
         """Run the command, remove the fault, wait for cleanup, and check the driver."""
+        with tempfile.TemporaryDirectory(
+            prefix="explore-", ignore_cleanup_errors=True
+        ) as directory:
+            run = self._run(injection, timeout, directory)
+        if injection is not None and (detector := DETECTORS.get(injection.kind.name)):
+            run.optional_warnings.update(detector.warnings(self.calls(run)))
+        return run
+
+    def _run(self, injection: Injection | None, timeout: Timeout, directory: str) -> Run:
         settings, check = self._settings, None
         if not settings.is_shared:
             self._control.state.Reset()
         before = self._verify_rules()
-        with Execution(self._control, self._fault_name, timeout, self._stop) as execution:
+        with Execution(
+            self._control, self._fault_name, timeout, self._stop, directory
+        ) as execution:
             exit = execution.run_command(settings.command, injection)
             leaks = self._leaks(execution)
             if settings.check and exit.code is not None:
