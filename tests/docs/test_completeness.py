@@ -22,7 +22,7 @@ from mockdriver.driver.status import CODES
 from mockdriver.faults.error_details import detail_types
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.targets import CLOUD_ERRORS, CLOUD_FIELDS
-from mockdriver.journal.violations import Hazard, Rule
+from mockdriver.journal.violations import Hazard, OptionalCheck, Rule
 from mockdriver.metrics.metrics import METRICS
 from mockdriver.state.server_state import PARTS
 from mockdriver.story.control_verbs import FORMS
@@ -92,7 +92,7 @@ LISTS: dict[str, tuple[Iterable[str], Iterable[str]]] = {
     "services of the control API": (names_under(CONTROL, "Control API"), DESCRIPTORS),
     "CO rules and warnings": (
         [line.removeprefix("### ") for _, line in prose_of(RULES) if line.startswith("### ")],
-        [name.value for name in (*Rule, *Hazard)],
+        [name.value for name in (*Rule, *Hazard, *OptionalCheck)],
     ),
     "parts of a reset": (names_under(CONTROL, "Reset and snapshots"), PARTS),
     "options of the fixtures": (
@@ -125,9 +125,9 @@ def test_documented_capabilities_rules_metrics_and_other_names_match_the_code(su
 
 
 def test_example_of_each_rule_and_warning_reports_only_that_name() -> None:
-    sections = re.findall(r"^### (\S+)$.*?^\$ verify\n(.*?)^```", text_of(RULES), re.M | re.S)
+    sections = re.findall(r"^### (\S+)$.*?^\$ verify(?: enable=\S+)?\n(.*?)^```", text_of(RULES), re.M | re.S)
 
-    assert len(sections) == len(Rule) + len(Hazard)
+    assert len(sections) == len(Rule) + len(Hazard) + len(OptionalCheck)
     for name, output in sections:
         assert re.findall(r"([a-z-]+): call \d+", output) == [name]
 
