@@ -4,15 +4,13 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from mockdriver.checks.bounded import BoundedDict
-from mockdriver.checks.call import Call, Findings
-from mockdriver.checks.steps import UNKNOWN_OUTCOME
+from mockdriver.checks.steps import UNKNOWN_OUTCOME, BoundedDict, Call
 from mockdriver.cloud import Cloud
 from mockdriver.cloud.errors import DiskTypeLimitExceeded, Throttled
 from mockdriver.driver.access import is_out_of_band
 from mockdriver.driver.fault_layer import is_injected
 from mockdriver.journal import Journal
-from mockdriver.journal.violations import Finding, Hazard, Rule
+from mockdriver.journal.violations import Finding, Findings, Hazard, Rule
 from mockdriver.request_errors import DriverError, PatienceExhausted
 
 MAX_FAILURES = 1_000
@@ -89,7 +87,7 @@ class Retries:
 
     def succeed(self, call: Call, response: Any) -> Findings:
         if self._failures.get(call.rpc):
-            yield from self._check(call, _key(call), "OK")
+            yield from self._check(call, request_key(call), "OK")
         if call.rpc in _REMEDY_RPCS:
             self._remedies[call.rpc, _subject(call.rpc, call)] = self._journal.sequence
         if call.rpc == "GetCapacity":
@@ -103,7 +101,7 @@ class Retries:
         # waiting is all that a CO can do about it.
         if isinstance(error, Throttled | PatienceExhausted) and code == _EXHAUSTED:
             return
-        key, injected = _key(call), is_injected(error)
+        key, injected = request_key(call), is_injected(error)
         yield from self._check(call, key, code, inconclusive=injected or code in UNKNOWN_OUTCOME)
         # The CO may retry RESOURCE_EXHAUSTED unchanged in two cases. If a fault injected the error,
         # freeing resources would not fix it. If the node reached its limit for one disk type, the
@@ -167,7 +165,8 @@ class Retries:
         return not 0 < response.max_volumes_per_node <= used
 
 
-def _key(call: Call) -> int:
+def request_key(call: Call) -> int:
+    """Return a hash that is equal for a request and its unchanged retries."""
     return hash((call.node_id, call.request.SerializeToString(deterministic=True)))
 
 
