@@ -26,6 +26,7 @@ from mockdriver.message_text import printable
 from mockdriver.validation.errors import plural
 
 FIRST_RUN_TIMEOUT_SECONDS = 600.0
+SHORTEST_TIMEOUT_SECONDS = 30.0
 
 
 @dataclass(frozen=True)
@@ -77,7 +78,8 @@ class Explorer:
         self.report.planned = len(injections)
         self._baseline = first.run
         if not plan.timeout_seconds:
-            self._timeout = Timeout(30 + 10 * first.run.exit.seconds, allows_backoff=True)
+            seconds = SHORTEST_TIMEOUT_SECONDS + 10 * first.run.exit.seconds
+            self._timeout = Timeout(seconds, allows_backoff=True)
         selected = [None, *injections[: plan.max_runs]]
         self._remove_outdated(selected)
         runs = [injection for injection in selected for _ in range(plan.repeat)]

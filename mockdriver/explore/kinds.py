@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any, Literal, NamedTuple
 
 from mockdriver.client import ControlClient, ControlError
+from mockdriver.client.encoding import fault_message
 from mockdriver.control.v1.faults_pb2 import Fault
 from mockdriver.explore.cloud_changes import slow_snapshots
 from mockdriver.explore.rpcs import LIST_RPCS, RPCS, SETUP_RPCS, TEARDOWN_RPCS
@@ -164,13 +165,10 @@ class Injection(NamedTuple):
     def faults(self, name: str) -> list[Fault]:
         """Return the faults to install. A call is held at a barrier that is also called `name`."""
         kind, position = self.kind, self.position
-        first = Fault(
-            name=name,
-            rpc=self.rpc,
-            calls=f"from {position}" if kind.every_call else str(position),
-            hold=name if kind.holds else "",
-            **(kind.by_rpc[self.rpc] if kind.by_rpc else kind.first),
-        )
+        first = fault_message(self.rpc, kind.by_rpc[self.rpc] if kind.by_rpc else kind.first)
+        first.name = name
+        first.calls = f"from {position}" if kind.every_call else str(position)
+        first.hold = name if kind.holds else ""
         if kind.later is None:
             return [first]
         # The call that triggers the first fault is not counted by the second fault. For the second

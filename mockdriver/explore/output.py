@@ -8,6 +8,7 @@ from typing import Any, get_args
 
 from mockdriver import junit
 from mockdriver.explore.kinds import Injection, run_name
+from mockdriver.explore.problems import continues_teardown
 from mockdriver.explore.report import Group, Outcome, Report
 from mockdriver.validation.errors import plural
 
@@ -24,10 +25,12 @@ _SHOWN_NAMES = 8
 
 def text_lines(report: Report, reproduce: Reproduce) -> Iterator[str]:
     """Yield the findings, then the suspicious groups, and then a summary."""
-    for group in sorted(report.groups.values(), key=lambda group: not group.is_finding):
-        if group.injections:
-            yield from _group_lines(group, report, reproduce)
-            yield ""
+    for group, *related in sorted(_by_cause(report), key=lambda groups: not groups[0].is_finding):
+        yield from _group_lines(group, report, reproduce)
+        if related:
+            names = first_few(_names([other.injections[0] for other in related]))
+            yield f"  The teardown also went on after a failed call in: {names}"
+        yield ""
     missed = [result.injection for result in report.results if result.outcome == "not-reached"]
     if missed:
         yield from (f"{_MESSAGES['not-reached']}:", f"  {first_few(_names(missed))}", "")
@@ -36,6 +39,17 @@ def text_lines(report: Report, reproduce: Reproduce) -> Iterator[str]:
     omitted = (report.planned + 1) * report.repeat - len(report.results)
     runs = plural(len(report.results), "run")
     yield f"{runs}: {summary}" + (f"; {omitted} not run" if omitted else "")
+
+
+def _by_cause(report: Report) -> list[list[Group]]:
+    """Combine the groups that probably have one cause."""
+    causes: dict[object, list[Group]] = {}
+    for key, group in report.groups.items():
+        if group.injections:
+            causes.setdefault(group.is_finding if continues_teardown(*key) else key, []).append(
+                group
+            )
+    return list(causes.values())
 
 
 def first_few(names: Sequence[str]) -> str:

@@ -16,6 +16,7 @@ from mockdriver.control.v1.journal_pb2 import Leak
 from mockdriver.explore.ignored_responses import DETECTORS
 from mockdriver.explore.rpcs import TEARDOWN_RPCS
 from mockdriver.explore.run import Run
+from mockdriver.journal.violations import Hazard, OptionalCheck, Rule
 from mockdriver.message_text import printable
 
 _SHOWN_CHECK_LINES = 5
@@ -81,7 +82,7 @@ class Criteria:
         # Count each once. Otherwise every retry by a CO without deadlines would be a new problem.
         counts.update(Problem(Category.WARNING, name) for name in run.optional_warnings)
         if not could_clean_up:  # A test that gives up removes its directory with the targets in it.
-            del counts[Problem(Category.WARNING, "removed-target")]
+            del counts[Problem(Category.WARNING, OptionalCheck.REMOVED_TARGET)]
         if run.check is not None and run.check.code != 0:
             counts[Problem(Category.CHECK, str(run.check.code or "hang"))] = 1
         if ending := self._ending(run):
@@ -126,6 +127,15 @@ def _leak_problem(leak: Leak, run: Run) -> Problem:
     )
 
 
+def continues_teardown(rpc: str, problems: Sequence[Problem]) -> bool:
+    """Return whether a fault on `rpc` showed that the CO goes on after a failed teardown call.
+
+    That one bug causes different problems for each step of the teardown.
+    """
+    symptoms = (Rule.TEARDOWN_ORDER, Hazard.DELETE_IN_USE)
+    return rpc in TEARDOWN_RPCS and any(problem.subject in symptoms for problem in problems)
+
+
 def explain(problems: Sequence[Problem], run: Run, calls: Sequence[Call]) -> list[str]:
     """Describe the first occurrence of each problem, and then the call that was held, if any."""
     details = [
@@ -143,7 +153,11 @@ def _occurrences(problem: Problem, run: Run, calls: Sequence[Call]) -> Iterator[
     if problem.category is Category.CHECK and run.check is not None:
         last_lines = " | ".join(run.check.output.strip().splitlines()[-_SHOWN_CHECK_LINES:])
         yield f"the check {run.check}" + (f": {last_lines}" if last_lines else "")
-    if problem.category in (Category.HANG, Category.CRASH, Category.FAILURE):
+    if problem.category in (Category.CRASH, Category.FAILURE):
+        for call in (call for call in reversed(calls) if call.faults):
+            yield f"the command {run.exit} after call {call.sequence}, {call.rpc}: {call.code}"
+        yield f"the command {run.exit}"
+    if problem.category is Category.HANG:
         last = ", ".join(f"call {call.sequence}, {call.rpc}" for call in calls[-1:])
         yield f"the command {run.exit}; last: {last or 'no call'}"
     for leak in run.leaks:

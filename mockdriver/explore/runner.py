@@ -16,6 +16,7 @@ from mockdriver.explore.ignored_responses import DETECTORS
 from mockdriver.explore.kinds import Injection, injected
 from mockdriver.explore.rpcs import EXPLORED_RPCS
 from mockdriver.explore.run import LEAK_KINDS, ExploreError, Run, Settings, Timeout
+from mockdriver.journal.violations import OptionalCheck
 from mockdriver.runtime import Event, WallRuntime
 
 MAX_SAVED_CALLS = 10_000
@@ -57,6 +58,8 @@ class Runner:
             if settings.check and exit.code is not None:
                 check = execution.run_check(settings.check, exit.code)
         rules = self._verify_rules()
+        warnings = Counter(rules.reported_warnings) - Counter(before.reported_warnings)
+        optional = [name.value for name in OptionalCheck if warnings.pop(name, 0)]
         return Run(
             injection=injection,
             exit=exit,
@@ -66,8 +69,8 @@ class Runner:
             check=check,
             leaks=leaks,
             violations=Counter(rules.reported_violations) - Counter(before.reported_violations),
-            warnings=Counter(rules.reported_warnings) - Counter(before.reported_warnings),
-            optional_warnings={},
+            warnings=warnings,
+            optional_warnings={name: _describe(name, rules, before) for name in optional},
         )
 
     def call_counts(self, run: Run) -> dict[str, int]:
@@ -152,8 +155,11 @@ class Runner:
             execution.raise_if_stopped()
 
     def _verify_rules(self) -> journal_pb2.VerifyRulesResponse:
-        ignore = [name for name in self._settings.ignore if name not in LEAK_KINDS]
-        return self._control.journal.VerifyRules(ignore=ignore, preset=self._settings.preset)
+        settings = self._settings
+        ignore = [name for name in settings.ignore if name not in LEAK_KINDS]
+        return self._control.journal.VerifyRules(
+            ignore=ignore, preset=settings.preset, enable=settings.enable
+        )
 
     def _without_own_events(self, timeline: Timeline) -> Timeline:
         """Drop the control calls that set up and ended the run. A call still shows its fault."""
@@ -167,3 +173,11 @@ class Runner:
         message.total -= len(timeline.events) - len(kept)
         timeline.events = kept
         return timeline
+
+
+def _describe(
+    warning: str, rules: journal_pb2.VerifyRulesResponse, before: journal_pb2.VerifyRulesResponse
+) -> str:
+    """Describe the warning of an optional check. The driver remembers only its first occurrence."""
+    text = next((line for line in rules.warnings if line.startswith(f"{warning}:")), warning)
+    return f"{text}; that call preceded this run" if warning in before.reported_warnings else text

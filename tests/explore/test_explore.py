@@ -52,7 +52,7 @@ def test_explore_reports_no_findings_for_a_correct_orchestrator(explore):
     [group] = report["suspicious"]
     assert group["problems"] == [{"category": "unreturned-id", "subject": "CreateVolume"}]
     assert group["faults"] == ["CreateVolume:1:timeout-then-refused", "CreateVolume:1:outage"]
-    assert "[44/44] DeleteVolume:1:timeout-then-refused: passed" in result.stderr
+    assert "[45/45] DeleteVolume:1:timeout-then-refused: passed" in result.stderr
 
 
 @pytest.mark.parametrize(
@@ -86,10 +86,17 @@ def test_planted_bug_is_found_confirmed_and_reproducible(
     timeline = (tmp_path / finding["directory"] / "timeline.txt").read_text()
     assert timeline.startswith("timeline of volume vol-")
     assert "CreateVolume" in timeline
-    assert ("CreateFault" in timeline) == (fault != "without faults")
+    assert ("fault: explore" in timeline) == (fault != "without faults")
+    assert "CreateFault" not in timeline
 
-    options, _, command = finding["reproduce"].removeprefix("mockdriver explore").partition(" -- ")
-    again = explore(options, shlex.split(command))
+    again = subprocess.run(
+        ["sh", "-c", finding["reproduce"]],
+        cwd=tmp_path,
+        env=environment(),
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     assert again.returncode == 1
     assert f"FINDING: {fault}\n" in again.stdout
 
