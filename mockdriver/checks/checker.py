@@ -91,10 +91,10 @@ class RuleChecker:
                 self._history.begin(call)
         return call
 
-    def succeeded(self, entry: Entry, call: Call, response: Message) -> None:
+    def succeeded(self, entry: Entry, call: Call, response: Message, data: bytes) -> None:
         with self._lock:
             self._record(entry, self._retries.succeed(call, response))
-            self.optional.succeed(call, response)
+            self.optional.succeed(call, response, data)
             self._history.succeed(call, response)
 
     def rejected(self, entry: Entry, error: Exception) -> None:

@@ -67,8 +67,8 @@ class CoChecks(CallObserver):
     def rejected(self, entry: Entry, error: Exception) -> None:
         self.rules.rejected(entry, error)
 
-    def succeeded(self, entry: Entry, call: _Observed, response: Message) -> None:
-        self.rules.succeeded(entry, call.call, response)
+    def succeeded(self, entry: Entry, call: _Observed, response: Message, data: bytes) -> None:
+        self.rules.succeeded(entry, call.call, response, data)
         self.origins.acknowledge(call.origin)
 
     def failed(self, entry: Entry, call: _Observed | None, error: Exception, code: str) -> None:

@@ -26,8 +26,8 @@ class CallObserver:
     def rejected(self, entry: Entry, error: Exception) -> None:
         """Observe the driver's own error, which a fault may replace."""
 
-    def succeeded(self, entry: Entry, call: Any, response: Message) -> None:
-        """Observe the response that the CO receives."""
+    def succeeded(self, entry: Entry, call: Any, response: Message, data: bytes) -> None:
+        """Observe the response that the CO receives. `data` is its serialized form."""
 
     def failed(self, entry: Entry, call: Any, error: Exception, code: str) -> None:
         """Observe the error that the CO receives. `call` is None if the request was invalid."""

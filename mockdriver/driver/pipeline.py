@@ -131,7 +131,7 @@ class RpcPipeline:
                 if caller.abandoned:  # The journal must not show an OK that nobody received.
                     caller.raise_if_canceled()
                 data: bytes = response.SerializeToString()
-                observer.succeeded(entry, call, response)
+                observer.succeeded(entry, call, response, data)
             except Exception as error:
                 self._abort(caller, context, call, error)
             else:

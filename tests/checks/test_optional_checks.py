@@ -87,10 +87,11 @@ def test_finding_appears_only_where_it_is_enabled(co):
     assert co.state.journal.violations()[0] == []
     verdict = co.verdict(enable=["no-backoff"])
     assert verdict.met
-    assert verdict.warnings == [
+    [warning] = verdict.warnings
+    assert warning == (
         "no-backoff: call 4, ControllerGetNodeInfo: "
         "the request has failed 4 times since call 1, and the retries do not slow down"
-    ]
+    )
 
 
 def test_unknown_check_is_rejected_with_a_suggestion(co):

@@ -95,14 +95,13 @@ class OptionalChecker:
         elif rpc in ("NodePublishVolume", "NodeUnpublishVolume"):
             self._check_target(call, is_local=is_local)
 
-    def succeed(self, call: Call, response: Any) -> None:
+    def succeed(self, call: Call, response: Any, data: bytes) -> None:
         """Record a response, before the history does."""
         rpc = call.rpc
         if rpc in self._backoff.streaks:
             self._backoff.succeed(call)
         if rpc == "ControllerGetNodeInfo":
-            limit, published = response.max_volumes_per_node, response.published_volumes
-            self._limits.tell(call.node_id, limit, published)
+            self._limits.tell(call.node_id, response, data)
         elif rpc in VOLUME_RPCS:
             if overlaps := self._concurrency.end(call):
                 self._add(overlaps)
@@ -110,7 +109,7 @@ class OptionalChecker:
             if lost and getattr(call.request, "volume_id", "") in lost:
                 self._expansions.succeed(call, response, self._history)
         elif rpc == "NodeGetInfo" and not call.request.controller_get_node_info:
-            self._limits.tell(response.node_id, response.max_volumes_per_node, ())
+            self._limits.tell_node_side(response)
 
     def fail(self, call: Call, error: Exception, code: str) -> None:
         if call.rpc not in CHECKED_RPCS:

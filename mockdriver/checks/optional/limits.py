@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from math import inf
-from typing import Any
 
+from csi_spec import csi_pb2
 from mockdriver.checks.steps import ATTACHED, Belief, BoundedDict, Call, Step, Steps
 from mockdriver.cloud import Cloud
 from mockdriver.driver.access import is_out_of_band
@@ -15,6 +15,8 @@ from mockdriver.validation.errors import plural
 
 MAX_NODES = 50_000
 
+_Lookup = csi_pb2.ControllerGetNodeInfoResponse
+
 
 @dataclass(slots=True)
 class _Told:
@@ -23,10 +25,11 @@ class _Told:
     A lower limit never replaces a higher one, because the CO may already have placed workloads.
     """
 
-    max_volumes: float
-    shortest_list: Any
-    latest_list: Any
-    """Two of the `published_volumes` lists. Lookups are frequent, so they are read only on use."""
+    max_volumes: float = 0
+    latest: bytes = b""
+    shortest: bytes = b""
+    """Serialized responses: the latest one, and the one that listed the fewest volumes."""
+    shortest_length: float = inf
 
 
 class Limits:
@@ -36,18 +39,22 @@ class Limits:
         self._cloud = cloud
         self._nodes = BoundedDict[str, _Told](MAX_NODES)
 
-    def tell(self, node_id: str, max_volumes_per_node: int, published_volumes: Any) -> None:
-        """Record a lookup's response."""
-        max_volumes = max_volumes_per_node if max_volumes_per_node > 0 else inf
+    def tell(self, node_id: str, response: _Lookup, data: bytes) -> None:
+        """Record a ControllerGetNodeInfo response. `data` is its serialized form."""
         told = self._nodes.get(node_id)
         if told is None:
-            self._nodes[node_id] = _Told(max_volumes, published_volumes, published_volumes)
+            told = self._nodes[node_id] = _Told()
+        elif data == told.latest:  # Periodic lookups are frequent, and rarely show a change.
             return
-        told.latest_list = published_volumes
-        if max_volumes > told.max_volumes:  # noqa: PLR1730 - faster than max() on the hot path
-            told.max_volumes = max_volumes
-        if len(published_volumes) < len(told.shortest_list):
-            told.shortest_list = published_volumes
+        limit = response.max_volumes_per_node
+        told.max_volumes, told.latest = max(told.max_volumes, limit if limit > 0 else inf), data
+        if (length := len(response.published_volumes)) < told.shortest_length:
+            told.shortest, told.shortest_length = data, length
+
+    def tell_node_side(self, response: csi_pb2.NodeGetInfoResponse) -> None:
+        """Record a NodeGetInfo response, which is like a lookup that lists no volumes."""
+        lookup = _Lookup(max_volumes_per_node=response.max_volumes_per_node)
+        self.tell(response.node_id, lookup, lookup.SerializeToString())
 
     def check(self, call: Call, steps: Steps) -> str:
         """Return a description if the CO has already filled the node of a publish request."""
@@ -65,8 +72,8 @@ class Limits:
             for item in attachments
             if item.disk not in non_csi
         )
-        for listed in told.shortest_list, told.latest_list:
-            non_csi &= {item.volume_id for item in listed}
+        for data in told.shortest, told.latest:
+            non_csi &= {item.volume_id for item in _Lookup.FromString(data).published_volumes}
         # The CO has a record of each volume that it has tried to publish, whoever attached it.
         deducted = sum(volume_id not in steps for volume_id in non_csi)
         limit = max(0, int(told.max_volumes) - deducted)
