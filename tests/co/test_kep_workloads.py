@@ -153,7 +153,7 @@ def test_correct_co_passes_all_workloads_under_the_same_kinds_of_fault(tmp_path)
         *("ControllerGetNodeInfo:1:refused", "ControllerGetNodeInfo:2:refused"),
         *("ControllerPublishVolume:1:lost", "ControllerPublishVolume:1:full-node"),
         *("ControllerGetNodeInfo:3:slow", "ControllerGetNodeInfo:4:slow-response"),
-        "ControllerGetNodeInfo:5:slow",
+        *("ControllerGetNodeInfo:5:slow", "ControllerGetNodeInfo:1:full-node"),
     ]
 
     report = explore(copy_co(tmp_path / "co"), faults)
