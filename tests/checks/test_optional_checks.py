@@ -325,6 +325,10 @@ def test_using_a_volume_after_a_lost_expansion_is_reported_until_the_co_finishes
     assert found(co) == {"lost-expansion": 1}
     assert found(co, preset="kubernetes") == {}
 
+    co.inject("ControllerExpandVolume", code="INTERNAL")
+    co.expand(volume)
+    assert found(co) == {}
+
     assert_ok(co.expand(volume))
     assert_ok(co.step("NodeExpandVolume", volume))
     use(co, volume)

@@ -129,7 +129,7 @@ def test_example_of_each_rule_and_warning_reports_only_that_name() -> None:
 
     assert len(sections) == len(Rule) + len(Hazard) + len(OptionalCheck)
     for name, output in sections:
-        assert re.findall(r"([a-z-]+): call \d+", output) == [name]
+        assert re.findall(r"([a-z-]+): call [\d.]+", output) == [name]
 
 
 def test_fault_keys_and_story_verbs_are_documented() -> None:

@@ -34,6 +34,7 @@ OUTCOMES = {
     "nothing_held": ("fail", "holds no calls"),
     "barrier_reset": ("fail", "NotFound"),
     "violation": ("fail", "DeleteVolume"),
+    "optional_check": ("pass", "no-deadline"),
     "no_calls": ("pass", "no calls"),
     "leak": ("fail", "vol-shared"),
 }

@@ -45,10 +45,13 @@ class Expansions:
     def fail(self, call: Call, code: str, history: History) -> None:
         if call.rpc == "NodeExpandVolume":
             self.lost.pop(call.request.volume_id, None)
-        elif call.rpc == "ControllerExpandVolume" and code in UNKNOWN_OUTCOME:
-            volume = history.volumes.get(call.request.volume_id)
-            if volume is not None and (size := volume.size_before_expansion):
-                self.lost[call.request.volume_id] = _Lost(call.sequence, code, size)
+        elif call.rpc == "ControllerExpandVolume":
+            volume_id = call.request.volume_id
+            volume = history.volumes.get(volume_id)
+            if code in UNKNOWN_OUTCOME and volume is not None and volume.size_before_expansion:
+                self.lost[volume_id] = _Lost(call.sequence, code, volume.size_before_expansion)
+            elif volume_id in self.lost:
+                self.lost[volume_id].finding = None
 
     def succeed(self, call: Call, response: object, history: History) -> None:
         """Record a response for a volume in `lost`."""

@@ -102,6 +102,10 @@ func TestHelpers(t *testing.T) {
 		_, _ = controller.DeleteVolume(t.Context(), &csi.DeleteVolumeRequest{})
 		driver.VerifyRules(t, nil)
 	})
+	run("optional_check", func(t *testing.T) {
+		publish(t)
+		driver.VerifyRules(t, fields{"enable": []string{"all"}})
+	})
 	run("no_calls", func(t *testing.T) { driver.VerifyRules(t, nil) })
 	run("leak", func(t *testing.T) {
 		publish(t)
