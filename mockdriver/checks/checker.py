@@ -7,14 +7,15 @@ from collections.abc import Callable, Mapping
 from google.protobuf.message import Message
 
 from mockdriver.checks import fields, ordering, references
-from mockdriver.checks.call import Call, Findings
 from mockdriver.checks.history import History
+from mockdriver.checks.optional.checker import OptionalChecker
 from mockdriver.checks.retries import Retries
+from mockdriver.checks.steps import Call
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.status import truncate
 from mockdriver.journal import Entry, Journal
 from mockdriver.journal.entry import parse_message
-from mockdriver.journal.violations import Finding, Hazard, Rule
+from mockdriver.journal.violations import Finding, Findings, Hazard, Rule
 from mockdriver.request_errors import DriverError, PathInTheWay
 from mockdriver.runtime import Runtime
 
@@ -65,16 +66,19 @@ class RuleChecker:
         self._journal = journal
         self._lock = runtime.lock()
         self._history, self._retries = History(driver), Retries(driver.cloud, journal)
+        self.optional = OptionalChecker(driver, self._history, runtime, journal, self._lock)
 
     def reset(self) -> None:
         """Forget earlier calls, because the cloud that they referred to was replaced."""
         with self._lock:
             self._history = History(self._driver)
             self._retries = Retries(self._driver.cloud, self._journal)
+            self.optional.reset(self._history)
 
     def continue_with(self, driver: DriverContext) -> None:
         """Check the calls of a restarted driver, and keep the history of the earlier calls."""
-        self._driver = driver
+        self._driver = self.optional.driver = driver
+        self._history.steps.capabilities = driver.config.capabilities
 
     def before(self, entry: Entry, request: object) -> Call:
         """Check a request that has passed field validation."""
@@ -87,9 +91,10 @@ class RuleChecker:
                 self._history.begin(call)
         return call
 
-    def succeeded(self, entry: Entry, call: Call, response: Message) -> None:
+    def succeeded(self, entry: Entry, call: Call, response: Message, data: bytes) -> None:
         with self._lock:
             self._record(entry, self._retries.succeed(call, response))
+            self.optional.succeed(call, response, data)
             self._history.succeed(call, response)
 
     def rejected(self, entry: Entry, error: Exception) -> None:
@@ -115,6 +120,7 @@ class RuleChecker:
             call = _call(entry, request)
         with self._lock:
             self._record(entry, self._retries.fail(call, error, code))
+            self.optional.fail(call, error, code)
             self._history.fail(call, code)
 
     def _record(self, entry: Entry, findings: Findings) -> None:
