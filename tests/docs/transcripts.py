@@ -143,7 +143,8 @@ def run(commands: Sequence[Command], *, before: str = "") -> list[tuple[str, int
         serving("--seed", "0", "--scenario", *scenarios) if scenarios else nullcontext() as server,
     ):
         directory = Path(name)
-        (directory / "tests").symlink_to(ROOT / "tests")  # examples run the sample programs there
+        for samples in "tests", "docs":  # examples run the sample programs there
+            (directory / samples).symlink_to(ROOT / samples)
         for block in blocks:
             if "file" in block.attributes:
                 (directory / block.attributes["file"]).write_text(block.text, encoding="utf-8")
