@@ -70,6 +70,13 @@ class _Line(click.types.StringParamType):
     envvar_list_splitter = "\n"
 
 
+class _Kind(click.Choice[str]):
+    """A built-in kind of fault, or any other name, which `_plan` looks up in --while-held."""
+
+    def convert(self, value: str, param: click.Parameter | None, ctx: click.Context | None) -> str:
+        return value
+
+
 def _template(text: str) -> str:
     if "{}" not in text:
         raise ValueError(not_allowed(text, "a command that contains {}"))
@@ -102,6 +109,7 @@ def _template(text: str) -> str:
 )
 @_option(
     "--kind",
+    type=_Kind(list(KINDS)),
     multiple=True,
     metavar="KIND",
     help=f"Inject only these kinds of fault: {', '.join(KINDS)}, or a --while-held name. "

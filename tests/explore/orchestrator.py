@@ -40,7 +40,7 @@ class Orchestrator:
         return getattr(stub(self.channel), rpc)(request, timeout=timeout)
 
     def call(self, rpc, attempts=4, **fields):
-        attempts = {"no-retry": 1, "no-backoff": 12}.get(self.bug, attempts)
+        attempts = {"no-retry": 1, "no-backoff": 100}.get(self.bug, attempts)
         success = {"aborted-is-success": Code.ABORTED, "not-found-is-success": Code.NOT_FOUND}
         for attempt in range(attempts - 1):
             try:

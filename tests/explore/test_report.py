@@ -92,7 +92,7 @@ def test_wrapper_can_have_its_own_reproduce_command_printed(explore_json):
 
 def test_orchestrator_that_backs_off_past_the_default_timeout_is_no_hang(explore_json, monkeypatch):
     def back_off(co, directory):
-        for pause in (0.4, 1.2, None):
+        for pause in (0.4, 1.2, 3.6, 10.8, 32.4):
             try:
                 return co.send("ControllerGetNodeInfo", **orchestrator.NODE)
             except grpc.RpcError:

@@ -108,6 +108,7 @@ def test_repeat_says_how_many_runs_had_the_problem(run_explore):
     assert result.stderr.endswith("[10/10] CreateVolume:1:lost: passed\n")
 
 
+@pytest.mark.slow
 def test_jobs_use_their_own_drivers_and_give_the_same_report(explore_json):
     def summary(options):
         report = explore_json(
