@@ -88,7 +88,14 @@ def act(
             raise
         except (CloudError, DriverError, InjectedFailure) as error:
             operation_error = error
-    acting.wait(caller, entry.sequence)
+    try:
+        acting.wait(caller, entry.sequence)
+    except CallerGone as gone:
+        if not fault.acts_after or type(gone) is not CallerGone:
+            raise
+        # No response will show what the operation did, so say it in the journal.
+        result = "succeeded" if operation_error is None else f"failed: {operation_error}"
+        raise CallerGone(f"{gone}, after the operation {result}") from None
     keys = fault.actions(ActionKind.RESPONSE)
     # A `reply` fault overrides response fields. A failed operation has no response, so its error is
     # raised unchanged.

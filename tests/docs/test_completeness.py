@@ -109,7 +109,9 @@ def test_documented_capabilities_rules_metrics_and_other_names_match_the_code(su
 
 
 def test_example_of_each_rule_and_warning_reports_only_that_name() -> None:
-    sections = re.findall(r"^### (\S+)$.*?^\$ verify(?: enable=\S+)?\n(.*?)^```", text_of(RULES), re.M | re.S)
+    sections = re.findall(
+        r"^### (\S+)$.*?^\$ verify(?: enable=\S+)?\n(.*?)^```", text_of(RULES), re.M | re.S
+    )
 
     assert len(sections) == len(Rule) + len(Hazard) + len(OptionalCheck)
     for name, output in sections:

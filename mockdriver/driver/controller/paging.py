@@ -17,6 +17,9 @@ MAX_PAGE_ENTRIES = 1_000
 FRAME_BYTES = 8
 """An upper bound on the encoding overhead of one protobuf field: its tag and its length."""
 
+START_TOKEN = "start"  # noqa: S105 - not a secret
+"""The token of the first page. A `reply` fault can return it with an empty page."""
+
 _MAX_TOKEN_DIGITS = 18
 
 _Response = TypeVar("_Response", bound=Any)
@@ -35,7 +38,7 @@ def parse_request(request: Any, last_position: Callable[[], int]) -> tuple[int, 
         )
     limit = min(request.max_entries or MAX_PAGE_ENTRIES, MAX_PAGE_ENTRIES)
     token = request.starting_token
-    if not token:
+    if token in ("", START_TOKEN):
         return 0, limit
     if token.isascii() and token.isdecimal() and len(token) <= _MAX_TOKEN_DIGITS:
         position = int(token)
