@@ -7,6 +7,7 @@ import pytest
 from mockdriver.cloud import Disk
 from mockdriver.driver import capabilities as can
 from mockdriver.faults.fault_model import FaultModel
+from mockdriver.journal.older_calls import OlderCalls
 from mockdriver.journal.violations import Rule, merge
 from tests.driver.small_driver import GIB, assert_ok, capability
 from tests.driver.small_node import SmallNode
@@ -256,7 +257,7 @@ def test_context_keys_added_by_kubernetes_are_allowed(node):
 
 def test_violations_outlive_their_journal_entries(node):
     journal = node.driver.journal
-    journal.capacity = 1
+    journal.capacity, journal._older = 1, OlderCalls(1, max_bytes=0)
     node.publish()
     node.driver.call("Probe")
     assert [entry.notes for entry in journal.entries()] == [()]

@@ -21,7 +21,7 @@ COMMANDS = {
     code
     for heading, cells in tables("docs/concepts.md")
     for code in codes_in(cells[-1])
-    if heading != "The volume limit"
+    if heading not in ("The volume limit", "Check a CO's limit under faults")
 }
 
 REQUESTS = {

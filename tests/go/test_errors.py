@@ -45,7 +45,12 @@ PUBLISH_ERRORS: list[tuple[dict[str, Any], int, str]] = [
         "volume_capability.access_type: is required; set either mount or block",
     ),
     (publish("vol-1", "i-none"), 5, "instance 'i-none' does not exist"),
-    (publish("vol-there", "i-1"), 9, "disk 'vol-there' is attached to instance 'i-2'"),
+    (
+        publish("vol-there", "i-1"),
+        9,
+        "disk 'vol-there' is attached to instance 'i-2'; sharing a disk requires max_attachments "
+        "above 1 and access modes that allow it",
+    ),
     (publish("vol-1", "i-full"), 8, "instance 'i-full' has no free slot (1 of 1 in use)"),
 ]
 
