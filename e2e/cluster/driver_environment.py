@@ -24,7 +24,10 @@ from mockdriver.server.kubelet_registration import INDEX, NODE, path_component
 DOMAIN = "csi.example.com"
 
 _MAX_RESTARTS = 100
-"""The limit on restarts by `restart_exited` per environment. The next exit raises an error."""
+"""The limit on restarts by `restart_exited` per environment. The next exit raises an error.
+
+It ends a crash loop, so the restart of a process that was killed does not count.
+"""
 
 
 class DriverEnvironment:
@@ -180,7 +183,8 @@ class DriverEnvironment:
         restartable: list[MockDriver | Sidecar | None] = [self._driver, *self.sidecars]
         for started in restartable:
             if started and started.process.exited_unexpectedly and self._restarts_left:
-                self._restarts_left -= 1
+                if not started.process.killed_by_another_process:
+                    self._restarts_left -= 1
                 started.process.wait_for_exit()
                 started.start()
         self.processes.require_running()

@@ -62,6 +62,11 @@ class Process:
         """Whether the process exited without being stopped, killed or waited for."""
         return not self._exit_expected and self._popen.poll() is not None
 
+    @property
+    def killed_by_another_process(self) -> bool:
+        """Whether the process exited unexpectedly because of SIGKILL."""
+        return self.exited_unexpectedly and self._popen.returncode == -signal.SIGKILL
+
     def require_running(self) -> None:
         """Raise UnexpectedExit, with the end of the log, if the process exited unexpectedly."""
         if self.exited_unexpectedly:

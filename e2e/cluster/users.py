@@ -19,6 +19,7 @@ SIDECAR_NAMESPACE = "kube-system"
 NODE_INFO_SIDECAR = "node-info-sidecar"
 
 _NODE_INFO_ROLE = ROOT / "deploy" / "components" / "kep-6011" / "node-info-rbac.yaml"
+_SNAPSHOTTER_RBAC = ROOT / "deploy" / "components" / "snapshots" / "rbac.yaml"
 
 
 @dataclass(frozen=True)
@@ -119,6 +120,7 @@ SIDECAR_RULES: dict[str, list[Json]] = {
         _rule("", "events", "list watch create update patch"),
         _rule("storage.k8s.io", "volumeattributesclasses"),
     ],
+    "csi-snapshotter": next(yaml.safe_load_all(_SNAPSHOTTER_RBAC.read_bytes()))["rules"],
     # A single snapshot controller serves all drivers.
     "snapshot-controller": [
         _rule("", "persistentvolumes"),

@@ -37,6 +37,8 @@ class Kind:
 
 _STORAGE = "storage.k8s.io/v1"
 _RBAC = "rbac.authorization.k8s.io/v1"
+_SNAPSHOTS = "snapshot.storage.k8s.io/v1"
+_GROUPS = "groupsnapshot.storage.k8s.io/v1"
 
 NAMESPACE = Kind("Namespace", "v1", "namespaces")
 NODE = Kind("Node", "v1", "nodes")
@@ -56,6 +58,12 @@ ATTACHMENT = Kind("VolumeAttachment", _STORAGE, "volumeattachments")
 CRD = Kind("CustomResourceDefinition", "apiextensions.k8s.io/v1", "customresourcedefinitions")
 CLUSTER_ROLE = Kind("ClusterRole", _RBAC, "clusterroles")
 CLUSTER_ROLE_BINDING = Kind("ClusterRoleBinding", _RBAC, "clusterrolebindings")
+SNAPSHOT = Kind("VolumeSnapshot", _SNAPSHOTS, "volumesnapshots", namespaced=True)
+SNAPSHOT_CLASS = Kind("VolumeSnapshotClass", _SNAPSHOTS, "volumesnapshotclasses")
+SNAPSHOT_CONTENT = Kind("VolumeSnapshotContent", _SNAPSHOTS, "volumesnapshotcontents")
+GROUP_SNAPSHOT = Kind("VolumeGroupSnapshot", _GROUPS, "volumegroupsnapshots", namespaced=True)
+GROUP_CLASS = Kind("VolumeGroupSnapshotClass", _GROUPS, "volumegroupsnapshotclasses")
+GROUP_CONTENT = Kind("VolumeGroupSnapshotContent", _GROUPS, "volumegroupsnapshotcontents")
 
 KINDS = {
     kind.name: kind
@@ -63,5 +71,6 @@ KINDS = {
         *(NAMESPACE, NODE, POD, EVENT, VOLUME, CLAIM),
         *(STORAGE_CLASS, ATTRIBUTES_CLASS, CSI_DRIVER, CSI_NODE, ATTACHMENT),
         *(SERVICE_ACCOUNT, REPLICA_SET, CRD, CLUSTER_ROLE, CLUSTER_ROLE_BINDING),
+        *(SNAPSHOT, SNAPSHOT_CLASS, GROUP_SNAPSHOT, GROUP_CLASS),
     )
 }
