@@ -175,19 +175,24 @@ class DriverEnvironment:
         letters = "".join(c if c.isalnum() and c.isascii() else "-" for c in instance.lower())
         return self.node_names.get(instance) or f"{self.name}-on-{letters[-40:]}".rstrip("-")
 
-    def restart_exited(self) -> None:
+    def restart_exited(self, *, killed_nodes: bool = False) -> None:
         """Restart the driver and the sidecars if they have exited, as a kubelet would.
 
+        If `killed_nodes` is true, also restart the nodes that another process has killed.
         Raises UnexpectedExit if another process has exited, or after too many restarts.
         """
-        restartable: list[MockDriver | Sidecar | None] = [self._driver, *self.sidecars]
+        exited = self.processes.unexpected_exits()  # A later exit is left to the next call.
+        restartable: list[MockDriver | Sidecar | Node | None] = [self._driver, *self.sidecars]
+        if killed_nodes:
+            restartable += [node for node in self.nodes if node.process.killed_by_another_process]
         for started in restartable:
-            if started and started.process.exited_unexpectedly and self._restarts_left:
+            if started and started.process in exited and self._restarts_left:
                 if not started.process.killed_by_another_process:
                     self._restarts_left -= 1
                 started.process.wait_for_exit()
                 started.start()
-        self.processes.require_running()
+        for process in exited:
+            process.require_running()
 
     def stop(self) -> None:
         """Stop the environment's processes, newest first."""

@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
+import os
+import shlex
+import subprocess
 import sys
+import time
 from collections.abc import Mapping, Sequence
+from types import ModuleType
 from typing import NamedTuple
-
-import yaml
 
 from e2e.cluster.cluster import Cluster
 from e2e.cluster.driver_environment import DriverEnvironment
-from e2e.explore import kubernetes_workloads
-from e2e.explore.kubernetes_workloads import SNAPSHOT_CLASS
-from e2e.objects.kinds import CRD
+from e2e.explore import actions, kubernetes_workloads, stuck_objects
+from e2e.explore.run_record import DIRECTORY_VARIABLE
+from e2e.explore.workload_objects import PATIENCE_VARIABLE
+from e2e.objects.kinds import CRD, GROUP_CLASS, SNAPSHOT_CLASS
 from e2e.objects.volumes import csi_driver, storage_class
-from tools.bootstrap import ROOT
 
 SCENARIO = """
 scenario: explore
@@ -30,16 +33,19 @@ class Exploration(NamedTuple):
     `rpcs` are patterns for the RPCs that get faults, unless the user passes --rpc. `nodes` are the
     instances that need real nodes. csi-provisioner always runs, and csi-attacher runs if `nodes` is
     not empty. `sidecars` lists any additional sidecars. `snapshots` starts the snapshot controller
-    and csi-snapshotter.
+    and csi-snapshotter. `driver_flags` go to `mockdriver serve`. `inline` lets pods use the driver
+    for inline volumes.
     """
 
     rpcs: Sequence[str]
     nodes: Sequence[str] = ()
     sidecars: Sequence[str] = ()
     snapshots: bool = False
+    driver_flags: Sequence[str] = ()
+    inline: bool = False
 
 
-EXPLORATIONS: Mapping[str, Exploration] = {
+DEFAULT_EXPLORATIONS: Mapping[str, Exploration] = {
     "provision": Exploration(["*"]),
     "mount": Exploration(["Node*Volume"], ["i-1"]),
     "move": Exploration(["ControllerUnpublishVolume"], ["i-1", "i-2"]),
@@ -50,30 +56,53 @@ EXPLORATIONS: Mapping[str, Exploration] = {
     "clone": Exploration(["CreateVolume", "DeleteVolume"]),
     "register": Exploration(["ControllerGetNodeInfo", "NodeGetInfo"]),
 }
+"""The workloads that run if the user names none."""
 
-_SNAPSHOT_RBAC = ROOT / "deploy/components/snapshots/rbac.yaml"
+_OFFLINE = ("--capability=ONLINE=off", "--capability=OFFLINE=on")
+
+EXPLORATIONS: Mapping[str, Exploration] = {
+    **DEFAULT_EXPLORATIONS,
+    "group": Exploration(["*GroupSnapshot"], snapshots=True),
+    "modify": Exploration(["ControllerModifyVolume"], sidecars=["csi-resizer"]),
+    "offline": Exploration(["*ExpandVolume"], ["i-1"], ["csi-resizer"], driver_flags=_OFFLINE),
+    "inline": Exploration(["Node*Volume"], ["i-1"], inline=True),
+    "shared": Exploration(["Node*ublishVolume"], ["i-1"]),
+}
+
+_INLINE_SPEC = {"volumeLifecycleModes": ["Persistent", "Ephemeral"], "podInfoOnMount": True}
 _RETRY_FLAGS = ("--retry-interval-max=2s",)
 """Limits the sidecars' backoff, so that a pending retry is not mistaken for a leak."""
 
+_ACTION_FLAGS = ("--timeout=1m",)
+"""Keeps a sidecar from giving up on a held call while a slow action runs."""
 
-def prepare(cluster: Cluster, environment: DriverEnvironment, name: str) -> None:
+_ACTION_PATIENCE_SECONDS = 30
+"""A step must also outlast an action and the restart of a kubelet."""
+
+_POLL_SECONDS = 0.2
+
+
+def prepare(
+    cluster: Cluster, environment: DriverEnvironment, name: str, *, with_actions: bool = False
+) -> None:
     """Start the driver, nodes and sidecars that the workload `name` needs.
 
-    Also creates its CSIDriver, its StorageClass and, if needed, its VolumeSnapshotClass.
+    Also creates its CSIDriver, its StorageClass and, if needed, its snapshot classes.
     """
     exploration, driver = EXPLORATIONS[name], environment.driver_name
-    environment.namespace.create(csi_driver(driver))
+    environment.namespace.create(csi_driver(driver, **_INLINE_SPEC if exploration.inline else {}))
     environment.namespace.create(storage_class(environment.name, driver=driver, wait=False))
     if exploration.nodes:
         environment.start_real_nodes(exploration.nodes)
     scenario = environment.directory / "scenario.yaml"
     scenario.write_text(SCENARIO, encoding="utf-8")
-    environment.start_driver(scenario)
+    environment.start_driver(scenario, exploration.driver_flags)
     if not exploration.nodes:
         environment.start_nodes(["i-1"])  # The provisioner takes the topology from a node.
+    flags = [*_RETRY_FLAGS, *(_ACTION_FLAGS if with_actions else ())]
     attacher = ["csi-attacher"] if exploration.nodes else []
     for sidecar in ("csi-provisioner", *attacher, *exploration.sidecars):
-        environment.start_sidecar(sidecar, _RETRY_FLAGS)
+        environment.start_sidecar(sidecar, flags)
     if exploration.snapshots:
         _start_snapshotter(cluster, environment)
 
@@ -81,29 +110,59 @@ def prepare(cluster: Cluster, environment: DriverEnvironment, name: str) -> None
 def _start_snapshotter(cluster: Cluster, environment: DriverEnvironment) -> None:
     if cluster.api.find(CRD, "volumesnapshots.snapshot.storage.k8s.io") is None:
         cluster.start_snapshot_controller(_RETRY_FLAGS)
-    manifest = SNAPSHOT_CLASS.manifest(
-        environment.name, driver=environment.driver_name, deletionPolicy="Delete"
-    )
-    cluster.api.request("POST", SNAPSHOT_CLASS.path(None), manifest)
-    rbac = yaml.safe_load_all(_SNAPSHOT_RBAC.read_text(encoding="utf-8"))
-    rules = [rule for role in rbac for rule in role.get("rules", ())]
-    kubeconfig = cluster.create_account(f"{environment.name}-snapshotter", rules)
-    flags = (f"--kubeconfig={kubeconfig}", f"--csi-address={environment.socket}", *_RETRY_FLAGS)
-    command = cluster.programs.command("csi-snapshotter", "--v=4", *flags)
-    environment.processes.start("csi-snapshotter", command)
+    for kind in (SNAPSHOT_CLASS, GROUP_CLASS):
+        environment.namespace.create(
+            kind.manifest(environment.name, driver=environment.driver_name, deletionPolicy="Delete")
+        )
+    environment.start_sidecar("csi-snapshotter", _RETRY_FLAGS)
 
 
 def explore_command(
-    cluster: Cluster, environment: DriverEnvironment, name: str, options: Sequence[str]
+    cluster: Cluster,
+    environment: DriverEnvironment,
+    name: str,
+    options: Sequence[str],
+    *,
+    with_actions: bool = False,
 ) -> list[str]:
     """Return the `mockdriver explore` command. `options` override the defaults."""
-    has_rpcs = any(option.partition("=")[0] == "--rpc" for option in options)
+    given = {option.partition("=")[0] for option in options}
+    variables: dict[str, object] = {
+        "KUBECONFIG": cluster.kubeconfig,
+        "KUBELET_DIRECTORY": environment.nodes[0].directory,
+        DIRECTORY_VARIABLE: environment.directory,
+    }
+    defaults = [f"--rpc={rpc}" for rpc in EXPLORATIONS[name].rpcs if "--rpc" not in given]
+    if with_actions:
+        defaults += _action_options(environment.name)
+        defaults += [f"--kind={action}" for action in actions.ACTIONS if "--kind" not in given]
+    if with_actions and PATIENCE_VARIABLE not in os.environ:
+        variables[PATIENCE_VARIABLE] = _ACTION_PATIENCE_SECONDS
     return [
+        *("env", *(f"{variable}={value}" for variable, value in variables.items())),
         *(sys.executable, "-m", "mockdriver", "explore", f"--endpoint={environment.socket}"),
         *("--strict", "--preset=kubernetes", "--settle=20s", "--timeout=5m"),
-        *(f"--rpc={rpc}" for rpc in EXPLORATIONS[name].rpcs if not has_rpcs),
+        *defaults,
         *options,
-        *("--", "env", f"KUBECONFIG={cluster.kubeconfig}"),
-        f"KUBELET_DIRECTORY={environment.nodes[0].directory}",
-        *(sys.executable, "-m", kubernetes_workloads.__name__, name, environment.name),
+        *("--", sys.executable, "-m", kubernetes_workloads.__name__, name, environment.name),
     ]
+
+
+def _action_options(namespace: str) -> list[str]:
+    def command(module: ModuleType, *arguments: str) -> str:
+        return shlex.join([sys.executable, "-m", module.__name__, *arguments, namespace])
+
+    return [
+        *(f"--while-held={name}={command(actions, name)}" for name in actions.ACTIONS),
+        f"--check={command(stuck_objects)}",
+    ]
+
+
+def wait_and_restart(
+    exploration: subprocess.Popen[bytes], environments: Sequence[DriverEnvironment]
+) -> None:
+    """Wait for an exploration to end, and meanwhile restart the processes that actions kill."""
+    while exploration.poll() is None:
+        for environment in environments:
+            environment.restart_exited(killed_nodes=True)
+        time.sleep(_POLL_SECONDS)
