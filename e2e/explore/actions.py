@@ -21,7 +21,6 @@ from e2e.cluster.waiting import WaitTimeout, wait_until
 from e2e.explore.run_record import RunRecord, environment_directory, run_record
 from e2e.explore.workload_objects import PATIENCE_SECONDS, connect
 from e2e.objects.kinds import KINDS
-from mockdriver.server.kubelet_registration import path_component
 
 _REACTION_SECONDS = PATIENCE_SECONDS / 10
 """How long controllers get to react to a deletion that a finalizer keeps from finishing."""
@@ -48,7 +47,9 @@ def delete_workload(api: Api, namespace: str, record: RunRecord) -> None:
 
 def delete_sources(api: Api, namespace: str, record: RunRecord) -> None:
     """Delete all objects except the newest. A workload builds each object on the earlier ones."""
-    _delete(api, namespace, record.created[:-1])
+    sources = record.created[:-1]
+    record.has_lost_sources = bool(sources)
+    _delete(api, namespace, sources)
 
 
 def _delete(api: Api, namespace: str, objects: Sequence[tuple[str, str]]) -> None:
@@ -66,7 +67,7 @@ def kill_caller() -> None:
     """Send SIGKILL to the kubelet or sidecar that made the held call. The cluster restarts it."""
     rpc, directory = os.environ["MOCKDRIVER_HELD_RPC"], environment_directory()
     if rpc.startswith("Node"):
-        root = directory / "k" / path_component(os.environ["MOCKDRIVER_HELD_NODE"])
+        root = directory / "k" / os.environ["MOCKDRIVER_HELD_NODE"]
         callers = _processes(_KUBELETS, f"*-root-dir={root}")
     else:
         (names,) = (names for pattern, names in _SIDECARS.items() if fnmatchcase(rpc, pattern))

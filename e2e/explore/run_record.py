@@ -23,6 +23,8 @@ class RunRecord:
     has_acted: bool = False
     is_cancelled: bool = False
     """Whether an action deleted the workload, which must then stop."""
+    has_lost_sources: bool = False
+    """Whether an action deleted sources. The workload finishes its step, but creates no more."""
     stall: str = ""
     """The step that the workload gave up on, although all of its objects still existed."""
 

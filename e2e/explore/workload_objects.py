@@ -166,7 +166,7 @@ class Objects(ExitStack):
     def _create(self, kind: Kind, manifest: Json) -> str:
         name: str = manifest["metadata"]["name"]
         with run_record() as record:
-            if record.is_cancelled:
+            if record.is_cancelled or record.has_lost_sources:
                 raise Cancelled
             self.callback(self.delete, kind, name)
             self.api.create(manifest, self.namespace)
