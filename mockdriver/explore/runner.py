@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import tempfile
 from collections import Counter
 from collections.abc import Sequence
 
@@ -11,9 +12,11 @@ from mockdriver.client.timeline import Timeline, relevant_timelines
 from mockdriver.control.v1 import journal_pb2
 from mockdriver.durations import format_duration
 from mockdriver.explore.execution import Execution
+from mockdriver.explore.ignored_responses import DETECTORS
 from mockdriver.explore.kinds import Injection, injected
 from mockdriver.explore.rpcs import EXPLORED_RPCS
 from mockdriver.explore.run import LEAK_KINDS, ExploreError, Run, Settings, Timeout
+from mockdriver.journal.violations import OptionalCheck
 from mockdriver.runtime import Event, WallRuntime
 
 MAX_SAVED_CALLS = 10_000
@@ -34,16 +37,29 @@ class Runner:
 
     def run(self, injection: Injection | None, timeout: Timeout) -> Run:
         """Run the command, remove the fault, wait for cleanup, and check the driver."""
+        with tempfile.TemporaryDirectory(
+            prefix="explore-", ignore_cleanup_errors=True
+        ) as directory:
+            run = self._run(injection, timeout, directory)
+        if injection is not None and (detector := DETECTORS.get(injection.kind.name)):
+            run.optional_warnings.update(detector.warnings(self.calls(run)))
+        return run
+
+    def _run(self, injection: Injection | None, timeout: Timeout, directory: str) -> Run:
         settings, check = self._settings, None
         if not settings.is_shared:
             self._control.state.Reset()
         before = self._verify_rules()
-        with Execution(self._control, self._fault_name, timeout, self._stop) as execution:
+        with Execution(
+            self._control, self._fault_name, timeout, self._stop, directory
+        ) as execution:
             exit = execution.run_command(settings.command, injection)
             leaks = self._leaks(execution)
             if settings.check and exit.code is not None:
                 check = execution.run_check(settings.check, exit.code)
         rules = self._verify_rules()
+        warnings = Counter(rules.reported_warnings) - Counter(before.reported_warnings)
+        optional = [name.value for name in OptionalCheck if warnings.pop(name, 0)]
         return Run(
             injection=injection,
             exit=exit,
@@ -53,8 +69,8 @@ class Runner:
             check=check,
             leaks=leaks,
             violations=Counter(rules.reported_violations) - Counter(before.reported_violations),
-            warnings=Counter(rules.reported_warnings) - Counter(before.reported_warnings),
-            optional_warnings={},
+            warnings=warnings,
+            optional_warnings={name: _describe(name, rules, before) for name in optional},
         )
 
     def call_counts(self, run: Run) -> dict[str, int]:
@@ -139,8 +155,11 @@ class Runner:
             execution.raise_if_stopped()
 
     def _verify_rules(self) -> journal_pb2.VerifyRulesResponse:
-        ignore = [name for name in self._settings.ignore if name not in LEAK_KINDS]
-        return self._control.journal.VerifyRules(ignore=ignore, preset=self._settings.preset)
+        settings = self._settings
+        ignore = [name for name in settings.ignore if name not in LEAK_KINDS]
+        return self._control.journal.VerifyRules(
+            ignore=ignore, preset=settings.preset, enable=settings.enable
+        )
 
     def _without_own_events(self, timeline: Timeline) -> Timeline:
         """Drop the control calls that set up and ended the run. A call still shows its fault."""
@@ -154,3 +173,11 @@ class Runner:
         message.total -= len(timeline.events) - len(kept)
         timeline.events = kept
         return timeline
+
+
+def _describe(
+    warning: str, rules: journal_pb2.VerifyRulesResponse, before: journal_pb2.VerifyRulesResponse
+) -> str:
+    """Describe the warning of an optional check. The driver remembers only its first occurrence."""
+    text = next((line for line in rules.warnings if line.startswith(f"{warning}:")), warning)
+    return f"{text}; that call preceded this run" if warning in before.reported_warnings else text
