@@ -77,7 +77,7 @@ _ACTION_FLAGS = ("--timeout=1m",)
 """Keeps a sidecar from giving up on a held call while a slow action runs."""
 
 _ACTION_PATIENCE_SECONDS = 30
-"""A step must also outlast an action and the restart of a kubelet."""
+"""A step must also outlast the restart of a kubelet."""
 
 _POLL_SECONDS = 0.2
 

@@ -121,19 +121,30 @@ class Objects(ExitStack):
         self.api.patch(CLAIM, claim, {"spec": spec}, self.namespace)
 
     def wait(self, kind: Kind, name: str, state: str, condition: Callable[[Json], object]) -> None:
-        """Wait until the object's status meets the condition. Raises Cancelled or WaitTimeout."""
+        """Wait until the object's status meets the condition. Raises Cancelled or WaitTimeout.
 
-        def poll() -> object:
+        An action restarts the time limit, so that its own duration does not count.
+        """
+        description = f"{kind.name} {name} {state}"
+        with run_record() as record:
+            had_acted = record.has_acted
+
+        def poll() -> str | None:
             with run_record() as record:
                 if record.is_cancelled:
                     raise Cancelled
-                return condition(self.api.get(kind, name, self.namespace).get("status", {}))
+                if record.has_acted and not had_acted:
+                    return "interrupted"
+                status = self.api.get(kind, name, self.namespace).get("status", {})
+                return "met" if condition(status) else None
 
         try:
-            wait_until(poll, f"{kind.name} {name} {state}", PATIENCE_SECONDS)
+            result = wait_until(poll, description, PATIENCE_SECONDS)
         except WaitTimeout as error:
             self._record_stall(str(error))
             raise
+        if result == "interrupted":
+            self.wait(kind, name, state, condition)
 
     def _record_stall(self, step: str) -> None:
         """Record the step as stalled, unless it may have failed because a source is gone."""
