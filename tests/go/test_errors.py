@@ -48,8 +48,10 @@ PUBLISH_ERRORS: list[tuple[dict[str, Any], int, str]] = [
     (
         publish("vol-there", "i-1"),
         9,
-        "disk 'vol-there' is attached to instance 'i-2'; sharing a disk requires max_attachments "
-        "above 1 and access modes that allow it",
+        (
+            "disk 'vol-there' is attached to instance 'i-2'; sharing a disk requires "
+            "max_attachments above 1 and access modes that allow it"
+        ),
     ),
     (publish("vol-1", "i-full"), 8, "instance 'i-full' has no free slot (1 of 1 in use)"),
 ]
