@@ -17,14 +17,17 @@ _ROUNDING = 0.05
 class Deadline:
     """The deadline of one call, in real time. `context` is its grpc.ServicerContext."""
 
-    __slots__ = ("_context", "_margin_seconds")
+    __slots__ = ("_context", "timeout_seconds")
 
     def __init__(self, context: Any) -> None:
         self._context = context
-        self._margin_seconds = _TRANSIT_SECONDS + _ROUNDING * (context.time_remaining() or 0)
+        self.timeout_seconds: float | None = context.time_remaining()
+        """The time that was left when the call started."""
 
     def has_passed(self) -> bool:
-        remaining_seconds: float | None = self._context.time_remaining()
-        if remaining_seconds is None or remaining_seconds > self._margin_seconds:
+        if self.timeout_seconds is None:
+            return False
+        remaining_seconds: float = self._context.time_remaining()
+        if remaining_seconds > _TRANSIT_SECONDS + _ROUNDING * self.timeout_seconds:
             return False
         return remaining_seconds == 0 or not self._context.is_active()

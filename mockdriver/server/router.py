@@ -18,6 +18,7 @@ NODE_KEY = "mockdriver-node"
 """A request metadata key that runs a Node RPC on a node other than the socket's own. Its value is
 the percent-encoded node ID."""
 
+_CSI = "/csi.v1."
 _NODE = "/csi.v1.Node/"
 
 Method: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"
@@ -72,7 +73,7 @@ class CsiRouter(Router):
         self._driver = driver
         for name, handlers in driver.handlers(self.node_id, self.role).items():
             pool = self.threads.identity if name == "Identity" else self.threads.csi
-            methods = {rpc: self._method(rpc, handler) for rpc, handler in handlers.items()}
+            methods = {rpc: _method(handler) for rpc, handler in handlers.items()}
             service = csi_pb2.DESCRIPTOR.services_by_name[name].full_name
             if lookup := methods.pop("ControllerGetNodeInfo", None):
                 self.add(service, {"ControllerGetNodeInfo": lookup}, self.threads.lookups)
@@ -80,17 +81,25 @@ class CsiRouter(Router):
 
     def find(self, call: Any) -> Route | None:
         route = super().find(call)
-        if route is not None and call.method.startswith(_NODE):
+        if route is None:
+            return None
+        if call.method.startswith(_NODE):
             for key, value in call.invocation_metadata or ():
                 if key == NODE_KEY:
                     handlers = self._driver.node_handlers(unquote(value))
-                    rpc = call.method.removeprefix(_NODE)
-                    return _route(self._method(rpc, handlers[rpc]), route.pool)
+                    route = _route(_method(handlers[call.method.removeprefix(_NODE)]), route.pool)
+                    break
+        if route.pool.has_backlog and route.method.unary_unary and call.method.startswith(_CSI):
+            rpc = call.method.rpartition("/")[2]
+            return _route(self._noting_timeouts(rpc, route.method.unary_unary), route.pool)
         return route
 
-    def _method(self, rpc: str, handler: Any) -> Method:
-        if hasattr(handler, "experimental_non_blocking"):
-            return grpc.unary_stream_rpc_method_handler(handler)
+    def _noting_timeouts(self, rpc: str, handler: Any) -> Method:
+        """Wrap a unary handler, so that the journal learns if the call times out in the queue.
+
+        gRPC skips the handler of a unary call that has ended, but not that of a client-streaming
+        call. This costs about 5% of throughput, so calls that start promptly do without it.
+        """
 
         def read_and_handle(requests: Iterator[bytes], context: grpc.ServicerContext) -> Any:
             try:
@@ -104,8 +113,6 @@ class CsiRouter(Router):
                 context.abort(grpc.StatusCode.UNIMPLEMENTED, problem)
             return handler(body, context)
 
-        # Declared as client-streaming, because gRPC skips the handler of a unary call that ends
-        # while it is queued.
         return grpc.stream_unary_rpc_method_handler(read_and_handle)
 
 
@@ -116,6 +123,12 @@ def _route(method: Method, pool: ThreadPool) -> Route:
     )
     function.experimental_thread_pool = pool
     return Route(method, pool)
+
+
+def _method(handler: Any) -> Method:
+    if hasattr(handler, "experimental_non_blocking"):
+        return grpc.unary_stream_rpc_method_handler(handler)
+    return grpc.unary_unary_rpc_method_handler(handler)
 
 
 def _reject(requests: object, context: grpc.ServicerContext) -> bytes:

@@ -35,6 +35,9 @@ CONTROL_THREADS = 200
 MAX_CALLS = 100_000
 """The maximum number of running and queued RPCs per pool."""
 
+BACKLOG_CALLS = 32
+"""Behind fewer queued calls than this, a call starts within tens of milliseconds."""
+
 MAX_IDLE_THREADS = 32
 """The number of idle threads that each pool keeps. Extra threads exit when an RPC ends."""
 
@@ -77,6 +80,15 @@ class ThreadPool(ThreadPoolExecutor):
     def calls(self) -> int:
         """The number of running and queued calls."""
         return len(self._calls)
+
+    @property
+    def has_backlog(self) -> bool:
+        """Whether a new call may have to wait long enough to time out."""
+        return (
+            len(self._calls.queued) >= BACKLOG_CALLS
+            or len(self._calls) >= self._max_threads
+            or not self.running.is_set()
+        )
 
     def limit_concurrency(self, concurrency: int) -> None:
         """Run only this many calls at once, and more while some are blocked.

@@ -76,9 +76,8 @@ class OptionalChecker:
     def start(self, call: Call, caller: RpcContext) -> None:
         """Check a call that has locked its volume, before any fault applies."""
         is_local = caller.targets is None
-        if caller.entry.deadline is not None:
-            context: Any = caller.peer
-            seconds = context.time_remaining()
+        if (deadline := caller.entry.deadline) is not None:
+            seconds = deadline.timeout_seconds
             limit = _NO_DEADLINE_SECONDS if is_local else _NO_RELAYED_DEADLINE_SECONDS
             if seconds is None or seconds > limit:
                 with self._lock:
