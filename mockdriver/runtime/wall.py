@@ -51,15 +51,28 @@ class WallRuntime(Runtime):
         self._start = time.monotonic()
         self._offset = 0.0
         self._stopped_at: float | None = None
+        # Incremented before and after each update of the two fields above, so it is odd during an
+        # update. `now` uses it to detect a concurrent update without locking (a seqlock).
+        self._changes = 0
         self._seed = seed
         self._mutex = threading.Lock()
         self._timed_waiters: set[threading.Event] = set()
         self._null_context: AbstractContextManager[None] = nullcontext()
 
     def now(self) -> float:
-        """Return the seconds since this runtime was created, adjusted for advances and stops."""
-        with self._mutex:
-            return self._read()
+        """Return the seconds since this runtime was created, adjusted for advances and stops.
+
+        Every RPC reads the clock several times, so the fast path takes no lock. A read that
+        overlaps a clock change is repeated under the lock, which keeps readings monotonic.
+        """
+        changes, seconds = self._changes, self._stopped_at
+        # _read() is inlined here, because a function call costs as much as reading the clock.
+        if seconds is None:
+            seconds = time.monotonic() - self._start + self._offset
+        if changes & 1 or changes != self._changes:
+            with self._mutex:
+                return self._read()
+        return seconds
 
     def advance(self, seconds: float) -> None:
         with self._changing():
@@ -89,7 +102,11 @@ class WallRuntime(Runtime):
     def _changing(self) -> Iterator[None]:
         """Guard a change to the clock, then wake timed waits so that they recheck it."""
         with self._mutex:
-            yield
+            self._changes += 1
+            try:
+                yield
+            finally:
+                self._changes += 1
             timed = tuple(self._timed_waiters)
         for waiter in timed:
             waiter.set()
