@@ -16,9 +16,12 @@ from tools import chromium
 _TIMEOUT_MILLISECONDS = TIMEOUT_SECONDS * 1000
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def browser() -> Iterator[Browser]:
-    """Start one browser for all tests."""
+    """Start one browser for a module's tests.
+
+    Playwright keeps an event loop running in this thread, which would break later asyncio tests.
+    """
     expect.set_options(timeout=_TIMEOUT_MILLISECONDS)
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(
