@@ -45,8 +45,8 @@ def pytest_configure() -> None:
 
 
 def pytest_xdist_auto_num_workers() -> int:
-    """Use one more worker than there are cores, because tests often wait for subprocesses."""
-    return (os.cpu_count() or 1) + 1
+    """Use two more workers than there are cores, because tests often wait for subprocesses."""
+    return (os.cpu_count() or 1) + 2
 
 
 @pytest.hookimpl(wrapper=True)
