@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.go.go_client import EXAMPLE
+from tests.packaging.tree import ROOT
 from tests.serving import environment
 from tools.go_toolchain import FAST_BUILD_FLAGS, go, go_environment
 
@@ -55,6 +56,7 @@ def module(tmp_path_factory):
     directory = tmp_path_factory.mktemp("go")
     for source in (EXAMPLE, Path(__file__).parent / "fixture_helpers"):
         shutil.copytree(source, directory, dirs_exist_ok=True)
+    run(directory, go(), "mod", "edit", f"-replace=example.com/mockdriver={ROOT / 'go'}")
     return directory
 
 

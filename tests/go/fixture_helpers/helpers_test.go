@@ -8,7 +8,7 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
 
-	"example.com/orchestrator/mockdriver"
+	"example.com/mockdriver"
 )
 
 type fields = mockdriver.Fields
