@@ -30,4 +30,4 @@ def test_go_example_passes() -> None:
     )
 
     assert result.returncode == 0, result.stdout + result.stderr
-    assert result.stdout.count("--- PASS: Test") == 3
+    assert result.stdout.count("--- PASS: Test") == 4
