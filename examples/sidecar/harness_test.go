@@ -1,0 +1,127 @@
+package sidecar
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"k8s.io/klog/v2"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/envtest"
+	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
+)
+
+// timeout bounds every wait. It is long so that the tests pass on a busy machine.
+const timeout = time.Minute
+
+// Without a logger, controller-runtime prints a stack trace after 30 seconds.
+func init() { ctrllog.SetLogger(klog.Background()) }
+
+// cluster is a private kube-apiserver and etcd. It has no controllers, scheduler or kubelets.
+type cluster struct {
+	client.Client
+	kubeconfig string
+}
+
+// startCluster starts an empty cluster, which stops when the test ends.
+func startCluster(t *testing.T) *cluster {
+	t.Helper()
+	env := &envtest.Environment{
+		UseExistingCluster: new(false), // overrides USE_EXISTING_CLUSTER
+		ControlPlane: envtest.ControlPlane{
+			APIServer: &envtest.APIServer{Path: wrapAsset(t, "kube-apiserver")},
+			Etcd:      &envtest.Etcd{Path: wrapAsset(t, "etcd")},
+		},
+		ControlPlaneStartTimeout: timeout,
+		ControlPlaneStopTimeout:  timeout,
+	}
+	config, err := env.Start()
+	check(t, err)
+	t.Cleanup(func() { check(t, env.Stop()) })
+
+	c := &cluster{kubeconfig: filepath.Join(t.TempDir(), "kubeconfig")}
+	check(t, os.WriteFile(c.kubeconfig, env.KubeConfig, 0o600))
+	c.Client, err = client.New(config, client.Options{})
+	check(t, err)
+	return c
+}
+
+// wrapAsset returns a script that runs a program from KUBEBUILDER_ASSETS until the test binary
+// exits. envtest gives each program its own process group, so it would otherwise survive Ctrl-C,
+// a test timeout, or a kill by `mockdriver explore`.
+func wrapAsset(t *testing.T, name string) string {
+	t.Helper()
+	if _, err := exec.LookPath(os.Getenv("KUBEBUILDER_ASSETS") + "/" + name); err != nil {
+		t.Fatalf("run `make test`, or set KUBEBUILDER_ASSETS to a directory with %s: %v", name, err)
+	}
+	_, err := exec.LookPath("setpriv") // from util-linux
+	check(t, err)
+	script := fmt.Sprintf(`#!/bin/sh
+exec setpriv --pdeathsig KILL "$KUBEBUILDER_ASSETS/%s" "$@"
+`, name)
+	path := filepath.Join(t.TempDir(), name)
+	check(t, os.WriteFile(path, []byte(script), 0o700))
+	return path
+}
+
+// startSidecar runs a sidecar until the test ends, and prints its log if the test fails.
+func (c *cluster) startSidecar(t *testing.T, program string, flags ...string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), program, append(flags, "--kubeconfig="+c.kubeconfig)...)
+	// Some sidecars prefer KUBECONFIG to the flag, and it may name a real cluster.
+	cmd.Env = append(os.Environ(), "KUBECONFIG="+c.kubeconfig)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	var log bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &log, &log
+	check(t, cmd.Start())
+	t.Cleanup(func() {
+		err := cmd.Wait() // the end of t.Context() has killed it
+		if t.Failed() {
+			t.Logf("log of %s (%v):\n%s", program, err, &log)
+		}
+	})
+}
+
+// create creates objects in order.
+func (c *cluster) create(t *testing.T, objects ...client.Object) {
+	t.Helper()
+	for _, object := range objects {
+		check(t, c.Create(t.Context(), object))
+	}
+}
+
+// waitFor rereads an object until it exists and the condition holds.
+func (c *cluster) waitFor(t *testing.T, object client.Object, condition func() bool) {
+	t.Helper()
+	c.poll(t, object, func(exists bool) bool { return exists && condition() })
+}
+
+// waitForDeletion waits until an object is gone, which requires the removal of its finalizers.
+func (c *cluster) waitForDeletion(t *testing.T, object client.Object) {
+	t.Helper()
+	c.poll(t, object, func(exists bool) bool { return !exists })
+}
+
+func (c *cluster) poll(t *testing.T, object client.Object, done func(exists bool) bool) {
+	t.Helper()
+	for start := time.Now(); time.Since(start) < timeout; time.Sleep(20 * time.Millisecond) {
+		err := c.Get(t.Context(), client.ObjectKeyFromObject(object), object)
+		check(t, client.IgnoreNotFound(err))
+		if done(err == nil) {
+			return
+		}
+	}
+	t.Fatalf("timed out after %v; last state: %v", timeout, object)
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
