@@ -32,20 +32,22 @@ from tests.docs.transcripts import (
 )
 
 ATTRIBUTES = {
-    "yaml": {"file", "invalid", "mismatches", "kubernetes", "untested", "tested-by"},
+    "yaml": {"file", "invalid", "mismatches", "kubernetes", "untested", "tested-by", "from"},
     "console": {"server", "cluster"},
-    "sh": {"tested-by", "untested"},
+    "sh": {"tested-by", "untested", "from"},
     "python": {"file"},
     "go": {"from"},
     "mermaid": set(),
-    "text": set(),
+    "text": {"from"},
 }
 """The allowed languages and their attributes. See CONTRIBUTING.md."""
+
+TESTED_GO_DIRECTORIES = ("go/", "docs/fixtures/go/", "examples/sidecar/")
 
 SCENARIOS = [
     block
     for block in all_blocks()
-    if block.language == "yaml" and "kubernetes" not in block.attributes
+    if block.language == "yaml" and not block.attributes.keys() & {"kubernetes", "from"}
 ]
 VALID = [block for block in SCENARIOS if "invalid" not in block.attributes]
 INVALID = [block for block in SCENARIOS if "invalid" in block.attributes]
@@ -119,11 +121,13 @@ def test_python_example_is_run_by_a_command_on_its_page(block: Block) -> None:
 @pytest.mark.parametrize(
     "block", [block for block in all_blocks() if block.language == "go"], ids=str
 )
-def test_documented_go_example_is_an_excerpt_of_a_tested_file(block: Block) -> None:
-    path = block.attributes["from"]
+def test_documented_go_example_comes_from_a_tested_directory(block: Block) -> None:
+    assert block.attributes["from"].startswith(TESTED_GO_DIRECTORIES)
 
-    assert path.startswith("docs/fixtures/go/")
-    assert block.text in (ROOT / path).read_text(encoding="utf-8")
+
+@pytest.mark.parametrize("block", _marked("from"), ids=str)
+def test_quoted_block_is_an_excerpt_of_its_file(block: Block) -> None:
+    assert block.text in (ROOT / block.attributes["from"]).read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize("document", SESSIONS)
