@@ -39,6 +39,7 @@ __all__ = [
 ]
 
 
+@pytest.hookimpl(trylast=True)  # after pytest has installed its own sys.unraisablehook
 def pytest_configure() -> None:
     """Handle termination signals, so that an interrupted run stops its processes."""
     handle_termination_signals()
