@@ -70,6 +70,11 @@ def serve_until_stopped(listening: Listening, config: ServerConfig) -> int:
     runtime = WallRuntime()
     wait_for_signal = on_signals(runtime)
     lost: list[Path] = []
+    reasons: list[str] = []
+
+    def stop(reason: str) -> None:
+        reasons.append(reason)
+        _terminate(reason)
 
     def stop_on_lost_sockets(paths: list[Path]) -> None:
         lost.extend(paths)
@@ -78,13 +83,13 @@ def serve_until_stopped(listening: Listening, config: ServerConfig) -> int:
             "connect",
             ", ".join(map(str, paths)),
         )
-        os.kill(os.getpid(), signal.SIGTERM)
+        stop("a socket is lost")
 
     if config.until_stdin_closes:
-        stop_when_stdin_closes(runtime)
+        stop_when_stdin_closes(runtime, stop)
     listening.watch(stop_on_lost_sockets)
-    name = wait_for_signal().name
-    _log.info("%s: shutting down with a grace period of %g s", name, config.grace_seconds)
+    reasons.append(wait_for_signal().name)
+    _log.info("%s: shutting down with a grace period of %g s", reasons[0], config.grace_seconds)
     listening.close(config.grace_seconds)
     _log.info("stopped")
     for number in STOP_SIGNALS:  # A late signal must not change the exit code.
@@ -126,8 +131,12 @@ def on_signals(runtime: Runtime) -> Callable[[], signal.Signals]:
     return wait
 
 
-def stop_when_stdin_closes(runtime: Runtime) -> None:
-    """Start a thread that sends this process SIGTERM when standard input reaches EOF.
+def _terminate(reason: str) -> None:
+    os.kill(os.getpid(), signal.SIGTERM)
+
+
+def stop_when_stdin_closes(runtime: Runtime, stop: Callable[[str], None] = _terminate) -> None:
+    """Start a thread that calls `stop` with the reason when standard input reaches EOF.
 
     The input is discarded. EOF also arrives when the writer is killed, so this detects the parent's
     death portably. The alternative, PR_SET_PDEATHSIG, is Linux-only, and fires as soon as the
@@ -146,8 +155,7 @@ def stop_when_stdin_closes(runtime: Runtime) -> None:
         with contextlib.suppress(OSError):
             while os.read(_STDIN, _READ_BYTES):
                 pass
-        _log.info("standard input is closed")
-        os.kill(os.getpid(), signal.SIGTERM)
+        stop("standard input is closed")
 
     runtime.start(read_until_eof, "stdin-watch")
 

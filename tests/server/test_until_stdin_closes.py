@@ -62,7 +62,8 @@ def test_server_exits_cleanly_when_stdin_closes(tmp_path: Path) -> None:
         _, log = process.communicate(timeout=TIMEOUT_SECONDS)  # closes standard input
 
     assert process.returncode == 0
-    assert b"standard input is closed" in log
+    assert b"standard input is closed: shutting down" in log
+    assert b"SIGTERM" not in log
     assert list(tmp_path.iterdir()) == []
 
 
