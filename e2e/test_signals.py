@@ -37,7 +37,7 @@ except KeyboardInterrupt as interrupt:
     "statement", ["terminate()", "Finalized()", "weakref.finalize(Plain(), terminate)"]
 )
 def test_signal_interrupts_the_run_but_not_its_cleanup(statement: str) -> None:
-    result = subprocess.run(  # noqa: S603  (the test supplies the command)
+    result = subprocess.run(
         [sys.executable, "-c", PROGRAM.format(statement=statement)],
         cwd=ROOT,
         capture_output=True,
