@@ -40,6 +40,8 @@ func startCluster(t *testing.T) *cluster {
 		ControlPlaneStartTimeout: timeout,
 		ControlPlaneStopTimeout:  timeout,
 	}
+	// No controller would remove the finalizers that this plugin adds to PVs and PVCs.
+	env.ControlPlane.APIServer.Configure().Append("disable-admission-plugins", "StorageObjectInUseProtection")
 	config, err := env.Start()
 	check(t, err)
 	t.Cleanup(func() { check(t, env.Stop()) })
