@@ -57,6 +57,12 @@ KEPT: dict[str, dict[str, int | tuple[str, ...]]] = {
         "test_state_machine_detects": ("limit of zero", "never released", "report its group"),
     },
     "explore/test_conformance_cleanup.py": {"test_conformance_check_leaks_nothing": NONE},
+    "explore/test_fixtures.py": {
+        "test_each_of_several_tests": NONE,
+        "test_error_says_why": ("kills",),
+        "test_parallel_tests": NONE,
+        "test_test_that_cannot_be_explored": NONE,
+    },
     "explore/test_explore.py": {
         "test_exploration_that_cannot_start": 3,
         "test_explore_reports_no_findings": NONE,

@@ -23,12 +23,12 @@ from mockdriver.cli.shutdown import interrupt_on_signals
 from mockdriver.client import ControlClient, ControlError
 from mockdriver.durations import format_duration
 from mockdriver.explore import output, saved_runs
-from mockdriver.explore.explorer import Explorer, Plan
+from mockdriver.explore.explorations import Explorations
+from mockdriver.explore.explorer import Plan
 from mockdriver.explore.kinds import DEFAULT_KINDS, KINDS, THOROUGH_KINDS, Injection
-from mockdriver.explore.pool import Pool
 from mockdriver.explore.problems import IGNORABLE, Criteria
 from mockdriver.explore.report import Report
-from mockdriver.explore.run import ExploreError, Settings
+from mockdriver.explore.run import ExploreError, Settings, UsesFixtures
 from mockdriver.explore.selection import Catalog, parse_actions, rpc_pattern
 from mockdriver.validation.errors import not_allowed
 
@@ -147,6 +147,13 @@ def _template(text: str) -> str:
     metavar="RPC:POSITION:KIND",
     help="Inject only this fault, to reproduce a finding. Repeatable.",
 )
+@_option(
+    "--test",
+    type=_Line(),
+    multiple=True,
+    metavar="NAME",
+    help="Explore only this one of the tests that use a fixture. Repeatable.",
+)
 @_option("--max-runs", type=click.IntRange(0), metavar="N", help="Stop after N faults.")
 @_option(
     "--repeat",
@@ -209,8 +216,9 @@ def _template(text: str) -> str:
 def explore(**options: Any) -> None:
     """Rerun a test with each kind of fault at each CSI call.
 
-    COMMAND finds the driver in CSI_ENDPOINT and MOCKDRIVER_ENDPOINT. It must pass without faults,
-    and remove what it creates. Progress goes to standard error.
+    COMMAND finds the driver in CSI_ENDPOINT and MOCKDRIVER_ENDPOINT, or runs tests that use the
+    pytest fixtures or the Go helpers. It must pass without faults, and remove what it creates.
+    Progress goes to standard error.
 
     The exit code is 1 for a finding, such as a leak, a rule violation or a hang; 2 if the run
     without faults fails or makes no CSI call, or a --while-held command fails; and otherwise 0.
@@ -219,30 +227,40 @@ def explore(**options: Any) -> None:
         raise click.UsageError("--scenario and --serve-option do not apply to --endpoint")
     if options["endpoint"] and options["jobs"] > 1:
         raise click.UsageError("--jobs needs private drivers, so it does not apply to --endpoint")
-    explorer = Explorer(_plan(options), partial(click.echo, err=True))
+    show_progress = partial(click.echo, err=True)
+    explorations = Explorations(_plan(options), _settings(options), options["jobs"], show_progress)
     inputs = _inputs(options)
     saved = saved_runs.replaceable_files(options["directory"])
     require_distinct([("--findings", path) for path in saved], inputs)
     write_junit = open_junit(options["junit_file"], inputs)
-    report, error, exit_code = explorer.report, "", 0
+    error, exit_code = "", 0
     try:
-        with (
-            interrupt_on_signals(),
-            Pool(partial(_control, options), _settings(options), options["jobs"]) as pool,
-        ):
-            explorer.explore(pool)
+        with interrupt_on_signals():
+            _explore(explorations, options)
     except KeyboardInterrupt:
         error, exit_code = "interrupted", INTERRUPTED
     except (ExploreError, ControlError, testing.StartFailed, OSError) as failure:
         error, exit_code = str(failure), CANNOT_EXPLORE
-    reproduce = partial(_reproduce, options)
-    _print_report(report, error, options["format"], reproduce)
-    cases = list(output.junit_cases(report, reproduce))
+    reports, reproduce = explorations.reports, partial(_reproduce, options)
+    _print_reports(reports, error, options["format"], reproduce)
+    cases = [case for report in reports for case in output.junit_cases(report, reproduce)]
     cases += [junit.Case("exploration", "error", error)] if error else []
     write_junit({"mockdriver explore": cases})
     if error:
         click.echo(f"Error: {error}", err=True)
-    sys.exit(exit_code or (FOUND if any(g.is_finding for g in report.groups.values()) else 0))
+    groups = [group for report in reports for group in report.groups.values()]
+    sys.exit(exit_code or (FOUND if any(group.is_finding for group in groups) else 0))
+
+
+def _explore(explorations: Explorations, options: dict[str, Any]) -> None:
+    try:
+        explorations.explore_command(partial(_control, options))
+    except UsesFixtures as found:
+        for name in ("scenario", "serve_option", "endpoint"):
+            if options[name]:
+                flag = f"--{name.replace('_', '-')}"
+                raise ExploreError(f"{flag} does not apply, because {found}") from None
+        explorations.explore_tests(found.tests)
 
 
 def _plan(options: dict[str, Any]) -> Plan:
@@ -278,6 +296,7 @@ def _settings(options: dict[str, Any]) -> Settings:
         ignore=[name for name in options["ignore"] if name not in IGNORABLE],
         enable=[*options["enable"], *(["all"] if options["thorough"] else [])],
         check=options["check"] or "",
+        tests=options["test"],
     )
 
 
@@ -315,17 +334,21 @@ def _control(options: dict[str, Any]) -> Iterator[ControlClient]:
         yield control
 
 
-def _print_report(report: Report, error: str, format: str, reproduce: output.Reproduce) -> None:
+def _print_reports(
+    reports: Sequence[Report], error: str, format: str, reproduce: output.Reproduce
+) -> None:
     if format == "json":
-        click.echo(json.dumps(output.to_dict(report, reproduce) | {"error": error}, indent=2))
-    elif report.results:
-        click.echo("\n".join(output.text_lines(report, reproduce)))
+        click.echo(json.dumps(output.to_dict(reports, reproduce) | {"error": error}, indent=2))
+    else:
+        for line in output.text_lines(reports, reproduce):
+            click.echo(line)
 
 
-def _reproduce(options: dict[str, Any], injection: Injection | None) -> str:
-    selection = "--max-runs=0" if injection is None else f"--only={injection}"
+def _reproduce(options: dict[str, Any], test: str | None, injection: Injection | None) -> str:
+    selection = [] if test is None else [f"--test={test}"]
+    selection.append("--max-runs=0" if injection is None else f"--only={injection}")
     if template := options["reproduce_as"]:
-        return str(template.replace("{}", selection))
+        return str(template.replace("{}", shlex.join(selection)))
     words = [*_program(), "explore"]
     for name in _REPEATED_OPTIONS:
         values = options[name] if isinstance(options[name], tuple) else [options[name]]
@@ -340,7 +363,7 @@ def _reproduce(options: dict[str, Any], injection: Injection | None) -> str:
         words.append(f"--repeat={options['repeat']}")
     if options["directory"] != Path(_DEFAULT_FINDINGS):
         words.append(f"--findings={options['directory']}")
-    return shlex.join([*words, selection, "--", *options["command"]])
+    return shlex.join([*words, *selection, "--", *options["command"]])
 
 
 def _program() -> list[str]:

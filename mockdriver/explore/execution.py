@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from contextlib import ExitStack
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager, ExitStack
 from datetime import UTC
 
 from mockdriver.client import Call, ControlClient
@@ -11,6 +11,7 @@ from mockdriver.control.v1 import journal_pb2
 from mockdriver.durations import format_duration
 from mockdriver.explore.cloud_changes import filled_node
 from mockdriver.explore.command import Exit, Process, started
+from mockdriver.explore.driver_requests import DriverRequests
 from mockdriver.explore.kinds import Injection, injected
 from mockdriver.explore.run import ExploreError, Held, Timeout
 from mockdriver.runtime import Event, WallRuntime
@@ -26,12 +27,23 @@ BACKOFF_FACTOR = 5
 With exponential backoff, each pause is proportional to the time that the CO has already waited.
 """
 
+Launch = Callable[[Mapping[str, str]], AbstractContextManager[Process]]
+"""Starts the command with these environment variables, or lets it continue. Exiting the
+context stops its background processes.
+"""
+
 
 class Execution(ExitStack):
     """One run. Exiting the `with` block stops its background processes."""
 
     def __init__(
-        self, control: ControlClient, fault_name: str, timeout: Timeout, stop: Event, directory: str
+        self,
+        control: ControlClient,
+        fault_name: str,
+        timeout: Timeout,
+        stop: Event,
+        variables: Mapping[str, str],
+        requests: DriverRequests,
     ) -> None:
         super().__init__()
         self._control = control
@@ -39,18 +51,18 @@ class Execution(ExitStack):
         self._timeout = timeout
         self._stop = stop
         self._clock = WallRuntime()
-        self._variables = {**_endpoint_variables(control), "MOCKDRIVER_RUN_DIRECTORY": directory}
+        self._variables = {**_endpoint_variables(control), **variables}
+        self._requests = requests
         self.after = control.journal.CountCalls().last_sequence
         self.held: Held | None = None
         """The call that was held, once the kind's action has been applied."""
 
-    def run_command(self, command: Sequence[str], injection: Injection | None) -> Exit:
+    def run_command(self, launch: Launch, injection: Injection | None) -> Exit:
         """Run the command with a fault, and remove the fault when it exits or times out."""
-        self._variables["MOCKDRIVER_RUN_FAULT"] = str(injection or "")
         with ExitStack() as faults, ExitStack() as filling:
             lifetime = self._lifetime(injection)
             faults.enter_context(injected(self._control, injection, self._fault_name, lifetime))
-            process = self.enter_context(started(command, self._variables))
+            process = self.enter_context(launch(self._variables | self._requests.variables))
             self._variables["MOCKDRIVER_RUN_PID"] = str(process.pid)
             began, limit = self._clock.now(), self._timeout.seconds
             if injection is not None and injection.kind.holds:
@@ -128,6 +140,7 @@ class Execution(ExitStack):
         """Wait for one poll interval or until `deadline`. Return whether the process has exited."""
         while not process.wait(POLL_SECONDS):
             self.raise_if_stopped()
+            self._requests.poll()
             if self._clock.now() >= deadline:
                 return False
         return True

@@ -20,12 +20,17 @@ from mockdriver.explore.output import first_few
 from mockdriver.explore.pool import Pool
 from mockdriver.explore.problems import Criteria, Problem, explain
 from mockdriver.explore.report import Group, Outcome, Report, Result
-from mockdriver.explore.run import ExploreError, Run, Timeout
+from mockdriver.explore.run import (
+    FIRST_RUN_TIMEOUT_SECONDS,
+    ExploreError,
+    NothingToInject,
+    Run,
+    Timeout,
+)
 from mockdriver.explore.runner import Runner
 from mockdriver.message_text import printable
 from mockdriver.validation.errors import plural
 
-FIRST_RUN_TIMEOUT_SECONDS = 600.0
 SHORTEST_TIMEOUT_SECONDS = 30.0
 
 
@@ -99,6 +104,8 @@ class Explorer:
         if run.exit.code != 0:
             directory = saved_runs.run_directory(self._plan.directory, None)
             problem = f"without any fault, the command {run.exit.with_output()}"
+            if runner.failure_hint:
+                problem += f"\n{runner.failure_hint}"
             if runner.calls(run):
                 saved_runs.save(directory, _investigate(runner, run, [])[1])
                 problem += f"\nIts calls and output are saved in {directory}"
@@ -112,7 +119,7 @@ class Explorer:
             return plan.only
         for pattern in plan.rpcs:
             if not any(count and fnmatchcase(rpc, pattern) for rpc, count in counts.items()):
-                raise ExploreError(
+                raise NothingToInject(
                     f"the command made no call that the selected faults apply to: {pattern}"
                 )
         injections = [
@@ -124,7 +131,7 @@ class Explorer:
             if rpc in kind.rpcs and (position == 1 or not kind.every_call)
         ]
         if not injections:
-            raise ExploreError("the command made no call that the selected faults apply to")
+            raise NothingToInject("the command made no call that the selected faults apply to")
         return injections
 
     def _remove_outdated(self, selected: Sequence[Injection | None]) -> None:

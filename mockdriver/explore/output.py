@@ -10,10 +10,11 @@ from mockdriver import junit
 from mockdriver.explore.kinds import Injection, run_name
 from mockdriver.explore.problems import continues_teardown
 from mockdriver.explore.report import Group, Outcome, Report
+from mockdriver.message_text import printable
 from mockdriver.validation.errors import plural
 
-Reproduce = Callable[[Injection | None], str]
-"""Returns the command line that repeats one run."""
+Reproduce = Callable[[str | None, Injection | None], str]
+"""Returns the command line that repeats one run, given the report's test and the run's fault."""
 
 _JUNIT_OUTCOMES: Mapping[Outcome, junit.Outcome] = {"finding": "failure", "not-reached": "skipped"}
 _MESSAGES: Mapping[Outcome, str] = {
@@ -23,7 +24,18 @@ _MESSAGES: Mapping[Outcome, str] = {
 _SHOWN_NAMES = 8
 
 
-def text_lines(report: Report, reproduce: Reproduce) -> Iterator[str]:
+def text_lines(reports: Sequence[Report], reproduce: Reproduce) -> Iterator[str]:
+    """Yield each report, below the name of its test if the command runs several."""
+    for report in reports:
+        if report.test is not None and (report.results or report.skip_reason):
+            yield f"=== {printable(report.test)}"
+            if report.skip_reason:
+                yield f"Not explored: {report.skip_reason}"
+        if report.results:
+            yield from _report_lines(report, reproduce)
+
+
+def _report_lines(report: Report, reproduce: Reproduce) -> Iterator[str]:
     """Yield the findings, then the suspicious groups, and then a summary."""
     for group, *related in sorted(_by_cause(report), key=lambda groups: not groups[0].is_finding):
         yield from _group_lines(group, report, reproduce)
@@ -75,7 +87,7 @@ def _group_lines(group: Group, report: Report, reproduce: Reproduce) -> Iterator
     if others:
         yield f"  also with: {first_few(others)}"
     yield f"  saved in:  {group.directory}"
-    yield f"  reproduce: {reproduce(group.injections[0])}"
+    yield f"  reproduce: {reproduce(report.test, group.injections[0])}"
 
 
 def _frequencies(group: Group, report: Report) -> dict[str, dict[str, int]]:
@@ -85,7 +97,17 @@ def _frequencies(group: Group, report: Report) -> dict[str, dict[str, int]]:
     return {name: {"seen": count, "runs": runs[name]} for name, count in seen.items()}
 
 
-def to_dict(report: Report, reproduce: Reproduce) -> dict[str, Any]:
+def to_dict(reports: Sequence[Report], reproduce: Reproduce) -> dict[str, Any]:
+    """Merge the reports. If the command runs several tests, each item names its test."""
+    merged: dict[str, Any] = {"planned": sum(report.planned for report in reports)}
+    for report in reports:
+        test = {} if report.test is None else {"test": report.test}
+        for key, items in _lists(report, reproduce).items():
+            merged.setdefault(key, []).extend(test | item for item in items)
+    return merged
+
+
+def _lists(report: Report, reproduce: Reproduce) -> dict[str, list[dict[str, Any]]]:
     def groups(*, is_finding: bool) -> list[dict[str, Any]]:
         return [
             {
@@ -95,14 +117,13 @@ def to_dict(report: Report, reproduce: Reproduce) -> dict[str, Any]:
                 "details": group.details,
                 "confirmed": group.confirmed,
                 "directory": str(group.directory),
-                "reproduce": reproduce(group.injections[0]),
+                "reproduce": reproduce(report.test, group.injections[0]),
             }
             for (_, problems), group in report.groups.items()
             if group.injections and group.is_finding is is_finding
         ]
 
     return {
-        "planned": report.planned,
         "runs": [
             {
                 "fault": run_name(result.injection),
@@ -118,13 +139,20 @@ def to_dict(report: Report, reproduce: Reproduce) -> dict[str, Any]:
 
 
 def junit_cases(report: Report, reproduce: Reproduce) -> Iterator[junit.Case]:
+    prefix = "" if report.test is None else f"{report.test} "
+    if report.skip_reason:
+        yield junit.Case(prefix + "exploration", "skipped", report.skip_reason)
     for index, result in enumerate(report.results):
         number = f" (run {index % report.repeat + 1})" if report.repeat > 1 else ""
-        lines = [*result.group.details, reproduce(result.injection)] if result.group else []
+        lines = (
+            [*result.group.details, reproduce(report.test, result.injection)]
+            if result.group
+            else []
+        )
         message = "\n".join(lines) or _MESSAGES.get(result.outcome, "")
         outcome = _JUNIT_OUTCOMES.get(result.outcome, "passed")
         output = message if outcome == "passed" else ""
-        name = run_name(result.injection) + number
+        name = prefix + run_name(result.injection) + number
         yield junit.Case(name, outcome, message, output, result.seconds)
 
 

@@ -8,13 +8,11 @@ from contextlib import AbstractContextManager, ExitStack
 from queue import SimpleQueue
 from typing import Self, TypeVar
 
-from mockdriver.client import ControlClient
-from mockdriver.explore.run import Settings
 from mockdriver.explore.runner import Runner
-from mockdriver.runtime import WallRuntime
+from mockdriver.runtime import Event, WallRuntime
 
-Connect = Callable[[], AbstractContextManager[ControlClient]]
-"""Starts a private driver or connects to a shared one."""
+OpenRunner = Callable[[Event], AbstractContextManager[Runner]]
+"""Provides a runner with a driver of its own. Setting the event ends the runner's current run."""
 
 _Result = TypeVar("_Result")
 
@@ -22,9 +20,8 @@ _Result = TypeVar("_Result")
 class Pool:
     """Starts tasks in the order of submission. After one fails, the rest raise its error."""
 
-    def __init__(self, connect: Connect, settings: Settings, size: int) -> None:
-        self._connect = connect
-        self._settings = settings
+    def __init__(self, open_runner: OpenRunner, size: int) -> None:
+        self._open_runner = open_runner
         self._size = size
         self._stop = WallRuntime().event()
         self._drivers = ExitStack()
@@ -51,7 +48,7 @@ class Pool:
         return self._threads.submit(self._run, task)
 
     def _open(self) -> Runner:
-        return Runner(self._drivers.enter_context(self._connect()), self._settings, self._stop)
+        return self._drivers.enter_context(self._open_runner(self._stop))
 
     def _run(self, task: Callable[[Runner], _Result]) -> _Result:
         if self._error is not None:

@@ -42,3 +42,7 @@ class Report:
     planned: int = 0
     """The number of injections, including those beyond `max_runs`."""
     repeat: int = 1
+    test: str | None = None
+    """The test that was explored, if the command runs several."""
+    skip_reason: str = ""
+    """Why the test was not explored, if it made no call that the faults apply to."""

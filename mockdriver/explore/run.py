@@ -13,9 +13,23 @@ from mockdriver.explore.kinds import Injection
 
 LEAK_KINDS = ("volume", "snapshot", "attachment", "mount")
 
+FIRST_RUN_TIMEOUT_SECONDS = 600.0
+
 
 class ExploreError(Exception):
     """The exploration cannot start or continue."""
+
+
+class NothingToInject(ExploreError):
+    """The run without faults made no call that the planned faults apply to."""
+
+
+class UsesFixtures(ExploreError):
+    """The command did not call the driver in CSI_ENDPOINT, and these tests started their own."""
+
+    def __init__(self, tests: Sequence[str]) -> None:
+        super().__init__("the command starts its own drivers")
+        self.tests = tests
 
 
 @dataclass(frozen=True)
@@ -24,7 +38,8 @@ class Settings:
 
     If `is_shared` is set, the driver may have other users, so it is not reset between runs.
     `ignore` lists the rules, warnings and kinds of leak to tolerate, and `enable` the optional
-    checks to turn on. `check` is a shell command.
+    checks to turn on. `check` is a shell command. `tests` selects among the tests that use a
+    fixture.
     """
 
     command: Sequence[str]
@@ -34,6 +49,7 @@ class Settings:
     ignore: Sequence[str] = ()
     enable: Sequence[str] = ()
     check: str = ""
+    tests: Sequence[str] = ()
 
 
 class Timeout(NamedTuple):
@@ -64,3 +80,5 @@ class Run(NamedTuple):
     warnings: Counter[str]
     optional_warnings: dict[str, str]
     """The warnings of the optional checks, by name, each with a description of an occurrence."""
+    tests: Sequence[str] = ()
+    """The names of the tests that used a fixture."""

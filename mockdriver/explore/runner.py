@@ -2,20 +2,25 @@
 
 from __future__ import annotations
 
+import os
 import re
 import tempfile
+from abc import ABC, abstractmethod
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from functools import partial
 
 from mockdriver.client import Call, ControlClient, ControlError
 from mockdriver.client.timeline import Timeline, relevant_timelines
 from mockdriver.control.v1 import journal_pb2
 from mockdriver.durations import format_duration
-from mockdriver.explore.execution import Execution
+from mockdriver.explore.command import started
+from mockdriver.explore.driver_requests import DriverRequests
+from mockdriver.explore.execution import Execution, Launch
 from mockdriver.explore.ignored_responses import DETECTORS
 from mockdriver.explore.kinds import Injection, injected
 from mockdriver.explore.rpcs import EXPLORED_RPCS
-from mockdriver.explore.run import LEAK_KINDS, ExploreError, Run, Settings, Timeout
+from mockdriver.explore.run import LEAK_KINDS, ExploreError, Run, Settings, Timeout, UsesFixtures
 from mockdriver.journal.violations import OptionalCheck
 from mockdriver.runtime import Event, WallRuntime
 
@@ -25,11 +30,15 @@ _SETTLE_STEP_SECONDS = 1.0
 """The longest single wait for cleanup, so that an interrupt takes effect promptly."""
 
 
-class Runner:
-    """Runs the command against one driver. Setting `stop` ends a run with ExploreError."""
+class Runner(ABC):
+    """Runs the command, one run at a time. Setting `stop` ends a run with ExploreError."""
 
-    def __init__(self, control: ControlClient, settings: Settings, stop: Event) -> None:
-        self._control = control
+    _control: ControlClient
+    """The driver of the latest run."""
+    failure_hint = ""
+    """Possible reasons for a failure of the run without faults."""
+
+    def __init__(self, settings: Settings, stop: Event) -> None:
         self._settings = settings
         self._stop = stop
         # A shared driver may still have faults from other explorations, so the name must be unique.
@@ -40,20 +49,29 @@ class Runner:
         with tempfile.TemporaryDirectory(
             prefix="explore-", ignore_cleanup_errors=True
         ) as directory:
-            run = self._run(injection, timeout, directory)
+            run = self._run(injection, timeout, _run_variables(injection, directory))
         if injection is not None and (detector := DETECTORS.get(injection.kind.name)):
             run.optional_warnings.update(detector.warnings(self.calls(run)))
         return run
 
-    def _run(self, injection: Injection | None, timeout: Timeout, directory: str) -> Run:
+    @abstractmethod
+    def _run(self, injection: Injection | None, timeout: Timeout, variables: dict[str, str]) -> Run:
+        """Prepare a driver, and call `_observe`."""
+
+    def _observe(
+        self,
+        injection: Injection | None,
+        timeout: Timeout,
+        variables: Mapping[str, str],
+        requests: DriverRequests,
+        launch: Launch,
+    ) -> Run:
         settings, check = self._settings, None
-        if not settings.is_shared:
-            self._control.state.Reset()
         before = self._verify_rules()
         with Execution(
-            self._control, self._fault_name, timeout, self._stop, directory
+            self._control, self._fault_name, timeout, self._stop, variables, requests
         ) as execution:
-            exit = execution.run_command(settings.command, injection)
+            exit = execution.run_command(launch, injection)
             leaks = self._leaks(execution)
             if settings.check and exit.code is not None:
                 check = execution.run_check(settings.check, exit.code)
@@ -71,15 +89,11 @@ class Runner:
             violations=Counter(rules.reported_violations) - Counter(before.reported_violations),
             warnings=warnings,
             optional_warnings={name: _describe(name, rules, before) for name in optional},
+            tests=sorted(requests.tests),
         )
 
     def call_counts(self, run: Run) -> dict[str, int]:
-        """Return how often the latest run called each RPC that can be explored.
-
-        Raises ExploreError if it made no CSI call at all.
-        """
-        if not self._count(run.after):
-            raise ExploreError("the command made no CSI call; it must connect to $CSI_ENDPOINT")
+        """Return how often the latest run called each RPC that can be explored."""
         return {rpc: self._count(run.after, rpc) for rpc in EXPLORED_RPCS}
 
     def calls(self, run: Run) -> list[Call]:
@@ -173,6 +187,43 @@ class Runner:
         message.total -= len(timeline.events) - len(kept)
         timeline.events = kept
         return timeline
+
+
+class CommandRunner(Runner):
+    """Runs a command that finds the driver in CSI_ENDPOINT. All runs use the same driver."""
+
+    def __init__(self, control: ControlClient, settings: Settings, stop: Event) -> None:
+        super().__init__(settings, stop)
+        self._control = control
+
+    def call_counts(self, run: Run) -> dict[str, int]:
+        """Also raises UsesFixtures or ExploreError if this is not the driver to explore."""
+        if self._count(run.after) and not self._settings.tests:
+            return super().call_counts(run)
+        if run.tests or self._settings.tests:
+            raise UsesFixtures(run.tests)
+        raise ExploreError(
+            "the command made no CSI call; it must connect to $CSI_ENDPOINT, or get a driver from "
+            "the pytest fixtures or the Go helpers"
+        )
+
+    def _run(self, injection: Injection | None, timeout: Timeout, variables: dict[str, str]) -> Run:
+        if not self._settings.is_shared:
+            self._control.state.Reset()
+        launch = partial(started, self._settings.command)
+        with DriverRequests() as requests:
+            return self._observe(injection, timeout, variables, requests, launch)
+
+
+def _run_variables(injection: Injection | None, directory: str) -> dict[str, str]:
+    # `go test` prints a cached result instead of running the test, unless one of its inputs has
+    # changed. GODEBUG is always an input, and Go ignores the settings that it does not know.
+    go_settings = [os.environ.get("GODEBUG"), f"mockdriverrun={WallRuntime().id}"]
+    return {
+        "MOCKDRIVER_RUN_DIRECTORY": directory,
+        "MOCKDRIVER_RUN_FAULT": str(injection or ""),
+        "GODEBUG": ",".join(filter(None, go_settings)),
+    }
 
 
 def _describe(

@@ -40,8 +40,10 @@ def existing_directories(findings: Path) -> list[Path]:
 
 def replaceable_files(findings: Path) -> Iterator[Path]:
     """Yield the existing files that an exploration can overwrite or remove."""
-    for directory in existing_directories(Path(os.path.realpath(findings))):
-        yield from (path for name in _FILE_NAMES if (path := directory / name).exists())
+    root = Path(os.path.realpath(findings))
+    for parent in (root, *root.glob("*/")):  # Each of several tests has a subdirectory.
+        for directory in existing_directories(parent):
+            yield from (path for name in _FILE_NAMES if (path := directory / name).exists())
 
 
 def save(directory: Path, evidence: Evidence) -> None:

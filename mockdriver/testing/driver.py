@@ -28,6 +28,7 @@ from mockdriver.client.rpc import Connection, open_channel
 from mockdriver.client.warning_reporter import WarningReporter
 from mockdriver.deprecated import Attribute, with_attributes
 from mockdriver.testing.csi_stubs import CsiStubs, socket_of
+from mockdriver.testing.explored import ExploredProcess, NotExplored
 from mockdriver.testing.options import (
     CONTROL_SOCKET,
     DEFAULT_SCENARIO,
@@ -58,7 +59,8 @@ def start(scenario: Scenario = DEFAULT_SCENARIO, **options: Unpack[ServeOptions]
     stops when this process exits or is killed. Raises StartFailed with the server's log if startup
     fails, OSError for an unreadable file, and TypeError for an unknown option.
     """
-    return Driver(scenario_source(scenario), known_options(options))
+    source, options = scenario_source(scenario), known_options(options)
+    return explored_driver(source, options) or Driver(source, options)
 
 
 _DEPRECATED = {
@@ -357,3 +359,14 @@ class Driver(ServerProcess):
         self._control = self._csi = None
         self._channels.clear()
         self._terminate(self._options.get("grace_seconds", GRACE_SECONDS))
+
+
+class ExploredDriver(Driver, ExploredProcess):
+    """A driver whose process belongs to `mockdriver explore`."""
+
+
+def explored_driver(source: ScenarioSource, options: ServeOptions) -> Driver | None:
+    """Return the driver that `mockdriver explore` provides for the running test, if any."""
+    with suppress(NotExplored):
+        return ExploredDriver(source, options)
+    return None

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from mockdriver.client import ControlError
-from mockdriver.testing.driver import Driver
+from mockdriver.testing.driver import Driver, ExploredDriver, explored_driver
 from mockdriver.testing.options import ScenarioSource, ServeOptions
 
 MAX_IDLE = 8
@@ -30,7 +30,7 @@ class Pool:
         """
         options = options.copy()
         strict = options.pop("strict", None)
-        driver = self._reuse_or_start(source, options)
+        driver = explored_driver(source, options) or self._reuse_or_start(source, options)
         driver._begin_test(strict)
         return driver
 
@@ -60,6 +60,8 @@ class Pool:
 
         The rest of its state stays readable until the driver is lent again.
         """
+        if isinstance(driver, ExploredDriver):
+            return  # `explore` has yet to examine it, and starts a new one for the next test.
         try:
             driver.control.faults.ClearFaults()
         except ControlError:

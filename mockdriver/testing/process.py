@@ -34,13 +34,14 @@ class StartFailed(RuntimeError):
 class ServerProcess:
     """Runs `mockdriver serve` in a temporary directory.
 
-    Garbage collection of this object stops the server and removes the directory.
+    Garbage collection of this object stops the server, and removes the directory unless the caller
+    provided it.
     This class does not poll. The first line on stdout signals readiness, and EOF signals exit.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, directory: Path | None = None) -> None:
         parent = socket_temp_root(_MAX_TEMP_ROOT_BYTES)
-        self._directory = Path(tempfile.mkdtemp(prefix="mockdriver-", dir=parent))
+        self._directory = directory or Path(tempfile.mkdtemp(prefix="mockdriver-", dir=parent))
         self.socket = self._directory / "csi.sock"
         """The path of the CSI socket."""
         self._log_start = 0
@@ -49,21 +50,26 @@ class ServerProcess:
         self._log.touch()
         self._processes: list[subprocess.Popen[bytes]] = []
         self._finalizer = weakref.finalize(
-            self, _clean_up, self._processes, self._directory, os.getpid()
+            self, _clean_up, self._processes, None if directory else self._directory, os.getpid()
         )
 
-    def _launch(self, arguments: Sequence[str], timeout_seconds: float) -> None:
+    def _launch(
+        self,
+        arguments: Sequence[str],
+        timeout_seconds: float,
+        working_directory: Path | None = None,
+    ) -> None:
         """Start the server and wait until it is ready. Raises StartFailed."""
         with self._log.open("ab") as log:
             process = subprocess.Popen(  # noqa: S603 - our own program
                 [
-                    *(sys.executable, "-m", "mockdriver", "serve"),
+                    # Without -P, a module in the working directory could shadow an import.
+                    *(sys.executable, "-P", "-m", "mockdriver", "serve"),
                     *("--endpoint", str(self.socket)),
                     "--until-stdin-closes",
                     *arguments,
                 ],
-                # A module in the user's working directory could shadow one of the server's imports.
-                cwd=self._directory,
+                cwd=working_directory or self._directory,
                 env=environment_without_settings(),
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
@@ -154,12 +160,13 @@ def _kill(processes: Sequence[subprocess.Popen[bytes]]) -> None:
 
 
 def _clean_up(
-    processes: Sequence[subprocess.Popen[bytes]], directory: Path, owner_pid: int
+    processes: Sequence[subprocess.Popen[bytes]], directory: Path | None, owner_pid: int
 ) -> None:
     # A forked child inherits the finalizer, but must not stop its parent's server.
     if os.getpid() == owner_pid:
         _kill(processes)
-        shutil.rmtree(directory, ignore_errors=True)
+        if directory is not None:
+            shutil.rmtree(directory, ignore_errors=True)
 
 
 def environment_without_settings() -> dict[str, str]:

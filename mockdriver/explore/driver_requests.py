@@ -1,0 +1,102 @@
+"""Receives the requests with which the pytest and Go fixtures get their drivers.
+
+A fixture that finds MOCKDRIVER_RUN_SOCKET in its environment connects to that socket, sends a
+`Request` as one line of JSON, and reads one of these responses:
+
+* `{}`: start your own driver.
+* `{"endpoint": ..., "log": ..., "pid": ...}`: use this driver, and leave it running.
+* `{"skip": REASON}`: skip the test, because another one is being explored.
+* `{"error": REASON}`: fail the test.
+"""
+
+from __future__ import annotations
+
+import json
+import socket
+import tempfile
+from contextlib import ExitStack, suppress
+from pathlib import Path
+
+from pydantic import BaseModel, ValidationError
+
+from mockdriver.endpoint import socket_temp_root
+from mockdriver.testing.explored import SOCKET_VARIABLE
+
+_MAX_TEMP_ROOT_BYTES = 50
+"""Leaves room for the sockets that a fixture asks for, which are two directories further down."""
+_MAX_REQUEST_BYTES = 1024 * 1024
+_READ_SECONDS = 10.0
+
+
+class Request(BaseModel):
+    test: str
+    """The test's name. It is empty in a program that cannot skip a test."""
+    arguments: list[str] | None = None
+    """The flags of `mockdriver serve`."""
+    directory: Path | None = None
+    """The test's working directory, to which the flags are relative."""
+    refusal: str = ""
+    """If set, the test already has a driver, and this is why it cannot be explored."""
+
+    @property
+    def name(self) -> str:
+        """The test's name. A Go test in a subdirectory gets a prefix, as in `pkg/a:TestB`."""
+        if self.directory and Path.cwd() in self.directory.resolve().parents:
+            return f"{self.directory.resolve().relative_to(Path.cwd())}:{self.test}"
+        return self.test
+
+
+class DriverRequests(ExitStack):
+    """The socket of one run. Without `explored`, every test is told to start its own driver."""
+
+    def __init__(self, explored: str | None = None) -> None:
+        super().__init__()
+        self._explored = explored
+        parent = socket_temp_root(_MAX_TEMP_ROOT_BYTES)
+        directory = self.enter_context(
+            tempfile.TemporaryDirectory(prefix="explore-", dir=parent, ignore_cleanup_errors=True)
+        )
+        self.variables = {SOCKET_VARIABLE: f"{directory}/requests.sock"}
+        self._listener = self.enter_context(socket.socket(socket.AF_UNIX))
+        self._listener.bind(self.variables[SOCKET_VARIABLE])
+        self._listener.listen()
+        self._listener.settimeout(0)
+        self.tests: set[str] = set()
+        """The names of the tests that have sent a request."""
+        self.pending: tuple[Request, socket.socket] | None = None
+        """The explored test's request, and the connection on which it waits for its driver."""
+        self.refusal = ""
+        """Why the test cannot be explored, or empty."""
+
+    def poll(self) -> None:
+        """Handle the requests that have arrived, without waiting for more."""
+        with suppress(BlockingIOError):
+            while True:
+                connection, _ = self._listener.accept()
+                self._handle(self.enter_context(connection))
+
+    def _handle(self, connection: socket.socket) -> None:
+        connection.settimeout(_READ_SECONDS)
+        try:
+            with connection.makefile("rb") as stream:
+                request = Request.model_validate_json(stream.readline(_MAX_REQUEST_BYTES))
+        except (OSError, ValidationError) as error:
+            respond(connection, error=f"invalid request: {error}")
+            return
+        self.tests.add(request.name)
+        if request.name != self._explored:
+            if self._explored is not None and request.test:
+                respond(connection, skip="mockdriver explore is exploring another test")
+            else:
+                respond(connection)
+        elif self.pending is None:
+            self.pending = request, connection
+        else:
+            self.refusal = self.refusal or request.refusal or "it starts more than one driver"
+            respond(connection, error=f"cannot explore this test: {self.refusal}")
+
+
+def respond(connection: socket.socket, **response: object) -> None:
+    """Send a response and close the connection. The test may already have exited."""
+    with connection, suppress(OSError):
+        connection.sendall(json.dumps(response).encode() + b"\n")

@@ -1,0 +1,101 @@
+"""Explores a command, or each of its tests in turn if they start their own drivers."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, closing, contextmanager
+from dataclasses import replace
+from functools import partial
+
+from mockdriver.client import ControlClient
+from mockdriver.explore.explorer import Explorer, Plan
+from mockdriver.explore.fixture_runner import FixtureRunner
+from mockdriver.explore.output import first_few
+from mockdriver.explore.pool import Pool
+from mockdriver.explore.report import Report
+from mockdriver.explore.run import ExploreError, NothingToInject, Settings
+from mockdriver.explore.runner import CommandRunner, Runner
+from mockdriver.message_text import printable
+from mockdriver.runtime import Event
+from mockdriver.validation.errors import unknown_name
+
+Connect = Callable[[], AbstractContextManager[ControlClient]]
+"""Starts a private driver or connects to a shared one."""
+
+_MAX_NAME_CHARACTERS = 60
+
+
+class Explorations:
+    def __init__(
+        self, plan: Plan, settings: Settings, jobs: int, show_progress: Callable[[str], None]
+    ) -> None:
+        self._plan = plan
+        self._settings = settings
+        self._jobs = jobs
+        self._show_progress = show_progress
+        self.reports: list[Report] = []
+        """The results so far, which remain available if an exploration is interrupted."""
+
+    def explore_command(self, connect: Connect) -> None:
+        """Explore the command with the driver that `connect` provides.
+
+        Raises UsesFixtures after the first run if only the drivers of its tests got CSI calls.
+        """
+
+        @contextmanager
+        def open_runner(stop: Event) -> Iterator[Runner]:
+            with connect() as control:
+                yield CommandRunner(control, self._settings, stop)
+
+        explorer = Explorer(self._plan, self._show_progress)
+        self.reports = [explorer.report]
+        with Pool(open_runner, self._jobs) as pool:
+            explorer.explore(pool)
+
+    def explore_tests(self, tests: Sequence[str]) -> None:
+        """Explore the selected tests, or all. Raises ExploreError if one cannot be explored.
+
+        That does not stop the other explorations. A test that makes no call that the faults apply
+        to is an error only if no other test makes one.
+        """
+        if self._settings.tests and not tests:
+            raise ExploreError("--test does not apply, because no test used a fixture")
+        for name in self._settings.tests:
+            if name not in tests:
+                raise ExploreError(f"--test: {unknown_name('test', name, tests)}")
+        self.reports, errors = [], []
+        for test in dict.fromkeys(self._settings.tests or tests):
+            try:
+                self._explore_test(test, tests)
+            except NothingToInject as error:
+                self.reports[-1].skip_reason = str(error)
+            except ExploreError as error:
+                errors.append(f"cannot explore {printable(test or 'the command')}: {error}")
+        if errors:
+            raise ExploreError("\n".join(errors))
+        if all(report.skip_reason for report in self.reports):
+            reasons = dict.fromkeys(report.skip_reason for report in self.reports)
+            raise ExploreError(first_few(list(reasons)))
+
+    def _explore_test(self, test: str, tests: Sequence[str]) -> None:
+        plan = self._plan
+        if len(tests) > 1:
+            plan = replace(plan, directory=plan.directory / _directory_name(test))
+            self._show_progress(f"Exploring {printable(test)}")
+        explorer = Explorer(plan, self._show_progress)
+        explorer.report.test = test if len(tests) > 1 else None
+        self.reports.append(explorer.report)
+        with Pool(partial(self._open_runner, test), self._jobs) as pool:
+            explorer.explore(pool)
+
+    def _open_runner(self, test: str, stop: Event) -> AbstractContextManager[Runner]:
+        return closing(FixtureRunner(test, self._settings, stop))
+
+
+def _directory_name(test: str) -> str:
+    """Return a name that is safe in a path, and differs for each test."""
+    digest = hashlib.sha256(test.encode()).hexdigest()[:6]
+    words = re.findall(r"[A-Za-z0-9]+", test.rpartition("::")[2])
+    return "_".join([*words, digest])[-_MAX_NAME_CHARACTERS:]
