@@ -91,6 +91,7 @@ KEPT: dict[str, dict[str, int | tuple[str, ...]]] = {
         "test_package_installs_from_a_git_url": NONE,
         "test_user_tests_pass": NONE,
     },
+    "packaging/test_pinning.py": {"test_": NONE},
     "packaging/test_pytest_plugin.py": {"test_fixtures_work_in_a_user_project": NONE},
     "play/test_clock.py": {"test_more_concurrent_calls": NONE},
     "play/test_remote.py": {"test_built_in_story_passes": ("kep-6011-example", "race-attach")},

@@ -57,6 +57,17 @@ def wheel(sdist: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(scope="session")
+def pinned_url(tmp_path_factory: pytest.TempPathFactory) -> str:
+    """The git URL of a commit of this tree. The commit after it cannot be installed."""
+    clone = copy_to(tmp_path_factory.mktemp("repository"))
+    git = ["git", "-c", "user.name=test", "-c", "user.email=test@example.com"]
+    commit = ["commit", "--no-gpg-sign", "--message=test"]
+    for command in (["init"], ["add", "."], commit, ["rm", "pyproject.toml"], commit):
+        run(*git, *command, cwd=clone)
+    return f"git+file://localhost{clone}@{run(*git, 'rev-parse', 'HEAD~', cwd=clone).strip()}"
+
+
+@pytest.fixture(scope="session")
 def image(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The container's Python environment, with only the wheel and the packages of core.lock."""
     root = tmp_path_factory.mktemp("image")

@@ -8,7 +8,7 @@ import pytest
 
 from hatch_build import PROTOS, VERSION_CHECKS
 from tests.packaging.installing import install, pip, run
-from tests.packaging.tree import ROOT, copy_to
+from tests.packaging.tree import ROOT
 
 EXTRAS = "[dashboard,metrics,sidecar,pytest]"
 
@@ -52,13 +52,8 @@ def test_user_tests_pass_with_the_lowest_dependency_versions(
 
 
 @pytest.mark.packaging
-def test_package_installs_from_a_git_url(python, add, environment, tmp_path):
-    clone = copy_to(tmp_path / "clone")
-    git = ["git", "-c", "user.name=test", "-c", "user.email=test@example.com"]
-    for command in (["init"], ["add", "."], ["commit", "--no-gpg-sign", "--message=test"]):
-        run(*git, *command, cwd=clone)
-
-    add(f"mockdriver{EXTRAS} @ git+{clone.as_uri()}")
+def test_package_installs_from_a_git_url(python, add, pinned_url, tmp_path):
+    add(f"mockdriver{EXTRAS} @ {pinned_url}")
 
     played = run(python.with_name("mockdriver"), "play", "kep-6011-example", cwd=tmp_path)
     assert "effective_limit: 21" in played
