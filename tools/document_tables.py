@@ -1,7 +1,8 @@
 """Regenerate the tables in docs/ that are derived from the code.
 
 `python -m tools.document_tables` rewrites the table below each `<!-- keys of MODEL -->` marker,
-where MODEL is a scenario model, and the table below `<!-- RPCs -->`. It changes nothing else.
+where MODEL is a scenario model, and below each marker that `_LISTS` names, such as `<!-- RPCs -->`.
+It changes nothing else.
 """
 
 from __future__ import annotations
@@ -13,15 +14,24 @@ from pathlib import Path
 from typing import Any
 
 from mockdriver import durations
+from mockdriver.control.services import DESCRIPTORS
+from mockdriver.descriptors import is_repeated
 from mockdriver.driver.rpcs import RPCS
+from mockdriver.story import control_verbs
+from mockdriver.story.model import CO_VERBS
 from mockdriver.story.schema import json_schema
+from mockdriver.story.shorthands import EXTRA_ARGUMENTS
 from mockdriver.validation.quantities import QUANTITY_PATTERN
 from mockdriver.validation.status_codes import STATUS_CODES
 
 DOCS = Path(__file__).resolve().parent.parent / "docs"
 SCHEMA = json_schema()
 
-_TABLE = re.compile(r"<!-- (RPCs|keys of (\w+)) -->\n\n(?:\|.*\n)*\n*")
+_BACKGROUND_KEYS = ("wait", "as")
+_DOCUMENTED_MESSAGES = {
+    "Fault": "[fault keys](faults.md)",
+    "CallFilter": "[filter fields](journal.md#filters)",
+}
 _UNBOUNDED = 2**40
 _PATTERNS = {durations.PATTERN: "duration", QUANTITY_PATTERN: "quantity"}
 _TYPE_NAMES = {
@@ -37,25 +47,90 @@ def with_updated_tables(text: str) -> str:
     """Return a document with its generated tables updated."""
 
     def render_table(match: re.Match[str]) -> str:
-        rows = _keys(match[2]) if match[2] else _rpcs()
+        rows = _keys(match[2]) if match[2] else _LISTS[match[1]]()
         lines = "".join(f"| {' | '.join(cells)} |\n" for cells in rows)
         head, rest = lines.split("\n", 1)
         rule = "|" + "---|" * (head.count(" | ") + 1)
         return f"<!-- {match[1]} -->\n\n{head}\n{rule}\n{rest}\n"
 
-    return _TABLE.sub(render_table, text)
+    table = rf"<!-- ({'|'.join(_LISTS)}|keys of (\w+)) -->\n\n(?:\|.*\n)*\n*"
+    return re.sub(table, render_table, text)
+
+
+def _code_list(names: Iterable[str]) -> str:
+    return ", ".join(f"`{name}`" for name in names)
 
 
 def _rpcs() -> Iterable[tuple[str, ...]]:
     """Yield a header row, and a row for each capability with the RPCs that need it."""
     by_capability: dict[str, list[str]] = {}
     for rpc in RPCS:
-        fields = ", ".join(f"`{name}`" for name in rpc.required)
+        fields = _code_list(rpc.required)
         entries = by_capability.setdefault(f"`{rpc.needs}`" if rpc.needs else "None", [])
         entries.append(f"{rpc.name} ({fields})" if fields else rpc.name)
     yield "Capability", "RPCs and their required fields"
     for capability, entries in by_capability.items():
         yield capability, ", ".join(entries)
+
+
+def _control_rpcs() -> Iterable[tuple[str, ...]]:
+    """Yield a header row, and a row for each service of the control API."""
+    yield "Service", "RPCs"
+    for name, service in DESCRIPTORS.items():
+        rpcs = (
+            f"{rpc.name} (stream)" if rpc.server_streaming else rpc.name for rpc in service.methods
+        )
+        yield f"[`{name}`](../{service.file.name})", ", ".join(rpcs)
+
+
+def _co_verbs() -> Iterable[tuple[str, ...]]:
+    """Yield a header row, and the arguments of each CO verb, except the common `wait` and `as`."""
+    yield "Verb", "Arguments"
+    for verb, model in CO_VERBS.items():
+        keys = SCHEMA["$defs"][model.__name__]["properties"]
+        yield f"`{verb}`", _code_list(key for key in keys if key not in _BACKGROUND_KEYS)
+
+
+def _control_verbs() -> Iterable[tuple[str, ...]]:
+    """Yield a header row, and the arguments of the control API verbs, in the order of the protos.
+
+    The verbs of one service share a row if they have the same arguments.
+    """
+    rpcs = list(control_verbs.RPCS)
+    rpc_of = {verb: control_verbs.forms_of(verb)[0].rpc for verb in control_verbs.CONTROL_VERBS}
+    rows: dict[tuple[str, str], list[str]] = {}
+    for verb in sorted(rpc_of, key=lambda verb: rpcs.index(rpc_of[verb])):
+        service = control_verbs.RPCS[rpc_of[verb]].containing_service.name
+        arguments = ", ".join(dict.fromkeys(_arguments(verb)))
+        rows.setdefault((service, arguments), []).append(verb)
+    yield "Verbs", "Arguments"
+    for (_, arguments), verbs in rows.items():
+        yield _code_list(verbs), arguments or "None"
+
+
+def _arguments(verb: str) -> Iterable[str]:
+    """Yield a control API verb's arguments, with a link in place of each fault or filter field.
+
+    A message whose fields are arguments themselves, such as `quota`, is left out.
+    """
+    fields = control_verbs.arguments_of(verb)
+    flattened = {field.containing_type.name for field in fields.values() if field.containing_type}
+    for name, field in fields.items():
+        if field.message_type and field.message_type.name in flattened and not is_repeated(field):
+            continue
+        is_renamed = name != field.name
+        link = field.containing_type and _DOCUMENTED_MESSAGES.get(field.containing_type.name)
+        yield link if link and not is_renamed else f"`{name}`"
+    yield from (f"`{name}`" for name in EXTRA_ARGUMENTS.get(verb, ()))
+
+
+_LISTS = {
+    "RPCs": _rpcs,
+    "control RPCs": _control_rpcs,
+    "CO verbs": _co_verbs,
+    "control verbs": _control_verbs,
+}
+"""The function that yields the rows of each table, by the text of its marker."""
 
 
 def _keys(model: str) -> Iterable[tuple[str, ...]]:
@@ -66,7 +141,7 @@ def _keys(model: str) -> Iterable[tuple[str, ...]]:
     definition = SCHEMA if model == "Scenario" else SCHEMA["$defs"][model]
     yield "Key", "Value", "Description"
     for key, schema in definition["properties"].items():
-        if key in (*STATUS_CODES, "wait", "as"):
+        if key in (*STATUS_CODES, *_BACKGROUND_KEYS):
             continue
         value = _describe_type(schema)
         if key in definition.get("required", ()):

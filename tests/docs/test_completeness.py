@@ -27,6 +27,7 @@ from mockdriver.metrics.metrics import METRICS
 from mockdriver.state.server_state import PARTS
 from mockdriver.story.control_verbs import FORMS
 from mockdriver.story.model import CO_VERBS
+from mockdriver.story.reader import VERBS
 from mockdriver.story.schema import json_schema
 from mockdriver.story.shorthands import EXTRA_ARGUMENTS
 from mockdriver.testing import ServeOptions, start
@@ -73,7 +74,15 @@ LISTS: dict[str, tuple[Iterable[str], Iterable[str]]] = {
         [name for cells in rows(SERVE, "Capabilities") for name in codes_in(cells[1])],
         [capability.name for capability in ALL],
     ),
-    "services of the control API": (names_under(CONTROL, "Control API"), DESCRIPTORS),
+    "RPCs of the control API": (
+        [
+            name.split()[0]
+            for cells in rows(CONTROL, "Control API")[1:]
+            for name in cells[1].split(", ")
+        ],
+        [rpc.name for service in DESCRIPTORS.values() for rpc in service.methods],
+    ),
+    "story verbs": (names_under(STORIES, "All verbs"), VERBS),
     "CO rules and warnings": (
         [line.removeprefix("### ") for _, line in prose_of(RULES) if line.startswith("### ")],
         [name.value for name in (*Rule, *Hazard, *OptionalCheck)],
