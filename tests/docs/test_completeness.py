@@ -13,7 +13,8 @@ import pytest
 
 from mockdriver.cli import main
 from mockdriver.cli.ctl import ctl, requests
-from mockdriver.cli.ctl.session import ENDPOINT_VARIABLES, Session
+from mockdriver.cli.ctl.session import DEADLINE_SECONDS, ENDPOINT_VARIABLES, Session
+from mockdriver.client.rpc import TRANSITION_SECONDS
 from mockdriver.control import status as control_status
 from mockdriver.control.services import DESCRIPTORS
 from mockdriver.driver.capabilities import ALL
@@ -25,15 +26,15 @@ from mockdriver.faults.targets import CLOUD_ERRORS, CLOUD_FIELDS
 from mockdriver.journal.violations import Hazard, OptionalCheck, Rule
 from mockdriver.metrics.metrics import METRICS
 from mockdriver.state.server_state import PARTS
-from mockdriver.story.control_verbs import FORMS
 from mockdriver.story.model import CO_VERBS
 from mockdriver.story.reader import VERBS
 from mockdriver.story.schema import json_schema
 from mockdriver.story.shorthands import EXTRA_ARGUMENTS
 from mockdriver.testing import ServeOptions, start
 from mockdriver.validation.status_codes import STATUS_CODES
-from tests.docs.blocks import ROOT, all_blocks, documents, prose_of, text_of
+from tests.docs.blocks import ROOT, all_blocks, blocks_of, documents, parse, prose_of, text_of
 from tests.docs.tables import Row, codes_in, tables
+from tests.docs.transcripts import commands_of
 from tools.document_tables import with_updated_tables
 
 ARCHITECTURE, SERVE = "docs/architecture.md", "docs/serve.md"
@@ -97,11 +98,8 @@ LISTS: dict[str, tuple[Iterable[str], Iterable[str]]] = {
         [metric.name for metric in METRICS],
     ),
     "commands of ctl": (
-        [cells[0].strip("`") for cells in rows(CONTROL, "Commands")[1:]],
-        [
-            " ".join([name, *command.collect_usage_pieces(click.Context(command))[1:]]).strip()
-            for name, command in ctl.commands.items()
-        ],
+        [name for cells in rows(CONTROL, "Commands") for name in codes_in(cells[1])],
+        ctl.commands,
     ),
     "variables of ctl's endpoint": (
         codes_in(rows(CONTROL, "Options")[1][1]),
@@ -117,22 +115,36 @@ def test_documented_capabilities_rules_metrics_and_other_names_match_the_code(su
     assert sorted(documented) == sorted(actual)
 
 
-def test_example_of_each_rule_and_warning_reports_only_that_name() -> None:
-    sections = re.findall(
-        r"^### (\S+)$.*?^\$ verify(?: enable=\S+)?\n(.*?)^```", text_of(RULES), re.M | re.S
+@pytest.mark.parametrize("name", [name.value for name in (*Rule, *Hazard, *OptionalCheck)])
+def test_rule_or_warning_has_a_heading_an_explanation_and_a_short_example(name: str) -> None:
+    section = text_of(RULES).partition(f"\n### {name}\n\n")[2].partition("\n#")[0]
+    explanation = re.split(r"CSI lines? \d|```", section)[0]
+    [example] = [block for block in parse(section, RULES) if block.language == "console"]
+    *steps, verify = commands_of(example)
+    control_calls = tuple(
+        f"call {rpc.name} " for service in DESCRIPTORS.values() for rpc in service.methods
     )
 
-    assert len(sections) == len(Rule) + len(Hazard) + len(OptionalCheck)
-    for name, output in sections:
-        assert re.findall(r"([a-z-]+): call [\d.]+", output) == [name]
+    assert explanation.strip()
+    assert len([step for step in steps if not step.text.startswith(control_calls)]) in (1, 2)
+    assert re.findall(r"([a-z-]+): call [\d.]+", verify.output) == [name]
 
 
-def test_fault_keys_and_story_verbs_are_documented() -> None:
+def test_documented_deadlines_of_ctl_match_the_code() -> None:
+    text = " ".join(text_of(CONTROL).split())
+
+    assert f"has a deadline of {DEADLINE_SECONDS:g} seconds" in text
+    assert f"with `wait` gets {TRANSITION_SECONDS:g} seconds more" in text
+
+
+def test_fault_keys_are_documented() -> None:
     prose = "\n".join(line for _, line in prose_of(FAULTS))
     keys = list(FaultModel.model_json_schema()["properties"])
     assert {*keys, *(kind.rpartition(".")[2] for kind in detail_types())} <= {*codes_in(prose)}
-    verbs = names_under(STORIES, "CO verbs", "Control API verbs")
-    assert {*CO_VERBS, *FORMS, *EXTRA_ARGUMENTS} <= {*verbs}
+
+
+def test_co_verbs_and_shorthands_are_explained() -> None:
+    assert {*CO_VERBS, *EXTRA_ARGUMENTS} <= {*names_under(STORIES, "CO verbs", "Control API verbs")}
 
 
 def test_errors_are_documented_with_their_status_codes() -> None:
@@ -194,6 +206,13 @@ def test_documented_driver_attributes_exist() -> None:
 @pytest.mark.parametrize("rpc", [rpc for _, rpc in BY_NAME])
 def test_every_rpc_is_documented(rpc: str) -> None:
     assert re.search(rf"\b{rpc}\b", text_of(CSI))
+
+
+def test_documented_driver_without_attach_has_consistent_capabilities() -> None:
+    [block] = [block for block in blocks_of(CSI) if "scenario: no-attach" in block.lines]
+
+    with start(block.text) as driver:
+        assert "inconsistent" not in driver.log
 
 
 def test_documented_status_codes_are_ones_the_driver_returns() -> None:
