@@ -20,8 +20,9 @@ const (
 // pooledServer is a server that tests use in turn.
 type pooledServer struct {
 	*server
-	key      string // see poolKey
-	scenario string // the YAML of the scenario that it started with
+	key        string // see poolKey
+	scenario   string // the YAML of the scenario that it started with
+	reloadable bool   // whether loading that YAML restores the initial state
 }
 
 // pool holds the idle servers, least recently used first.
@@ -66,13 +67,21 @@ func borrow(options []string) (*pooledServer, error) {
 		started.stop()
 		return nil, fmt.Errorf("a reused server needs the control API on its CSI endpoint: %w", err)
 	}
-	return &pooledServer{server: started, key: key, scenario: scenario.YAML}, nil
+	// Without --scenario, a server adds the nodes that other settings name, which the YAML lacks.
+	reloadable := scenarioOption(options) != "" || len(options)+len(settings(os.Environ())) == 0
+	return &pooledServer{server: started, key: key, scenario: scenario.YAML, reloadable: reloadable}, nil
 }
 
 // poolKey describes everything that a server reads at startup.
 func poolKey(options []string) string {
 	program, _ := findProgram() // startServer reports the error
 	directory, _ := os.Getwd()
+	content, _ := os.ReadFile(scenarioOption(options)) // A built-in scenario is not a file.
+	return fmt.Sprintf("%q %q %q %q %q", program, directory, options, settings(os.Environ()), content)
+}
+
+// scenarioOption returns the value of --scenario or its variable, or "" if neither is set.
+func scenarioOption(options []string) string {
 	scenario := os.Getenv(settingPrefix + "SCENARIO")
 	for index, option := range options {
 		if value, found := strings.CutPrefix(option, "--scenario="); found {
@@ -81,8 +90,7 @@ func poolKey(options []string) string {
 			scenario = option
 		}
 	}
-	content, _ := os.ReadFile(scenario) // A built-in scenario is not a file.
-	return fmt.Sprintf("%q %q %q %q %q", program, directory, options, settings(os.Environ()), content)
+	return scenario
 }
 
 func takeIdle(key string) *pooledServer {
@@ -143,8 +151,19 @@ func (pooled *pooledServer) restoreScenario() error {
 	if err := pooled.control("State/ListSnapshots", Fields{}, &listed); err != nil {
 		return err
 	}
-	if len(listed.Snapshots) == 1 && listed.Snapshots[0].Name == markerSnapshot {
+	sameScenario := false
+	for _, snapshot := range listed.Snapshots {
+		if snapshot.Name == markerSnapshot {
+			sameScenario = true
+		} else if err := pooled.control("State/DeleteSnapshot", Fields{"name": snapshot.Name}, nil); err != nil {
+			return err
+		}
+	}
+	if sameScenario {
 		return nil
+	}
+	if !pooled.reloadable {
+		return errors.New("only a new server has the initial scenario")
 	}
 	if err := pooled.control("State/LoadScenario", Fields{"yaml": pooled.scenario}, nil); err != nil {
 		return err

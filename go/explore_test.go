@@ -1,0 +1,64 @@
+package mockdriver_test
+
+import (
+	"bufio"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"example.com/mockdriver"
+)
+
+// fakeExplore responds to one request on MOCKDRIVER_RUN_SOCKET, and returns that request.
+func fakeExplore(t *testing.T, response string) <-chan string {
+	directory, err := os.MkdirTemp("", "explore-") // t.TempDir() can be too long for a socket.
+	equal(t, err, nil)
+	t.Cleanup(func() { os.RemoveAll(directory) })
+	listener, err := net.Listen("unix", filepath.Join(directory, "run.sock"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { listener.Close() })
+	t.Setenv("MOCKDRIVER_RUN_SOCKET", listener.Addr().String())
+	requests := make(chan string, 1)
+	go func() {
+		if connection, err := listener.Accept(); err == nil {
+			defer connection.Close()
+			line, _ := bufio.NewReader(connection).ReadString('\n')
+			requests <- line
+			fmt.Fprintln(connection, response)
+		}
+	}()
+	return requests
+}
+
+func TestExploredServerKeepsItsFault(t *testing.T) {
+	explored := mockdriver.Reuse(t, threeZones...)
+	fault := explored.AddFault(t, "Probe", mockdriver.Fields{"delay": "1ms"})
+	directory, _ := os.Getwd()
+
+	for _, get := range []func(testing.TB, ...string) *mockdriver.Driver{mockdriver.StartStrict, mockdriver.ReuseStrict} {
+		requests := fakeExplore(t, fmt.Sprintf(`{"endpoint": %q}`, explored.Endpoint))
+		test := record(t, func(t testing.TB) { equal(t, get(t).Endpoint, explored.Endpoint) })
+
+		equal(t, test.output, "")
+		equal(t, <-requests, fmt.Sprintf(`{"arguments":[],"directory":%q,"test":%q}`+"\n", directory, t.Name()))
+	}
+	explored.Call(t, "csi.v1.Identity/Probe", "{}")
+	equal(t, fault.Acted(t), 1)
+}
+
+func TestExploreCanSkipFailOrIgnoreATest(t *testing.T) {
+	run := func(response string) *recorder {
+		fakeExplore(t, response)
+		return record(t, func(t testing.TB) { mockdriver.Reuse(t, threeZones...).Instance(t, "i-a") })
+	}
+
+	skipped := run(`{"skip": "not this one"}`)
+	equal(t, []any{skipped.skipped, skipped.output}, []any{true, "not this one\n"})
+	run(`{"error": "100% wrong"}`).expectFailure("100% wrong")
+	run("").expectFailure("no response from mockdriver explore at MOCKDRIVER_RUN_SOCKET")
+	equal(t, run("{}").output, "")
+}
