@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from benchmarks import call_rate, explore, fixtures, polling, startup, states
+from benchmarks import call_rate, explore, fixtures, go_module, polling, startup, states
 
 COMPARISONS = {"startup": startup.main, "lookups": call_rate.lookups, "cycle": call_rate.cycle}
 BENCHMARKS: dict[str, Callable[..., None]] = {
@@ -17,6 +17,7 @@ BENCHMARKS: dict[str, Callable[..., None]] = {
     "polling": polling.main,
     "explore": explore.main,
     "fixtures": fixtures.main,
+    "go": go_module.main,
     "snapshots": states.main,
 }
 

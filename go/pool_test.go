@@ -141,6 +141,8 @@ func BenchmarkTest(b *testing.B) {
 		"Reuse": mockdriver.Reuse,
 	} {
 		b.Run(name, func(b *testing.B) {
+			record(b, func(t testing.TB) { get(t) }) // The first test always starts a server.
+			b.ResetTimer()
 			for round := 0; round < b.N; round++ {
 				test := record(b, func(t testing.TB) { get(t).Attach(t, "i-worker-1", "vol-by-hand") })
 				if test.failed {

@@ -72,6 +72,11 @@ KEPT: dict[str, dict[str, int | tuple[str, ...]]] = {
         "test_csi_sanity_passes_when_capabilities": ("VOLUME_ACCESSIBILITY_CONSTRAINTS",),
         "test_csi_sanity_passes_with_byte_granular": ("100MiB-bind",),
     },
+    "go/test_module.py": {
+        "test_module_passes_staticcheck": NONE,
+        "test_module_works_with_its_lowest": NONE,
+    },
+    "go/test_module_install.py": {"test_new_module_pins_a_commit": NONE},
     "mounts/test_restarts.py": {"test_driver_recovers_from_a_kill_at_any_step": NONE},
     "packaging/test_distributions.py": {"test_pip_builds_the_same_wheel": NONE},
     # These tests download packages into new environments.

@@ -2,16 +2,13 @@
 
 import json
 import shutil
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 from tests.go.go_client import EXAMPLE
+from tests.go.go_commands import assert_formatted_and_vetted, output_of, run
 from tests.packaging.tree import ROOT
-from tests.serving import environment
-from tools.go_toolchain import FAST_BUILD_FLAGS, go, go_environment
 
 pytestmark = [pytest.mark.go, pytest.mark.slow]
 
@@ -41,39 +38,26 @@ OUTCOMES = {
 }
 
 
-def run(directory, *command):
-    mockdriver = Path(sys.executable).parent / "mockdriver"
-    variables = {**environment(), **go_environment(), "MOCKDRIVER": str(mockdriver)}
-    # The user's shell may name another server. The helpers' server must not inherit that.
-    variables["MOCKDRIVER_CONTROL_ENDPOINT"] = str(directory / "other.sock")
-    return subprocess.run(
-        command, cwd=directory, env=variables, capture_output=True, text=True, check=False
-    )
-
-
 @pytest.fixture(scope="module")
 def module(tmp_path_factory):
     directory = tmp_path_factory.mktemp("go")
     for source in (EXAMPLE, Path(__file__).parent / "fixture_helpers"):
         shutil.copytree(source, directory, dirs_exist_ok=True)
-    run(directory, go(), "mod", "edit", f"-replace=example.com/mockdriver={ROOT / 'go'}")
+    output_of(directory, "go", "mod", "edit", f"-replace=example.com/mockdriver={ROOT / 'go'}")
     return directory
 
 
 def test_go_fixture_helpers_report_the_expected_failures_and_warnings(module):
-    flags = (FAST_BUILD_FLAGS, "-vet=off", "-count=1", "-json", "-run=TestHelpers")
-    result = run(module, go(), "test", *flags)
+    result = run(module, "go", "test", "-vet=off", "-count=1", "-json", "-run=TestHelpers")
+    events = [json.loads(line) for line in result.stdout.splitlines() if line.startswith("{")]
 
     outcomes, output = {}, dict.fromkeys(OUTCOMES, "")
-    for event in map(json.loads, result.stdout.splitlines()):
+    for event in events:
         if name := event.get("Test", "").partition("/")[2]:
             output[name] += event.get("Output", "")
             if event["Action"] in ("pass", "fail"):
                 outcomes[name] = event["Action"]
-    assert outcomes == {name: outcome for name, (outcome, _) in OUTCOMES.items()}, (
-        output,
-        result.stderr,
-    )
+    assert outcomes == {name: outcome for name, (outcome, _) in OUTCOMES.items()}, result.stdout
     assert "warning" not in output["correct"]
     assert {
         name: output[name] for name, (_, text) in OUTCOMES.items() if text not in output[name]
@@ -81,10 +65,4 @@ def test_go_fixture_helpers_report_the_expected_failures_and_warnings(module):
 
 
 def test_files_pass_gofmt_and_go_vet(module):
-    gofmt = Path(run(module, go(), "env", "GOROOT").stdout.strip()) / "bin" / "gofmt"
-
-    formatted = run(module, gofmt, "-d", ".")
-    vetted = run(module, go(), "vet", FAST_BUILD_FLAGS, "./...")
-
-    assert (formatted.returncode, formatted.stdout) == (0, "")
-    assert vetted.returncode == 0, vetted.stderr
+    assert_formatted_and_vetted(module)
