@@ -9,8 +9,9 @@ export KUBEBUILDER_ASSETS ?= .envtest/bin
 test: sidecar $(KUBEBUILDER_ASSETS)/kube-apiserver
 	go test -count=1 -v $(ARGS)
 
+# --thorough makes a failed test a finding, and --strict does the same for a warning.
 explore: sidecar $(KUBEBUILDER_ASSETS)/kube-apiserver
-	mockdriver explore --preset kubernetes --kind refused --kind lost $(ARGS) \
+	mockdriver explore --thorough --strict --preset kubernetes --kind refused --kind lost $(ARGS) \
 		-- go test -run TestAttachAndDetach
 
 # Builds the release that go.mod pins. To test your own code, replace `tool` with ./cmd/NAME.

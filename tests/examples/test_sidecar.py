@@ -4,11 +4,8 @@ import os
 import re
 import shutil
 import signal
-import subprocess
-import sys
 import tempfile
 from contextlib import suppress
-from pathlib import Path
 
 import psutil
 import pytest
@@ -16,8 +13,14 @@ import yaml
 
 from tests.docs.blocks import ROOT, blocks_of
 from tests.docs.transcripts import matches
+from tests.go.go_commands import (
+    MOCKDRIVER,
+    assert_formatted_and_vetted,
+    assert_passes_staticcheck,
+    go_variables,
+    run,
+)
 from tests.waiting import wait_until
-from tools.go_toolchain import FAST_BUILD_FLAGS, go, go_environment
 
 pytestmark = [pytest.mark.extended, pytest.mark.go, pytest.mark.slow]
 
@@ -29,26 +32,17 @@ START, EXPLORE, FAIL, SWITCH = (block for block in GUIDE if block.language == "s
 
 def variables():
     """Return the environment of a user who has a real cluster. Any use of that cluster fails."""
-    build = go_environment()
+    inherited = go_variables()
     return {
-        **{name: value for name, value in build.items() if not name.startswith("MOCKDRIVER")},
-        "GOFLAGS": f"{build['GOFLAGS']} '{FAST_BUILD_FLAGS}'",
-        "PATH": f"{Path(sys.executable).parent}:{go().parent}:{os.environ['PATH']}",
+        **inherited,
+        "PATH": f"{MOCKDRIVER.parent}:{inherited['PATH']}",
         "KUBECONFIG": "/nonexistent/kubeconfig",
         "USE_EXISTING_CLUSTER": "true",
     }
 
 
 def shell(script, directory, *, status=0, **settings):
-    result = subprocess.run(
-        ["sh", "-ec", script],
-        cwd=directory,
-        env={**variables(), **settings},
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        check=False,
-    )
+    result = run(directory, "sh", "-ec", script, **variables() | settings)
     assert result.returncode == status, result.stdout
     return result.stdout.rstrip("\n")
 
@@ -161,6 +155,7 @@ def test_workflow_passes_actionlint(tmp_path):
     shell(f'{install}; env/bin/actionlint "$WORKFLOW"', tmp_path, WORKFLOW=str(WORKFLOW))
 
 
-def test_go_code_is_formatted_tidy_and_passes_vet():
-    assert shell('"$(go env GOROOT)/bin/gofmt" -l .', EXAMPLE) == ""
-    shell("go mod tidy -diff; go vet", EXAMPLE)
+def test_module_is_tidy_and_passes_the_linters():
+    shell("go mod tidy -diff", EXAMPLE)
+    assert_formatted_and_vetted(EXAMPLE)
+    assert_passes_staticcheck(EXAMPLE)
