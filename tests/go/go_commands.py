@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import shutil
 import subprocess
 import sys
 from pathlib import Path
 
+from tests.go.go_client import EXAMPLE
+from tests.packaging.tree import ROOT
 from tools.go_programs import program
 from tools.go_toolchain import FAST_BUILD_FLAGS, go, go_environment
 
@@ -48,6 +51,14 @@ def output_of(directory: Path, *command: str | Path, **variables: str) -> str:
     result = run(directory, *command, **variables)
     assert result.returncode == 0, result.stdout
     return result.stdout
+
+
+def copy_example(directory: Path, extra_files: Path) -> Path:
+    """Copy the example module and the contents of `extra_files` into `directory`."""
+    for source in (EXAMPLE, extra_files):
+        shutil.copytree(source, directory, dirs_exist_ok=True)
+    output_of(directory, "go", "mod", "edit", f"-replace=example.com/mockdriver={ROOT / 'go'}")
+    return directory
 
 
 def go_test(directory: Path, *arguments: str, **variables: str) -> str:

@@ -1,14 +1,11 @@
 """The helpers of the Go fixture fail or warn when they should, and pass the Go linters."""
 
 import json
-import shutil
 from pathlib import Path
 
 import pytest
 
-from tests.go.go_client import EXAMPLE
-from tests.go.go_commands import assert_formatted_and_vetted, output_of, run
-from tests.packaging.tree import ROOT
+from tests.go.go_commands import assert_formatted_and_vetted, copy_example, run
 
 pytestmark = [pytest.mark.go, pytest.mark.slow]
 
@@ -40,11 +37,7 @@ OUTCOMES = {
 
 @pytest.fixture(scope="module")
 def module(tmp_path_factory):
-    directory = tmp_path_factory.mktemp("go")
-    for source in (EXAMPLE, Path(__file__).parent / "fixture_helpers"):
-        shutil.copytree(source, directory, dirs_exist_ok=True)
-    output_of(directory, "go", "mod", "edit", f"-replace=example.com/mockdriver={ROOT / 'go'}")
-    return directory
+    return copy_example(tmp_path_factory.mktemp("go"), Path(__file__).parent / "fixture_helpers")
 
 
 def test_go_fixture_helpers_report_the_expected_failures_and_warnings(module):

@@ -1,0 +1,58 @@
+"""`mockdriver explore` runs Go tests that use the Go module, with their own scenario and faults."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from tests.go.go_commands import (
+    MOCKDRIVER,
+    assert_formatted_and_vetted,
+    copy_example,
+    output_of,
+    run,
+)
+
+pytestmark = [pytest.mark.go, pytest.mark.slow]
+
+EXPLORE = (MOCKDRIVER, "explore", "--rpc=CreateVolume", "--kind=lost", "--output=json")
+
+
+@pytest.fixture(scope="module")
+def module(tmp_path_factory):
+    directory = copy_example(tmp_path_factory.mktemp("go"), Path(__file__).parent / "explored")
+    (directory / "own.yaml").write_text("{scenario: own, cloud: {instances: [{id: i-own}]}}")
+    return directory
+
+
+def explore(module, tests):
+    # With a package argument and without -count, Go caches a test that passes.
+    command = ("go", "test", "-vet=off", "-run", tests, ".")
+    output_of(module, *command)
+    result = run(module, *EXPLORE, "--", *command)
+    report, _ = json.JSONDecoder().raw_decode(result.stdout, result.stdout.index("{\n"))
+    return result, report
+
+
+def test_explore_finds_the_planted_bug_in_a_go_test(module):
+    result, report = explore(module, "TestRetryWithANewName")
+
+    assert result.returncode == 1, result.stdout
+    (finding,) = report["findings"]
+    assert finding["faults"] == ["CreateVolume:1:lost"]
+    assert "named 'data-0'" in str(finding["details"])
+
+
+def test_explore_handles_several_go_tests_in_turn(module):
+    result, report = explore(module, "TestRetry")
+
+    assert result.returncode == 2, result.stdout
+    assert [finding["test"] for finding in report["findings"]] == ["TestRetryWithANewName"]
+    outcomes = [r["outcome"] for r in report["runs"] if r["test"] == "TestRetryWithTheSameName"]
+    assert outcomes == ["passed", "passed"]
+    assert "TestRetryAfterReset" in result.stdout
+    assert "it resets the driver" in result.stdout
+
+
+def test_explored_tests_pass_gofmt_and_go_vet(module):
+    assert_formatted_and_vetted(module)
