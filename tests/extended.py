@@ -78,7 +78,10 @@ KEPT: dict[str, dict[str, int | tuple[str, ...]]] = {
         "test_csi_sanity_passes_when_capabilities": ("VOLUME_ACCESSIBILITY_CONSTRAINTS",),
         "test_csi_sanity_passes_with_byte_granular": ("100MiB-bind",),
     },
-    "go/test_explore.py": {"test_explore_handles_several": NONE},
+    "go/test_explore.py": {
+        "test_explore_handles_several": NONE,
+        "test_explored_tests_pass_staticcheck": NONE,
+    },
     "go/test_module.py": {
         "test_killed_test_binary": NONE,
         "test_module_passes_staticcheck": NONE,

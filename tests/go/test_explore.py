@@ -8,6 +8,7 @@ import pytest
 from tests.go.go_commands import (
     MOCKDRIVER,
     assert_formatted_and_vetted,
+    assert_passes_staticcheck,
     copy_example,
     output_of,
     run,
@@ -56,3 +57,7 @@ def test_explore_handles_several_go_tests_in_turn(module):
 
 def test_explored_tests_pass_gofmt_and_go_vet(module):
     assert_formatted_and_vetted(module)
+
+
+def test_explored_tests_pass_staticcheck(module):
+    assert_passes_staticcheck(module)

@@ -90,6 +90,5 @@ def test_module_passes_gofmt_and_go_vet():
     assert_formatted_and_vetted(EXAMPLE, MODULE)
 
 
-@pytest.mark.parametrize("packages", [MODULE, "./..."])
-def test_module_passes_staticcheck(packages):
-    assert_passes_staticcheck(EXAMPLE, packages)
+def test_module_passes_staticcheck():
+    assert_passes_staticcheck(EXAMPLE, MODULE)
