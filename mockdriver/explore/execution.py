@@ -8,7 +8,6 @@ from datetime import UTC
 
 from mockdriver.client import Call, ControlClient
 from mockdriver.control.v1 import journal_pb2
-from mockdriver.durations import format_duration
 from mockdriver.explore.cloud_changes import filled_node
 from mockdriver.explore.command import Exit, Process, started
 from mockdriver.explore.driver_requests import DriverRequests
@@ -57,10 +56,9 @@ class Execution(ExitStack):
         self.held: Held | None = None
         """The call that was held, once the kind's action has been applied."""
 
-    def run_command(self, launch: Launch, injection: Injection | None) -> Exit:
+    def run_command(self, launch: Launch, injection: Injection | None, lifetime: str) -> Exit:
         """Run the command with a fault, and remove the fault when it exits or times out."""
         with ExitStack() as faults, ExitStack() as filling:
-            lifetime = self._lifetime(injection)
             faults.enter_context(injected(self._control, injection, self._fault_name, lifetime))
             process = self.enter_context(launch(self._variables | self._requests.variables))
             self._variables["MOCKDRIVER_RUN_PID"] = str(process.pid)
@@ -71,6 +69,10 @@ class Execution(ExitStack):
                 # A CO may wait forever for a free slot, so free the slots halfway to the timeout.
                 self._wait(process, began + limit / 2)
                 filling.close()
+            elif injection is not None and injection.persists:
+                # A CO may also retry forever, so leave it half of the time to finish.
+                self._wait(process, began + limit / 2)
+                faults.close()
             if not self._wait(process, began + limit) and self._timeout.allows_backoff:
                 self._wait(process, began + limit + BACKOFF_FACTOR * self._last_error(began))
             return process.result(self._clock.now() - began)
@@ -81,14 +83,6 @@ class Execution(ExitStack):
     def raise_if_stopped(self) -> None:
         if self._stop.is_set():
             raise ExploreError("the exploration was stopped")
-
-    def _lifetime(self, injection: Injection | None) -> str:
-        # A CO may retry forever, so a fault that fails every later call expires halfway to the
-        # timeout, which leaves the command time to finish. A hold must outlast its action.
-        share = 1.0
-        if injection is not None:
-            share = 0.5 if injection.persists else 2.0 if injection.kind.holds else 1.0
-        return format_duration(round(self._timeout.seconds * share, 3))
 
     def _act_while_held(
         self, injection: Injection, process: Process, deadline: float, filling: ExitStack

@@ -67,11 +67,14 @@ class Runner(ABC):
         launch: Launch,
     ) -> Run:
         settings, check = self._settings, None
+        # On a shared driver, the faults must expire if this process is killed. A hold must outlast
+        # its action. Other faults have no lifetime, because a test may advance the driver's clock.
+        lifetime = format_duration(round(2 * timeout.seconds, 3)) if settings.is_shared else ""
         before = self._verify_rules()
         with Execution(
             self._control, self._fault_name, timeout, self._stop, variables, requests
         ) as execution:
-            exit = execution.run_command(launch, injection)
+            exit = execution.run_command(launch, injection, lifetime)
             leaks = self._leaks(execution)
             if settings.check and exit.code is not None:
                 check = execution.run_check(settings.check, exit.code)

@@ -92,15 +92,20 @@ def test_test_keeps_its_own_scenario_options_and_faults(explore):
             mockdriver.csi.identity.Probe()
         mockdriver.fail("CreateVolume", code="INTERNAL", times=1)
         mockdriver.control.state.RestartDriver()
+        mockdriver.clock.advance(3600)
         create_and_delete(mockdriver)
         mockdriver.expect_no_leaks()
         assert "DeleteVolume" in mockdriver.log
     """
     check = f"{sys.executable} -m mockdriver ctl expect CreateVolume code=INTERNAL exactly=1"
 
-    result = explore(f"--only CreateVolume:2:lost --check '{check}' --", tests)
+    only = "--only CreateVolume:2:lost --only CreateVolume:2:outage --ignore unreturned-id"
 
-    assert (result.returncode, result.stdout) == (0, "2 runs: 2 passed\n"), result.stderr
+    result = explore(f"{only} --check '{check}' --", tests)
+
+    assert (result.returncode, result.stdout) == (0, "3 runs: 2 passed, 1 failed-cleanly\n"), (
+        result.stderr
+    )
 
 
 def test_each_of_several_tests_is_explored_and_a_finding_can_be_reproduced(explore, tmp_path):
