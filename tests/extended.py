@@ -59,6 +59,7 @@ KEPT: dict[str, dict[str, int | tuple[str, ...]]] = {
     "explore/test_conformance_cleanup.py": {"test_conformance_check_leaks_nothing": NONE},
     "explore/test_fixtures.py": {
         "test_each_of_several_tests": NONE,
+        "test_each_selected_rpc": NONE,
         "test_error_says_why": ("kills",),
         "test_parallel_tests": NONE,
         "test_test_that_cannot_be_explored": NONE,

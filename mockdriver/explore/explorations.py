@@ -10,9 +10,8 @@ from dataclasses import replace
 from functools import partial
 
 from mockdriver.client import ControlClient
-from mockdriver.explore.explorer import Explorer, Plan
+from mockdriver.explore.explorer import Explorer, Plan, require_calls
 from mockdriver.explore.fixture_runner import FixtureRunner
-from mockdriver.explore.output import first_few
 from mockdriver.explore.pool import Pool
 from mockdriver.explore.report import Report
 from mockdriver.explore.run import ExploreError, NothingToInject, Settings
@@ -76,8 +75,10 @@ class Explorations:
         if errors:
             raise ExploreError("\n".join(errors))
         if all(report.skip_reason for report in self.reports):
-            reasons = dict.fromkeys(report.skip_reason for report in self.reports)
-            raise ExploreError(first_few(list(reasons)))
+            raise ExploreError(self.reports[0].skip_reason)
+        if not self._plan.only:
+            called = [rpc for report in self.reports for rpc in report.called_rpcs]
+            require_calls(self._plan.rpcs, called)
 
     def _explore_test(self, test: str, tests: Sequence[str]) -> None:
         plan = self._plan

@@ -117,11 +117,9 @@ class Explorer:
         plan = self._plan
         if plan.only:
             return plan.only
-        for pattern in plan.rpcs:
-            if not any(count and fnmatchcase(rpc, pattern) for rpc, count in counts.items()):
-                raise NothingToInject(
-                    f"the command made no call that the selected faults apply to: {pattern}"
-                )
+        self.report.called_rpcs = {rpc for rpc, count in counts.items() if count}
+        if self.report.test is None:  # One of several tests need not call every selected RPC.
+            require_calls(plan.rpcs, self.report.called_rpcs)
         injections = [
             Injection(rpc, position, kind)
             for rpc, count in counts.items()
@@ -200,6 +198,15 @@ class Explorer:
             self._show_progress(f"Confirming {plural(len(reruns), 'finding')}")
         for group, problems, rerun in reruns:
             group.confirmed = rerun.result() == problems
+
+
+def require_calls(patterns: Collection[str], called_rpcs: Collection[str]) -> None:
+    """Raise NothingToInject if a pattern matches none of the RPCs."""
+    for pattern in patterns:
+        if not any(fnmatchcase(rpc, pattern) for rpc in called_rpcs):
+            raise NothingToInject(
+                f"the command made no call that the selected faults apply to: {pattern}"
+            )
 
 
 def _investigate(

@@ -44,5 +44,7 @@ class Report:
     repeat: int = 1
     test: str | None = None
     """The test that was explored, if the command runs several."""
+    called_rpcs: set[str] = field(default_factory=set)
+    """The RPCs that the run without faults called."""
     skip_reason: str = ""
     """Why the test was not explored, if it made no call that the faults apply to."""

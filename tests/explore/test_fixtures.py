@@ -131,6 +131,22 @@ def test_each_of_several_tests_is_explored_and_a_finding_can_be_reproduced(explo
     assert f"saved in:  {finding['directory']}\n" in again.stdout
 
 
+@pytest.mark.parametrize(("rpc", "exit_code"), [("NodeGetInfo", 0), ("CreateSnapshot", 2)])
+def test_each_selected_rpc_must_be_called_by_one_of_the_tests(explore, rpc, exit_code):
+    tests = """
+    def test_node(mockdriver):
+        mockdriver.csi.node.NodeGetInfo()
+
+    def test_volume(mockdriver):
+        create_and_delete(mockdriver)
+    """
+
+    result = explore(f"--rpc CreateVolume --rpc {rpc} --max-runs 0 --", tests)
+
+    assert result.returncode == exit_code, result.stderr
+    assert "=== test_co.py::test_volume\n1 run: 1 passed" in result.stdout
+
+
 def test_parallel_tests_are_explored_one_at_a_time(explore):
     options = "--only CreateVolume:1:lost --test test_co.py::test_same_name --jobs 2 --"
 
