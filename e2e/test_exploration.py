@@ -49,16 +49,22 @@ def test_provisioner_recovers_from_transient_faults(
 def test_readme_finding_is_reproduced(
     cluster: Cluster, environment: DriverEnvironment, tmp_path: Path
 ) -> None:
-    fault = "CreateVolume:1:timeout-then-refused"
-    prepare(cluster, environment, "provision")
-    options = [f"--only={fault}", f"--findings={tmp_path}"]
-    command = explore_command(cluster, environment, "provision", options)
+    fault = "CreateVolume:2:delete-sources-timeout"
+    prepare(cluster, environment, "clone", with_actions=True)
+    options = [f"--only={fault}", "--settle=5s", f"--findings={tmp_path}"]
+    command = explore_command(cluster, environment, "clone", options, with_actions=True)
 
     result = subprocess.run(command, capture_output=True, text=True, check=False)
 
     assert result.returncode == 1, result.stdout + result.stderr
     readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    for text in (f"FINDING: {fault}\n  unreturned-id: volume", "2 runs: 1 passed, 1 finding"):
+    assert f"make explore ARGS='clone --actions -- --only={fault}'" in readme
+    for text in (
+        f"FINDING: {fault}\n  check: ",
+        "is bound, while PersistentVolumeClaim",
+        "is Terminating\n  unreturned-id: volume",
+        "2 runs: 1 passed, 1 finding",
+    ):
         assert text in result.stdout
         assert text in readme
 
