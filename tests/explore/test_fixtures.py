@@ -92,15 +92,20 @@ def test_test_keeps_its_own_scenario_options_and_faults(explore):
             mockdriver.csi.identity.Probe()
         mockdriver.fail("CreateVolume", code="INTERNAL", times=1)
         mockdriver.control.state.RestartDriver()
+        mockdriver.clock.advance(3600)
         create_and_delete(mockdriver)
         mockdriver.expect_no_leaks()
         assert "DeleteVolume" in mockdriver.log
     """
     check = f"{sys.executable} -m mockdriver ctl expect CreateVolume code=INTERNAL exactly=1"
 
-    result = explore(f"--only CreateVolume:2:lost --check '{check}' --", tests)
+    only = "--only CreateVolume:2:lost --only CreateVolume:2:outage --ignore unreturned-id"
 
-    assert (result.returncode, result.stdout) == (0, "2 runs: 2 passed\n"), result.stderr
+    result = explore(f"{only} --check '{check}' --", tests)
+
+    assert (result.returncode, result.stdout) == (0, "3 runs: 2 passed, 1 failed-cleanly\n"), (
+        result.stderr
+    )
 
 
 def test_each_of_several_tests_is_explored_and_a_finding_can_be_reproduced(explore, tmp_path):
@@ -124,6 +129,22 @@ def test_each_of_several_tests_is_explored_and_a_finding_can_be_reproduced(explo
     again = explore(finding["reproduce"].partition(" explore ")[2], SEVERAL_TESTS, [])
     assert again.stdout.startswith("=== test_co.py::test_new_name[a b/c]\nFINDING: CreateVolume:1")
     assert f"saved in:  {finding['directory']}\n" in again.stdout
+
+
+@pytest.mark.parametrize(("rpc", "exit_code"), [("NodeGetInfo", 0), ("CreateSnapshot", 2)])
+def test_each_selected_rpc_must_be_called_by_one_of_the_tests(explore, rpc, exit_code):
+    tests = """
+    def test_node(mockdriver):
+        mockdriver.csi.node.NodeGetInfo()
+
+    def test_volume(mockdriver):
+        create_and_delete(mockdriver)
+    """
+
+    result = explore(f"--rpc CreateVolume --rpc {rpc} --max-runs 0 --", tests)
+
+    assert result.returncode == exit_code, result.stderr
+    assert "=== test_co.py::test_volume\n1 run: 1 passed" in result.stdout
 
 
 def test_parallel_tests_are_explored_one_at_a_time(explore):
