@@ -13,23 +13,6 @@ const (
 	programHint   = "put mockdriver on PATH, or set MOCKDRIVER to the absolute path of the program"
 )
 
-// exclusiveSettings lists the variables that name a port, socket or file that only one server can
-// use, each with the variables that are valid only together with it.
-var exclusiveSettings = map[string][]string{
-	"AGENTS":                   {"AGENT_TOKEN_FILE", "AGENT_SERVICE_ACCOUNT", "AGENT_TLS_CERT", "AGENT_TLS_KEY"},
-	"DASHBOARD":                {"DASHBOARD_TOKEN"},
-	"HEALTH":                   nil,
-	"KUBELET_REGISTRATION_DIR": {"KUBELET_CSI_SOCKET"},
-	"METRICS":                  nil,
-	"NODE_SOCKET_DIR":          {"NODES"},
-	"READY_FILE":               nil,
-	"STATE":                    {"RESET_STATE"},
-	"VOLUMES_DIR":              nil,
-}
-
-// inheritedEnvironment tells the variables of the user's shell from those that a test has set.
-var inheritedEnvironment = os.Environ()
-
 // findProgram returns the path of the mockdriver program.
 func findProgram() (string, error) {
 	name, source := os.Getenv("MOCKDRIVER"), "cannot run the program in MOCKDRIVER"
@@ -43,21 +26,11 @@ func findProgram() (string, error) {
 	return path, nil
 }
 
-// serverEnvironment returns the environment for `mockdriver serve`. It omits the exclusive settings
-// of the user's shell, which belong to another server.
+// serverEnvironment returns the environment for `mockdriver serve`.
 func serverEnvironment() []string {
-	// The helpers expect the control API on the CSI endpoint.
-	omitted := []string{"CONTROL_ENDPOINT"}
-	for name, dependents := range exclusiveSettings {
-		variable := settingPrefix + name + "=" + os.Getenv(settingPrefix+name)
-		if slices.Contains(inheritedEnvironment, variable) {
-			omitted = append(append(omitted, name), dependents...)
-		}
-	}
+	// An inherited value would move the control API to another server's address.
 	return slices.DeleteFunc(os.Environ(), func(variable string) bool {
-		name, _, _ := strings.Cut(variable, "=")
-		setting, found := strings.CutPrefix(name, settingPrefix)
-		return found && slices.Contains(omitted, setting)
+		return strings.HasPrefix(variable, settingPrefix+"CONTROL_ENDPOINT=")
 	})
 }
 

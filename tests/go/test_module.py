@@ -70,20 +70,16 @@ def test_killed_test_binary_leaves_nothing_behind(temporary, tmp_path):
     wait_until(lambda: not leftovers(temporary), "the server and its directory are gone")
 
 
-def test_server_ignores_the_sockets_and_files_of_another_server(temporary):
+def test_server_inherits_settings_but_not_the_endpoints_of_another_server(temporary):
     variables = {
         "CSI_ENDPOINT": str(temporary / "csi.sock"),
         "MOCKDRIVER_ENDPOINT": str(temporary / "csi.sock"),
         "MOCKDRIVER_CONTROL_ENDPOINT": str(temporary / "control.sock"),
         "MOCKDRIVER_STATE": str(temporary / "state.db"),
-        "MOCKDRIVER_RESET_STATE": "1",
-        "MOCKDRIVER_NODE_SOCKET_DIR": str(temporary / "nodes"),
-        "MOCKDRIVER_NODES": "another-node",
-        "MOCKDRIVER_JOURNAL": str(temporary / "journal"),  # Servers can share this one.
     }
 
     assert "--- PASS: Example" in go_test(EXAMPLE, "-run=Example", MODULE, **variables)
-    assert leftovers(temporary) == [str(temporary / "journal")]
+    assert (temporary / "state.db").exists()
 
 
 def test_module_passes_gofmt_and_go_vet():
