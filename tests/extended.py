@@ -59,6 +59,7 @@ KEPT: dict[str, dict[str, int | tuple[str, ...]]] = {
     "explore/test_conformance_cleanup.py": {"test_conformance_check_leaks_nothing": NONE},
     "explore/test_fixtures.py": {
         "test_each_of_several_tests": NONE,
+        "test_each_selected_rpc": NONE,
         "test_error_says_why": ("kills",),
         "test_parallel_tests": NONE,
         "test_test_that_cannot_be_explored": NONE,
@@ -78,7 +79,12 @@ KEPT: dict[str, dict[str, int | tuple[str, ...]]] = {
         "test_csi_sanity_passes_when_capabilities": ("VOLUME_ACCESSIBILITY_CONSTRAINTS",),
         "test_csi_sanity_passes_with_byte_granular": ("100MiB-bind",),
     },
+    "go/test_explore.py": {
+        "test_explore_handles_several": NONE,
+        "test_explored_tests_pass_staticcheck": NONE,
+    },
     "go/test_module.py": {
+        "test_killed_test_binary": NONE,
         "test_module_passes_staticcheck": NONE,
         "test_module_works_with_its_lowest": NONE,
     },
