@@ -1,1 +1,1 @@
-"""What the controller and its init container request from the Kubernetes API."""
+"""What the controller and its init containers request from the Kubernetes API."""
