@@ -21,6 +21,9 @@ from e2e.objects.kinds import CLUSTER_ROLE, NAMESPACE
 
 _START_SECONDS = 120
 
+_ETCD_SOCKET, _ETCD_PEER_SOCKET = "etcd:0", "etcd-peers:0"
+"""File names in etcd's working directory. etcd 3.4 requires the form HOST:PORT even for these."""
+
 
 class ControlPlane:
     """Starts the control plane components, and holds their addresses and credentials."""
@@ -35,7 +38,6 @@ class ControlPlane:
         self._programs = programs
         self._processes = processes
         self._port = port
-        self._etcd = f"unix://{directory}/etcd.sock"
         self._certificates = directory / "certificates"
         self.api_access = users.ApiAccess(
             server=f"https://{LOOPBACK}:{port}",
@@ -47,19 +49,20 @@ class ControlPlane:
 
     def start_etcd(self) -> Process:
         """Start etcd; it listens on Unix sockets only."""
-        peers = f"unix://{self._directory}/etcd-peers.sock"
-        return self._start(
+        clients, peers = f"unix://{_ETCD_SOCKET}", f"unix://{_ETCD_PEER_SOCKET}"
+        command = self._programs.command(
             "etcd",
             "--name=one",
             f"--data-dir={self._directory}/etcd",
-            f"--listen-client-urls={self._etcd}",
-            f"--advertise-client-urls={self._etcd}",
+            f"--listen-client-urls={clients}",
+            f"--advertise-client-urls={clients}",
             f"--listen-peer-urls={peers}",
             f"--initial-advertise-peer-urls={peers}",
             f"--initial-cluster=one={peers}",
             "--unsafe-no-fsync",  # nothing here has to survive a power cut
             "--log-level=warn",
         )
+        return self._processes.start("etcd", ["env", "-C", str(self._directory), *command])
 
     def start_api_server(self, *, gate: bool) -> None:
         """Start the API server, and return when it is ready."""
@@ -75,7 +78,7 @@ class ControlPlane:
         self.api_server = self._start(
             "kube-apiserver",
             *gate_flags(gate),
-            f"--etcd-servers={self._etcd}",
+            f"--etcd-servers=unix://{self._directory}/{_ETCD_SOCKET}",
             f"--bind-address={LOOPBACK}",
             f"--secure-port={self._port}",
             "--permit-port-sharing=true",  # reserved_port() keeps the port bound
