@@ -10,8 +10,9 @@ environment = python=$$(tools/find-python) && "$$python" -m tools.environment
 venv := .venv/bin
 
 # Overrides for the local cluster; see docs/real-kubernetes.md.
-setting = $(if $(2),MOCKDRIVER_E2E_$(1)='$(2)')
-programs := env $(call setting,PROGRAMS,$(PROGRAMS)) $(call setting,ATTACHER,$(ATTACHER)) $(call setting,GATE,$(GATE))
+setting = $(if $(2),MOCKDRIVER_E2E_$(1)='$(subst ','\'',$(2))')
+programs := env $(call setting,KUBERNETES,$(KUBERNETES)) $(call setting,PROGRAMS,$(PROGRAMS)) $(call setting,ATTACHER,$(ATTACHER)) $(call setting,GATE,$(GATE))
+cluster_options := $(if $(HOLLOW),--hollow) $(if $(EMPTY),--empty)
 
 # pyproject.toml sets the timeout for each test.
 # Cached bytecode halves the time that each worker spends collecting tests.
@@ -30,10 +31,10 @@ help:
 	@echo "make test           Run the linters and tests of every kind except e2e, in about 4.5 minutes."
 	@echo "make test-extended  Run the long repetitions and slow variants that make test omits."
 	@echo "make soak           Run the soak test. Options: MINUTES=10 SEED=number ATTACKS='names'"
-	@echo "make e2e            Run the tests against a real Kubernetes cluster. Options: ARGS='pytest options' PROGRAMS=dir ATTACHER=file GATE=off"
+	@echo "make e2e            Run the tests against a real Kubernetes cluster. Options: ARGS='pytest options' KUBERNETES=version|dir PROGRAMS=dir ATTACHER=file GATE=off"
 	@echo "make explore        Explore faults on real orchestrators. For options, pass ARGS=--help"
 	@echo "make storage-suite  Run the Kubernetes external storage tests. For options, pass ARGS=--help"
-	@echo "make cluster        Start a local Kubernetes cluster. Options: SCENARIO=name|file PROGRAMS=dir HOLLOW=1"
+	@echo "make cluster        Start a local Kubernetes cluster. Options: KUBERNETES=version|dir SCENARIO=name|file EMPTY=1 PROGRAMS=dir HOLLOW=1"
 	@echo "make format         Format the code and apply lint fixes."
 	@echo "make lock           Regenerate requirements/*.lock. UPGRADE=1 selects the newest versions."
 	@echo "make clean          Remove .venv, caches and generated files."
@@ -55,8 +56,9 @@ test-extended:
 soak: environment-dev
 	@exec $(venv)/python -m soak $(if $(MINUTES),--minutes $(MINUTES)) $(if $(SEED),--seed $(SEED)) $(if $(ATTACKS),--only $(ATTACKS))
 
+# Most other tests use hollow nodes, which a prebuilt Kubernetes does not include.
 e2e: kubernetes
-	@exec $(programs) $(venv)/pytest e2e $(ARGS)
+	@exec $(programs) $(venv)/pytest $(if $(KUBERNETES),e2e/released,e2e) $(ARGS)
 
 explore: kubernetes
 	@exec $(programs) $(venv)/python -m e2e.explore $(ARGS)
@@ -65,13 +67,10 @@ storage-suite: kubernetes
 	@exec $(programs) $(venv)/python -m e2e.storage_suite $(ARGS)
 
 cluster: kubernetes
-	@exec $(programs) $(venv)/python -m e2e.local_cluster $(if $(HOLLOW),--hollow) $(if $(SCENARIO),'$(SCENARIO)')
+	@exec $(programs) $(venv)/python -m e2e.local_cluster $(cluster_options) $(if $(SCENARIO),'$(SCENARIO)')
 
-# If containers cannot run, real_node prints the reason and no images are built.
 kubernetes: environment-dev
-	@$(venv)/python -m tools.kubernetes_programs
-	@$(venv)/python -m tools.go_programs grpcurl >/dev/null
-	@if $(venv)/python -m tools.real_node; then $(programs) $(venv)/python -m e2e.images; fi
+	@exec $(programs) $(venv)/python -m e2e.prepare $(cluster_options)
 
 lint: environment-dev
 	$(venv)/ruff format --check

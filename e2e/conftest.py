@@ -3,10 +3,12 @@
 To use them in another test directory, copy this file's imports into that directory's conftest.py.
 """
 
+import os
 import signal
 
 import pytest
 
+from e2e.cluster.programs import KUBERNETES_VARIABLE
 from e2e.cluster.signals import handle_termination_signals
 from e2e.fixtures import (
     attacher,
@@ -37,6 +39,9 @@ __all__ = [
     "start",
     "work_directory",
 ]
+
+collect_ignore = [] if os.environ.get(KUBERNETES_VARIABLE) else ["released"]
+"""The tests in `released` run only with the make variable KUBERNETES."""
 
 
 @pytest.hookimpl(trylast=True)  # after pytest has installed its own sys.unraisablehook

@@ -1,7 +1,8 @@
 """Run a local Kubernetes cluster with mockdriver until Ctrl-C. This is `make cluster`.
 
 The first instances of the scenario become nodes. Where containers can run, the driver is installed
-from the manifests in deploy/. All files are removed when the cluster stops.
+from the manifests in deploy/. With --empty, the cluster has two real nodes and no driver. All files
+are removed when the cluster stops.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ from e2e.cluster.processes import UnexpectedExit
 from e2e.cluster.programs import ProgramNotFound, Programs
 from e2e.cluster.published_volumes import create_published_volumes, is_dns_label
 from e2e.cluster.run_directory import RunDirectory, run_directory
+from e2e.cluster.services import cluster_dns
 from e2e.cluster.signals import handle_termination_signals
 from e2e.cluster.waiting import WaitTimeout, wait_until
 from e2e.objects.volumes import csi_driver, storage_class
@@ -42,6 +44,8 @@ NAME = "mock"
 PERIOD_SECONDS = 10
 """The CSIDriver's nodeAllocatableUpdatePeriodSeconds. This is the API server's minimum."""
 
+_DEFAULT_NODES = ("node-1", "node-2")
+_HOW_TO_STOP = "Ctrl-C here stops the cluster and removes its files."
 _POLL_SECONDS = 1
 _REGISTRATION_SECONDS = 60
 _MAX_CONFIG_MAP_BYTES = 250_000
@@ -54,22 +58,29 @@ _MAX_CONFIG_MAP_BYTES = 250_000
 def main(arguments: list[str]) -> int:
     """Run a cluster until a termination signal arrives, and return the exit code."""
     parser = argparse.ArgumentParser(prog="make cluster", description=__doc__)
-    parser.add_argument("scenario", nargs="?", default=shipped.DEFAULT, metavar="SCENARIO")
-    parser.add_argument("--hollow", action="store_true", help="use nodes that run no containers")
+    parser.add_argument("scenario", nargs="?", metavar="SCENARIO")
+    kind = parser.add_mutually_exclusive_group()
+    kind.add_argument("--empty", action="store_true", help="install no driver")
+    kind.add_argument("--hollow", action="store_true", help="use nodes that run no containers")
     options = parser.parse_args(arguments)
     handle_termination_signals()
     try:
-        scenario = load(options.scenario)
+        scenario = load(options.scenario or shipped.DEFAULT)
         if not scenario.instances and scenario.instance_template is None:
             parser.error(
                 f"SCENARIO {options.scenario!r} has no nodes; "
                 "add cloud.instances or cloud.instance_template"
             )
         hollow_reason = "HOLLOW=1 is set" if options.hollow else unavailable_reason()
+        if options.empty and options.scenario:
+            parser.error("EMPTY=1 installs no driver, so it cannot be combined with SCENARIO")
         programs = Programs.from_environment()
         with run_directory() as directory:
             try:
-                _run(scenario, programs, directory, hollow_reason)
+                if options.empty:
+                    _run_empty(programs, directory)
+                else:
+                    _run(scenario, programs, directory, hollow_reason)
             except (UnexpectedExit, WaitTimeout):
                 directory.keep_logs()
                 print(f"logs of all programs: {directory.move_logs()}", file=sys.stderr)
@@ -80,6 +91,21 @@ def main(arguments: list[str]) -> int:
     except KeyboardInterrupt:
         print("\nstopped", flush=True)
     return 0
+
+
+def _run_empty(programs: Programs, directory: RunDirectory) -> None:
+    """Run a cluster in which the user installs the driver."""
+    with (
+        running_cluster(directory, programs) as cluster,
+        cluster.driver_environment(NAME) as environment,
+        cluster_dns(cluster.api, environment.real),
+    ):
+        environment.start_standard_nodes(_DEFAULT_NODES)
+        print(_empty_instructions(cluster, environment), flush=True)
+        while True:
+            cluster.processes.require_running()
+            environment.processes.require_running()
+            time.sleep(_POLL_SECONDS)
 
 
 def _run(
@@ -100,12 +126,12 @@ def _run(
 
         installation = None
         if hollow_reason is None and _fits_manifests(scenario):
-            environment.node_names = names or node_names(["node-1", "node-2"])
+            environment.node_names = names or node_names(_DEFAULT_NODES)
             environment.start_standard_nodes(list(environment.node_names))
             installation = Installation(
                 cluster,
                 environment,
-                ["kep-6011", "shared-data"],
+                ["kep-6011", "shared-data"] if _refreshes_limits(programs) else ["shared-data"],
                 scenario.text,
                 control_on_socket=True,
             )
@@ -129,6 +155,14 @@ def node_names(instances: Sequence[str]) -> dict[str, str]:
     if all(map(is_dns_label, instances)):
         return {id: id for id in instances}
     return {id: f"node-{number}" for number, id in enumerate(instances, start=1)}
+
+
+def _refreshes_limits(programs: Programs) -> bool:
+    """Return whether the cluster runs the kep-6011 component, which sets a refresh period.
+
+    The pinned Kubernetes runs it even with GATE=off, and its kubelets then do the refresh.
+    """
+    return programs.gate or programs.release is None
 
 
 def _fits_manifests(scenario: LoadedScenario) -> bool:
@@ -166,6 +200,30 @@ def _start_on_host(environment: DriverEnvironment, scenario: Path, *, hollow: bo
         environment.start_nodes(instances, registered=False)
 
 
+def _exports(cluster: Cluster) -> str:
+    """Return the shell commands that give another terminal kubectl, grpcurl and mockdriver."""
+    kubectl = Path(cluster.programs.command("kubectl")[0])
+    path = ":".join(map(str, (kubectl.parent, BINARIES, Path(sys.executable).parent)))
+    return f"""\
+export KUBECONFIG={shlex.quote(str(cluster.kubeconfig))}
+export PATH={shlex.quote(path)}:$PATH"""
+
+
+def _empty_instructions(cluster: Cluster, environment: DriverEnvironment) -> str:
+    return f"""
+The cluster is running without a driver. docs/deploy.md shows how to install one.
+Nodes: {", ".join(node.name for node in environment.nodes)}
+Logs: {environment.processes.logs.parent}
+
+Try in another terminal:
+
+{_exports(cluster)}
+
+kubectl get nodes
+
+{_HOW_TO_STOP}"""
+
+
 def _instructions(
     cluster: Cluster,
     environment: DriverEnvironment,
@@ -174,8 +232,9 @@ def _instructions(
     hollow_reason: str | None,
 ) -> str:
     nodes = environment.nodes
-    kubectl = Path(cluster.programs.command("kubectl")[0])
-    path = ":".join(map(str, (kubectl.parent, BINARIES, Path(sys.executable).parent)))
+    effect = "Without a periodic refresh, the count stays the same."
+    if _refreshes_limits(cluster.programs):
+        effect = f"The count drops within about {PERIOD_SECONDS} seconds."
     lines = [f"  {node.name} (instance {node.instance})" for node in nodes]
     if pending := [node.name for node in nodes if not node.registered(environment.driver_name)]:
         lines.append(f"  Not registered yet: {', '.join(pending)}. Check `mockdriver ctl calls`.")
@@ -192,13 +251,12 @@ Logs: {environment.processes.logs.parent}
 
 Try in another terminal:
 
-export KUBECONFIG={shlex.quote(str(cluster.kubeconfig))}
-export PATH={shlex.quote(path)}:$PATH
+{_exports(cluster)}
 export SOCKET={shlex.quote(str(socket))}
 export MOCKDRIVER_ENDPOINT=$SOCKET
 
 kubectl get csinode -o 'custom-columns=NODE:.metadata.name,COUNT:.spec.drivers[0].allocatable.count'
-# Attach a disk out of band. The count drops within about {PERIOD_SECONDS} seconds.
+# Attach a disk out of band. {effect}
 mockdriver ctl attach {shlex.quote(nodes[0].instance)} by-hand
 # Make the next two attach requests fail.
 mockdriver ctl fail ControllerPublishVolume code=UNAVAILABLE times=2
@@ -209,7 +267,7 @@ kubectl wait --for=condition=Ready --timeout=2m pod/first
 kubectl get volumeattachments,persistentvolumes
 grpcurl -plaintext -unix $SOCKET csi.v1.Controller/ListVolumes
 
-Ctrl-C here stops the cluster and removes its files."""
+{_HOW_TO_STOP}"""
 
 
 FIRST_POD = f"""\

@@ -37,9 +37,9 @@ _missing = unavailable_reason()
 needs_containers = pytest.mark.skipif(_missing is not None, reason=f"no real node: {_missing}")
 
 
-def cluster_command(scenario: str, *options: str) -> tuple[str, ...]:
+def cluster_command(*arguments: str) -> tuple[str, ...]:
     """Return the command that `make cluster` runs."""
-    return (sys.executable, "-m", "e2e.local_cluster", scenario, *options)
+    return (sys.executable, "-m", "e2e.local_cluster", *arguments)
 
 
 class Run:
@@ -54,9 +54,12 @@ class Run:
         # The name is short because the paths of Unix sockets below it have a length limit.
         self._temporary = work_directory / "t"
         self._temporary.mkdir(exist_ok=True)
+        # The run searches its own cache anyway. Listing it here would override KUBERNETES.
+        own = cache / BINARIES.relative_to(CACHE)
+        searched = [str(path) for path in (programs, BINARIES) if path != own]
         variables = {
             **os.environ,
-            PROGRAMS_VARIABLE: f"{programs}{os.pathsep}{BINARIES}",
+            PROGRAMS_VARIABLE: os.pathsep.join(searched),
             "MOCKDRIVER_CACHE": str(cache),
             "TMPDIR": str(self._temporary),
         }

@@ -15,7 +15,10 @@ from tests.docs.blocks import all_blocks
 from tests.docs.transcripts import commands_of, mismatches
 from tools.go_programs import program
 
-CLUSTER_BLOCKS = [block for block in all_blocks() if "cluster" in block.attributes]
+# e2e/released/test_guide.py runs the blocks with `cluster=empty`.
+CLUSTER_BLOCKS = [
+    block for block in all_blocks() if block.attributes.get("cluster") not in (None, "empty")
+]
 DOCUMENTS = sorted({block.document for block in CLUSTER_BLOCKS})
 
 

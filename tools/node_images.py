@@ -89,10 +89,16 @@ RUN ln -sf bash /bin/sh
 """An image whose /bin/sh is bash. The storage suite's scripts do not run in Debian's default sh."""
 
 
-def main(command_of: Callable[[str], list[str]] = lambda name: [str(BINARIES / name)]) -> None:
-    """Build all images and import them into the containerd root directory UNPACKED.
+def main(
+    command_of: Callable[[str], list[str]] = lambda name: [str(BINARIES / name)],
+    *,
+    test_images: bool = True,
+) -> None:
+    """Build the images and import them into the containerd root directory UNPACKED.
 
     `command_of` takes a sidecar's name, and returns the path of its binary followed by its flags.
+    `test_images` adds the images of the upgrade tests and of the storage suite. The suite's images
+    need programs that are compiled from Kubernetes.
     """
     with file_lock("node-images"):
         started = time.monotonic()
@@ -101,19 +107,15 @@ def main(command_of: Callable[[str], list[str]] = lambda name: [str(BINARIES / n
         _copy_settings(IMAGES / "etc")
         built = {
             DEBIAN: _build(DEBIAN, IMAGES, _DEBIAN_FILE),
-            _AGNHOST: _build(_AGNHOST, BINARIES, _AGNHOST_FILE),
-            _BASH: _build(_BASH, IMAGES, _BASH_FILE),
             DRIVER: _build(DRIVER, ROOT, (ROOT / "Dockerfile").read_text(encoding="utf-8")),
         }
-        for commit, image in RELEASE_DRIVERS.items():
-            with tempfile.TemporaryDirectory() as release:
-                if extract_release(commit, Path(release)):
-                    built[image] = _build_release(image, Path(release))
         for program in programs():
             if program.name.startswith("csi-"):
                 image = f"registry.k8s.io/sig-storage/{program.name}:{program.version}"
                 built[image] = _build_sidecar(image, *command_of(program.name))
-        _unpack(built, _suite_image_aliases())
+        if test_images:
+            built |= _build_test_images()
+        _unpack(built, _suite_image_aliases() if test_images else {})
         print(f"node_images: ready after {time.monotonic() - started:.0f} s", flush=True)
 
 
@@ -173,6 +175,19 @@ def _build(image: str, context: Path, file: str) -> str:
     return output.split()[-1]
 
 
+def _build_test_images() -> dict[str, str]:
+    """Build the images of the storage suite and the upgrade tests, and return their ids by name."""
+    built = {
+        _AGNHOST: _build(_AGNHOST, BINARIES, _AGNHOST_FILE),
+        _BASH: _build(_BASH, IMAGES, _BASH_FILE),
+    }
+    for commit, image in RELEASE_DRIVERS.items():
+        with tempfile.TemporaryDirectory() as release:
+            if extract_release(commit, Path(release)):
+                built[image] = _build_release(image, Path(release))
+    return built
+
+
 def _build_release(image: str, source: Path) -> str:
     # The Dockerfile copies all of requirements/, so a different dev.lock would invalidate the
     # cached pip layers. The image does not use dev.lock, so replace it with the current one.
@@ -191,20 +206,23 @@ def _suite_image_aliases() -> dict[str, str]:
     listed = _run(str(BINARIES / "storage.test"), "--list-images").split()
     return {
         name: _SUITE_SUBSTITUTES[short]
-        # Sort the names: the suite lists them in random order, and `_unpack` compares the result
-        # with that of the previous run.
-        for name in sorted(listed)
+        for name in listed
         if (short := name.rpartition("/")[2].partition(":")[0]) in _SUITE_SUBSTITUTES
     }
 
 
 def _unpack(built: dict[str, str], aliases: dict[str, str]) -> None:
-    """Import new and changed images into containerd, and tag them with their aliases."""
-    inputs, previous = f"{built} {aliases}", _read_stamp(UNPACKED)
-    if previous == inputs:
+    """Import new and changed images into containerd, and tag them with their aliases.
+
+    Other images stay, so runs with and without the test images can share the directory. The stamp
+    has a line with the name and the id of each image and alias.
+    """
+    ids = built | {name: built[image] for name, image in aliases.items()}
+    previous = dict(re.findall(r"^(\S+) (\w+)$", _read_stamp(UNPACKED), re.MULTILINE))
+    if ids.items() <= previous.items():
         return
     print("node_images: unpacking …", flush=True)
-    changed = [image for image, id in built.items() if id not in previous] or list(built)
+    changed = [image for image, id in built.items() if previous.get(image) != id] or list(built)
     with tempfile.TemporaryDirectory(dir=IMAGES) as archives:
         for number, image in enumerate(changed):
             # Export as docker-archive, which unlike an OCI layout does not compress the layers.
@@ -216,7 +234,7 @@ def _unpack(built: dict[str, str], aliases: dict[str, str]) -> None:
         unshare = ("unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
         names = [argument for name, image in aliases.items() for argument in (image, name)]
         _run(*unshare, "sh", "-c", _UNPACK, "sh", str(UNPACKED), archives, *names)
-    _write_stamp(UNPACKED, inputs)
+    _write_stamp(UNPACKED, "".join(f"{name} {id}\n" for name, id in (previous | ids).items()))
 
 
 def _read_stamp(target: Path) -> str:

@@ -49,13 +49,18 @@ def unavailable_reason() -> str | None:
     return None
 
 
-def main() -> int:
-    """Install missing packages if possible, and return the exit code."""
+def install_packages() -> None:
+    """Install the missing Debian packages, if this user and this machine can."""
     with file_lock("real-node"):
         packages = [PACKAGES[name] for name in PACKAGES if shutil.which(name) is None]
         if packages and apt.can_install():
             print(f"real_node: installing {' '.join(packages)}", flush=True)
             apt.install(packages)
+
+
+def main() -> int:
+    """Install missing packages if possible, and return the exit code."""
+    install_packages()
     missing = unavailable_reason()
     if missing is not None:
         print(f"real_node: cannot run containers on this machine: {missing}", file=sys.stderr)

@@ -9,6 +9,7 @@ import json
 import os
 import subprocess
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -17,8 +18,9 @@ import yaml
 from e2e.cluster.cluster import Cluster
 from e2e.cluster.driver_environment import DriverEnvironment
 from e2e.cluster.node import Node
+from e2e.cluster.services import ready_pod
 from e2e.cluster.waiting import wait_until
-from e2e.objects.kinds import ENDPOINT_SLICE, POD, SERVICE, Json
+from e2e.objects.kinds import POD, SERVICE, Json
 from tools.bootstrap import ROOT
 
 DRIVER_NAME = "mock.csi.example.com"
@@ -66,7 +68,8 @@ class Installation:
         self._components, self._scenario = components, scenario
         self.directory.mkdir()
         self.customize()
-        environment.real.serve_service(self.address, AGENT_PORT, self._endpoint)
+        controller = partial(ready_pod, cluster.api, self.namespace, CONTROLLER)
+        environment.real.serve_service(self.address, AGENT_PORT, controller)
 
     def apply(self, *, registered: bool = True) -> None:
         """Install the driver, and wait until its pods are Ready.
@@ -130,14 +133,6 @@ class Installation:
         conditions = [item for pod in pods for item in pod["status"].get("conditions", [])]
         ready = [item for item in conditions if (item["type"], item["status"]) == ("Ready", "True")]
         return len(ready) == 1 + len(self._environment.nodes)
-
-    def _endpoint(self) -> str:
-        """Return the pod address behind the controller's Service, as kube-proxy would."""
-        for endpoint_slice in self._cluster.api.all(ENDPOINT_SLICE, self.namespace):
-            for endpoint in endpoint_slice.get("endpoints") or []:
-                if endpoint["conditions"].get("ready"):
-                    return str(endpoint["addresses"][0])
-        raise ConnectionRefusedError(f"the Service {CONTROLLER} has no endpoints")
 
     def customize(self, checkout: Path = ROOT, **additions: list[Any]) -> None:
         """Write a Kustomize overlay for the manifests of the source tree at `checkout`.

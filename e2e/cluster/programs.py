@@ -1,6 +1,7 @@
 """Locate the Kubernetes binaries.
 
-The user's own builds take precedence over the pinned versions that `make kubernetes` builds.
+Precedence: the user's own builds (PROGRAMS), a prebuilt Kubernetes (KUBERNETES), and the pinned
+versions that `make kubernetes` builds.
 """
 
 from __future__ import annotations
@@ -9,13 +10,17 @@ import os
 from dataclasses import dataclass
 from pathlib import Path
 
-from tools.kubernetes_programs import BINARIES
+from tools.kubernetes_programs import BINARIES, sidecar_names
+from tools.kubernetes_release import Release
 
 PROGRAMS_VARIABLE = "MOCKDRIVER_E2E_PROGRAMS"
 """Lists directories, separated by `:`, that are searched before the pinned binaries."""
 
 ATTACHER_VARIABLE = "MOCKDRIVER_E2E_ATTACHER"
 GATE_VARIABLE = "MOCKDRIVER_E2E_GATE"
+KUBERNETES_VARIABLE = "MOCKDRIVER_E2E_KUBERNETES"
+
+GATE = "CSIControllerGetNodeInfo"
 
 
 def gate_flags(enabled: bool) -> list[str]:
@@ -24,7 +29,7 @@ def gate_flags(enabled: bool) -> list[str]:
     A disabled gate gets no flag, because older Kubernetes versions do not know the gate and reject
     it even with the value `false`.
     """
-    return ["--feature-gates=CSIControllerGetNodeInfo=true"] if enabled else []
+    return [f"--feature-gates={GATE}=true"] if enabled else []
 
 
 class ProgramNotFound(FileNotFoundError):
@@ -44,21 +49,29 @@ class Programs:
     """Whether the CSIControllerGetNodeInfo feature gate is enabled."""
     attacher: Path | None = None
     """A csi-attacher that implements KEP-6011. It replaces the node-info sidecar."""
+    release: Release | None = None
+    """A prebuilt Kubernetes. With it, the only pinned binaries in use are the sidecars."""
 
     @classmethod
     def from_environment(cls) -> Programs:
         """Read the settings from environment variables. The pinned binaries are searched last."""
         paths = os.environ.get(PROGRAMS_VARIABLE, "").split(os.pathsep)
-        gate = os.environ.get(GATE_VARIABLE) or "on"
+        directories = [Path(name).resolve() for name in paths if name]
+        release = None
+        if kubernetes := os.environ.get(KUBERNETES_VARIABLE):
+            release = Release.parse(kubernetes)
+            directories.append(release.directory)
+        gate = os.environ.get(GATE_VARIABLE) or ("on" if release is None else "off")
         if gate not in ("on", "off"):
             raise SystemExit(f"GATE is {gate!r}; it must be on or off")
         attacher = os.environ.get(ATTACHER_VARIABLE)
         if attacher and not (Path(attacher).is_file() and os.access(attacher, os.X_OK)):
             raise SystemExit(f"ATTACHER is {attacher!r}; it must be the path of an executable")
         return cls(
-            (*(Path(name).resolve() for name in paths if name), BINARIES),
+            (*directories, BINARIES),
             gate=gate == "on",
             attacher=Path(attacher).resolve() if attacher else None,
+            release=release,
         )
 
     def command(self, name: str, *flags: str) -> list[str]:
@@ -68,13 +81,15 @@ class Programs:
         return [str(self._find(name)), *flags, *self._extra_flags(name)]
 
     def _find(self, name: str) -> Path:
-        for directory in self.directories:
+        directories = list(self.directories)
+        advice = "`python -m tools.kubernetes_programs` builds all"
+        if self.release is not None and name not in sidecar_names():
+            directories.remove(BINARIES)  # never mix two versions of Kubernetes
+            advice = f"KUBERNETES is {self.release.setting!r}, so the pinned build is not used"
+        for directory in directories:
             if os.access(directory / name, os.X_OK):
                 return directory / name
-        raise ProgramNotFound(
-            f"no program {name} in {', '.join(map(str, self.directories))}; "
-            "`python -m tools.kubernetes_programs` builds all"
-        )
+        raise ProgramNotFound(f"no program {name} in {', '.join(map(str, directories))}; {advice}")
 
     def _extra_flags(self, name: str) -> list[str]:
         files = [directory / f"{name}.flags" for directory in self.directories]

@@ -32,6 +32,8 @@ from tools.node_images import DEBIAN, UNPACKED
 
 _SUBNET_BITS = 24
 KUBELET_DIRECTORY = "/var/lib/kubelet"
+DNS_ADDRESS = "10.0.0.10"
+"""The pods' name server. It answers only while `cluster_dns` of services.py runs."""
 
 _CONTAINERD = """\
 version = 2
@@ -273,7 +275,7 @@ def _kubelet(directory: Path, cgroup: str) -> Json:
         "imageGCHighThresholdPercent": 100,  # a removed image could not be pulled again
         "resolvConf": "",
         "clusterDomain": "cluster.local",
-        "clusterDNS": ["10.0.0.10"],  # no DNS server runs at this address
+        "clusterDNS": [DNS_ADDRESS],
         "nodeStatusUpdateFrequency": "1s",  # attach and detach wait for status updates
         "volumeStatsAggPeriod": "10s",
         "serializeImagePulls": False,

@@ -9,10 +9,21 @@ import os
 import shlex
 from collections.abc import Iterator, Sequence
 
-from e2e.cluster.programs import ATTACHER_VARIABLE, GATE_VARIABLE, PROGRAMS_VARIABLE
+from e2e.cluster.programs import (
+    ATTACHER_VARIABLE,
+    GATE_VARIABLE,
+    KUBERNETES_VARIABLE,
+    PROGRAMS_VARIABLE,
+)
 from e2e.explore.workload_objects import PATIENCE_VARIABLE
 
-_VARIABLES = (PROGRAMS_VARIABLE, ATTACHER_VARIABLE, GATE_VARIABLE, PATIENCE_VARIABLE)
+_VARIABLES = (
+    KUBERNETES_VARIABLE,
+    PROGRAMS_VARIABLE,
+    ATTACHER_VARIABLE,
+    GATE_VARIABLE,
+    PATIENCE_VARIABLE,
+)
 _SELECTING_OPTIONS = ("--only", "--max-runs", "--rpc", "--kind")
 """The options that select the runs. The finding's own --only replaces them."""
 
