@@ -1,0 +1,48 @@
+"""Follow docs/deploy.md, with the unmodified manifests, on the cluster that it starts."""
+
+import re
+import shlex
+import signal
+
+from e2e.cluster.installation import DRIVER_NAME
+from e2e.released.clusters import start_cluster
+from tests.docs.blocks import ROOT, blocks_of
+from tests.docs.transcripts import commands_of, mismatches
+
+KINDS = "namespaces,pv,storageclasses,csidrivers,clusterroles,clusterrolebindings,leases"
+*STEPS, KEP_OVERLAY = (
+    block for block in blocks_of("docs/deploy.md") if "cluster" in block.attributes
+)
+
+
+def follow(run, blocks):
+    """Run each block in a new shell, and stop at the first one whose output differs."""
+    commands = [command.text for block in blocks for command in commands_of(block)]
+    before = [
+        *re.findall(r"^export .*", run.output(), re.MULTILINE),
+        f"ln -s {shlex.quote(str(ROOT / 'deploy'))} .",
+        *(command for command in commands if command.startswith("ctl()")),
+    ]
+    for block in blocks:
+        differences = mismatches(commands_of(block), before="\n".join(before))
+        assert not differences, "\n\n".join(differences)
+
+
+def test_kep_6011_overlay_fails_with_the_documented_error(start):
+    follow(start_cluster(start, "--empty"), [KEP_OVERLAY])
+
+
+def test_deployment_guide_prints_the_documented_output_and_leaves_nothing(start, work_directory):
+    run = start_cluster(start, "--empty")
+
+    follow(run, STEPS)
+
+    objects = run.run_script(f"kubectl get {KINDS} --namespace=kube-system -o name")
+    nodes = run.run_script("kubectl get nodes,csinodes -o jsonpath={..labels}{..drivers}")
+    assert (objects.returncode, nodes.returncode) == (0, 0), objects.stdout + nodes.stdout
+    # `make cluster` itself creates the namespace `mock`.
+    assert [name for name in objects.stdout.split() if "mock" in name] == ["namespace/mock"]
+    assert DRIVER_NAME not in nodes.stdout
+    data_directories = work_directory.glob("t/mock-e2e-*/mock/m/*/data")
+    assert [list(directory.iterdir()) for directory in data_directories] == [[], []]
+    assert run.stop(signal.SIGINT) == 0
