@@ -43,6 +43,6 @@ def test_deployment_guide_prints_the_documented_output_and_leaves_nothing(start,
     # `make cluster` itself creates the namespace `mock`.
     assert [name for name in objects.stdout.split() if "mock" in name] == ["namespace/mock"]
     assert DRIVER_NAME not in nodes.stdout
-    data_directories = work_directory.glob("t/mock-e2e-*/mock/m/*/data")
+    data_directories = work_directory.glob("t/mock-e2e-*/mock/m/node-*/data")
     assert [list(directory.iterdir()) for directory in data_directories] == [[], []]
     assert run.stop(signal.SIGINT) == 0
