@@ -1,6 +1,6 @@
 """Fail on a Kubernetes version without KEP-6011: `python -m mockdriver.kube.require_kep_6011`.
 
-This is the init container of deploy/components/kep-6011. Without it, the driver would start and
+This is the init container of deploy/overlays/kep-6011. Without it, the driver would start and
 every node would silently use the traditional flow. A feature gate that is merely off is not an
 error, because a cluster passes through that state during an upgrade or a rollback.
 """
@@ -25,8 +25,8 @@ def main() -> None:
     except KubeApiError as error:
         raise SystemExit(f"Error: cannot check for KEP-6011 support: {error}") from None
     raise SystemExit(
-        f"Error: the kep-6011 component needs Kubernetes 1.38 or later, but this is {version}.\n"
-        "Apply deploy/base, or an overlay without that component, to use the traditional flow."
+        f"Error: the kep-6011 overlay needs Kubernetes 1.38 or later, but this is {version}.\n"
+        "Apply deploy/base to use the traditional flow."
     )
 
 

@@ -1,4 +1,4 @@
-"""The init container of the kep-6011 component, against a fake API server on loopback."""
+"""The init container of the kep-6011 overlay, against a fake API server on loopback."""
 
 import pytest
 

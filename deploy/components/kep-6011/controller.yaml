@@ -6,18 +6,6 @@ metadata:
 spec:
   template:
     spec:
-      initContainers:
-        # Before Kubernetes 1.38, the nodes would silently use the traditional flow.
-        - name: require-kep-6011
-          image: mockdriver:dev
-          command: [python, -m, mockdriver.kube.require_kep_6011]
-          resources:
-            requests: {cpu: 10m, memory: 32Mi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          terminationMessagePolicy: FallbackToLogsOnError
       containers:
         - name: mockdriver
           env:

@@ -4,3 +4,5 @@ resources:
   - ../../base
 components:
   - ../../components/kep-6011
+patches:
+  - path: version-check.yaml
