@@ -169,6 +169,7 @@ class Store:
             self._pending_snapshots,
             self._due,
         )
+        self.tables_by_kind = {table.kind: table for table in self.tables}
         self.commit()
 
     # ---------------------------------------------------------------------------------- whole store
@@ -194,6 +195,10 @@ class Store:
             self.attachments,
             self.snapshots,
         )
+
+    @property
+    def has_changes(self) -> bool:
+        return bool(self._undo)
 
     def changes(self) -> set[tuple[str, int]]:
         """Return the kind and position of each record written or removed since the last commit."""

@@ -38,13 +38,7 @@ def call_line(entry: Entry, log_format: LogFormat, epoch_seconds: float) -> str:
         return _e2e_line(entry, request, response)
     time = timestamp(epoch_seconds + entry.started_seconds)
     milliseconds = entry.duration_seconds * 1000
-    optional = {
-        "message": entry.message,
-        "faults": entry.faults,
-        "notes": entry.notes,
-        "warnings": entry.warnings,
-    }
-    optional = {name: json_line(value) for name, value in optional.items() if value}
+    optional = _optional_fields(entry)
     if log_format is LogFormat.JSON:
         return _object(
             time=json_line(time),
@@ -61,7 +55,17 @@ def call_line(entry: Entry, log_format: LogFormat, epoch_seconds: float) -> str:
     line = f"{time} {entry.rpc} {entry.code} {milliseconds:.2f}ms{node} {request}"
     if entry.code == "OK":
         line += f" -> {response}"
-    return line + "".join(f" {name}={text}" for name, text in optional.items())
+    for name, text in optional.items():
+        line += f" {name}={text}"
+    return line
+
+
+def _optional_fields(entry: Entry) -> dict[str, str]:
+    """Return the JSON of the fields that most calls leave empty."""
+    if not (entry.message or entry.faults or entry.notes or entry.warnings):
+        return {}
+    names = ("message", "faults", "notes", "warnings")
+    return {name: json_line(value) for name in names if (value := getattr(entry, name))}
 
 
 def _e2e_line(entry: Entry, request: str, response: str) -> str:

@@ -113,7 +113,7 @@ class ThreadPool(ThreadPoolExecutor):
     def admits(self) -> bool:
         """Return whether the pool has capacity for another call. Nothing is reserved."""
         with self._lock:
-            if self.calls >= self._max_calls or not self._grow():
+            if len(self._calls) >= self._max_calls or not self._grow():
                 if not self._rejected:
                     _log.warning("the %s thread pool is exhausted; rejecting calls", self._name)
                 self._rejected += 1
@@ -151,7 +151,8 @@ class ThreadPool(ThreadPoolExecutor):
 
     def _grow(self) -> bool:
         """Start a thread if none is idle and the limit allows it. Return False if that fails."""
-        return self._size > self.calls or self._size >= self._max_threads or self.start_thread()
+        size = self._size
+        return size > len(self._calls) or size >= self._max_threads or self.start_thread()
 
     def _shrink_to(self, size: int) -> None:
         while self._size > size:
@@ -196,7 +197,8 @@ class ThreadPool(ThreadPoolExecutor):
                 self._calls.finish(call)
                 # Taking the next call here avoids waking another thread.
                 call = self._calls.start_next(self._size)
-                self._shrink_to(self.calls + MAX_IDLE_THREADS)
+                if self._size > MAX_IDLE_THREADS:
+                    self._shrink_to(len(self._calls) + MAX_IDLE_THREADS)
         with self._lock:
             del self._workers[key]
 

@@ -107,7 +107,7 @@ class StatePersister:
 
     def _restore(self) -> None:
         head, runtime = _deserialize(_Head, self._file.head), self._state.runtime
-        store, tables = self._written, {table.kind: table for table in self._written.tables}
+        store, tables = self._written, self._written.tables_by_kind
         unacknowledged, discarded = [], Discarded()
         for (kind, position), text in self._file.records.items():
             if kind in RECORD_TYPES:
@@ -230,6 +230,8 @@ class StatePersister:
 
     def _persist_cloud(self, store: Store) -> None:
         """Write one cloud transaction. The caller holds the cloud's lock."""
+        if store is self._written and not store.has_changes:
+            return
         changes = store.changes()
         if store is not self._written:
             changes |= self._written.changes()
@@ -238,7 +240,7 @@ class StatePersister:
                     (table.kind, position) for position in table.changed_positions(previous)
                 }
         if changes:
-            tables = {table.kind: table for table in store.tables}
+            tables = store.tables_by_kind
             changed = {(kind, position): tables[kind].at(position) for kind, position in changes}
             if store is not self._written:
                 _check_size(item for item in changed.values() if isinstance(item, Instance))
