@@ -66,7 +66,8 @@ class Exit(NamedTuple):
 
     def with_output(self, lines: int = SHOWN_OUTPUT_LINES) -> str:
         """Describe the result, followed by the last lines of the output."""
-        return "\n".join([str(self), *map(printable, self.output.splitlines()[-lines:])])
+        last_lines = self.output.expandtabs().splitlines()[-lines:]
+        return "\n".join([str(self), *map(printable, last_lines)])
 
 
 class Process:

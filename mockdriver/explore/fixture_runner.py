@@ -11,6 +11,7 @@ from contextlib import ExitStack, contextmanager
 
 from mockdriver.client import ControlClient, ControlError
 from mockdriver.control.v1.faults_pb2 import Fault
+from mockdriver.control.v1.journal_pb2 import CallFilter, Leak
 from mockdriver.explore.command import Process, started
 from mockdriver.explore.driver_requests import DriverRequests, Request, respond
 from mockdriver.explore.execution import POLL_SECONDS
@@ -99,7 +100,13 @@ class FixtureRunner(Runner):
                 self._require_explorable(requests, server, injection)
                 raise
             self._require_explorable(requests, server, injection)
-        return run
+        # A test also fails when its own leak check does, so that is no sign that the CO gave up.
+        superseded = [leak.sequence for leak in run.leaks if self._succeeded_later(leak)]
+        return run._replace(superseded=superseded)
+
+    def _succeeded_later(self, leak: Leak) -> bool:
+        later = CallFilter(after=leak.sequence, rpc=leak.rpc, code="OK")
+        return self._control.journal.CountCalls(filter=later).count > 0
 
     def _wait_for_request(
         self, requests: DriverRequests, process: Process, timeout: Timeout

@@ -122,9 +122,8 @@ def _leak_problem(leak: Leak, run: Run) -> Problem:
     # A CO cannot delete a volume or snapshot whose ID it never received. It can always undo a
     # failed attach or mount, because its own request named the volume and the node.
     id_unknown = leak.kind in ("volume", "snapshot") and not leak.acknowledged
-    return Problem(
-        Category.UNRETURNED_ID if id_unknown and run.exit.code else Category.LEAK, leak.rpc
-    )
+    gave_up = bool(run.exit.code) and leak.sequence not in run.superseded
+    return Problem(Category.UNRETURNED_ID if id_unknown and gave_up else Category.LEAK, leak.rpc)
 
 
 def continues_teardown(rpc: str, problems: Sequence[Problem]) -> bool:

@@ -82,3 +82,5 @@ class Run(NamedTuple):
     """The warnings of the optional checks, by name, each with a description of an occurrence."""
     tests: Sequence[str] = ()
     """The names of the tests that used a fixture."""
+    superseded: Sequence[int] = ()
+    """The calls that created a leak and were followed by a successful call of the same RPC."""

@@ -46,6 +46,7 @@ def test_same_name(mockdriver):
 @pytest.mark.parametrize("names", ["a b/c"])
 def test_new_name(mockdriver, names):
     create_and_delete(mockdriver, names)
+    mockdriver.expect_no_leaks()  # Its failure must not make the leak look like giving up.
 
 def test_probe(mockdriver):
     mockdriver.csi.identity.Probe()
@@ -208,6 +209,12 @@ def test_command_that_calls_csi_endpoint_can_still_start_other_drivers(explore):
     result = explore("--only CreateVolume:1:lost --", program, PROGRAM)
 
     assert (result.returncode, result.stdout) == (0, "2 runs: 2 passed\n"), result.stderr
+
+
+def test_output_of_a_failed_command_keeps_its_columns(run_explore):
+    result = run_explore("", r"""sh -c 'printf "FAIL\tpackage"; exit 1'""")
+
+    assert "FAIL    package" in result.stderr
 
 
 def test_each_run_has_its_own_godebug_setting_so_that_go_cannot_use_a_cached_result(
