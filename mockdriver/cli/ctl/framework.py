@@ -29,7 +29,7 @@ Pass request fields by position or as FIELD=VALUE. Use a path for a nested field
 `request.volume_id=vol-1`. The name of a boolean field alone sets it to true.
 
 Exit codes: 0 success; 1 request rejected, assertion failed, or warning with --strict; 2 invalid
-usage or argument; 3 server unreachable; 4 timeout."""
+usage or argument; 3 server unreachable; 4 timeout of a control request."""
 
 
 class _Commands(click.Group):
