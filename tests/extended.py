@@ -19,7 +19,7 @@ KEPT: dict[str, dict[str, int | tuple[str, ...]]] = {
     "agent/test_recovery.py": {"test_agent_detects_an_unresponsive": NONE},
     "cloud/test_planted_bugs.py": {"test_state_machine_detects": 4},
     "compat/test_volume_directories.py": {
-        "test_volume_of_an_earlier_release": ("-server", "cef37169-agent"),
+        "test_volume_of_an_earlier_release": ("-server", "cef37169-agent", "6f0ac37b-agent"),
     },
     "conformance/test_against_mockdriver.py": {
         "test_conformance_deletes_its_volumes_after_a_signal": 6,

@@ -35,6 +35,7 @@ from tests.serving import serving
 from tests.waiting import TIMEOUT_SECONDS, wait_until
 
 DEPLOY = Path(__file__).parents[2] / "deploy"
+GO_MODULE = Path(__file__).parents[2] / "go"
 ROUTES = [
     ("GET", "/", None),
     ("GET", "/login", None),
@@ -201,6 +202,15 @@ def relay_facts() -> Facts:
                 yield from (("relay", line) for _, line in field_facts(message, seen))
 
 
+def go_facts() -> Facts:
+    """Yield the Go module's exported names. go/released_test.go checks their signatures."""
+    exported = r"(?m)^(?:func (?:\(\w+ \*?([A-Z]\w*)\) )?|type )([A-Z]\w*)"
+    for file in GO_MODULE.glob("*.go"):
+        if not file.name.endswith("_test.go"):
+            for parts in re.findall(exported, file.read_text()):
+                yield "go", ".".join(filter(None, parts))
+
+
 @contextmanager
 def http_response(url: str, method: str, path: str, body: str | None = None) -> Iterator[Any]:
     with closing(HTTPConnection(urlsplit(url).netloc, timeout=TIMEOUT_SECONDS)) as connection:
@@ -231,7 +241,7 @@ def surface() -> dict[str, list[str]]:
     facts |= set(command_facts(program.load(), "mockdriver"))
     listed = CliRunner().invoke(program.load(), ["scenarios"]).stdout
     facts |= {("shipped", name) for name in re.findall(r"(?m)^[a-z]\S+", listed)}
-    facts |= {*relay_facts(), *(("deploy", line) for line in manifest_facts(DEPLOY))}
+    facts |= {*relay_facts(), *go_facts(), *(("deploy", line) for line in manifest_facts(DEPLOY))}
     sections: dict[str, list[str]] = {}
     for section, line in sorted(facts):
         sections.setdefault(section, []).append(line)

@@ -25,7 +25,7 @@ def test_public_api_of_each_earlier_release_still_exists():
 
     missing = [
         (release, section, line)
-        for release in ("fe80cd3", "fbde1f3", "cef37169")
+        for release in ("fe80cd3", "fbde1f3", "cef37169", "6f0ac37b")
         for section, lines in json.loads((HERE / release / "surface.json").read_text()).items()
         for line in lines
         if line not in current[section]
@@ -52,7 +52,7 @@ def test_state_file_of_release_fe80cd3_gives_the_recorded_responses(tmp_path):
         assert changed_responses("fe80cd3", server.call) == []
 
 
-@pytest.mark.parametrize("release", ["fbde1f3", "cef37169"])
+@pytest.mark.parametrize("release", ["fbde1f3", "cef37169", "6f0ac37b"])
 def test_state_file_with_agents_gives_the_recorded_csi_and_agent_responses(release, tmp_path):
     state = shutil.copyfile(HERE / release / "state.db", tmp_path / "state.db")
     scenario, address = HERE / release / "state.yaml", free_address()
@@ -71,7 +71,7 @@ def test_state_file_with_agents_gives_the_recorded_csi_and_agent_responses(relea
         assert changed_responses(release, send) == []
 
 
-# The scenarios of cef37169 are the same as those of fbde1f3.
+# The scenarios of cef37169 and 6f0ac37b are the same as those of fbde1f3.
 @pytest.mark.parametrize("release", ["ae3c9b1", "fe80cd3", "fbde1f3"])
 def test_scenarios_of_earlier_releases_still_pass(release):
     files = sorted(map(str, (HERE / release / "scenarios").iterdir()))

@@ -6,6 +6,7 @@ layouts to make a test pass.
 
 import json
 from contextlib import ExitStack
+from itertools import product
 
 import pytest
 
@@ -20,6 +21,7 @@ pytestmark = [pytest.mark.mounts, pytest.mark.slow]
 
 TOKEN = "0123456789abcdef" * 2
 NO_LEDGER = {("process", "has_ledger"): None}
+MOUNT_BEFORE_A_REBOOT = {"node": "b", "path": "/pod", "boot_id": "earlier", "view": "22-1"}
 
 
 def claim(node, volume, token):
@@ -30,7 +32,7 @@ def layout(release, role, volume, state):
     """Return the marker file's text, the token file's text or None, and the state records."""
     location = {("data_location", volume): '{"nodes":["a"],"latest":"a","source":""}'}
     marker = "" if role == "agent" or release == "fe80cd3" else str(state)
-    if release != "cef37169":
+    if release in ("fe80cd3", "fbde1f3"):
         return marker, None, NO_LEDGER | (location if role == "agent" else {})
     node, token = ("a", f"agent-{TOKEN}") if role == "agent" else ("", TOKEN)
     return marker, token, claim(node, volume, token)
@@ -46,8 +48,8 @@ def cluster(serve, tmp_path):
     ("release", "role"),
     [
         ("fe80cd3", "server"),
-        *((release, role) for release in ("fbde1f3", "cef37169") for role in ("server", "agent")),
-        ("cef37169", "shared"),
+        *product(["fbde1f3"], ["server", "agent"]),
+        *product(["cef37169", "6f0ac37b"], ["server", "agent", "shared"]),
     ],
 )
 def test_volume_of_an_earlier_release_keeps_its_data_until_a_reset(
@@ -68,6 +70,9 @@ def test_volume_of_an_earlier_release_keeps_its_data_until_a_reset(
     write(directory / volume / "files/file", "hello")
     if token is not None:
         (directory / volume / "owner").write_text(token)
+    if release == "6f0ac37b":
+        (directory / volume / "mounts").mkdir()
+        (directory / volume / "mounts" / ("0" * 64)).write_text(json.dumps(MOUNT_BEFORE_A_REBOOT))
 
     if role == "server":
         cluster.start("--state", state, "--node", "a", *bind(directory), share_mounts=True)
