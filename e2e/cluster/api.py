@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ssl
+import weakref
 from pathlib import Path
 
 import httpx
@@ -21,7 +22,11 @@ class ApiError(Exception):
 
 
 class Api:
-    """A client that authenticates as one user and addresses objects by kind and name."""
+    """A client that authenticates as one user and addresses objects by kind and name.
+
+    It reuses its connections, because a TLS handshake for each poll would load the API server.
+    They are closed when the client is garbage-collected, or when the interpreter exits.
+    """
 
     def __init__(self, server: str, token: str, ca_file: Path) -> None:
         self._client = httpx.Client(
@@ -30,9 +35,8 @@ class Api:
             verify=ssl.create_default_context(cafile=ca_file),
             timeout=_TIMEOUT_SECONDS,
             trust_env=False,  # the API server is on loopback, so never use a proxy
-            # Without idle connections, the client survives API server restarts and needs no close.
-            limits=httpx.Limits(max_keepalive_connections=0),
         )
+        weakref.finalize(self, self._client.close)
 
     def find(self, kind: Kind, name: str, namespace: str | None = None) -> Json | None:
         """Return the object, or None if it does not exist."""
