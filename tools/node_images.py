@@ -6,6 +6,7 @@ e2e suite's Go programs. Unchanged images are not rebuilt. Standard library only
 
 from __future__ import annotations
 
+import hashlib
 import json
 import platform
 import re
@@ -19,7 +20,7 @@ from pathlib import Path
 
 from tools.bootstrap import CACHE, ROOT
 from tools.file_lock import file_lock
-from tools.kubernetes_programs import BINARIES, programs
+from tools.kubernetes_programs import BINARIES, programs, sidecar_names
 
 IMAGES = CACHE / "kubernetes" / "images"
 UNPACKED = IMAGES / "containerd"
@@ -51,6 +52,7 @@ _SUITE_SUBSTITUTES = {
 # media-types satisfies a dependency of Python for which apt would otherwise install perl.
 _PACKAGES = ("media-types", "python3-venv")
 _EXCLUDED_PATHS = ("/usr/share/doc/*", "/usr/share/locale/*", "/usr/share/man/*")
+_DEBIAN_ETC = IMAGES / "etc"
 _CERTIFICATES = Path("/etc/ssl/certs/ca-certificates.crt")
 _PIP_NETWORK_SETTINGS = {"extra-index-url", "index-url", "proxy", "trusted-host"}
 """The host's pip settings that image builds also need."""
@@ -102,21 +104,44 @@ def main(
     """
     with file_lock("node-images"):
         started = time.monotonic()
-        IMAGES.mkdir(parents=True, exist_ok=True)
-        _bootstrap_debian(IMAGES / "debian.tar")
-        _copy_settings(IMAGES / "etc")
+        _debian_inputs()
         built = {
             DEBIAN: _build(DEBIAN, IMAGES, _DEBIAN_FILE),
             DRIVER: _build(DRIVER, ROOT, (ROOT / "Dockerfile").read_text(encoding="utf-8")),
         }
         for program in programs():
-            if program.name.startswith("csi-"):
+            if program.name in sidecar_names():
                 image = f"registry.k8s.io/sig-storage/{program.name}:{program.version}"
                 built[image] = _build_sidecar(image, *command_of(program.name))
         if test_images:
             built |= _build_test_images()
         _unpack(built, _suite_image_aliases() if test_images else {})
         print(f"node_images: ready after {time.monotonic() - started:.0f} s", flush=True)
+
+
+def debian_only() -> None:
+    """Make sure that UNPACKED has the current DEBIAN image, which is all that a plain pod needs.
+
+    This runs buildah only if the image's inputs have changed, or if another image has replaced it.
+    """
+    with file_lock("node-images"):
+        inputs = _debian_inputs()
+        if _read_stamp(_DEBIAN_ETC) != f"{inputs} {_unpacked_ids().get(DEBIAN)}":
+            id = _build(DEBIAN, IMAGES, _DEBIAN_FILE)
+            _unpack({DEBIAN: id}, {})
+            _write_stamp(_DEBIAN_ETC, f"{inputs} {id}")
+
+
+def _debian_inputs() -> str:
+    """Update the files that DEBIAN is built from, and return a hash of them and its Dockerfile."""
+    IMAGES.mkdir(parents=True, exist_ok=True)
+    archive = IMAGES / "debian.tar"
+    _bootstrap_debian(archive)
+    _copy_settings(_DEBIAN_ETC)
+    status = archive.stat()
+    files = sorted(path for path in _DEBIAN_ETC.rglob("*") if path.is_file())
+    inputs = (_DEBIAN_FILE, status.st_size, status.st_mtime_ns, [f.read_bytes() for f in files])
+    return hashlib.sha256(repr(inputs).encode()).hexdigest()
 
 
 def extract_release(commit: str, directory: Path) -> bool:
@@ -218,7 +243,7 @@ def _unpack(built: dict[str, str], aliases: dict[str, str]) -> None:
     has a line with the name and the id of each image and alias.
     """
     ids = built | {name: built[image] for name, image in aliases.items()}
-    previous = dict(re.findall(r"^(\S+) (\w+)$", _read_stamp(UNPACKED), re.MULTILINE))
+    previous = _unpacked_ids()
     if ids.items() <= previous.items():
         return
     print("node_images: unpacking …", flush=True)
@@ -235,6 +260,10 @@ def _unpack(built: dict[str, str], aliases: dict[str, str]) -> None:
         names = [argument for name, image in aliases.items() for argument in (image, name)]
         _run(*unshare, "sh", "-c", _UNPACK, "sh", str(UNPACKED), archives, *names)
     _write_stamp(UNPACKED, "".join(f"{name} {id}\n" for name, id in (previous | ids).items()))
+
+
+def _unpacked_ids() -> dict[str, str]:
+    return dict(re.findall(r"^(\S+) (\w+)$", _read_stamp(UNPACKED), re.MULTILINE))
 
 
 def _read_stamp(target: Path) -> str:
