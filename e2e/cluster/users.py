@@ -120,7 +120,10 @@ SIDECAR_RULES: dict[str, list[Json]] = {
         _rule("", "events", "list watch create update patch"),
         _rule("storage.k8s.io", "volumeattributesclasses"),
     ],
-    "csi-snapshotter": next(yaml.safe_load_all(_SNAPSHOTTER_RBAC.read_bytes()))["rules"],
+    "csi-snapshotter": [
+        *next(yaml.safe_load_all(_SNAPSHOTTER_RBAC.read_bytes()))["rules"],
+        _rule("", "events", "create patch"),  # In the manifests, the base role grants this.
+    ],
     # A single snapshot controller serves all drivers.
     "snapshot-controller": [
         _rule("", "persistentvolumes"),
