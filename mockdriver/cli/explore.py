@@ -28,7 +28,7 @@ from mockdriver.explore.explorer import Plan
 from mockdriver.explore.kinds import DEFAULT_KINDS, KINDS, THOROUGH_KINDS, Injection
 from mockdriver.explore.problems import IGNORABLE, Criteria
 from mockdriver.explore.report import Report
-from mockdriver.explore.run import ExploreError, Settings, UsesFixtures
+from mockdriver.explore.run import ExploreError, Settings
 from mockdriver.explore.selection import Catalog, parse_actions, rpc_pattern
 from mockdriver.validation.errors import not_allowed
 
@@ -236,7 +236,7 @@ def explore(**options: Any) -> None:
     error, exit_code = "", 0
     try:
         with interrupt_on_signals():
-            _explore(explorations, options)
+            explorations.explore(partial(_control, options), _driver_flags(options))
     except KeyboardInterrupt:
         error, exit_code = "interrupted", INTERRUPTED
     except (ExploreError, ControlError, testing.StartFailed, OSError) as failure:
@@ -252,15 +252,9 @@ def explore(**options: Any) -> None:
     sys.exit(exit_code or (FOUND if any(group.is_finding for group in groups) else 0))
 
 
-def _explore(explorations: Explorations, options: dict[str, Any]) -> None:
-    try:
-        explorations.explore_command(partial(_control, options))
-    except UsesFixtures as found:
-        for name in ("scenario", "serve_option", "endpoint"):
-            if options[name]:
-                flag = f"--{name.replace('_', '-')}"
-                raise ExploreError(f"{flag} does not apply, because {found}") from None
-        explorations.explore_tests(found.tests)
+def _driver_flags(options: dict[str, Any]) -> list[str]:
+    names = ("scenario", "serve_option", "endpoint")
+    return [f"--{name.replace('_', '-')}" for name in names if options[name]]
 
 
 def _plan(options: dict[str, Any]) -> Plan:

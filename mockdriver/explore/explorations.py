@@ -37,10 +37,11 @@ class Explorations:
         self.reports: list[Report] = []
         """The results so far, which remain available if an exploration is interrupted."""
 
-    def explore_command(self, connect: Connect) -> None:
-        """Explore the command with the driver that `connect` provides.
+    def explore(self, connect: Connect, driver_flags: Sequence[str]) -> None:
+        """Explore the command with the driver that `connect` provides, or else its tests.
 
-        Raises UsesFixtures after the first run if only the drivers of its tests got CSI calls.
+        `driver_flags` names the options that the user set for that driver. They are an error if
+        the tests start their own drivers.
         """
 
         @contextmanager
@@ -51,9 +52,22 @@ class Explorations:
         explorer = Explorer(self._plan, self._show_progress)
         self.reports = [explorer.report]
         with Pool(open_runner, self._jobs) as pool:
-            explorer.explore(pool)
+            discovery = explorer.discover(pool)
+            if discovery.was_called and not self._settings.tests:
+                explorer.explore(pool, discovery)
+                return
+        if not discovery.tests and not self._settings.tests:
+            raise ExploreError(
+                "the command made no CSI call; it must connect to $CSI_ENDPOINT, or get a driver "
+                "from the pytest fixtures or the Go helpers"
+            )
+        if driver_flags:
+            raise ExploreError(
+                f"{driver_flags[0]} does not apply, because the command starts its own drivers"
+            )
+        self._explore_tests(discovery.tests)
 
-    def explore_tests(self, tests: Sequence[str]) -> None:
+    def _explore_tests(self, tests: Sequence[str]) -> None:
         """Explore the selected tests, or all. Raises ExploreError if one cannot be explored.
 
         That does not stop the other explorations. A test that makes no call that the faults apply
@@ -89,7 +103,7 @@ class Explorations:
         explorer.report.test = test if len(tests) > 1 else None
         self.reports.append(explorer.report)
         with Pool(partial(self._open_runner, test), self._jobs) as pool:
-            explorer.explore(pool)
+            explorer.explore(pool, explorer.discover(pool))
 
     def _open_runner(self, test: str, stop: Event) -> AbstractContextManager[Runner]:
         return closing(FixtureRunner(test, self._settings, stop))

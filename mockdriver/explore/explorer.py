@@ -61,6 +61,17 @@ class _Judged(NamedTuple):
     evidence: saved_runs.Evidence | None
 
 
+class Discovery(NamedTuple):
+    """What the first run without faults showed."""
+
+    first: _Judged
+    was_called: bool
+    """Whether the runner's driver got any CSI call."""
+    call_counts: Mapping[str, int]
+    tests: Sequence[str]
+    """The tests that used a fixture."""
+
+
 class Explorer:
     def __init__(self, plan: Plan, show_progress: Callable[[str], None]) -> None:
         self._plan = plan
@@ -70,16 +81,19 @@ class Explorer:
         self.report = Report(repeat=plan.repeat)
         """The results so far, which remain available if `explore` is interrupted."""
 
-    def explore(self, pool: Pool) -> None:
-        """Run the command without faults, and then with each planned injection.
+    def discover(self, pool: Pool) -> Discovery:
+        """Run the command without faults. Raises ExploreError if it fails."""
+        return pool.submit(self._discover).result()
+
+    def explore(self, pool: Pool, discovery: Discovery) -> None:
+        """Run the command with each planned injection.
 
         The results are in the order of the plan, whichever run ends first. Raises ExploreError if
-        the first run fails or makes no call that the planned faults apply to, and in strict mode
-        also if no fault is reached.
+        the first run made no call that the planned faults apply to, and in strict mode also if no
+        fault is reached.
         """
-        plan = self._plan
-        first, counts = pool.submit(self._run_baseline).result()
-        injections = self._injections(counts)
+        plan, first = self._plan, discovery.first
+        injections = self._injections(discovery.call_counts)
         self.report.planned = len(injections)
         self._baseline = first.run
         if not plan.timeout_seconds:
@@ -99,7 +113,7 @@ class Explorer:
                 "no fault was reached; the command must make the same calls each time"
             )
 
-    def _run_baseline(self, runner: Runner) -> tuple[_Judged, dict[str, int]]:
+    def _discover(self, runner: Runner) -> Discovery:
         run = runner.run(None, self._timeout)
         if run.exit.code != 0:
             directory = saved_runs.run_directory(self._plan.directory, None)
@@ -110,8 +124,8 @@ class Explorer:
                 saved_runs.save(directory, _investigate(runner, run, [])[1])
                 problem += f"\nIts calls and output are saved in {directory}"
             raise ExploreError(problem)
-        counts = runner.call_counts(run)
-        return self._judge(runner, run), counts
+        was_called, counts = runner.was_called(run), runner.call_counts(run)
+        return Discovery(self._judge(runner, run), was_called, counts, run.tests)
 
     def _injections(self, counts: Mapping[str, int]) -> Sequence[Injection]:
         plan = self._plan

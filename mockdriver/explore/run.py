@@ -24,14 +24,6 @@ class NothingToInject(ExploreError):
     """The run without faults made no call that the planned faults apply to."""
 
 
-class UsesFixtures(ExploreError):
-    """The command did not call the driver in CSI_ENDPOINT, and these tests started their own."""
-
-    def __init__(self, tests: Sequence[str]) -> None:
-        super().__init__("the command starts its own drivers")
-        self.tests = tests
-
-
 @dataclass(frozen=True)
 class Settings:
     """The settings that apply to every run of the command.

@@ -20,7 +20,7 @@ from mockdriver.explore.execution import Execution, Launch
 from mockdriver.explore.ignored_responses import DETECTORS
 from mockdriver.explore.kinds import Injection, injected
 from mockdriver.explore.rpcs import EXPLORED_RPCS
-from mockdriver.explore.run import LEAK_KINDS, ExploreError, Run, Settings, Timeout, UsesFixtures
+from mockdriver.explore.run import LEAK_KINDS, ExploreError, Run, Settings, Timeout
 from mockdriver.journal.violations import OptionalCheck
 from mockdriver.runtime import Event, WallRuntime
 
@@ -98,6 +98,10 @@ class Runner(ABC):
     def call_counts(self, run: Run) -> dict[str, int]:
         """Return how often the latest run called each RPC that can be explored."""
         return {rpc: self._count(run.after, rpc) for rpc in EXPLORED_RPCS}
+
+    def was_called(self, run: Run) -> bool:
+        """Return whether the driver got any CSI call in the latest run."""
+        return self._count(run.after) > 0
 
     def calls(self, run: Run) -> list[Call]:
         """Return the calls of the latest run."""
@@ -198,17 +202,6 @@ class CommandRunner(Runner):
     def __init__(self, control: ControlClient, settings: Settings, stop: Event) -> None:
         super().__init__(settings, stop)
         self._control = control
-
-    def call_counts(self, run: Run) -> dict[str, int]:
-        """Also raises UsesFixtures or ExploreError if this is not the driver to explore."""
-        if self._count(run.after) and not self._settings.tests:
-            return super().call_counts(run)
-        if run.tests or self._settings.tests:
-            raise UsesFixtures(run.tests)
-        raise ExploreError(
-            "the command made no CSI call; it must connect to $CSI_ENDPOINT, or get a driver from "
-            "the pytest fixtures or the Go helpers"
-        )
 
     def _run(self, injection: Injection | None, timeout: Timeout, variables: dict[str, str]) -> Run:
         if not self._settings.is_shared:
