@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from contextlib import AbstractContextManager, ExitStack
+from collections.abc import Mapping, Sequence
+from contextlib import ExitStack
 from datetime import UTC
 
 from mockdriver.client import Call, ControlClient
@@ -26,11 +26,6 @@ BACKOFF_FACTOR = 5
 With exponential backoff, each pause is proportional to the time that the CO has already waited.
 """
 
-Launch = Callable[[Mapping[str, str]], AbstractContextManager[Process]]
-"""Starts the command with these environment variables, or lets it continue. Exiting the
-context stops its background processes.
-"""
-
 
 class Execution(ExitStack):
     """One run. Exiting the `with` block stops its background processes."""
@@ -51,16 +46,23 @@ class Execution(ExitStack):
         self._stop = stop
         self._clock = WallRuntime()
         self._variables = {**_endpoint_variables(control), **variables}
-        self._requests = requests
+        self.requests = requests
+        self._faults = self.enter_context(ExitStack())
         self.after = control.journal.CountCalls().last_sequence
         self.held: Held | None = None
         """The call that was held, once the kind's action has been applied."""
 
-    def run_command(self, launch: Launch, injection: Injection | None, lifetime: str) -> Exit:
-        """Run the command with a fault, and remove the fault when it exits or times out."""
-        with ExitStack() as faults, ExitStack() as filling:
-            faults.enter_context(injected(self._control, injection, self._fault_name, lifetime))
-            process = self.enter_context(launch(self._variables | self._requests.variables))
+    def inject(self, injection: Injection | None, lifetime: str) -> None:
+        """Install the fault, which stays until `supervise` returns."""
+        self._faults.enter_context(injected(self._control, injection, self._fault_name, lifetime))
+
+    def start(self, command: Sequence[str]) -> Process:
+        """Start the command, with this run's driver in its environment."""
+        return self.enter_context(started(command, self._variables | self.requests.variables))
+
+    def supervise(self, process: Process, injection: Injection | None) -> Exit:
+        """Wait until the command exits or times out, and then remove the fault."""
+        with self._faults as faults, ExitStack() as filling:
             self._variables["MOCKDRIVER_RUN_PID"] = str(process.pid)
             began, limit = self._clock.now(), self._timeout.seconds
             if injection is not None and injection.kind.holds:
@@ -134,7 +136,7 @@ class Execution(ExitStack):
         """Wait for one poll interval or until `deadline`. Return whether the process has exited."""
         while not process.wait(POLL_SECONDS):
             self.raise_if_stopped()
-            self._requests.poll()
+            self.requests.poll()
             if self._clock.now() >= deadline:
                 return False
         return True

@@ -6,8 +6,7 @@ starts a driver when the test requests one. The test continues once the fault is
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 
 from mockdriver.client import ControlClient, ControlError
 from mockdriver.control.v1.faults_pb2 import Fault
@@ -87,15 +86,11 @@ class FixtureRunner(Runner):
             self._control = self._latest_run.enter_context(ControlClient(server.start(request)))
             if injection is None:
                 self._control.faults.CreateFault(fault=_MARKER)
-
-            @contextmanager
-            def resume(_: Mapping[str, str]) -> Iterator[Process]:
-                with command.pop_all():
-                    respond(connection, **server.response)
-                    yield process
-
             try:
-                run = self._observe(injection, timeout, variables, requests, resume)
+                with self._prepared(injection, timeout, variables, requests) as execution:
+                    execution.enter_context(command.pop_all())
+                    respond(connection, **server.response)
+                    run = self._observe(execution, process, injection)
             except (ControlError, ExploreError):
                 self._require_explorable(requests, server, injection)
                 raise

@@ -7,16 +7,16 @@ import re
 import tempfile
 from abc import ABC, abstractmethod
 from collections import Counter
-from collections.abc import Mapping, Sequence
-from functools import partial
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 
 from mockdriver.client import Call, ControlClient, ControlError
 from mockdriver.client.timeline import Timeline, relevant_timelines
 from mockdriver.control.v1 import journal_pb2
 from mockdriver.durations import format_duration
-from mockdriver.explore.command import started
+from mockdriver.explore.command import Process
 from mockdriver.explore.driver_requests import DriverRequests
-from mockdriver.explore.execution import Execution, Launch
+from mockdriver.explore.execution import Execution
 from mockdriver.explore.ignored_responses import DETECTORS
 from mockdriver.explore.kinds import Injection, injected
 from mockdriver.explore.rpcs import EXPLORED_RPCS
@@ -35,6 +35,8 @@ class Runner(ABC):
 
     _control: ControlClient
     """The driver of the latest run."""
+    _rules_before: journal_pb2.VerifyRulesResponse
+    """What that driver had reported before the latest run."""
     failure_hint = ""
     """Possible reasons for a failure of the run without faults."""
 
@@ -56,25 +58,33 @@ class Runner(ABC):
 
     @abstractmethod
     def _run(self, injection: Injection | None, timeout: Timeout, variables: dict[str, str]) -> Run:
-        """Prepare a driver, and call `_observe`."""
+        """Get a driver, and call `_observe` inside `_prepared`."""
 
-    def _observe(
+    @contextmanager
+    def _prepared(
         self,
         injection: Injection | None,
         timeout: Timeout,
         variables: Mapping[str, str],
         requests: DriverRequests,
-        launch: Launch,
-    ) -> Run:
-        settings, check = self._settings, None
+    ) -> Iterator[Execution]:
+        """Install the fault. The command must not call the driver before this."""
         # On a shared driver, the faults must expire if this process is killed. A hold must outlast
         # its action. Other faults have no lifetime, because a test may advance the driver's clock.
-        lifetime = format_duration(round(2 * timeout.seconds, 3)) if settings.is_shared else ""
-        before = self._verify_rules()
+        is_shared = self._settings.is_shared
+        lifetime = format_duration(round(2 * timeout.seconds, 3)) if is_shared else ""
+        self._rules_before = self._verify_rules()
         with Execution(
             self._control, self._fault_name, timeout, self._stop, variables, requests
         ) as execution:
-            exit = execution.run_command(launch, injection, lifetime)
+            execution.inject(injection, lifetime)
+            yield execution
+
+    def _observe(self, execution: Execution, process: Process, injection: Injection | None) -> Run:
+        """Wait for the command and its cleanup, stop its processes, and check the driver."""
+        settings, check, before = self._settings, None, self._rules_before
+        with execution:
+            exit = execution.supervise(process, injection)
             leaks = self._leaks(execution)
             if settings.check and exit.code is not None:
                 check = execution.run_check(settings.check, exit.code)
@@ -92,7 +102,7 @@ class Runner(ABC):
             violations=Counter(rules.reported_violations) - Counter(before.reported_violations),
             warnings=warnings,
             optional_warnings={name: _describe(name, rules, before) for name in optional},
-            tests=sorted(requests.tests),
+            tests=sorted(execution.requests.tests),
         )
 
     def call_counts(self, run: Run) -> dict[str, int]:
@@ -206,9 +216,11 @@ class CommandRunner(Runner):
     def _run(self, injection: Injection | None, timeout: Timeout, variables: dict[str, str]) -> Run:
         if not self._settings.is_shared:
             self._control.state.Reset()
-        launch = partial(started, self._settings.command)
-        with DriverRequests() as requests:
-            return self._observe(injection, timeout, variables, requests, launch)
+        with (
+            DriverRequests() as requests,
+            self._prepared(injection, timeout, variables, requests) as execution,
+        ):
+            return self._observe(execution, execution.start(self._settings.command), injection)
 
 
 def _run_variables(injection: Injection | None, directory: str) -> dict[str, str]:

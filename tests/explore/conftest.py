@@ -11,7 +11,7 @@ from click.testing import CliRunner
 
 from mockdriver import testing
 from mockdriver.cli.explore import explore as explore_command
-from mockdriver.explore import runner
+from mockdriver.explore import execution
 from mockdriver.explore.command import Exit, started
 from tests.explore import orchestrator
 from tests.waiting import TIMEOUT_SECONDS
@@ -58,7 +58,7 @@ def started_in_thread(command, variables):
 def run_explore(mockdriver, monkeypatch, tmp_path):
     """Run `mockdriver explore`. Its first private driver is that of the `mockdriver` fixture."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(runner, "started", started_in_thread)
+    monkeypatch.setattr(execution, "started", started_in_thread)
     start = testing.start
 
     def run(options, command="orchestrator correct"):
