@@ -74,7 +74,7 @@ def serve_until_stopped(listening: Listening, config: ServerConfig) -> int:
 
     def stop(reason: str) -> None:
         reasons.append(reason)
-        _terminate(reason)
+        _terminate()
 
     def stop_on_lost_sockets(paths: list[Path]) -> None:
         lost.extend(paths)
@@ -131,12 +131,14 @@ def on_signals(runtime: Runtime) -> Callable[[], signal.Signals]:
     return wait
 
 
-def _terminate(reason: str) -> None:
+def _terminate() -> None:
     os.kill(os.getpid(), signal.SIGTERM)
 
 
-def stop_when_stdin_closes(runtime: Runtime, stop: Callable[[str], None] = _terminate) -> None:
+def stop_when_stdin_closes(runtime: Runtime, stop: Callable[[str], None] | None = None) -> None:
     """Start a thread that calls `stop` with the reason when standard input reaches EOF.
+
+    Without `stop`, the thread sends SIGTERM to this process.
 
     The input is discarded. EOF also arrives when the writer is killed, so this detects the parent's
     death portably. The alternative, PR_SET_PDEATHSIG, is Linux-only, and fires as soon as the
@@ -155,7 +157,10 @@ def stop_when_stdin_closes(runtime: Runtime, stop: Callable[[str], None] = _term
         with contextlib.suppress(OSError):
             while os.read(_STDIN, _READ_BYTES):
                 pass
-        stop("standard input is closed")
+        if stop is None:
+            _terminate()
+        else:
+            stop("standard input is closed")
 
     runtime.start(read_until_eof, "stdin-watch")
 

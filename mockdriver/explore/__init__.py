@@ -13,7 +13,7 @@ Both are clients of the control API, and use the kinds of failure that `kinds` d
 4. `execution` waits for the command, and runs the --while-held action and the --check.
 5. `command` starts and stops each of those processes.
 
-The runner returns what it observed as a `run.Run`, and `problems` compares that with the run without
-faults. The explorer adds the result to a `report`, and `saved_runs` saves its evidence. At the end,
-`output` formats the reports.
+The runner returns what it observed as a `run.Run`, and `problems` compares that with the run
+without faults. The explorer adds the result to a `report`, and `saved_runs` saves its evidence. At
+the end, `output` formats the reports.
 """

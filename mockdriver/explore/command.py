@@ -33,8 +33,8 @@ _OTHER_ENDPOINT_VARIABLES = {
 }
 """Other variables that tell a mockdriver command which server to use.
 
-An inherited value may name another server. It is replaced with the value of the variable on the
-right, or removed.
+If the user has set one for another server, a `mockdriver ctl` inside the command would miss the
+explored driver. Each therefore gets the value of the variable that it maps to. None removes it.
 """
 
 
@@ -112,11 +112,15 @@ def started(command: Sequence[str], variables: Mapping[str, str]) -> Iterator[Pr
 
 
 def _environment(variables: Mapping[str, str]) -> dict[str, str]:
-    environment = {**os.environ, **variables}
-    for name, replacement in _OTHER_ENDPOINT_VARIABLES.items():
-        if environment.pop(name, None) and replacement and replacement in variables:
-            environment[name] = variables[replacement]
-    return environment
+    inherited = {
+        name: value for name, value in os.environ.items() if name not in _OTHER_ENDPOINT_VARIABLES
+    }
+    redirected = {
+        name: variables[source]
+        for name, source in _OTHER_ENDPOINT_VARIABLES.items()
+        if os.environ.get(name) and source is not None
+    }
+    return {**inherited, **redirected, **variables}
 
 
 def _stop_group(process: subprocess.Popen[bytes]) -> None:

@@ -68,10 +68,10 @@ class Explorations:
         self._explore_tests(discovery.tests)
 
     def _explore_tests(self, tests: Sequence[str]) -> None:
-        """Explore the selected tests, or all. Raises ExploreError if one cannot be explored.
+        """Explore the selected tests, or all. Raises ExploreError at the end if one had an error.
 
-        That does not stop the other explorations. A test that makes no call that the faults apply
-        to is an error only if no other test makes one.
+        A test that makes no call to inject a fault into, such as one that only calls Probe, is
+        skipped. It is an error if every test is skipped.
         """
         if self._settings.tests and not tests:
             raise ExploreError("--test does not apply, because no test used a fixture")
