@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -54,12 +55,11 @@ func (server *server) launch(options []string) error {
 	if err != nil {
 		return err
 	}
-	server.onStop(func() { os.RemoveAll(directory) })
-	inUse, err := removeWhenUnused(directory)
+	inUse, err := server.removeWhenUnused(directory, program)
 	if err != nil {
+		os.Remove(directory)
 		return err
 	}
-	server.onStop(func() { inUse.Close() })
 	socket := filepath.Join(directory, "csi.sock")
 	server.endpoint, server.logPath = "unix://"+socket, filepath.Join(directory, "log")
 	log, err := os.Create(server.logPath)
@@ -80,7 +80,37 @@ func (server *server) launch(options []string) error {
 		return fmt.Errorf("mockdriver failed to start with flags %q and variables %q; its log:\n%s",
 			options, settingNames(process.Env), server.log())
 	}
+	if err := linkVolumes(directory, options); err != nil {
+		return err
+	}
 	return server.connect()
+}
+
+// linkVolumes tells the cleanup to unmount the volumes in --volumes-dir, unless a later server or an
+// agent can still use them. See VOLUMES_LINK in mockdriver/mounts/private_directory.py.
+func linkVolumes(directory string, options []string) error {
+	volumes := optionValue(options, "volumes-dir")
+	if volumes == "" || optionValue(options, "state") != "" || optionValue(options, "agents") != "" {
+		return nil
+	}
+	volumes, err := filepath.Abs(volumes)
+	if err != nil {
+		return err
+	}
+	return os.Symlink(volumes, filepath.Join(directory, "volumes-dir"))
+}
+
+// optionValue returns the value of a flag such as "scenario" or of its variable, or "" if neither is set.
+func optionValue(options []string, name string) string {
+	value := os.Getenv(settingPrefix + strings.ToUpper(strings.ReplaceAll(name, "-", "_")))
+	for index, option := range options {
+		if joined, found := strings.CutPrefix(option, "--"+name+"="); found {
+			value = joined
+		} else if index > 0 && options[index-1] == "--"+name {
+			value = option
+		}
+	}
+	return value
 }
 
 // run starts a process that exits when its standard input closes, and returns its standard output.
@@ -103,24 +133,36 @@ func (server *server) run(process *exec.Cmd) (io.Reader, error) {
 	return stdout, nil
 }
 
-// removeWhenUnused removes a directory once every process has closed the returned file.
+// cleanupScript waits for the end of its input, and removes the directory $1. It never removes
+// recursively, which could delete the files of a mounted volume. If anything but the server's own
+// files is left, the program $2 unmounts the volumes and removes the rest, or says why it cannot.
+const cleanupScript = `trap '' HUP INT TERM; read -r line
+command -p rm -f -- "$1/log" "$1/csi.sock"
+command -p rmdir -- "$1" 2>/dev/null || [ ! -e "$1" ] || exec "$2" serve --remove-private-directory "$1"`
+
+// removeWhenUnused removes a directory once every process has closed the returned file. stop closes
+// this process's copy, and waits for the removal.
 //
 // Go runs no code when a test binary exits, times out or is killed, so a shell does the waiting.
-func removeWhenUnused(directory string) (*os.File, error) {
+func (server *server) removeWhenUnused(directory, program string) (*os.File, error) {
 	reader, writer, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
 	defer reader.Close()
-	const script = `trap '' HUP INT TERM; read -r line; command -p rm -rf -- "$1"`
-	shell := exec.Command("/bin/sh", "-c", script, "mockdriver-cleanup", directory)
+	shell := exec.Command("/bin/sh", "-c", cleanupScript, "mockdriver-cleanup", directory, program)
 	// `go test` reads the binary's output to its end, so it also waits for the shell.
 	shell.Stdin, shell.Stderr = reader, os.Stderr
 	if err := shell.Start(); err != nil {
 		writer.Close()
 		return nil, fmt.Errorf("cannot start the shell that removes %s: %w", directory, err)
 	}
-	go shell.Wait()
+	server.onStop(func() {
+		// The newline ends the wait even if a child of the server still has the file open.
+		writer.WriteString("\n")
+		writer.Close()
+		shell.Wait()
+	})
 	return writer, nil
 }
 

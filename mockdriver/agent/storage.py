@@ -13,6 +13,7 @@ from mockdriver.agent.config import AgentConfig
 from mockdriver.message_text import single_quoted
 from mockdriver.mounts import ownership
 from mockdriver.mounts.bind_targets import BindTargets
+from mockdriver.mounts.claim_file import is_claimed
 from mockdriver.mounts.directory_targets import DirectoryTargets
 from mockdriver.mounts.targets import Target, Targets
 from mockdriver.mounts.volume_data import locked
@@ -22,7 +23,7 @@ from mockdriver.mounts.volume_mounts import (
     reporting_errors,
     require_mounts,
 )
-from mockdriver.mounts.volumes_directory import VolumesDirectory, is_claimed
+from mockdriver.mounts.volumes_directory import VolumesDirectory
 from mockdriver.relay import relay_pb2 as pb
 from mockdriver.relay.protocol import RESULTS, TARGET
 from mockdriver.request_errors import DriverError, InvalidField, NodeUnavailable, NotUsable

@@ -18,8 +18,9 @@ from mockdriver.mounts import (
     ownership,
 )
 from mockdriver.mounts.directory_targets import DirectoryTargets, parse_group_id, real_path
+from mockdriver.mounts.file_descriptors import closing
 from mockdriver.mounts.file_tree import grant_group_access
-from mockdriver.mounts.safe_path import PathEntry, closing, opened
+from mockdriver.mounts.safe_path import PathEntry, opened
 from mockdriver.mounts.targets import Amount, Identity, Target, VolumeAccess
 from mockdriver.mounts.volume_data import BLOCK, FILES, INLINE_SUFFIX, VolumeData, check_fs_type
 from mockdriver.mounts.volume_mounts import VolumeMounts, reporting_errors

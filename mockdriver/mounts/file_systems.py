@@ -16,7 +16,7 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager, suppre
 from pathlib import Path
 
 from mockdriver.mounts import loop_devices, mount_api, mount_options
-from mockdriver.mounts.safe_path import closing
+from mockdriver.mounts.file_descriptors import closing
 
 KINDS = {
     # Skip zeroing the inode tables and the journal, because a sparse file already reads as zeros.
@@ -45,7 +45,6 @@ _EXTRA_MOUNT_OPTIONS = {"xfs": ["nouuid"]}
 """An xfs clone has its source's UUID. Without `nouuid`, the two cannot be mounted together."""
 
 _SEARCH_PATH = f"{os.environ.get('PATH', '')}:/usr/sbin:/sbin"
-_FREEZE, _THAW = 0xC0045877, 0xC0045878
 _FROZEN_MARKER = "frozen"
 _XFS_GROW = 0x4010586E
 
@@ -119,13 +118,13 @@ def frozen(image: Path) -> Iterator[None]:
         marker.touch()
         undo.callback(marker.unlink, missing_ok=True)
         try:
-            fcntl.ioctl(root, _FREEZE, 0)
+            fcntl.ioctl(root, mount_api.FREEZE, 0)
         except OSError as error:
             if error.errno != errno.EBUSY:
                 raise
             marker.unlink()
         else:
-            undo.callback(fcntl.ioctl, root, _THAW, 0)
+            undo.callback(fcntl.ioctl, root, mount_api.THAW, 0)
         yield
 
 
@@ -134,7 +133,7 @@ def thaw(image: Path) -> None:
     marker = image.with_name(_FROZEN_MARKER)
     if marker.exists():
         with suppress(OSError), mounted(image) as mount, opened(mount) as root:
-            fcntl.ioctl(root, _THAW, 0)
+            fcntl.ioctl(root, mount_api.THAW, 0)
         marker.unlink()
 
 

@@ -15,8 +15,8 @@ from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 
 from mockdriver.mounts.blocks import checksum, data_extents
+from mockdriver.mounts.file_descriptors import closing
 from mockdriver.mounts.mount_api import PATH_ONLY, call
-from mockdriver.mounts.safe_path import closing
 
 _OPENAT2, _BENEATH, _NO_SYMLINKS = 437, 0x08, 0x04
 _READ = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC

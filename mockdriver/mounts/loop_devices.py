@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from mockdriver.mounts.safe_path import closing
+from mockdriver.mounts.file_descriptors import closing
 
 _GET_FREE, _CONFIGURE, _GET_STATUS, _SET_CAPACITY = 0x4C82, 0x4C0A, 0x4C05, 0x4C07
 _READ_ONLY, _AUTOCLEAR = 1, 4
@@ -64,6 +64,16 @@ def name_of(device: int) -> str:
 def numbers(image: Path) -> list[int]:
     """Return the N of each /dev/loopN that is backed by the image."""
     return list(map(_number, _devices(image)))
+
+
+def numbers_below(directory: Path) -> list[int]:
+    """Return the N of each /dev/loopN that is backed by a file below a resolved directory."""
+    found = []
+    for path in Path("/sys/block").glob("loop*/loop/backing_file"):
+        with suppress(OSError):  # The device was freed concurrently.
+            if path.read_bytes().startswith(os.fsencode(directory) + b"/"):
+                found.append(int(path.parts[3].removeprefix("loop")))
+    return found
 
 
 def grow(image: Path) -> None:

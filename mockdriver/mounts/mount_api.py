@@ -18,7 +18,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from mockdriver.mounts.safe_path import closing
+from mockdriver.mounts.file_descriptors import closing
 
 _OPEN_TREE, _MOVE_MOUNT, _FSOPEN, _FSCONFIG, _FSMOUNT, _MOUNT_SETATTR = 428, 429, 430, 431, 432, 442
 """System call numbers. Python has no wrappers for these calls, and glibc only since 2022."""
@@ -34,6 +34,9 @@ _UMOUNT_DETACH, _UMOUNT_NOFOLLOW = 2, 8
 _BASIC_ATTRIBUTES = 0xFF
 NOSYMFOLLOW = 0x200000
 """MOUNT_ATTR_NOSYMFOLLOW. It requires Linux 5.14, while the other attributes work on 5.12."""
+
+FREEZE, THAW = 0xC0045877, 0xC0045878
+"""The ioctl requests FIFREEZE and FITHAW."""
 
 _libc = ctypes.CDLL(None, use_errno=True)
 

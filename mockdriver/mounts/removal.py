@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 from collections.abc import Iterator
 from itertools import count
@@ -12,13 +13,22 @@ MOVED_PREFIX = ".removed-"
 _OPEN = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
-def remove_directory(name: bytes, *, parent_fd: int) -> None:
+def remove_directory(name: bytes, *, parent_fd: int | None) -> None:
     """Remove a directory and its contents from an open parent. Raises OSError.
 
-    Symlinks are removed but never followed, and nested mounts are left untouched. The entries of
-    each subdirectory are first moved to the top level, so that even thousands of levels need
-    neither recursion nor a descriptor per level.
+    Symlinks are removed but never followed. The entries of each subdirectory are first moved to the
+    top level, so that even thousands of levels need neither recursion nor a descriptor per level.
+
+    Mounts are left untouched. The kernel refuses to move an entry out of a mount, even a bind mount
+    of the same file system, and refuses to remove a mount point even before it is empty.
     """
+    try:
+        os.rmdir(name, dir_fd=parent_fd)
+    except OSError as error:
+        if error.errno not in {errno.ENOTEMPTY, errno.EEXIST}:
+            raise
+    else:
+        return
     fd = os.open(name, _OPEN, dir_fd=parent_fd)
     try:
         free_names = (f"{MOVED_PREFIX}{number}".encode() for number in count())

@@ -94,15 +94,6 @@ def opened(field: str, path: str, *, create_parents: bool = False) -> Iterator[P
         ) from None
 
 
-@contextmanager
-def closing(fd: int) -> Iterator[int]:
-    """Close a file descriptor after the block."""
-    try:
-        yield fd
-    finally:
-        os.close(fd)
-
-
 def create_directory(name: bytes, parent_fd: int) -> None:
     with suppress(FileExistsError):
         os.mkdir(name, 0o750, dir_fd=parent_fd)

@@ -21,9 +21,9 @@ from urllib.parse import quote
 from csi_spec import csi_pb2
 from mockdriver.message_text import single_quoted
 from mockdriver.mounts import blocks, file_systems, loop_devices, mount_api
+from mockdriver.mounts.file_descriptors import closing
 from mockdriver.mounts.file_tree import copy_file, copy_tree, fingerprint
 from mockdriver.mounts.removal import remove_directory
-from mockdriver.mounts.safe_path import closing
 from mockdriver.request_errors import InvalidField, NotUsable
 
 FILES, BLOCK = "files", "block"

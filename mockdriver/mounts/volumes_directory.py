@@ -12,7 +12,7 @@ from pathlib import Path
 
 from csi_spec import csi_pb2
 from mockdriver.message_text import single_quoted
-from mockdriver.mounts import file_systems, mount_records
+from mockdriver.mounts import claim_file, file_systems, mount_records
 from mockdriver.mounts.copying import copy_all
 from mockdriver.mounts.ownership import TOKEN_FILE
 from mockdriver.mounts.removal import MOVED_PREFIX
@@ -32,10 +32,6 @@ from mockdriver.mounts.volume_mounts import (
     volume_directories,
 )
 from mockdriver.request_errors import InvalidField, NotUsable
-
-# The marker file. A running process locks it. Its content names the directory's owner, normally the
-# path of a state file (see mockdriver/state/ownership/volume_claim.py).
-_CLAIM = ".mockdriver"
 
 
 class VolumesDirectory:
@@ -108,16 +104,16 @@ class VolumesDirectory:
                     remove(directory)
 
     def owner(self) -> str:
-        return os.fsdecode((self.path / _CLAIM).read_bytes())
+        return os.fsdecode((self.path / claim_file.NAME).read_bytes())
 
     def set_owner(self, owner: str) -> None:
         if owner != self.owner():
-            (self.path / _CLAIM).write_bytes(os.fsencode(owner))
+            (self.path / claim_file.NAME).write_bytes(os.fsencode(owner))
 
     def abandon(self) -> None:
         """Remove the marker file after a failed start, if the directory has no owner or data."""
         if not self.owner() and len(_entries(self.path)) == 1:
-            (self.path / _CLAIM).unlink()
+            (self.path / claim_file.NAME).unlink()
 
     def path_of(self, id: str) -> Path:
         return self.path / directory_name(id)
@@ -135,16 +131,6 @@ def _is_volume(directory: Path) -> bool:
     )
 
 
-def is_claimed(directory: Path) -> bool:
-    """Return whether a running server on this kernel has claimed the directory."""
-    try:
-        with (directory / _CLAIM).open("rb") as claim:
-            fcntl.flock(claim, fcntl.LOCK_SH | fcntl.LOCK_NB)
-    except OSError as error:
-        return isinstance(error, BlockingIOError)
-    return False
-
-
 def _claim(directory: Path) -> int:
     """Claim a directory for the lifetime of this process by locking a marker file in it.
 
@@ -157,7 +143,7 @@ def _claim(directory: Path) -> int:
         info = directory.lstat()
         if not stat.S_ISDIR(info.st_mode) or info.st_uid != os.geteuid() or info.st_mode & 0o022:
             raise CannotMount(f"{subject} must be owned by this user and not writable by others")
-        file = directory / _CLAIM
+        file = directory / claim_file.NAME
         if not file.exists() and _entries(directory):
             raise CannotMount(f"{subject} is not empty and was not created by mockdriver")
         fd = os.open(file, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)

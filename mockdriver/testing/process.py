@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import select
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -13,6 +12,8 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from mockdriver.endpoint import socket_temp_root
+from mockdriver.mounts.private_directory import VOLUMES_LINK, remove_private_directory
+from mockdriver.testing.options import flag_value
 
 STOP_SECONDS = 5.0
 """How long the server may take to exit after the grace period for calls in flight."""
@@ -35,7 +36,7 @@ class ServerProcess:
     """Runs `mockdriver serve` in a temporary directory.
 
     Garbage collection of this object stops the server, and removes the directory unless the caller
-    provided it.
+    provided it. The volumes that are stored in that directory are unmounted first.
     This class does not poll. The first line on stdout signals readiness, and EOF signals exit.
     """
 
@@ -91,6 +92,17 @@ class ServerProcess:
                     f"mockdriver serve {problem}; its log:\n{self.log[-_LOG_TAIL_CHARACTERS:]}"
                 )
             output += chunk
+        self._link_volumes(arguments, working_directory or self._directory)
+
+    def _link_volumes(self, arguments: Sequence[str], working_directory: Path) -> None:
+        """Create VOLUMES_LINK, unless a later server or an agent can still use the volumes."""
+        link = self._directory / VOLUMES_LINK
+        if link.is_symlink():
+            link.unlink()
+        volumes = flag_value(arguments, "--volumes-dir")
+        is_shared = flag_value(arguments, "--state") or flag_value(arguments, "--agents")
+        if volumes and not is_shared and not link.exists():
+            link.symlink_to((working_directory / volumes).absolute())
 
     @property
     def is_running(self) -> bool:
@@ -166,7 +178,7 @@ def _clean_up(
     if os.getpid() == owner_pid:
         _kill(processes)
         if directory is not None:
-            shutil.rmtree(directory, ignore_errors=True)
+            remove_private_directory(directory)
 
 
 def environment_without_settings() -> dict[str, str]:

@@ -13,7 +13,7 @@ import pytest
 from hypothesis import assume, example, given, settings
 from hypothesis import strategies as st
 
-from mockdriver.mounts.safe_path import closing
+from mockdriver.mounts.file_descriptors import closing
 from tests.driver.small_driver import assert_ok
 from tests.driver.small_node import BLOCK, SmallNode
 from tests.mounts.watched_tree import canaries, state_of

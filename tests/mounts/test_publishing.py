@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from mockdriver.mounts.safe_path import closing
+from mockdriver.mounts.file_descriptors import closing
 from mockdriver.mounts.targets import Target, VolumeAccess
 from tests.driver.small_driver import Mode, assert_ok
 from tests.driver.small_node import publish_inline
