@@ -26,9 +26,11 @@ from mockdriver.explore import output, saved_runs
 from mockdriver.explore.explorations import Explorations
 from mockdriver.explore.explorer import Plan
 from mockdriver.explore.kinds import DEFAULT_KINDS, KINDS, THOROUGH_KINDS, Injection
+from mockdriver.explore.leftovers import removed_if_killed
 from mockdriver.explore.problems import IGNORABLE, Criteria
 from mockdriver.explore.report import Report
 from mockdriver.explore.run import ExploreError, Settings
+from mockdriver.explore.runner import ExploredDriver
 from mockdriver.explore.selection import Catalog, parse_actions, rpc_pattern
 from mockdriver.validation.errors import not_allowed
 
@@ -236,7 +238,7 @@ def explore(**options: Any) -> None:
     error, exit_code = "", 0
     try:
         with interrupt_on_signals():
-            explorations.explore(partial(_control, options), _driver_flags(options))
+            explorations.explore(partial(_driver, options), _driver_flags(options))
     except KeyboardInterrupt:
         error, exit_code = "interrupted", INTERRUPTED
     except (ExploreError, ControlError, testing.StartFailed, OSError) as failure:
@@ -315,17 +317,18 @@ def _inputs(options: dict[str, Any]) -> Files:
 
 
 @contextmanager
-def _control(options: dict[str, Any]) -> Iterator[ControlClient]:
+def _driver(options: dict[str, Any]) -> Iterator[ExploredDriver]:
     if options["endpoint"]:
         with ControlClient(options["endpoint"]) as control:
-            yield control
+            yield ExploredDriver(control)
         return
     scenario = [options["scenario"]] if options["scenario"] else []
     with (
         testing.start(*scenario, serve_options=options["serve_option"], strict=False) as driver,
+        removed_if_killed(driver.socket.parent),
         ControlClient(driver.control_endpoint) as control,
     ):
-        yield control
+        yield ExploredDriver(control, driver.socket.parent)
 
 
 def _print_reports(

@@ -30,13 +30,19 @@ _READ_BYTES = 65536
 _log = logging.getLogger("mockdriver")
 
 
+def _heeded(numbers: Iterable[int]) -> set[int]:
+    """Return the signals to handle. nohup(1) ignores SIGHUP, and then it must stay ignored."""
+    under_nohup = signal.getsignal(signal.SIGHUP) is signal.SIG_IGN
+    return {number for number in numbers if not (under_nohup and number == signal.SIGHUP)}
+
+
 @contextlib.contextmanager
 def blocked_signals() -> Iterator[None]:
     """Block the stop signals, so that they stay pending until `on_signals` calls sigwait().
 
     Threads that start inside the `with` block inherit the signal mask.
     """
-    previous_mask = signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
+    previous_mask = signal.pthread_sigmask(signal.SIG_BLOCK, _heeded(STOP_SIGNALS))
     try:
         yield
     finally:
@@ -48,7 +54,9 @@ def handling_signals(
     callback: Callable[[int], object], numbers: Iterable[int] = STOP_SIGNALS
 ) -> Iterator[None]:
     """Pass each signal's number to `callback` in the main thread, until the block ends."""
-    previous = {n: signal.signal(n, lambda number, frame: callback(number)) for n in numbers}
+    previous = {
+        n: signal.signal(n, lambda number, frame: callback(number)) for n in _heeded(numbers)
+    }
     try:
         yield
     finally:
@@ -111,16 +119,17 @@ def on_signals(runtime: Runtime) -> Callable[[], signal.Signals]:
     """
     received: list[signal.Signals] = []
     stopping = runtime.event()
+    numbers = _heeded(STOP_SIGNALS)
 
     def read() -> None:
-        received.append(signal.Signals(signal.sigwait(STOP_SIGNALS)))
+        received.append(signal.Signals(signal.sigwait(numbers)))
         stopping.set()
-        while signal.sigpending() & STOP_SIGNALS:
-            signal.sigwait(STOP_SIGNALS)
+        while signal.sigpending() & numbers:
+            signal.sigwait(numbers)
         debounce_end = runtime.now() + DEBOUNCE_SECONDS
-        number = signal.sigwait(STOP_SIGNALS)
+        number = signal.sigwait(numbers)
         while runtime.now() < debounce_end:
-            number = signal.sigwait(STOP_SIGNALS)
+            number = signal.sigwait(numbers)
         exit_immediately(number)
 
     def wait() -> signal.Signals:

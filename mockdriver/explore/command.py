@@ -1,4 +1,4 @@
-"""Runs one of the user's commands in a process group of its own."""
+"""Runs one of the user's commands in a session of its own."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import IO, NamedTuple
 
+from mockdriver.explore.leftovers import owned_session
 from mockdriver.message_text import printable
 
 MAX_OUTPUT_BYTES = 1024 * 1024
 SHOWN_OUTPUT_LINES = 20
-_GRACE_SECONDS = 2.0
 
 _CRASH_SIGNALS = (signal.SIGSEGV, signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL)
 _SHELL_SIGNAL_BASE = 128
@@ -93,7 +93,7 @@ class Process:
 def started(command: Sequence[str], variables: Mapping[str, str]) -> Iterator[Process]:
     """Start a command. Raises OSError if it cannot start.
 
-    The command's process group is terminated only when the `with` block exits. Until then,
+    The command's session is terminated only when the `with` block exits. Until then,
     background processes that it started can go on cleaning up volumes.
     """
     with tempfile.TemporaryFile() as log:
@@ -105,10 +105,8 @@ def started(command: Sequence[str], variables: Mapping[str, str]) -> Iterator[Pr
             stderr=subprocess.STDOUT,
             start_new_session=True,
         )
-        try:
+        with owned_session(process):
             yield Process(process, log)
-        finally:
-            _stop_group(process)
 
 
 def _environment(variables: Mapping[str, str]) -> dict[str, str]:
@@ -121,12 +119,3 @@ def _environment(variables: Mapping[str, str]) -> dict[str, str]:
         if os.environ.get(name) and source is not None
     }
     return {**inherited, **redirected, **variables}
-
-
-def _stop_group(process: subprocess.Popen[bytes]) -> None:
-    with suppress(ProcessLookupError, subprocess.TimeoutExpired):
-        os.killpg(process.pid, signal.SIGTERM)
-        process.wait(_GRACE_SECONDS)
-    with suppress(ProcessLookupError):
-        os.killpg(process.pid, signal.SIGKILL)
-    process.wait()

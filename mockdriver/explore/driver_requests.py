@@ -13,13 +13,13 @@ from __future__ import annotations
 
 import json
 import socket
-import tempfile
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
 from pydantic import BaseModel, ValidationError
 
 from mockdriver.endpoint import socket_temp_root
+from mockdriver.explore.leftovers import owned_directory
 from mockdriver.testing.explored import SOCKET_VARIABLE
 
 _MAX_TEMP_ROOT_BYTES = 50
@@ -53,9 +53,7 @@ class DriverRequests(ExitStack):
         super().__init__()
         self._explored = explored
         parent = socket_temp_root(_MAX_TEMP_ROOT_BYTES)
-        directory = self.enter_context(
-            tempfile.TemporaryDirectory(prefix="explore-", dir=parent, ignore_cleanup_errors=True)
-        )
+        directory = self.enter_context(owned_directory(parent))
         self.variables = {SOCKET_VARIABLE: f"{directory}/requests.sock"}
         self._listener = self.enter_context(socket.socket(socket.AF_UNIX))
         self._listener.bind(self.variables[SOCKET_VARIABLE])

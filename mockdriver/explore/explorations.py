@@ -9,18 +9,17 @@ from contextlib import AbstractContextManager, closing, contextmanager
 from dataclasses import replace
 from functools import partial
 
-from mockdriver.client import ControlClient
 from mockdriver.explore.explorer import Explorer, Plan, require_calls
 from mockdriver.explore.fixture_runner import FixtureRunner
 from mockdriver.explore.pool import Pool
 from mockdriver.explore.report import Report
 from mockdriver.explore.run import ExploreError, NothingToInject, Settings
-from mockdriver.explore.runner import CommandRunner, Runner
+from mockdriver.explore.runner import CommandRunner, ExploredDriver, Runner
 from mockdriver.message_text import printable
 from mockdriver.runtime import Event
 from mockdriver.validation.errors import unknown_name
 
-Connect = Callable[[], AbstractContextManager[ControlClient]]
+Connect = Callable[[], AbstractContextManager[ExploredDriver]]
 """Starts a private driver or connects to a shared one."""
 
 _MAX_NAME_CHARACTERS = 60
@@ -46,8 +45,8 @@ class Explorations:
 
         @contextmanager
         def open_runner(stop: Event) -> Iterator[Runner]:
-            with connect() as control:
-                yield CommandRunner(control, self._settings, stop)
+            with connect() as driver:
+                yield CommandRunner(driver, self._settings, stop)
 
         explorer = Explorer(self._plan, self._show_progress)
         self.reports = [explorer.report]

@@ -15,6 +15,7 @@ from mockdriver.explore.command import Process, started
 from mockdriver.explore.driver_requests import DriverRequests, Request, respond
 from mockdriver.explore.execution import POLL_SECONDS
 from mockdriver.explore.kinds import Injection
+from mockdriver.explore.leftovers import removed_if_killed
 from mockdriver.explore.run import (
     FIRST_RUN_TIMEOUT_SECONDS,
     ExploreError,
@@ -74,6 +75,8 @@ class FixtureRunner(Runner):
         self.close()
         requests = self._latest_run.enter_context(DriverRequests(self._test))
         server = _RequestedServer()
+        self._driver_directory = server.socket.parent
+        self._latest_run.enter_context(removed_if_killed(self._driver_directory))
         self._latest_run.callback(server.close)
         endpoints = dict.fromkeys(("CSI_ENDPOINT", "MOCKDRIVER_ENDPOINT"), server.endpoint)
         with ExitStack() as command:

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import os
 import re
-import tempfile
 from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from pathlib import Path
+from typing import NamedTuple
 
 from mockdriver.client import Call, ControlClient, ControlError
 from mockdriver.client.timeline import Timeline, relevant_timelines
@@ -19,15 +20,23 @@ from mockdriver.explore.driver_requests import DriverRequests
 from mockdriver.explore.execution import Execution
 from mockdriver.explore.ignored_responses import DETECTORS
 from mockdriver.explore.kinds import Injection, injected
+from mockdriver.explore.leftovers import owned_directory
 from mockdriver.explore.rpcs import EXPLORED_RPCS
 from mockdriver.explore.run import LEAK_KINDS, ExploreError, Run, Settings, Timeout
 from mockdriver.journal.violations import OptionalCheck
+from mockdriver.mounts.private_directory import unmount_volumes
 from mockdriver.runtime import Event, WallRuntime
 
 MAX_SAVED_CALLS = 10_000
 
 _SETTLE_STEP_SECONDS = 1.0
 """The longest single wait for cleanup, so that an interrupt takes effect promptly."""
+
+
+class ExploredDriver(NamedTuple):
+    control: ControlClient
+    directory: Path | None = None
+    """The temporary directory of a private driver."""
 
 
 class Runner(ABC):
@@ -37,6 +46,8 @@ class Runner(ABC):
     """The driver of the latest run."""
     _rules_before: journal_pb2.VerifyRulesResponse
     """What that driver had reported before the latest run."""
+    _driver_directory: Path | None = None
+    """The directory of that driver, unless it is shared. Its leaked mounts end with each run."""
     failure_hint = ""
     """Possible reasons for a failure of the run without faults."""
 
@@ -48,10 +59,12 @@ class Runner(ABC):
 
     def run(self, injection: Injection | None, timeout: Timeout) -> Run:
         """Run the command, remove the fault, wait for cleanup, and check the driver."""
-        with tempfile.TemporaryDirectory(
-            prefix="explore-", ignore_cleanup_errors=True
-        ) as directory:
-            run = self._run(injection, timeout, _run_variables(injection, directory))
+        with owned_directory() as directory:
+            try:
+                run = self._run(injection, timeout, _run_variables(injection, str(directory)))
+            finally:
+                if self._driver_directory is not None:
+                    unmount_volumes(self._driver_directory)
         if injection is not None and (detector := DETECTORS.get(injection.kind.name)):
             run.optional_warnings.update(detector.warnings(self.calls(run)))
         return run
@@ -209,9 +222,9 @@ class Runner(ABC):
 class CommandRunner(Runner):
     """Runs a command that finds the driver in CSI_ENDPOINT. All runs use the same driver."""
 
-    def __init__(self, control: ControlClient, settings: Settings, stop: Event) -> None:
+    def __init__(self, driver: ExploredDriver, settings: Settings, stop: Event) -> None:
         super().__init__(settings, stop)
-        self._control = control
+        self._control, self._driver_directory = driver
 
     def _run(self, injection: Injection | None, timeout: Timeout, variables: dict[str, str]) -> Run:
         if not self._settings.is_shared:

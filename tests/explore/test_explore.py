@@ -196,14 +196,14 @@ def test_interrupting_explore_removes_the_fault_and_stops_the_command(mockdriver
     with subprocess.Popen([*EXPLORE, *options, *ORCHESTRATOR, "correct"], cwd=tmp_path) as process:
         mockdriver.calls("CreateVolume").wait(2, arrived=True, timeout_seconds=TIMEOUT_SECONDS)
         [fault] = mockdriver.control.faults.ListFaults().faults
-        [command] = psutil.Process(process.pid).children()
+        children = psutil.Process(process.pid).children()
 
         process.send_signal(number)
 
         assert process.wait(TIMEOUT_SECONDS) == 130
     assert fault.lifetime, "the fault must expire if the explorer is killed"
     assert mockdriver.control.faults.ListFaults().faults == []
-    wait_until(lambda: not command.is_running(), "the command's exit")
+    wait_until(lambda: not any(child.is_running() for child in children), "the command's exit")
 
 
 def test_command_gets_the_explored_driver_in_every_endpoint_variable(tmp_path):
