@@ -83,6 +83,7 @@ class VerdictRpcs:
                 for leak in leaks[:MAX_LISTED_LEAKS]
             ],
             warnings=warnings,
+            in_flight=sorted(running)[:MAX_LISTED_LEAKS],
         )
 
     def _optional_findings(self, enabled: set[str]) -> list[Violations]:

@@ -13,6 +13,9 @@ from typing import Any
 _TRANSIT_SECONDS = 0.25
 _ROUNDING = 0.05
 
+NO_DEADLINE_SECONDS = 10 * 365 * 86_400
+"""gRPC reports a missing deadline as one that is much further away than this."""
+
 
 class Deadline:
     """The deadline of one call, in real time. `context` is its grpc.ServicerContext."""

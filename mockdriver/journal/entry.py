@@ -64,6 +64,8 @@ class Entry:
     code_number: int = field(default=-1, init=False)
     deadline: Deadline | None = field(default=None, init=False)
     """The client's deadline, while the call is in flight."""
+    timeout_seconds: float | None = field(default=None, init=False)
+    """The time that `deadline` allowed. It is set when the call ends."""
     timed_out: bool = field(default=False, init=False)
     """Whether the client's deadline passed, so that it saw DEADLINE_EXCEEDED instead of `code`."""
     message: str = field(default="", init=False)
@@ -144,6 +146,7 @@ class Entry:
         snapshot.__dict__.update(self.__dict__, cloud_calls=list(self.cloud_calls))
         if deadline := snapshot.__dict__.pop("deadline", None):
             snapshot.timed_out = deadline.has_passed()
+            snapshot.timeout_seconds = deadline.timeout_seconds
         if not ended:
             for name in ("code", "code_number", "message", "duration_seconds", "response_bytes"):
                 snapshot.__dict__.pop(name, None)

@@ -146,8 +146,9 @@ class Journal:
         entry.response_bytes = response_bytes
         entry.message = message
         entry.code_number = code_number
-        if entry.deadline is not None:
-            entry.timed_out, entry.deadline = entry.deadline.has_passed(), None
+        if (deadline := entry.deadline) is not None:
+            entry.timed_out, entry.timeout_seconds = deadline.has_passed(), deadline.timeout_seconds
+            entry.deadline = None
         subscribers: Sequence[CallContext] = ()
         with self._lock:
             entry.code = code

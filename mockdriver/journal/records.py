@@ -6,6 +6,7 @@ import json
 import re
 from typing import Any
 
+from mockdriver.journal.deadline import NO_DEADLINE_SECONDS
 from mockdriver.journal.entry import Entry
 from mockdriver.runtime.utc import timestamp
 
@@ -20,6 +21,7 @@ def record(call: Entry, epoch_seconds: float) -> dict[str, Any]:
 
     `epoch_seconds` is the Unix time at which the runtime's clock read zero.
     """
+    timeout_seconds = call.timeout_seconds or 0.0
     return {
         "sequence": call.sequence,
         "start": timestamp(epoch_seconds + call.started_seconds, "microseconds"),
@@ -46,6 +48,9 @@ def record(call: Entry, epoch_seconds: float) -> dict[str, Any]:
         "notes": list(call.notes),
         "warnings": list(call.warnings),
         "timed_out": call.timed_out,
+        "deadline_seconds": round(timeout_seconds, 3)
+        if timeout_seconds < NO_DEADLINE_SECONDS
+        else 0,
     }
 
 

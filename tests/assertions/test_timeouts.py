@@ -82,6 +82,7 @@ def test_call_that_the_client_canceled_has_not_timed_out(mockdriver):
     [call] = mockdriver.calls("Probe").wait()
 
     assert (call.code, call.timed_out) == ("CANCELLED", False)
+    assert 500 < call.original.deadline_seconds < 700
     assert outcome(mockdriver.endpoint, "expect Probe code=DEADLINE_EXCEEDED never") == "passes"
 
 

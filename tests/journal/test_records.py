@@ -59,6 +59,7 @@ def test_record_contains_every_field_of_the_call() -> None:
         "notes": ["the volume is staged elsewhere"],
         "warnings": [],
         "timed_out": False,
+        "deadline_seconds": 0,
     }
 
 

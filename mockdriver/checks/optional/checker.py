@@ -19,6 +19,7 @@ from mockdriver.driver.context import DriverContext
 from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.rpcs import RPCS
 from mockdriver.journal import Journal
+from mockdriver.journal.deadline import NO_DEADLINE_SECONDS
 from mockdriver.journal.violations import OptionalCheck, Violations, merge
 from mockdriver.request_errors import OperationPending
 from mockdriver.runtime import Lock, Runtime
@@ -30,9 +31,6 @@ CHECKED_RPCS = frozenset(
 
 The others are exempt, because unrelated parts of a CO poll them with identical requests.
 """
-
-_NO_DEADLINE_SECONDS = 10 * 365 * 86_400
-"""gRPC reports a missing deadline as one that is much further away than this."""
 
 _NO_RELAYED_DEADLINE_SECONDS = 3_590
 """An agent gives a call without a deadline one of an hour."""
@@ -78,7 +76,7 @@ class OptionalChecker:
         is_local = caller.targets is None
         if (deadline := caller.entry.deadline) is not None:
             seconds = deadline.timeout_seconds
-            limit = _NO_DEADLINE_SECONDS if is_local else _NO_RELAYED_DEADLINE_SECONDS
+            limit = NO_DEADLINE_SECONDS if is_local else _NO_RELAYED_DEADLINE_SECONDS
             if seconds is None or seconds > limit:
                 with self._lock:
                     detail = "the call has no deadline, so the CO may wait for it forever"
