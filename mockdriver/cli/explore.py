@@ -8,6 +8,7 @@ import re
 import shlex
 import shutil
 import sys
+import traceback
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
@@ -22,17 +23,18 @@ from mockdriver.cli.output_files import Files, open_junit, require_distinct, sce
 from mockdriver.cli.shutdown import interrupt_on_signals
 from mockdriver.client import ControlClient, ControlError
 from mockdriver.durations import format_duration
-from mockdriver.explore import output, saved_runs
+from mockdriver.explore import known_file, output, saved_runs
 from mockdriver.explore.explorations import Explorations
-from mockdriver.explore.explorer import Plan
 from mockdriver.explore.kinds import DEFAULT_KINDS, KINDS, THOROUGH_KINDS, Injection
+from mockdriver.explore.known_findings import KnownFindings, Observation, Outdated
 from mockdriver.explore.leftovers import removed_if_killed
+from mockdriver.explore.plan import Plan
 from mockdriver.explore.problems import IGNORABLE, Criteria
 from mockdriver.explore.report import Report
 from mockdriver.explore.run import ExploreError, Settings
 from mockdriver.explore.runner import ExploredDriver
 from mockdriver.explore.selection import Catalog, parse_actions, rpc_pattern
-from mockdriver.validation.errors import not_allowed
+from mockdriver.validation.errors import ScenarioErrors, not_allowed, plural
 
 FOUND, CANNOT_EXPLORE, INTERRUPTED = 1, 2, 130
 
@@ -44,10 +46,19 @@ _REPEATED_OPTIONS = (
     "ignore",
     "timeout",
     "settle",
+    "settle_command",
+    "workload",
+    "known",
     "check",
     "enable",
 )
 """The options that `_reproduce` copies as they are into the command that reproduces a finding."""
+
+_IDENTIFYING_OPTIONS = (
+    *("scenario", "serve_option", "check"),
+    *("preset", "ignore", "enable", "strict", "thorough"),
+)
+"""Explorations of a command replace each other's saved runs only if these options are equal."""
 
 _DEFAULT_FINDINGS = "findings"
 _MAX_JOBS = 64
@@ -73,7 +84,7 @@ class _Line(click.types.StringParamType):
 
 
 class _Kind(click.Choice[str]):
-    """A built-in kind of fault, or any other name, which `_plan` looks up in --while-held."""
+    """A built-in kind of fault, or any other name, which `_plan` looks up among the added kinds."""
 
     def convert(self, value: str, param: click.Parameter | None, ctx: click.Context | None) -> str:
         return value
@@ -114,8 +125,8 @@ def _template(text: str) -> str:
     type=_Kind(list(KINDS)),
     multiple=True,
     metavar="KIND",
-    help=f"Inject only these kinds of fault: {', '.join(KINDS)}, or a --while-held name. "
-    "Repeatable.  [default: the first six]",
+    help=f"Inject only these kinds of fault: {', '.join(KINDS)}, or a name from --while-held or "
+    "--custom-kind. Repeatable.  [default: the first six]",
 )
 @_option(
     "--thorough",
@@ -131,6 +142,12 @@ def _template(text: str) -> str:
     metavar="NAME=COMMAND",
     help="Hold each call in turn and run this shell command. Adds the kinds NAME-before, "
     "NAME-after and NAME-timeout. Repeatable.",
+)
+@_option(
+    "--custom-kind",
+    multiple=True,
+    metavar="NAME",
+    help="Add a kind of fault that the command lists and injects itself, outside CSI. Repeatable.",
 )
 @_option(
     "--check",
@@ -156,7 +173,9 @@ def _template(text: str) -> str:
     metavar="NAME",
     help="Explore only this one of the tests that use a fixture. Repeatable.",
 )
-@_option("--max-runs", type=click.IntRange(0), metavar="N", help="Stop after N faults.")
+@_option(
+    "--max-runs", type=click.IntRange(0), metavar="N", help="Stop after N faults, in each test."
+)
 @_option(
     "--repeat",
     type=click.IntRange(1, _MAX_REPEAT),
@@ -183,6 +202,11 @@ def _template(text: str) -> str:
     type=Duration(),
     help="Wait this long for cleanup after the command exits.  [default: 0s]",
 )
+@_option(
+    "--settle-command",
+    metavar="COMMAND",
+    help="Run this shell command after the command exits and before --settle, to wait for cleanup.",
+)
 @_option("--preset", metavar="NAME", help="Tolerate the known deviations of: kubernetes.")
 @_option(
     "--ignore",
@@ -196,6 +220,21 @@ def _template(text: str) -> str:
     is_flag=True,
     help="Also fail on a new warning, on a resource whose ID the command never received, and if no "
     "fault is reached.",
+)
+@_option(
+    "--known",
+    type=click.Path(dir_okay=False, path_type=Path),
+    help="Read known findings from this YAML file, and fail only on others.",
+)
+@_option(
+    "--write-known",
+    type=click.Path(dir_okay=False, path_type=Path),
+    help="Add the findings to this YAML file instead of failing. Replaces --known.",
+)
+@_option(
+    "--workload",
+    metavar="NAME",
+    help="Name the command in the known findings, so that several commands can share a file.",
 )
 @_option(
     "--findings",
@@ -222,19 +261,34 @@ def explore(**options: Any) -> None:
     pytest fixtures or the Go helpers. It must pass without faults, and remove what it creates.
     Progress goes to standard error.
 
-    The exit code is 1 for a finding, such as a leak, a rule violation or a hang; 2 if the run
-    without faults fails or makes no CSI call, or a --while-held command fails; and otherwise 0.
+    The exit code is 1 for a finding that is not known, such as a leak, a rule violation or a hang.
+    It is 2 if the command cannot be explored, for example because it fails without faults or makes
+    no CSI call, and otherwise 0.
     """
     if options["endpoint"] and (options["scenario"] or options["serve_option"]):
         raise click.UsageError("--scenario and --serve-option do not apply to --endpoint")
     if options["endpoint"] and options["jobs"] > 1:
         raise click.UsageError("--jobs needs private drivers, so it does not apply to --endpoint")
-    show_progress = partial(click.echo, err=True)
-    explorations = Explorations(_plan(options), _settings(options), options["jobs"], show_progress)
+    try:
+        exit_code = _explore(options)
+    except click.ClickException:
+        raise
+    except Exception:  # Python would exit with 1, which means that there is a finding.
+        traceback.print_exc()
+        exit_code = CANNOT_EXPLORE
+    sys.exit(exit_code)
+
+
+def _explore(options: dict[str, Any]) -> int:
+    """Explore, print the results, and return the exit code."""
+    plan = _plan(options)
+    explorations = Explorations(plan, _settings(options), options["jobs"], _show_progress)
     inputs = _inputs(options)
     saved = saved_runs.replaceable_files(options["directory"])
     require_distinct([("--findings", path) for path in saved], inputs)
-    write_junit = open_junit(options["junit_file"], inputs)
+    require_distinct([("--write-known", options["write_known"])], inputs)
+    known_files = [("--known", options["known"]), ("--write-known", options["write_known"])]
+    write_junit = open_junit(options["junit_file"], [*inputs, *known_files])
     error, exit_code = "", 0
     try:
         with interrupt_on_signals():
@@ -244,14 +298,40 @@ def explore(**options: Any) -> None:
     except (ExploreError, ControlError, testing.StartFailed, OSError) as failure:
         error, exit_code = str(failure), CANNOT_EXPLORE
     reports, reproduce = explorations.reports, partial(_reproduce, options)
-    _print_reports(reports, error, options["format"], reproduce)
+    observations = [item for report in reports for item in report.observations()]
+    _print_reports(reports, plan.known.outdated(observations), error, options["format"], reproduce)
     cases = [case for report in reports for case in output.junit_cases(report, reproduce)]
     cases += [junit.Case("exploration", "error", error)] if error else []
     write_junit({"mockdriver explore": cases})
+    if options["write_known"] and observations and exit_code != INTERRUPTED:
+        _write_known(options["write_known"], options["workload"] or "", observations)
     if error:
         click.echo(f"Error: {error}", err=True)
-    groups = [group for report in reports for group in report.groups.values()]
-    sys.exit(exit_code or (FOUND if any(group.is_finding for group in groups) else 0))
+    has_findings = any(report.groups_with("finding") for report in reports)
+    return exit_code or (FOUND if has_findings and not options["write_known"] else 0)
+
+
+def _show_progress(line: str) -> None:
+    click.echo(line, err=True)
+
+
+def _read_known(options: dict[str, Any]) -> KnownFindings:
+    flag = "--write-known" if options["write_known"] else "--known"
+    path = options["write_known"] or options["known"]
+    if path is None or (options["write_known"] and not os.path.exists(path)):  # noqa: PTH110 - Path raises for long names
+        return KnownFindings()
+    try:
+        return KnownFindings(known_file.read(path), options["workload"] or "")
+    except ScenarioErrors as error:
+        raise click.BadParameter(str(error), param_hint=f"'{flag}'") from None
+
+
+def _write_known(path: Path, workload: str, observations: Sequence[Observation]) -> None:
+    try:
+        added, removed = known_file.update(path, workload, observations)
+    except (ScenarioErrors, OSError) as error:
+        raise click.BadParameter(str(error), param_hint="'--write-known'") from None
+    _show_progress(f"{path}: added {plural(added, 'known finding')}, removed {removed}")
 
 
 def _driver_flags(options: dict[str, Any]) -> list[str]:
@@ -260,13 +340,20 @@ def _driver_flags(options: dict[str, Any]) -> list[str]:
 
 
 def _plan(options: dict[str, Any]) -> Plan:
-    catalog = Catalog(options["while_held"])
+    catalog = _parsed(
+        "--custom-kind", partial(Catalog, options["while_held"]), options["custom_kind"]
+    )
     defaults = THOROUGH_KINDS if options["thorough"] else DEFAULT_KINDS
     return Plan(
         directory=options["directory"],
+        owner=repr(
+            [options["workload"] or options["command"], *map(options.get, _IDENTIFYING_OPTIONS)]
+        ),
+        known=_read_known(options),
+        must_reach=bool(options["strict"] or options["known"]),
         criteria=Criteria(options["strict"], options["thorough"], options["ignore"]),
         rpcs=options["rpc"] or ("*",),
-        kinds=_parsed("--kind", catalog.kinds, options["kind"]) or [*defaults, *catalog.held],
+        kinds=_parsed("--kind", catalog.kinds, options["kind"]) or [*defaults, *catalog.added],
         only=_parsed("--only", catalog.injections, options["only"]),
         max_runs=options["max_runs"],
         repeat=options["repeat"],
@@ -274,9 +361,7 @@ def _plan(options: dict[str, Any]) -> Plan:
     )
 
 
-def _parsed(
-    flag: str, parse: Callable[[Sequence[str]], list[_Item]], texts: Sequence[str]
-) -> list[_Item]:
+def _parsed(flag: str, parse: Callable[[Sequence[str]], _Item], texts: Sequence[str]) -> _Item:
     try:
         return parse(texts)
     except ValueError as error:
@@ -288,6 +373,7 @@ def _settings(options: dict[str, Any]) -> Settings:
         command=options["command"],
         is_shared=bool(options["endpoint"]),
         settle_seconds=options["settle"] or 0.0,
+        settle_command=options["settle_command"] or "",
         preset=options["preset"] or "",
         ignore=[name for name in options["ignore"] if name not in IGNORABLE],
         enable=[*options["enable"], *(["all"] if options["thorough"] else [])],
@@ -307,6 +393,7 @@ def _inputs(options: dict[str, Any]) -> Files:
         ("the command", command),
         ("--serve-option", options["serve_option"]),
         ("--while-held", options["while_held"].values()),
+        ("--settle-command", [options["settle_command"] or ""]),
         ("--check", [options["check"] or ""]),
     ):
         for word in words:
@@ -332,13 +419,25 @@ def _driver(options: dict[str, Any]) -> Iterator[ExploredDriver]:
 
 
 def _print_reports(
-    reports: Sequence[Report], error: str, format: str, reproduce: output.Reproduce
+    reports: Sequence[Report],
+    outdated: Sequence[Outdated],
+    error: str,
+    format: str,
+    reproduce: output.Reproduce,
 ) -> None:
     if format == "json":
-        click.echo(json.dumps(output.to_dict(reports, reproduce) | {"error": error}, indent=2))
+        click.echo(
+            json.dumps(output.to_dict(reports, outdated, reproduce) | {"error": error}, indent=2)
+        )
     else:
         for line in output.text_lines(reports, reproduce):
             click.echo(line)
+        if outdated:
+            click.echo(
+                "\n".join(
+                    ["Known findings that no longer occur:", *output.outdated_lines(outdated)]
+                )
+            )
 
 
 def _reproduce(options: dict[str, Any], test: str | None, injection: Injection | None) -> str:
@@ -356,6 +455,8 @@ def _reproduce(options: dict[str, Any], test: str | None, injection: Injection |
     for name, script in options["while_held"].items():
         if injection is not None and injection.kind.name.rpartition("-")[0] == name:
             words.append(f"--while-held={name}={script}")
+    if injection is not None and injection.kind.is_custom:
+        words.append(f"--custom-kind={injection.kind.name}")
     if options["repeat"] > 1:
         words.append(f"--repeat={options['repeat']}")
     if options["directory"] != Path(_DEFAULT_FINDINGS):

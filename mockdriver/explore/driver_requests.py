@@ -53,14 +53,14 @@ class DriverRequests(ExitStack):
         super().__init__()
         self._explored = explored
         parent = socket_temp_root(_MAX_TEMP_ROOT_BYTES)
-        directory = self.enter_context(owned_directory(parent))
-        self.variables = {SOCKET_VARIABLE: f"{directory}/requests.sock"}
+        self.directory = self.enter_context(owned_directory(parent))
+        self.variables = {SOCKET_VARIABLE: f"{self.directory}/requests.sock"}
         self._listener = self.enter_context(socket.socket(socket.AF_UNIX))
         self._listener.bind(self.variables[SOCKET_VARIABLE])
         self._listener.listen()
         self._listener.settimeout(0)
-        self.tests: set[str] = set()
-        """The names of the tests that have sent a request."""
+        self.tests: dict[str, Path | None] = {}
+        """The tests that have sent a request. A Go test maps to its working directory."""
         self.pending: tuple[Request, socket.socket] | None = None
         """The explored test's request, and the connection on which it waits for its driver."""
         self.refusal = ""
@@ -81,7 +81,7 @@ class DriverRequests(ExitStack):
         except (OSError, ValidationError) as error:
             respond(connection, error=f"invalid request: {error}")
             return
-        self.tests.add(request.name)
+        self.tests[request.name] = request.directory
         if request.name != self._explored:
             if self._explored is not None and request.test:
                 respond(connection, skip="mockdriver explore is exploring another test")

@@ -1,4 +1,4 @@
-"""Executes the user's commands for one run: the command, the --while-held action and the check."""
+"""Executes the user's commands for one run: the command, its action and its checks."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from mockdriver.explore.cloud_changes import filled_node
 from mockdriver.explore.command import Exit, Process, started
 from mockdriver.explore.driver_requests import DriverRequests
 from mockdriver.explore.kinds import Injection, injected
+from mockdriver.explore.rpcs import RPCS
 from mockdriver.explore.run import ExploreError, Held, Timeout
 from mockdriver.runtime import Event, WallRuntime
 
@@ -21,7 +22,7 @@ REACTION_SECONDS = 0.1
 """How long a call stays held after the action, so that the driver notices a killed caller."""
 
 BACKOFF_FACTOR = 5
-"""The longest pause before a retry, as a multiple of the time until the last error.
+"""The longest pause before a retry, as a multiple of the time until the last call.
 
 With exponential backoff, each pause is proportional to the time that the CO has already waited.
 """
@@ -38,6 +39,7 @@ class Execution(ExitStack):
         stop: Event,
         variables: Mapping[str, str],
         requests: DriverRequests,
+        after: int,
     ) -> None:
         super().__init__()
         self._control = control
@@ -48,7 +50,8 @@ class Execution(ExitStack):
         self._variables = {**_endpoint_variables(control), **variables}
         self.requests = requests
         self._faults = self.enter_context(ExitStack())
-        self.after = control.journal.CountCalls().last_sequence
+        self.after = after
+        """The sequence number of the last call before the run."""
         self.held: Held | None = None
         """The call that was held, once the kind's action has been applied."""
 
@@ -65,6 +68,7 @@ class Execution(ExitStack):
         with self._faults as faults, ExitStack() as filling:
             self._variables["MOCKDRIVER_RUN_PID"] = str(process.pid)
             began, limit = self._clock.now(), self._timeout.seconds
+            limit += injection.kind.extra_seconds if injection else 0
             if injection is not None and injection.kind.holds:
                 limit += self._act_while_held(injection, process, began + limit, filling)
                 faults.close()
@@ -75,16 +79,17 @@ class Execution(ExitStack):
                 # A CO may also retry forever, so leave it half of the time to finish.
                 self._wait(process, began + limit / 2)
                 faults.close()
-            if not self._wait(process, began + limit) and self._timeout.allows_backoff:
-                self._wait(process, began + limit + BACKOFF_FACTOR * self._last_error(began))
+            if not self._wait(process, began + limit) and self._timeout.is_flexible:
+                self._wait(process, began + limit + BACKOFF_FACTOR * self._last_activity(began))
             return process.result(self._clock.now() - began)
 
     def run_check(self, script: str, exit_code: int) -> Exit:
         return self._shell(script, {"MOCKDRIVER_RUN_EXIT_CODE": str(exit_code)})
 
-    def raise_if_stopped(self) -> None:
-        if self._stop.is_set():
-            raise ExploreError("the exploration was stopped")
+    def run_settle_command(self, script: str) -> None:
+        result = self._shell(script, {})
+        if result.code != 0:
+            raise ExploreError(f"the --settle-command {result.with_output()}")
 
     def _act_while_held(
         self, injection: Injection, process: Process, deadline: float, filling: ExitStack
@@ -115,13 +120,13 @@ class Execution(ExitStack):
                 return Call(self._control.journal.GetCall(sequence=barrier.calls[0]))
         return None
 
-    def _last_error(self, began: float) -> float:
-        """Return how many seconds after `began` the last failed call arrived, or 0."""
-        failed = journal_pb2.CallFilter(after=self.after, code="!OK")
-        calls = self._control.journal.ListCalls(filter=failed, limit=1).calls
+    def _last_activity(self, began: float) -> float:
+        """Return how many seconds after `began` the last call arrived, except for polling, or 0."""
+        listed = self._control.journal.ListCalls(filter=journal_pb2.CallFilter(after=self.after))
+        calls = [call for call in listed.calls if call.code != "OK" or call.rpc in RPCS]
         if not calls:
             return 0.0
-        age = self._control.clock.GetClock().now.ToDatetime(tzinfo=UTC) - Call(calls[0]).start
+        age = self._control.clock.GetClock().now.ToDatetime(tzinfo=UTC) - Call(calls[-1]).start
         return self._clock.now() - began - age.total_seconds()
 
     def _shell(self, script: str, variables: Mapping[str, str]) -> Exit:
@@ -135,11 +140,16 @@ class Execution(ExitStack):
     def _wait(self, process: Process, deadline: float) -> bool:
         """Wait for one poll interval or until `deadline`. Return whether the process has exited."""
         while not process.wait(POLL_SECONDS):
-            self.raise_if_stopped()
+            raise_if_stopped(self._stop)
             self.requests.poll()
             if self._clock.now() >= deadline:
                 return False
         return True
+
+
+def raise_if_stopped(stop: Event) -> None:
+    if stop.is_set():
+        raise ExploreError("the exploration was stopped")
 
 
 def _endpoint_variables(control: ControlClient) -> dict[str, str]:

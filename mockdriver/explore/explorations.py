@@ -9,14 +9,17 @@ from contextlib import AbstractContextManager, closing, contextmanager
 from dataclasses import replace
 from functools import partial
 
-from mockdriver.explore.explorer import Explorer, Plan, require_calls
+from mockdriver.client import ControlError
+from mockdriver.explore.explorer import Explorer
 from mockdriver.explore.fixture_runner import FixtureRunner
+from mockdriver.explore.plan import Plan, require_calls
 from mockdriver.explore.pool import Pool
 from mockdriver.explore.report import Report
 from mockdriver.explore.run import ExploreError, NothingToInject, Settings
 from mockdriver.explore.runner import CommandRunner, ExploredDriver, Runner
 from mockdriver.message_text import printable
 from mockdriver.runtime import Event
+from mockdriver.testing import StartFailed
 from mockdriver.validation.errors import unknown_name
 
 Connect = Callable[[], AbstractContextManager[ExploredDriver]]
@@ -45,8 +48,11 @@ class Explorations:
 
         @contextmanager
         def open_runner(stop: Event) -> Iterator[Runner]:
-            with connect() as driver:
-                yield CommandRunner(driver, self._settings, stop)
+            with (
+                connect() as driver,
+                closing(CommandRunner(driver, self._settings, stop)) as runner,
+            ):
+                yield runner
 
         explorer = Explorer(self._plan, self._show_progress)
         self.reports = [explorer.report]
@@ -64,7 +70,7 @@ class Explorations:
             raise ExploreError(
                 f"{driver_flags[0]} does not apply, because the command starts its own drivers"
             )
-        self._explore_tests(discovery.tests)
+        self._explore_tests(sorted(discovery.tests))
 
     def _explore_tests(self, tests: Sequence[str]) -> None:
         """Explore the selected tests, or all. Raises ExploreError at the end if one had an error.
@@ -83,7 +89,7 @@ class Explorations:
                 self._explore_test(test, tests)
             except NothingToInject as error:
                 self.reports[-1].skip_reason = str(error)
-            except ExploreError as error:
+            except (ExploreError, ControlError, StartFailed) as error:
                 errors.append(f"cannot explore {printable(test or 'the command')}: {error}")
         if errors:
             raise ExploreError("\n".join(errors))
@@ -98,14 +104,14 @@ class Explorations:
         if len(tests) > 1:
             plan = replace(plan, directory=plan.directory / _directory_name(test))
             self._show_progress(f"Exploring {printable(test)}")
-        explorer = Explorer(plan, self._show_progress)
+        explorer = Explorer(plan, self._show_progress, test)
         explorer.report.test = test if len(tests) > 1 else None
         self.reports.append(explorer.report)
         with Pool(partial(self._open_runner, test), self._jobs) as pool:
             explorer.explore(pool, explorer.discover(pool))
 
     def _open_runner(self, test: str, stop: Event) -> AbstractContextManager[Runner]:
-        return closing(FixtureRunner(test, self._settings, stop))
+        return closing(FixtureRunner(self._settings, stop, test))
 
 
 def _directory_name(test: str) -> str:

@@ -1,4 +1,4 @@
-"""Reruns the user's command once for each combination of a CSI call and a kind of fault.
+"""Reruns the user's command once for each planned fault, and records the results.
 
 Runs that have the same problems are grouped. A "finding" is a problem that fails the exploration,
 such as a leak. Lesser problems are "suspicious".
@@ -6,59 +6,39 @@ such as a leak. Lesser problems are "suspicious".
 
 from __future__ import annotations
 
-from collections import deque
-from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass
-from fnmatch import fnmatchcase
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
+from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
-from mockdriver.explore import saved_runs
-from mockdriver.explore.kinds import DEFAULT_KINDS, Injection, Kind, run_name
+from mockdriver.explore.call_identity import shape, stable_fault_name
+from mockdriver.explore.kinds import Injection, run_name
+from mockdriver.explore.known_findings import RunName
 from mockdriver.explore.output import first_few
+from mockdriver.explore.plan import Plan, displaces_own_fault, require_calls
 from mockdriver.explore.pool import Pool
-from mockdriver.explore.problems import Criteria, Problem, explain
-from mockdriver.explore.report import Group, Outcome, Report, Result
-from mockdriver.explore.run import (
-    FIRST_RUN_TIMEOUT_SECONDS,
-    ExploreError,
-    NothingToInject,
-    Run,
-    Timeout,
-)
+from mockdriver.explore.problems import Problem, explain
+from mockdriver.explore.report import Cause, Group, Outcome, Report, Result
+from mockdriver.explore.run import FIRST_RUN_TIMEOUT_SECONDS, ExploreError, Run, Timeout
 from mockdriver.explore.runner import Runner
-from mockdriver.message_text import printable
+from mockdriver.explore.saved_runs import Evidence, SavedRuns
 from mockdriver.validation.errors import plural
 
 SHORTEST_TIMEOUT_SECONDS = 30.0
 
 
-@dataclass(frozen=True)
-class Plan:
-    """The faults to inject, and the limits of the exploration.
-
-    By default, each of `kinds` is injected into each call of the RPCs that match `rpcs`. If `only`
-    is not empty, exactly those injections are run instead. Each is run `repeat` times.
-    """
-
-    directory: Path
-    criteria: Criteria
-    rpcs: Collection[str] = ("*",)
-    kinds: Sequence[Kind] = DEFAULT_KINDS
-    only: Sequence[Injection] = ()
-    max_runs: int | None = None
-    repeat: int = 1
-    timeout_seconds: float | None = None
-
-
 class _Judged(NamedTuple):
     """A run and its problems. Only a run that has problems has details and evidence."""
 
-    run: Run
-    problems: list[Problem]
-    details: list[str]
-    evidence: saved_runs.Evidence | None
+    number: int
+    """The run's index in the report. The runs that confirm findings follow the last index."""
+    injection: Injection | None
+    run: Run | None = None
+    """None if the run was skipped."""
+    problems: Sequence[Problem] = ()
+    details: Sequence[str] = ()
+    evidence: Evidence | None = None
 
 
 class Discovery(NamedTuple):
@@ -68,174 +48,181 @@ class Discovery(NamedTuple):
     was_called: bool
     """Whether the runner's driver got any CSI call."""
     call_counts: Mapping[str, int]
-    tests: Sequence[str]
-    """The tests that used a fixture."""
+    tests: Mapping[str, Path | None]
+    """The tests that used a fixture. A Go test maps to its working directory."""
 
 
 class Explorer:
-    def __init__(self, plan: Plan, show_progress: Callable[[str], None]) -> None:
+    """Explores a command, or the one of its tests that `test` names."""
+
+    _baseline: Run
+
+    def __init__(self, plan: Plan, show_progress: Callable[[str], None], test: str = "") -> None:
         self._plan = plan
         self._show_progress = show_progress
-        self._baseline: Run | None = None
+        self._test = test
+        self._saved = SavedRuns(plan.directory, f"{plan.owner} {test}")
         self._timeout = Timeout(plan.timeout_seconds or FIRST_RUN_TIMEOUT_SECONDS)
+        self._total = 0
+        self._reruns: dict[int, Sequence[Problem]] = {}
+        """The problems of the runs that confirm findings, by run number."""
         self.report = Report(repeat=plan.repeat)
         """The results so far, which remain available if `explore` is interrupted."""
 
     def discover(self, pool: Pool) -> Discovery:
         """Run the command without faults. Raises ExploreError if it fails."""
-        return pool.submit(self._discover).result()
+        return pool.run(self._discover)
 
     def explore(self, pool: Pool, discovery: Discovery) -> None:
         """Run the command with each planned injection.
 
         The results are in the order of the plan, whichever run ends first. Raises ExploreError if
-        the first run made no call that the planned faults apply to, and in strict mode also if no
-        fault is reached.
+        the first run made no call that the planned faults apply to, or if a fault must be reached
+        and none is.
         """
-        plan, first = self._plan, discovery.first
-        injections = self._injections(discovery.call_counts)
-        self.report.planned = len(injections)
-        self._baseline = first.run
+        plan, report = self._plan, self.report
+        report.called_rpcs = {rpc for rpc, count in discovery.call_counts.items() if count}
+        if report.test is None and not plan.only:  # One of several tests need not call every RPC.
+            require_calls(plan.rpcs, report.called_rpcs)
+        injections = plan.injections(self._baseline, discovery.call_counts)
+        report.planned = len(injections)
         if not plan.timeout_seconds:
-            seconds = SHORTEST_TIMEOUT_SECONDS + 10 * first.run.exit.seconds
-            self._timeout = Timeout(seconds, allows_backoff=True)
+            seconds = SHORTEST_TIMEOUT_SECONDS + 10 * self._baseline.exit.seconds
+            self._timeout = Timeout(seconds, is_flexible=True)
         selected = [None, *injections[: plan.max_runs]]
-        self._remove_outdated(selected)
-        runs = [injection for injection in selected for _ in range(plan.repeat)]
-        pending = deque(pool.submit(partial(self._run, injection)) for injection in runs[1:])
-        self._record(first, len(runs))
-        while pending:
-            self._record(pending.popleft().result(), len(runs))
+        self._total = len(selected) * plan.repeat
+        self._record(discovery.first)
+        runs = enumerate(injection for injection in selected for _ in range(plan.repeat))
+        self._run_all(pool, islice(runs, 1, None))
         self._confirm(pool)
-        outcomes = {result.outcome for result in self.report.results if result.injection}
-        if plan.criteria.strict and outcomes == {"not-reached"}:
+        if earlier := self._saved.earlier():
+            self._show_progress(
+                f"Kept from earlier explorations: {first_few(list(map(str, earlier)))}"
+            )
+        outcomes = {result.outcome for result in report.results if result.injection}
+        if plan.must_reach and "not-reached" in outcomes and outcomes <= {"not-reached", "skipped"}:
             raise ExploreError(
                 "no fault was reached; the command must make the same calls each time"
             )
 
+    # ------------------------------------------------------------------------ in the pool's threads
+
     def _discover(self, runner: Runner) -> Discovery:
-        run = runner.run(None, self._timeout)
+        run = self._baseline = runner.run(0, None, self._timeout)[0]
         if run.exit.code != 0:
-            directory = saved_runs.run_directory(self._plan.directory, None)
             problem = f"without any fault, the command {run.exit.with_output()}"
             if runner.failure_hint:
                 problem += f"\n{runner.failure_hint}"
-            if runner.calls(run):
-                saved_runs.save(directory, _investigate(runner, run, [])[1])
+            if run.calls or runner.has_evidence_files():
+                directory = self._saved.save(None, runner.evidence(run, []))
                 problem += f"\nIts calls and output are saved in {directory}"
             raise ExploreError(problem)
-        was_called, counts = runner.was_called(run), runner.call_counts(run)
-        return Discovery(self._judge(runner, run), was_called, counts, run.tests)
+        counts = runner.call_counts(run)
+        return Discovery(self._judge(runner, 0, run), bool(run.calls), counts, run.tests)
 
-    def _injections(self, counts: Mapping[str, int]) -> Sequence[Injection]:
-        plan = self._plan
-        if plan.only:
-            return plan.only
-        self.report.called_rpcs = {rpc for rpc, count in counts.items() if count}
-        if self.report.test is None:  # One of several tests need not call every selected RPC.
-            require_calls(plan.rpcs, self.report.called_rpcs)
-        injections = [
-            Injection(rpc, position, kind)
-            for rpc, count in counts.items()
-            if any(fnmatchcase(rpc, pattern) for pattern in plan.rpcs)
-            for position in range(1, count + 1)
-            for kind in plan.kinds
-            if rpc in kind.rpcs and (position == 1 or not kind.every_call)
-        ]
-        if not injections:
-            raise NothingToInject("the command made no call that the selected faults apply to")
-        return injections
+    def _run(self, number: int, injection: Injection | None, runner: Runner) -> list[_Judged]:
+        if injection is not None and displaces_own_fault(injection, self._baseline):
+            return [_Judged(number, injection)]
+        runs = runner.run(number, injection, self._timeout)
+        return [self._judge(runner, *item) for item in runs.items()]
 
-    def _remove_outdated(self, selected: Sequence[Injection | None]) -> None:
-        """Remove what earlier explorations saved. Reproducing one finding keeps the others."""
-        findings = self._plan.directory
-        if self._plan.only or self._plan.max_runs == 0:
-            saved_runs.remove(saved_runs.run_directory(findings, item) for item in selected)
+    def _collect_late_calls(self, runner: Runner) -> list[_Judged]:
+        return [self._judge(runner, *item) for item in runner.wait_for_late_calls().items()]
+
+    def _judge(self, runner: Runner, number: int, run: Run) -> _Judged:
+        if number == 0:
+            self._baseline = run  # A late call may have changed it.
+        baseline = self._baseline if run.injection else None
+        entries = self._plan.known.entries(self._name(None))
+        unreliable = [text for entry in entries if entry.intermittent for text in entry.problems]
+        problems = self._plan.criteria.problems(run, baseline, unreliable)
+        if not problems or 0 < self._total <= number:
+            return _Judged(number, run.injection, run, problems)
+        details = explain(problems, run, baseline)
+        return _Judged(number, run.injection, run, problems, details, runner.evidence(run, details))
+
+    # --------------------------------------------------------------------------- in the main thread
+
+    def _run_all(self, pool: Pool, runs: Iterable[tuple[int, Injection | None]]) -> None:
+        for results in pool.map(partial(self._run, *run) for run in runs):
+            for judged in results:
+                self._record(judged)
+        for judged in pool.run(self._collect_late_calls):
+            self._record(judged)
+
+    def _record(self, judged: _Judged) -> None:
+        """Add a run to the report, or replace one that has received late calls."""
+        results, number = self.report.results, judged.number
+        if number >= self._total:
+            self._reruns[number] = judged.problems
+            return
+        if number == len(results):
+            results.append(self._result(judged))
+            remark = ""
         else:
-            saved_runs.remove(saved_runs.existing_directories(findings))
-        if kept := saved_runs.existing_directories(findings):
-            self._show_progress(
-                f"Kept from earlier explorations: {first_few(list(map(str, kept)))}"
-            )
+            earlier = results[number]
+            if list(judged.problems) == list(earlier.group.cause.problems if earlier.group else ()):
+                return
+            self._withdraw(earlier)
+            results[number], remark = self._result(judged), " after a late call"
+        name, outcome = run_name(judged.injection), results[number].outcome
+        self._show_progress(f"[{number + 1}/{self._total}] {name}: {outcome}{remark}")
 
-    def _run(self, injection: Injection | None, runner: Runner) -> _Judged:
-        return self._judge(runner, runner.run(injection, self._timeout))
-
-    def _problems(self, run: Run) -> list[Problem]:
-        return self._plan.criteria.new_problems(run, self._baseline if run.injection else None)
-
-    def _judge(self, runner: Runner, run: Run) -> _Judged:
-        problems = self._problems(run)
-        details, evidence = _investigate(runner, run, problems) if problems else ([], None)
-        return _Judged(run, problems, details, evidence)
-
-    def _record(self, judged: _Judged, total: int) -> None:
-        run, group, report = judged.run, None, self.report
+    def _result(self, judged: _Judged) -> Result:
+        run, injection = judged.run, judged.injection
+        if run is None:
+            return Result(injection, self._name(injection), "skipped")
+        self._saved.remove_earlier(injection)
+        name, group = self._name(injection)._replace(stable_fault=stable_fault_name(run)), None
         outcome: Outcome = "failed-cleanly" if run.exit.code else "passed"
-        if judged.evidence is not None:
-            key = (run.injection.rpc if run.injection else "", tuple(judged.problems))
-            if key not in report.groups:
-                directory = self._unused_directory(run.injection)
-                saved_runs.save(directory, judged.evidence)
-                is_finding = self._plan.criteria.is_finding(judged.problems)
-                report.groups[key] = Group([], judged.details, is_finding, directory)
-            group = report.groups[key]
-            group.injections.append(run.injection)
-            outcome = "finding" if group.is_finding else "suspicious"
-        elif run.injection is not None and not run.was_reached:
+        if judged.problems:
+            group = self._group(judged, run, name)
+            group.injections.append(injection)
+            outcome = group.outcome
+        elif injection is not None and not run.was_reached:
             outcome = "not-reached"
-        report.results.append(
-            Result(run.injection, outcome, run.exit.seconds, run.exit.code, group)
-        )
-        self._show_progress(f"[{len(report.results)}/{total}] {run_name(run.injection)}: {outcome}")
+        return Result(injection, name, outcome, run.exit.seconds, run.exit.code, group)
 
-    def _unused_directory(self, injection: Injection | None) -> Path:
-        """Return a directory for a new group. Repeated runs of a fault can start several groups."""
-        directory = saved_runs.run_directory(self._plan.directory, injection)
-        earlier = sum(group.injections[0] == injection for group in self.report.groups.values())
-        return directory.with_name(f"{directory.name}.{earlier + 1}") if earlier else directory
+    def _group(self, judged: _Judged, run: Run, name: RunName) -> Group:
+        """Return the group of a run that has problems. The first run of a group is saved."""
+        known, criteria, injection = self._plan.known, self._plan.criteria, run.injection
+        new = known.new_problems(name, judged.problems)
+        cause = Cause(
+            rpc=injection.rpc if injection else "",
+            family=injection.kind.family if injection else "",
+            shape=shape(run.faulted[0]) if run.faulted else (),
+            problems=tuple(judged.problems),
+            new_problems=tuple(new),
+        )
+        if cause not in self.report.groups:
+            outcome: Outcome = "suspicious" if new else "known"
+            self.report.groups[cause] = Group(
+                cause,
+                outcome="finding" if criteria.is_finding(new) else outcome,
+                details=list(judged.details),
+                directory=self._saved.save(injection, judged.evidence or {}),
+                reasons=[entry.reason for entry in known.entries(name) if entry.reason],
+                is_finding=criteria.is_finding(judged.problems),
+            )
+        return self.report.groups[cause]
+
+    def _withdraw(self, result: Result) -> None:
+        if (group := result.group) is not None:
+            group.injections.remove(result.injection)
+            if not group.injections:
+                del self.report.groups[group.cause]
+                self._saved.remove(group.directory, result.injection)
+
+    def _name(self, injection: Injection | None) -> RunName:
+        return RunName(self._test, run_name(injection), run_name(injection))
 
     def _confirm(self, pool: Pool) -> None:
-        """Run the first fault of each finding again, unless every fault was already repeated."""
-
-        def problems_of(injection: Injection | None, runner: Runner) -> tuple[Problem, ...]:
-            return tuple(self._problems(runner.run(injection, self._timeout)))
-
-        reruns = []
-        for (_, problems), group in self.report.groups.items():
-            first = group.injections[0]
-            if self._plan.repeat > 1:
-                group.confirmed = group.injections.count(first) > 1
-            elif group.is_finding:
-                reruns.append((group, problems, pool.submit(partial(problems_of, first))))
-        if reruns:
-            self._show_progress(f"Confirming {plural(len(reruns), 'finding')}")
-        for group, problems, rerun in reruns:
-            group.confirmed = rerun.result() == problems
-
-
-def require_calls(patterns: Collection[str], called_rpcs: Collection[str]) -> None:
-    """Raise NothingToInject if a pattern matches none of the RPCs."""
-    for pattern in patterns:
-        if not any(fnmatchcase(rpc, pattern) for rpc in called_rpcs):
-            raise NothingToInject(
-                f"the command made no call that the selected faults apply to: {pattern}"
-            )
-
-
-def _investigate(
-    runner: Runner, run: Run, problems: Sequence[Problem]
-) -> tuple[list[str], saved_runs.Evidence]:
-    """Explain the problems of the runner's latest run, and collect the files to save."""
-    calls = runner.calls(run)
-    details = explain(problems, run, calls)
-    # Exporting the scenario resets the driver unless it is shared, so read the timelines first.
-    timelines = runner.timelines(run, details)
-    return details, saved_runs.Evidence(
-        calls="".join(f"{printable(str(call))}\n" for call in calls),
-        timeline=f"{timelines}\n",
-        output=run.exit.output,
-        action=run.held.action.output if run.held and run.held.action else None,
-        check=run.check.output if run.check else None,
-        scenario=runner.scenario(run.injection),
-    )
+        """Run the first fault of each new finding again, unless every fault was repeated."""
+        if self._plan.repeat > 1:
+            for group in self.report.groups.values():
+                group.confirmed = group.injections.count(group.injections[0]) > 1
+        elif findings := dict(enumerate(self.report.groups_with("finding"), self._total)):
+            self._show_progress(f"Confirming {plural(len(findings), 'finding')}")
+            self._run_all(pool, [(n, group.injections[0]) for n, group in findings.items()])
+            for number, group in findings.items():
+                group.confirmed = tuple(self._reruns[number]) == group.cause.problems

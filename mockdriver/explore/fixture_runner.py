@@ -10,21 +10,19 @@ from contextlib import ExitStack
 
 from mockdriver.client import ControlClient, ControlError
 from mockdriver.control.v1.faults_pb2 import Fault
-from mockdriver.control.v1.journal_pb2 import CallFilter, Leak
 from mockdriver.explore.command import Process, started
 from mockdriver.explore.driver_requests import DriverRequests, Request, respond
-from mockdriver.explore.execution import POLL_SECONDS
+from mockdriver.explore.execution import POLL_SECONDS, raise_if_stopped
 from mockdriver.explore.kinds import Injection
 from mockdriver.explore.leftovers import removed_if_killed
 from mockdriver.explore.run import (
     FIRST_RUN_TIMEOUT_SECONDS,
     ExploreError,
     Run,
-    Settings,
     Timeout,
 )
-from mockdriver.explore.runner import Runner
-from mockdriver.runtime import Event, WallRuntime
+from mockdriver.explore.runner import ExploredDriver, Runner
+from mockdriver.runtime import WallRuntime
 from mockdriver.testing.options import GRACE_SECONDS, START_TIMEOUT_SECONDS, flag_value
 from mockdriver.testing.process import ServerProcess
 
@@ -56,27 +54,16 @@ class _RequestedServer(ServerProcess):
 
 
 class FixtureRunner(Runner):
-    """Runs one of the command's tests. A run's driver stays up until the next run, or `close`."""
+    """Runs one of the command's tests. The others are skipped."""
 
     failure_hint = (
         "The test passed with a driver of its own. This time the other tests were skipped, and "
         "the driver kept running even if the test stopped it."
     )
 
-    def __init__(self, test: str, settings: Settings, stop: Event) -> None:
-        super().__init__(settings, stop)
-        self._test = test
-        self._latest_run = ExitStack()
-
-    def close(self) -> None:
-        self._latest_run.close()
-
     def _run(self, injection: Injection | None, timeout: Timeout, variables: dict[str, str]) -> Run:
-        self.close()
-        requests = self._latest_run.enter_context(DriverRequests(self._test))
-        server = _RequestedServer()
-        self._driver_directory = server.socket.parent
-        self._latest_run.enter_context(removed_if_killed(self._driver_directory))
+        requests, server = self._requests, _RequestedServer()
+        self._latest_run.enter_context(removed_if_killed(server.socket.parent))
         self._latest_run.callback(server.close)
         endpoints = dict.fromkeys(("CSI_ENDPOINT", "MOCKDRIVER_ENDPOINT"), server.endpoint)
         with ExitStack() as command:
@@ -86,25 +73,21 @@ class FixtureRunner(Runner):
             self._wait_for_request(requests, process, timeout)
             assert requests.pending is not None
             request, connection = requests.pending
-            self._control = self._latest_run.enter_context(ControlClient(server.start(request)))
+            control = self._latest_run.enter_context(ControlClient(server.start(request)))
+            self._driver = ExploredDriver(control, server.socket.parent)
+            self._watch_driver()
             if injection is None:
-                self._control.faults.CreateFault(fault=_MARKER)
+                control.faults.CreateFault(fault=_MARKER)
             try:
-                with self._prepared(injection, timeout, variables, requests) as execution:
+                with self._prepared(injection, timeout, variables) as execution:
                     execution.enter_context(command.pop_all())
                     respond(connection, **server.response)
                     run = self._observe(execution, process, injection)
             except (ControlError, ExploreError):
                 self._require_explorable(requests, server, injection)
                 raise
-            self._require_explorable(requests, server, injection)
-        # A test also fails when its own leak check does, so that is no sign that the CO gave up.
-        superseded = [leak.sequence for leak in run.leaks if self._succeeded_later(leak)]
-        return run._replace(superseded=superseded)
-
-    def _succeeded_later(self, leak: Leak) -> bool:
-        later = CallFilter(after=leak.sequence, rpc=leak.rpc, code="OK")
-        return self._control.journal.CountCalls(filter=later).count > 0
+        self._require_explorable(requests, server, injection)
+        return run
 
     def _wait_for_request(
         self, requests: DriverRequests, process: Process, timeout: Timeout
@@ -121,8 +104,7 @@ class FixtureRunner(Runner):
                     "run, and must not depend on other tests, which are skipped. "
                     f"The command {process.result(seconds).with_output()}"
                 )
-            if self._stop.is_set():
-                raise ExploreError("the exploration was stopped")
+            raise_if_stopped(self._stop)
             requests.poll()
 
     def _require_explorable(

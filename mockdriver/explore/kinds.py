@@ -21,6 +21,9 @@ LOST: Action = {"code": "UNAVAILABLE", "when": "after"}
 TIMEOUT: Action = {"code": "DEADLINE_EXCEEDED", "when": "after"}
 NO_RESPONSE: Action = {"no_answer": True}
 
+LONGEST_DEADLINE_SECONDS = 10.5
+"""The longest deadline that the kind `expired` waits for: 10 s, which gRPC may have rounded up."""
+
 _CONTEXT = {"mockdriver.explore/context": "pass this back"}
 
 
@@ -50,6 +53,17 @@ class Kind:
     cloud_change: Literal["fill-node", "slow-snapshots"] | None = None
     while_held: str = ""
     """The user's shell command, which runs while the chosen call is held."""
+    is_custom: bool = False
+    """Whether the user's command injects this kind itself, into something other than an RPC."""
+    extra_seconds: float = 0.0
+    """How much longer the command may run, because the fault makes it wait."""
+
+    @property
+    def family(self) -> str:
+        """A name for kinds that tend to expose the same bug, so that they are reported together."""
+        if self.while_held:
+            return self.name.rpartition("-")[0]
+        return "errors" if self in _DEFAULT else self.name
 
     @property
     def holds(self) -> bool:
@@ -75,6 +89,13 @@ _THOROUGH = (
         may_leak="after-failure",
     ),
     Kind(
+        "failed-precondition",
+        {"code": "FAILED_PRECONDITION"},
+        rpcs=TEARDOWN_RPCS,
+        may_fail=True,
+        may_leak="after-failure",
+    ),
+    Kind(
         "four-times",
         REFUSED,
         REFUSED,
@@ -85,6 +106,14 @@ _THOROUGH = (
     ),
     Kind("slow", {"delay": "1s"}),
     Kind("slow-response", {"delay": "1s", "when": "after"}),
+    Kind(
+        "expired",
+        # The client's cancellation ends the delay.
+        {"delay": f"{LONGEST_DEADLINE_SECONDS}s", "when": "after"},
+        may_fail=True,
+        may_leak="after-failure",
+        extra_seconds=LONGEST_DEADLINE_SECONDS,
+    ),
     Kind(
         "full-node",
         {},
@@ -142,8 +171,16 @@ def held_kinds(name: str, command: str) -> list[Kind]:
     ]
 
 
+def custom_kind(name: str) -> Kind:
+    """Return the kind that `--custom-kind NAME` defines."""
+    return Kind(name, {}, rpcs=(), may_fail=True, is_custom=True)
+
+
 class Injection(NamedTuple):
-    """One kind of fault at the `position`-th call of an RPC."""
+    """One kind of fault at the `position`-th call of an RPC.
+
+    For a custom kind, `rpc` is whatever the user's command injects the fault into.
+    """
 
     rpc: str
     position: int
@@ -189,7 +226,7 @@ def injected(
 ) -> Iterator[None]:
     """Apply an injection until the block exits. Its faults expire after `lifetime`, if set."""
     with ExitStack() as stack:
-        if injection is not None:
+        if injection is not None and not injection.kind.is_custom:
             faults = injection.faults(name)
             for fault in faults:
                 fault.lifetime = lifetime

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import AbstractContextManager, ExitStack
 from queue import SimpleQueue
@@ -13,6 +14,9 @@ from mockdriver.runtime import Event, WallRuntime
 
 OpenRunner = Callable[[Event], AbstractContextManager[Runner]]
 """Provides a runner with a driver of its own. Setting the event ends the runner's current run."""
+
+_QUEUED_PER_JOB = 16
+"""How far the other jobs can get ahead of a slow run."""
 
 _Result = TypeVar("_Result")
 
@@ -44,8 +48,21 @@ class Pool:
             self._stop.set()
             self._threads.shutdown(cancel_futures=True)
 
-    def submit(self, task: Callable[[Runner], _Result]) -> Future[_Result]:
-        return self._threads.submit(self._run, task)
+    def run(self, task: Callable[[Runner], _Result]) -> _Result:
+        return self._threads.submit(self._run, task).result()
+
+    def map(self, tasks: Iterable[Callable[[Runner], _Result]]) -> Iterator[_Result]:
+        """Yield the results in the order of the tasks.
+
+        A task is taken only shortly before it can start, so their number does not affect memory.
+        """
+        pending = deque[Future[_Result]]()
+        for task in tasks:
+            pending.append(self._threads.submit(self._run, task))
+            if len(pending) > _QUEUED_PER_JOB * self._size:
+                yield pending.popleft().result()
+        while pending:
+            yield pending.popleft().result()
 
     def _open(self) -> Runner:
         return self._drivers.enter_context(self._open_runner(self._stop))

@@ -9,17 +9,23 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
+from itertools import islice
 from typing import NamedTuple
 
 from mockdriver.client import Call
 from mockdriver.control.v1.journal_pb2 import Leak
+from mockdriver.explore.call_identity import subject
 from mockdriver.explore.ignored_responses import DETECTORS
-from mockdriver.explore.rpcs import TEARDOWN_RPCS
+from mockdriver.explore.rpcs import EXPLORED_RPCS, TEARDOWN_RPCS
 from mockdriver.explore.run import Run
 from mockdriver.journal.violations import Hazard, OptionalCheck, Rule
 from mockdriver.message_text import printable
 
 _SHOWN_CHECK_LINES = 5
+_SHOWN_OCCURRENCES = 5
+
+_SURVIVABLE_FAILURES = 2
+"""How many failed calls of one RPC any CO should survive."""
 
 
 class Category(StrEnum):
@@ -28,6 +34,8 @@ class Category(StrEnum):
     HANG = "hang"
     CHECK = "check"
     """The user's --check command failed."""
+    REPORTED = "reported"
+    """One of the user's commands named a problem in the report directory."""
     CRASH = "crash"
     FAILURE = "failure"
     """The command failed under a fault that any CO should survive."""
@@ -50,7 +58,10 @@ class Problem(NamedTuple):
 
     category: Category
     subject: str = ""
-    """The name of the rule or warning, the RPC that created the leak, or the check's exit code."""
+    """The problem's name, the RPC that created the leak, or the check's exit code."""
+
+    def __str__(self) -> str:
+        return f"{self.category} {self.subject}".strip()
 
 
 @dataclass(frozen=True)
@@ -63,26 +74,37 @@ class Criteria:
     """The categories and warnings to tolerate."""
 
     def is_finding(self, problems: Sequence[Problem]) -> bool:
-        return self.strict or any(problem.category not in _SUSPICIOUS for problem in problems)
+        return any(self.strict or problem.category not in _SUSPICIOUS for problem in problems)
 
-    def new_problems(self, run: Run, baseline: Run | None) -> list[Problem]:
-        """Return the problems that occur more often in `run` than in `baseline`."""
-        counts = self._count(run)
-        if baseline is None:
+    def problems(
+        self, run: Run, baseline: Run | None, unreliable: Collection[str] = ()
+    ) -> list[Problem]:
+        """Return what occurs more often in `run` than in `baseline`, once for each occurrence.
+
+        `unreliable` names problems that the baseline has only sometimes. They excuse nothing.
+        """
+        counts = self._count(run, baseline)
+        if baseline is not None:
+            usual = self._count(baseline, None)
+            counts -= Counter({item: n for item, n in usual.items() if str(item) not in unreliable})
+        elif not self.thorough:
             counts -= _warnings(run)
-        else:
-            counts -= self._count(baseline)
-        return sorted(problem for problem in counts if set(problem).isdisjoint(self.ignored))
+        return sorted(
+            problem
+            for problem, count in counts.items()
+            if problem.category is Category.REPORTED or set(problem).isdisjoint(self.ignored)
+            for _ in range(_without_retries(problem, count, run))
+        )
 
-    def _count(self, run: Run) -> Counter[Problem]:
-        could_clean_up = _could_clean_up(run)
-        counts = Counter(_leak_problem(leak, run) for leak in run.leaks if could_clean_up)
+    def _count(self, run: Run, baseline: Run | None) -> Counter[Problem]:
+        counts = Counter(_leak_problem(leak, run, baseline) for leak in _blamable_leaks(run))
         counts.update({Problem(Category.VIOLATION, rule): n for rule, n in run.violations.items()})
         counts.update(_warnings(run))
         # Count each once. Otherwise every retry by a CO without deadlines would be a new problem.
         counts.update(Problem(Category.WARNING, name) for name in run.optional_warnings)
-        if not could_clean_up:  # A test that gives up removes its directory with the targets in it.
+        if not _could_clean_up(run):  # A test that gives up removes the directory of its targets.
             del counts[Problem(Category.WARNING, OptionalCheck.REMOVED_TARGET)]
+        counts.update(Problem(Category.REPORTED, problem.name) for problem in run.reported)
         if run.check is not None and run.check.code != 0:
             counts[Problem(Category.CHECK, str(run.check.code or "hang"))] = 1
         if ending := self._ending(run):
@@ -98,7 +120,9 @@ class Criteria:
         may_be_killed = run.held is not None and run.held.action is not None
         if run.exit.crashed or (code < 0 and not may_be_killed):
             return Category.CRASH
-        if injection is None or (run.was_reached and injection.is_survivable):
+        if injection is None or (
+            run.was_reached and injection.is_survivable and not _is_compounded(run)
+        ):
             return Category.FAILURE
         return None
 
@@ -107,23 +131,83 @@ def _warnings(run: Run) -> Counter[Problem]:
     return Counter({Problem(Category.WARNING, name): n for name, n in run.warnings.items()})
 
 
+def _without_retries(problem: Problem, count: int, run: Run) -> int:
+    """Count a violation or warning once for each operation, however often the CO retried it."""
+    operations = {
+        (call.rpc, subject(call), call.node_id or call.request.get("node_id"))
+        for call, _ in _texts(problem, run)
+    }
+    return min(count, len(operations) or count)
+
+
+def _is_compounded(run: Run) -> bool:
+    """Return whether the test's own faults made the injected one worse than a CO must survive."""
+    rpc = run.injection.rpc if run.injection else ""
+    own, injected = (
+        sum(call.rpc == rpc and call.code != "OK" for call in calls)
+        for calls in (run.taken, run.faulted)
+    )
+    return own > 0 and own + injected > _SURVIVABLE_FAILURES
+
+
 def _could_clean_up(run: Run) -> bool:
-    """Return false if the command timed out, or if the fault obstructed its teardown."""
+    """Return false if the command timed out, or if a fault obstructed its teardown."""
     if run.exit.code is None:
+        return False
+    last = next((call for call in reversed(run.calls) if call.rpc in EXPLORED_RPCS), None)
+    if last in run.taken and last.rpc in TEARDOWN_RPCS and last.code != "OK":
         return False
     injection = run.injection
     if injection is None or not run.was_reached or injection.rpc not in TEARDOWN_RPCS:
         return True
-    may_leak = injection.kind.may_leak
+    may_leak = "always" if _is_compounded(run) else injection.kind.may_leak
     return may_leak == "never" or (may_leak == "after-failure" and run.exit.code == 0)
 
 
-def _leak_problem(leak: Leak, run: Run) -> Problem:
+def _blamable_leaks(run: Run) -> list[Leak]:
+    """Return the leaks, except those that a fault forced on the CO.
+
+    If the test's own fault failed the CO's last attempt to create or remove a resource, then the
+    test has arranged for that resource to remain.
+    """
+    if not run.leaks or not _could_clean_up(run):
+        return []
+    last = {subject(call): call for call in run.calls if call.rpc in EXPLORED_RPCS}
+    failed = {call.sequence for call in run.taken if call.code != "OK"}
+
+    def was_arranged(leak: Leak) -> bool:
+        call = last.get(leak.id) or last.get(leak.name or leak.id)
+        if call is None or call.sequence not in failed:
+            return False
+        return call.rpc in TEARDOWN_RPCS or (call.rpc == leak.rpc and _id_is_unknown(leak))
+
+    return [leak for leak in run.leaks if not was_arranged(leak)]
+
+
+def _id_is_unknown(leak: Leak) -> bool:
     # A CO cannot delete a volume or snapshot whose ID it never received. It can always undo a
     # failed attach or mount, because its own request named the volume and the node.
-    id_unknown = leak.kind in ("volume", "snapshot") and not leak.acknowledged
-    gave_up = bool(run.exit.code) and leak.sequence not in run.superseded
-    return Problem(Category.UNRETURNED_ID if id_unknown and gave_up else Category.LEAK, leak.rpc)
+    return leak.kind in ("volume", "snapshot") and not leak.acknowledged
+
+
+def _leak_problem(leak: Leak, run: Run, baseline: Run | None) -> Problem:
+    # A test also fails when its own leak check does, so a failure alone does not show that the CO
+    # gave up.
+    if _id_is_unknown(leak) and run.exit.code and not _was_renamed(leak, run, baseline):
+        return Problem(Category.UNRETURNED_ID, leak.rpc)
+    return Problem(Category.LEAK, leak.rpc)
+
+
+def _was_renamed(leak: Leak, run: Run, baseline: Run | None) -> bool:
+    """Return whether the CO retried the call that created a leak under a new name, with success.
+
+    A later call with another name may also be for the next volume. It is a retry only if the CO
+    used more names than it does without faults.
+    """
+    calls = [call for call in run.calls if call.rpc == leak.rpc]
+    usual = {subject(call) for call in (baseline or run).calls if call.rpc == leak.rpc}
+    has_succeeded = any(call.code == "OK" and call.sequence > leak.sequence for call in calls)
+    return has_succeeded and len(set(map(subject, calls))) > len(usual)
 
 
 def continues_teardown(rpc: str, problems: Sequence[Problem]) -> bool:
@@ -132,38 +216,61 @@ def continues_teardown(rpc: str, problems: Sequence[Problem]) -> bool:
     That one bug causes different problems for each step of the teardown.
     """
     symptoms = (Rule.TEARDOWN_ORDER, Hazard.DELETE_IN_USE)
-    return rpc in TEARDOWN_RPCS and any(problem.subject in symptoms for problem in problems)
+    consequences = (Category.LEAK, Category.VIOLATION, Category.WARNING, Category.FAILURE)
+    return (
+        rpc in TEARDOWN_RPCS
+        and any(problem.subject in symptoms for problem in problems)
+        and all(problem.category in consequences for problem in problems)
+    )
 
 
-def explain(problems: Sequence[Problem], run: Run, calls: Sequence[Call]) -> list[str]:
-    """Describe the first occurrence of each problem, and then the call that was held, if any."""
-    details = [
-        f"{problem.category}: {printable(next(_occurrences(problem, run, calls)))}"
-        for problem in problems
-    ]
-    for call in calls:
+def explain(problems: Sequence[Problem], run: Run, baseline: Run | None) -> list[str]:
+    """Describe each problem, and then the call that was held, if any."""
+    details = []
+    for problem in dict.fromkeys(problems):
+        # Leaks and reported problems are each about another object. The others repeat one text.
+        is_object = problem.category in (Category.LEAK, Category.UNRETURNED_ID, Category.REPORTED)
+        texts = list(islice(_occurrences(problem, run, baseline), None if is_object else 1))
+        details += [f"{problem.category}: {printable(text)}" for text in texts[:_SHOWN_OCCURRENCES]]
+        if len(texts) > _SHOWN_OCCURRENCES:
+            details[-1] += f"; and {len(texts) - _SHOWN_OCCURRENCES} more"
+    for call in run.calls:
         if run.held is not None and call.sequence == run.held.sequence:
             result = printable(f"{call.code} {call.message}".strip())
             details.append(f"held: call {call.sequence}, {call.rpc}: {result}")
     return details
 
 
-def _occurrences(problem: Problem, run: Run, calls: Sequence[Call]) -> Iterator[str]:
-    if problem.category is Category.CHECK and run.check is not None:
-        last_lines = " | ".join(run.check.output.strip().splitlines()[-_SHOWN_CHECK_LINES:])
-        yield f"the check {run.check}" + (f": {last_lines}" if last_lines else "")
-    if problem.category in (Category.CRASH, Category.FAILURE):
-        for call in (call for call in reversed(calls) if call.faults):
-            yield f"the command {run.exit} after call {call.sequence}, {call.rpc}: {call.code}"
-        yield f"the command {run.exit}"
-    if problem.category is Category.HANG:
-        last = ", ".join(f"call {call.sequence}, {call.rpc}" for call in calls[-1:])
-        yield f"the command {run.exit}; last: {last or 'no call'}"
-    for leak in run.leaks:
-        if _leak_problem(leak, run) == problem:
-            yield leak.description
-    for call in calls:
-        for text in call.notes if problem.category is Category.VIOLATION else call.warnings:
-            if text.startswith(f"{problem.subject}:"):
+def _occurrences(problem: Problem, run: Run, baseline: Run | None) -> Iterator[str]:
+    match problem.category:
+        case Category.LEAK | Category.UNRETURNED_ID:
+            for leak in _blamable_leaks(run):
+                if _leak_problem(leak, run, baseline) == problem:
+                    yield leak.description
+        case Category.REPORTED:
+            for name, description in run.reported:
+                if name == problem.subject:
+                    yield f"{name}: {description}" if description else name
+        case Category.CHECK if run.check is not None:
+            last_lines = " | ".join(run.check.output.strip().splitlines()[-_SHOWN_CHECK_LINES:])
+            yield f"the check {run.check}" + (f": {last_lines}" if last_lines else "")
+        case Category.CRASH | Category.FAILURE:
+            for call in run.faulted:
+                yield f"the command {run.exit}; the fault was at call {call.sequence}, {call.rpc}"
+            yield f"the command {run.exit}"
+        case Category.HANG:
+            last = ", ".join(f"call {call.sequence}, {call.rpc}" for call in run.calls[-1:])
+            yield f"the command {run.exit}; last: {last or 'no call'}"
+        case _:
+            for call, text in _texts(problem, run):
                 yield f"call {call.sequence}, {call.rpc}: {text}"
-    yield run.optional_warnings.get(problem.subject, problem.subject)
+            yield run.optional_warnings.get(problem.subject, problem.subject)
+
+
+def _texts(problem: Problem, run: Run) -> Iterator[tuple[Call, str]]:
+    """Yield the calls that have a violation or a warning, each with the driver's description."""
+    if problem.category in (Category.VIOLATION, Category.WARNING):
+        for call in run.calls:
+            for text in call.notes if problem.category is Category.VIOLATION else call.warnings:
+                if text.startswith(f"{problem.subject}:"):
+                    yield call, text

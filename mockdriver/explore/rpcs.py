@@ -1,8 +1,8 @@
 """The RPCs to inject faults into. `ctl --help` imports this module, so do not import gRPC here."""
 
+LOOKUP_RPCS = ("NodeGetInfo", "ControllerGetNodeInfo")
 SETUP_RPCS = (
-    "NodeGetInfo",
-    "ControllerGetNodeInfo",
+    *LOOKUP_RPCS,
     "CreateVolume",
     "ControllerPublishVolume",
     "NodeStageVolume",

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 from typing import NamedTuple
 
+from mockdriver.client import Call
 from mockdriver.control.v1 import journal_pb2
 from mockdriver.explore.command import Exit
 from mockdriver.explore.kinds import Injection
+from mockdriver.explore.report_directory import Reported
 
 LEAK_KINDS = ("volume", "snapshot", "attachment", "mount")
 
@@ -30,13 +33,14 @@ class Settings:
 
     If `is_shared` is set, the driver may have other users, so it is not reset between runs.
     `ignore` lists the rules, warnings and kinds of leak to tolerate, and `enable` the optional
-    checks to turn on. `check` is a shell command. `tests` selects among the tests that use a
-    fixture.
+    checks to turn on. `settle_command` and `check` are shell commands. `tests` selects among
+    the tests that use a fixture.
     """
 
     command: Sequence[str]
     is_shared: bool
     settle_seconds: float = 0.0
+    settle_command: str = ""
     preset: str = ""
     ignore: Sequence[str] = ()
     enable: Sequence[str] = ()
@@ -46,8 +50,8 @@ class Settings:
 
 class Timeout(NamedTuple):
     seconds: float
-    allows_backoff: bool = False
-    """Whether the command gets more time if it may be pausing before a retry."""
+    is_flexible: bool = False
+    """Whether the command gets more time if it is only slow, or may be pausing before a retry."""
 
 
 class Held(NamedTuple):
@@ -64,6 +68,12 @@ class Run(NamedTuple):
     exit: Exit
     after: int
     """The sequence number of the last call before the run."""
+    calls: Sequence[Call]
+    """The run's calls, or the latest of them if there are too many."""
+    faulted: Sequence[Call]
+    """The calls that the injection acted on."""
+    taken: Sequence[Call]
+    """The calls that a fault of the test or its scenario failed or held."""
     was_reached: bool
     held: Held | None
     check: Exit | None
@@ -72,7 +82,11 @@ class Run(NamedTuple):
     warnings: Counter[str]
     optional_warnings: dict[str, str]
     """The warnings of the optional checks, by name, each with a description of an occurrence."""
-    tests: Sequence[str] = ()
-    """The names of the tests that used a fixture."""
-    superseded: Sequence[int] = ()
-    """The calls that created a leak and were followed by a successful call of the same RPC."""
+    reported: Sequence[Reported] = ()
+    """The problems that the user's commands reported."""
+    custom_faults: Sequence[str] = ()
+    """The names of the faults that the command can inject itself."""
+    tests: Mapping[str, Path | None] = {}
+    """The tests that used a fixture. A Go test maps to its working directory."""
+    scenario: str | None = None
+    """A shared driver's state when the run started, as a scenario."""

@@ -1,36 +1,37 @@
-"""Runs the command once, with or without a fault, and collects what the driver observed."""
+"""Runs the command once, with or without a fault, and collects what happened."""
 
 from __future__ import annotations
 
 import os
-import re
 from abc import ABC, abstractmethod
-from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
-from mockdriver.client import Call, ControlClient, ControlError
-from mockdriver.client.timeline import Timeline, relevant_timelines
-from mockdriver.control.v1 import journal_pb2
+from mockdriver.client import ControlClient, ControlError
 from mockdriver.durations import format_duration
-from mockdriver.explore.command import Process
+from mockdriver.explore.command import Exit, Process
 from mockdriver.explore.driver_requests import DriverRequests
 from mockdriver.explore.execution import Execution
 from mockdriver.explore.ignored_responses import DETECTORS
 from mockdriver.explore.kinds import Injection, injected
+from mockdriver.explore.late_calls import RunHistory
 from mockdriver.explore.leftovers import owned_directory
+from mockdriver.explore.observer import Observer
+from mockdriver.explore.report_directory import ReportDirectory
 from mockdriver.explore.rpcs import EXPLORED_RPCS
-from mockdriver.explore.run import LEAK_KINDS, ExploreError, Run, Settings, Timeout
-from mockdriver.journal.violations import OptionalCheck
+from mockdriver.explore.run import ExploreError, Run, Settings, Timeout
+from mockdriver.explore.saved_runs import Evidence
+from mockdriver.message_text import printable
 from mockdriver.mounts.private_directory import unmount_volumes
 from mockdriver.runtime import Event, WallRuntime
 
-MAX_SAVED_CALLS = 10_000
+QUIET_SECONDS = 1.0
+"""With --settle, a run ends when the CO has made no call for this long."""
 
-_SETTLE_STEP_SECONDS = 1.0
-"""The longest single wait for cleanup, so that an interrupt takes effect promptly."""
+LAST_QUIET_SECONDS = 5.0
+"""The same for the last run on a shared driver, whose late calls no other run would notice."""
 
 
 class ExploredDriver(NamedTuple):
@@ -40,183 +41,155 @@ class ExploredDriver(NamedTuple):
 
 
 class Runner(ABC):
-    """Runs the command, one run at a time. Setting `stop` ends a run with ExploreError."""
+    """Runs the command, one run at a time. Setting `stop` ends a run with ExploreError.
 
-    _control: ControlClient
-    """The driver of the latest run."""
-    _rules_before: journal_pb2.VerifyRulesResponse
-    """What that driver had reported before the latest run."""
-    _driver_directory: Path | None = None
-    """The directory of that driver, unless it is shared. Its leaked mounts end with each run."""
+    A run's driver and report directory remain until the next run, or `close`.
+    """
+
+    _driver: ExploredDriver | None = None
+    _observer: Observer
+    _requests: DriverRequests
+    _report: ReportDirectory
     failure_hint = ""
     """Possible reasons for a failure of the run without faults."""
 
-    def __init__(self, settings: Settings, stop: Event) -> None:
+    def __init__(self, settings: Settings, stop: Event, test: str | None = None) -> None:
         self._settings = settings
         self._stop = stop
+        self._test = test
         # A shared driver may still have faults from other explorations, so the name must be unique.
         self._fault_name = f"explore-{WallRuntime().id}" if settings.is_shared else "explore"
+        self._latest_run = ExitStack()
+        self._history = RunHistory()
 
-    def run(self, injection: Injection | None, timeout: Timeout) -> Run:
-        """Run the command, remove the fault, wait for cleanup, and check the driver."""
+    def close(self) -> None:
+        self._latest_run.close()
+
+    def run(self, number: int, injection: Injection | None, timeout: Timeout) -> dict[int, Run]:
+        """Run the command, remove the fault, wait for cleanup, and check the driver.
+
+        Returns the run under its number, after any earlier runs that received late calls.
+        """
+        self.close()
+        self._requests = self._latest_run.enter_context(DriverRequests(self._test))
+        self._report = ReportDirectory(self._requests.directory / "report")
         with owned_directory() as directory:
+            variables = _run_variables(injection, directory) | self._report.variables
             try:
-                run = self._run(injection, timeout, _run_variables(injection, str(directory)))
+                run = self._with_report(self._run(injection, timeout, variables))
             finally:
-                if self._driver_directory is not None:
-                    unmount_volumes(self._driver_directory)
+                if self._driver is not None and self._driver.directory is not None:
+                    unmount_volumes(self._driver.directory)
         if injection is not None and (detector := DETECTORS.get(injection.kind.name)):
-            run.optional_warnings.update(detector.warnings(self.calls(run)))
-        return run
+            run.optional_warnings.update(detector.warnings(run.calls))
+        return self._history.add(number, run) if self._settings.is_shared else {number: run}
+
+    def wait_for_late_calls(self) -> dict[int, Run]:
+        """Return the earlier runs that receive late calls while no command runs."""
+        if not self._settings.is_shared or not self._settings.settle_seconds:
+            return {}
+        leaks = self._observer.settle(LAST_QUIET_SECONDS)
+        idle = self._observer.finish(None, Exit(0, "", 0), leaks, self._observer.last_sequence())
+        return self._history.add_late_calls(idle)
+
+    def call_counts(self, run: Run) -> dict[str, int]:
+        """Return how often the latest run called each RPC that can be explored."""
+        return {rpc: self._observer.count(run.after, rpc) for rpc in EXPLORED_RPCS}
+
+    def has_evidence_files(self) -> bool:
+        return bool(self._report.evidence())
+
+    def evidence(self, run: Run, details: Sequence[str]) -> Evidence:
+        """Return the files to save for the latest run, whose problems `details` describes."""
+        texts = {
+            "calls.txt": "".join(f"{printable(str(call))}\n" for call in run.calls),
+            "timeline.txt": f"{self._observer.timelines(run, details)}\n",
+            "output.txt": run.exit.output,
+            "action.txt": run.held.action.output if run.held and run.held.action else None,
+            "check.txt": run.check.output if run.check else None,
+            # This resets a private driver, so it must come after the timelines.
+            "scenario.yaml": self._starting_state(run),
+        }
+        files = {name: text.encode() for name, text in texts.items() if text is not None}
+        return files | {f"evidence/{name}": data for name, data in self._report.evidence().items()}
+
+    @property
+    def _control(self) -> ControlClient:
+        assert self._driver is not None
+        return self._driver.control
 
     @abstractmethod
     def _run(self, injection: Injection | None, timeout: Timeout, variables: dict[str, str]) -> Run:
-        """Get a driver, and call `_observe` inside `_prepared`."""
+        """Get a driver, call `_watch_driver`, and call `_observe` inside `_prepared`."""
+
+    def _watch_driver(self) -> None:
+        self._observer = Observer(self._control, self._settings, self._fault_name, self._stop)
 
     @contextmanager
     def _prepared(
-        self,
-        injection: Injection | None,
-        timeout: Timeout,
-        variables: Mapping[str, str],
-        requests: DriverRequests,
+        self, injection: Injection | None, timeout: Timeout, variables: Mapping[str, str]
     ) -> Iterator[Execution]:
         """Install the fault. The command must not call the driver before this."""
         # On a shared driver, the faults must expire if this process is killed. A hold must outlast
         # its action. Other faults have no lifetime, because a test may advance the driver's clock.
         is_shared = self._settings.is_shared
         lifetime = format_duration(round(2 * timeout.seconds, 3)) if is_shared else ""
-        self._rules_before = self._verify_rules()
         with Execution(
-            self._control, self._fault_name, timeout, self._stop, variables, requests
+            self._control,
+            self._fault_name,
+            timeout,
+            self._stop,
+            variables,
+            self._requests,
+            self._observer.after,
         ) as execution:
             execution.inject(injection, lifetime)
             yield execution
 
     def _observe(self, execution: Execution, process: Process, injection: Injection | None) -> Run:
         """Wait for the command and its cleanup, stop its processes, and check the driver."""
-        settings, check, before = self._settings, None, self._rules_before
+        settings, check = self._settings, None
         with execution:
             exit = execution.supervise(process, injection)
-            leaks = self._leaks(execution)
+            if settings.settle_command:
+                execution.run_settle_command(settings.settle_command)
+            leaks = self._observer.settle(QUIET_SECONDS)
+            seen = self._observer.last_sequence()
             if settings.check and exit.code is not None:
                 check = execution.run_check(settings.check, exit.code)
-        rules = self._verify_rules()
-        warnings = Counter(rules.reported_warnings) - Counter(before.reported_warnings)
-        optional = [name.value for name in OptionalCheck if warnings.pop(name, 0)]
-        return Run(
-            injection=injection,
-            exit=exit,
-            after=execution.after,
-            was_reached=injection is not None and self._was_reached(injection, execution),
-            held=execution.held,
-            check=check,
-            leaks=leaks,
-            violations=Counter(rules.reported_violations) - Counter(before.reported_violations),
-            warnings=warnings,
-            optional_warnings={name: _describe(name, rules, before) for name in optional},
-            tests=sorted(execution.requests.tests),
-        )
-
-    def call_counts(self, run: Run) -> dict[str, int]:
-        """Return how often the latest run called each RPC that can be explored."""
-        return {rpc: self._count(run.after, rpc) for rpc in EXPLORED_RPCS}
-
-    def was_called(self, run: Run) -> bool:
-        """Return whether the driver got any CSI call in the latest run."""
-        return self._count(run.after) > 0
-
-    def calls(self, run: Run) -> list[Call]:
-        """Return the calls of the latest run."""
-        response = self._control.journal.ListCalls(
-            filter=journal_pb2.CallFilter(after=run.after), limit=MAX_SAVED_CALLS
-        )
-        return [Call(call) for call in response.calls]
-
-    def timelines(self, run: Run, details: Sequence[str]) -> str:
-        """Return the call timelines of the volumes or nodes that `details` mentions.
-
-        `details` describes the problems of `run`, which must be the latest run. If it mentions no
-        volume or node, the result is the timeline of the whole run.
-        """
-        timelines = relevant_timelines(
-            self._control.diagnostics, "\n".join(details), after=run.after, limit=MAX_SAVED_CALLS
-        ) or [self._control.timeline(after=run.after)]
-        return "\n\n".join(str(self._without_own_events(timeline)) for timeline in timelines)
-
-    def scenario(self, injection: Injection | None) -> str | None:
-        """Return scenario YAML with the driver's starting state and the injected faults.
-
-        Returns None if a scenario cannot express the fault, or if the state is too large for one.
-        Resets the driver unless it is shared.
-        """
+        run = self._observer.finish(injection, exit, leaks, seen)
         if injection is not None and injection.kind.holds:
-            return None
-        if not self._settings.is_shared:
-            self._control.state.Reset()
-        lifetime = "1m" if self._settings.is_shared else ""
+            run = run._replace(was_reached=execution.held is not None)
+        return run._replace(held=execution.held, check=check, tests=self._requests.tests)
+
+    def _with_report(self, run: Run) -> Run:
+        """Add what the user's commands wrote to the report directory."""
+        if run.injection is not None and run.injection.kind.is_custom:
+            run = run._replace(was_reached=self._report.was_reached())
         try:
-            with injected(self._control, injection, self._fault_name, lifetime):
-                return self._control.state.ExportScenario().yaml
+            faults = self._report.faults() if run.injection is None else []
+            return run._replace(reported=self._report.problems(), custom_faults=faults)
+        except ValueError as error:
+            raise ExploreError(str(error)) from None
+
+    def _starting_state(self, run: Run) -> str | None:
+        """Return scenario YAML with the state before a run, and with its fault."""
+        if self._settings.is_shared:
+            return run.scenario
+        self._control.state.Reset()
+        with injected(self._control, run.injection, self._fault_name, lifetime=""):
+            return self._export(run.injection)
+
+    def _export(self, injection: Injection | None) -> str | None:
+        """Return the driver's state as a scenario, or None if that cannot express it."""
+        if injection is not None and (injection.kind.holds or injection.kind.is_custom):
+            return None
+        try:
+            return self._control.state.ExportScenario().yaml
         except ControlError as error:
             if error.error != "StateNotSayable":
                 raise
             return None
-
-    def _count(self, after: int, rpc: str = "") -> int:
-        selected = journal_pb2.CallFilter(after=after, rpc=rpc)
-        response = self._control.journal.CountCalls(filter=selected)
-        if response.incomplete:
-            raise ExploreError(f"some calls of the run are unknown: {response.incomplete}")
-        return response.count
-
-    def _was_reached(self, injection: Injection, execution: Execution) -> bool:
-        with_fault = journal_pb2.CallFilter(after=execution.after, fault=self._fault_name)
-        response = self._control.journal.CountCalls(filter=with_fault)
-        if response.cleared:
-            raise ExploreError(f"some calls of the run are unknown: {response.incomplete}")
-        if injection.kind.holds:
-            return execution.held is not None
-        # The run without faults fitted in the journal. If this one does not, the fault has made
-        # the CO retry in a tight loop.
-        return response.count > 0 or bool(response.incomplete)
-
-    def _leaks(self, execution: Execution) -> Sequence[journal_pb2.Leak]:
-        remaining = self._settings.settle_seconds
-        while True:
-            step = min(remaining, _SETTLE_STEP_SECONDS)
-            response = self._control.journal.ExpectNoLeaks(
-                after=execution.after,
-                timeout=format_duration(step),
-                ignore=[name for name in self._settings.ignore if name in LEAK_KINDS],
-            )
-            if not response.met and not response.leaks:
-                raise ExploreError(f"the command must not reset the driver: {response.problem}")
-            remaining = round(remaining - step, 6)
-            is_busy = any("in flight" in warning for warning in response.warnings)
-            if remaining <= 0 or (response.met and not is_busy):
-                return response.leaks
-            execution.raise_if_stopped()
-
-    def _verify_rules(self) -> journal_pb2.VerifyRulesResponse:
-        settings = self._settings
-        ignore = [name for name in settings.ignore if name not in LEAK_KINDS]
-        return self._control.journal.VerifyRules(
-            ignore=ignore, preset=settings.preset, enable=settings.enable
-        )
-
-    def _without_own_events(self, timeline: Timeline) -> Timeline:
-        """Drop the control calls that set up and ended the run. A call still shows its fault."""
-        own_name = re.compile(rf"(?<![\w/.-]){self._fault_name}(-later|-\d+)?(?![\w/.-])")
-        message = timeline.original
-        kept = [
-            event
-            for event in timeline.events
-            if event.kind == "call" or not (event.rpc == "Reset" or own_name.search(event.summary))
-        ]
-        message.total -= len(timeline.events) - len(kept)
-        timeline.events = kept
-        return timeline
 
 
 class CommandRunner(Runner):
@@ -224,32 +197,28 @@ class CommandRunner(Runner):
 
     def __init__(self, driver: ExploredDriver, settings: Settings, stop: Event) -> None:
         super().__init__(settings, stop)
-        self._control, self._driver_directory = driver
+        self._driver = driver
+        if settings.is_shared:  # Each run begins where the last ended, so that no call is missed.
+            self._watch_driver()
 
     def _run(self, injection: Injection | None, timeout: Timeout, variables: dict[str, str]) -> Run:
-        if not self._settings.is_shared:
+        is_shared = self._settings.is_shared
+        if not is_shared:
             self._control.state.Reset()
-        with (
-            DriverRequests() as requests,
-            self._prepared(injection, timeout, variables, requests) as execution,
-        ):
-            return self._observe(execution, execution.start(self._settings.command), injection)
+            self._watch_driver()
+        with self._prepared(injection, timeout, variables) as execution:
+            # A shared driver cannot return to this state once the run turns out to have problems.
+            scenario = self._export(injection) if is_shared else None
+            process = execution.start(self._settings.command)
+            return self._observe(execution, process, injection)._replace(scenario=scenario)
 
 
-def _run_variables(injection: Injection | None, directory: str) -> dict[str, str]:
+def _run_variables(injection: Injection | None, directory: Path) -> dict[str, str]:
     # `go test` prints a cached result instead of running the test, unless one of its inputs has
     # changed. GODEBUG is always an input, and Go ignores the settings that it does not know.
     go_settings = [os.environ.get("GODEBUG"), f"mockdriverrun={WallRuntime().id}"]
     return {
-        "MOCKDRIVER_RUN_DIRECTORY": directory,
+        "MOCKDRIVER_RUN_DIRECTORY": str(directory),
         "MOCKDRIVER_RUN_FAULT": str(injection or ""),
         "GODEBUG": ",".join(filter(None, go_settings)),
     }
-
-
-def _describe(
-    warning: str, rules: journal_pb2.VerifyRulesResponse, before: journal_pb2.VerifyRulesResponse
-) -> str:
-    """Describe the warning of an optional check. The driver remembers only its first occurrence."""
-    text = next((line for line in rules.warnings if line.startswith(f"{warning}:")), warning)
-    return f"{text}; that call preceded this run" if warning in before.reported_warnings else text

@@ -238,4 +238,4 @@ def test_invalid_request_gets_an_error_response(line):
         requests.poll()
 
         assert json.loads(connection.recv(4096))["error"].startswith("invalid request")
-        assert requests.tests == set()
+        assert requests.tests == {}

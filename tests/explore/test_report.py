@@ -29,32 +29,6 @@ def test_teardown_that_goes_on_after_any_failed_step_is_printed_once(run_explore
     assert "after a failed call in: NodeUnstageVolume:1:four-times" in result.stdout
 
 
-def test_exploration_removes_only_the_files_that_an_earlier_one_wrote(run_explore):
-    run_explore("--only CreateVolume:1:lost --only CreateVolume:1:outage", LEAKY)
-    assert len(list(SAVED.parent.iterdir())) == 2
-    (SAVED / "notes.txt").write_text("mine")
-    (SAVED / "scenario.yaml").write_text("edited")
-    Path("findings/Mine-1-x").mkdir()
-    Path("findings/Mine-1-x/calls.txt").write_text("mine")
-
-    result = run_explore("--rpc DeleteVolume --kind lost")
-
-    assert sorted(map(str, Path("findings").glob("*/*"))) == [
-        f"{SAVED}/notes.txt",
-        f"{SAVED}/scenario.yaml",
-        "findings/Mine-1-x/calls.txt",
-    ]
-    assert f"Kept from earlier explorations: {SAVED}, findings/Mine-1-x\n" in result.stderr
-
-
-def test_reproducing_one_finding_keeps_the_others(run_explore):
-    run_explore("--only CreateVolume:1:lost --only CreateVolume:1:outage", LEAKY)
-
-    run_explore("--only CreateVolume:1:lost")
-
-    assert [path.name for path in SAVED.parent.iterdir()] == ["CreateVolume-1-outage"]
-
-
 def test_failing_first_run_saves_its_calls(run_explore, monkeypatch):
     monkeypatch.setitem(orchestrator.NODE, "node_id", "i-missing")
 

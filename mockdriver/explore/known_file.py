@@ -1,0 +1,218 @@
+"""Reads and updates a file of known findings, which is a YAML list of `Entry`.
+
+People edit this file, so an update changes only the lines of the entries that it adds or removes.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import shutil
+import sys
+import textwrap
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import yaml
+from pydantic import ValidationError
+
+from mockdriver.explore.known_findings import Entry, KnownFindings, Observation
+from mockdriver.message_text import quoted
+from mockdriver.scenario.document.source import read_text
+from mockdriver.validation.errors import ScenarioErrors, fatal_error, not_allowed, unknown_name
+
+_HEADER = """\
+# Known findings of `mockdriver explore`. With --known, only other findings fail.
+# Add a `reason` to an entry, or `intermittent: true` if it does not occur in every run.
+"""
+
+_EXPECTED = {
+    "bool_parsing": "true or false",
+    "bool_type": "true or false",
+    "string_type": "a string",
+    "tuple_type": "a string or a list of strings",
+    "too_short": "at least one item",
+}
+
+
+class Changes(NamedTuple):
+    """The numbers of faults that were added to the file and removed from it."""
+
+    added: int
+    removed: int
+
+
+class _Item(NamedTuple):
+    entry: Entry
+    lines: range
+    """The indexes of the entry's lines in the file."""
+
+
+def read(path: Path) -> list[Entry]:
+    """Return the entries. Raises ScenarioErrors, with the position of the first error."""
+    return [item.entry for item in _parse(_text(path), path)]
+
+
+def update(path: Path, workload: str, observations: Sequence[Observation]) -> Changes:
+    """Add the new findings, and remove those that no longer occur, unless someone annotated them.
+
+    Other explorations may be updating the same file. Raises ScenarioErrors or OSError.
+    """
+    path = Path(os.path.realpath(path))
+    with _locked(path.parent):
+        text = _text(path) if path.exists() else ""
+        lines, items = text.splitlines(keepends=True), _parse(text, path)
+        outdated = KnownFindings([item.entry for item in items], workload).outdated(observations)
+        kept, remainders, removed = [], [], []
+        for item in items:
+            gone = [old for old in outdated if old.entry is item.entry]
+            if not gone or _is_annotated(item, lines):
+                kept.append(item)
+                continue
+            removed += gone
+            faults = [name for name in item.entry.faults if all(name != old.fault for old in gone)]
+            if faults:
+                remainders.append(item.entry.model_copy(update={"faults": tuple(faults)}))
+        entries = [*(item.entry for item in kept), *remainders]
+        added = KnownFindings(entries, workload).missing_entries(observations)
+        if added or removed or not path.exists():
+            _replace(path, _edited(lines or [_HEADER], items, kept, [*remainders, *added], path))
+    return Changes(sum(len(entry.faults) for entry in added), len(removed))
+
+
+def _is_annotated(item: _Item, lines: Sequence[str]) -> bool:
+    """Return whether an entry has a reason, a wildcard, or a comment in or just above it."""
+    start = item.lines.start
+    above = lines[start - 1] if start else ""
+    has_heading = above.lstrip().startswith("#") and above not in _HEADER
+    has_comment = has_heading or any("#" in lines[index] for index in item.lines)
+    return has_comment or bool(item.entry.reason) or item.entry.has_wildcard
+
+
+def _edited(
+    lines: Sequence[str],
+    items: Sequence[_Item],
+    kept: Sequence[_Item],
+    added: Sequence[Entry],
+    path: Path,
+) -> str:
+    """Return the text without the items that are not kept, and with more entries at its end."""
+    dropped = {index for item in items if item not in kept for index in item.lines}
+    text = "".join(line for index, line in enumerate(lines) if index not in dropped)
+    first_line = lines[items[0].lines.start] if items else ""
+    indent = " " * (len(first_line) - len(first_line.lstrip(" ")))
+    addition = textwrap.indent(_dump(added), indent)
+    text = f"{text.rstrip()}\n{addition}".lstrip("\r\n")
+    if lines[0].endswith("\r\n"):
+        text = text.replace("\r\n", "\n").replace("\n", "\r\n")
+    entries = [*(item.entry for item in kept), *added]
+    try:
+        is_intact = [item.entry for item in _parse(text, path)] == entries
+    except ScenarioErrors:
+        is_intact = False
+    if is_intact:
+        return text
+    # The list is in flow style, as in JSON, or a removed entry had an anchor.
+    comments = [f"{line.strip()}\n" for line in lines if line.lstrip().startswith("#")]
+    return "".join(comments) + _dump(entries)
+
+
+def _dump(entries: Sequence[Entry]) -> str:
+    documents = ([entry.model_dump(mode="json", exclude_defaults=True)] for entry in entries)
+    return "".join(
+        "\n" + yaml.safe_dump(document, sort_keys=False, allow_unicode=True, width=sys.maxsize)
+        for document in documents
+    )
+
+
+def _replace(path: Path, text: str) -> None:
+    """Write the file atomically, so that no reader sees a part of it."""
+    temporary = path.with_name(f".{path.name}.{os.getpid()}")
+    try:
+        temporary.write_bytes(text.encode())
+        if path.exists():
+            shutil.copymode(path, temporary)
+        temporary.replace(path)
+    finally:
+        temporary.unlink(missing_ok=True)
+
+
+@contextmanager
+def _locked(directory: Path) -> Iterator[None]:
+    """Lock the directory. A lock on the file would be lost when the file is replaced."""
+    directory.mkdir(parents=True, exist_ok=True)
+    descriptor = os.open(directory, os.O_RDONLY)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX)
+        yield
+    finally:
+        os.close(descriptor)
+
+
+def _text(path: Path) -> str:
+    return read_text(str(path), str(path))
+
+
+def _parse(text: str, path: Path) -> list[_Item]:
+    # Scenario files have a stricter reader, which would reject the punctuation of a pasted reason.
+    try:
+        root = yaml.compose(text, yaml.BaseLoader)
+        if root is None or root.value == "":
+            return []
+        if not isinstance(root, yaml.SequenceNode):
+            raise _error(path, root, "expected a list of known findings")
+        return [
+            _Item(_entry(node, index, path), range(node.start_mark.line, _last_line(node) + 1))
+            for index, node in enumerate(root.value)
+        ]
+    except yaml.MarkedYAMLError as error:
+        mark = error.problem_mark
+        position = (mark.line + 1, mark.column + 1) if mark else (1, 1)
+        hint = "; quote a value that starts with *" if "alias" in str(error) else ""
+        raise fatal_error(str(path), f"invalid YAML: {error.problem}{hint}", position) from None
+    except yaml.YAMLError as error:
+        raise fatal_error(str(path), f"invalid YAML: {str(error).splitlines()[0]}") from None
+    except RecursionError:
+        raise fatal_error(str(path), "the YAML is nested too deeply") from None
+
+
+def _entry(node: yaml.Node, index: int, path: Path) -> Entry:
+    if not isinstance(node, yaml.MappingNode):
+        raise _error(path, node, "expected a mapping with faults and problems", index)
+    values: dict[str, yaml.Node] = {}
+    for key_node, value in node.value:
+        key = key_node.value.lower() if isinstance(key_node, yaml.ScalarNode) else ""
+        key = f"{key}s" if key in ("fault", "problem") else key
+        if key not in Entry.model_fields:
+            raise _error(path, key_node, unknown_name("key", key, Entry.model_fields), index)
+        if key in values:
+            raise _error(path, key_node, f"duplicate key {quoted(key)}", index)
+        values[key] = value
+    data: dict[str, Any] = {
+        key: yaml.BaseLoader("").construct_document(value) for key, value in values.items()
+    }
+    try:
+        return Entry.model_validate({key: value for key, value in data.items() if value != ""})
+    except ValidationError as invalid:
+        error = invalid.errors()[0]
+        if error["type"] in _EXPECTED:
+            problem = not_allowed(error["input"], _EXPECTED[error["type"]])
+        else:
+            problem = error["msg"].removeprefix("Value error, ").replace("Field", "this key is")
+        where = values.get(str(error["loc"][0]), node)
+        raise _error(path, where, problem, index, *error["loc"]) from None
+
+
+def _last_line(node: yaml.Node) -> int:
+    """Return the index of a node's last line. A block's end mark is at whatever follows it."""
+    if isinstance(node, yaml.CollectionNode) and not node.flow_style:
+        last = node.value[-1]
+        return _last_line(last[1] if isinstance(node, yaml.MappingNode) else last)
+    return int(node.end_mark.line - (node.end_mark.column == 0))
+
+
+def _error(path: Path, node: yaml.Node, problem: str, *keys: str | int) -> ScenarioErrors:
+    position = (node.start_mark.line + 1, node.start_mark.column + 1)
+    return fatal_error(str(path), problem, position, keys)

@@ -1,0 +1,96 @@
+"""Chooses the faults to inject, from the calls of the run without faults."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
+from pathlib import Path
+
+from mockdriver.explore import report_directory
+from mockdriver.explore.kinds import DEFAULT_KINDS, LONGEST_DEADLINE_SECONDS, Injection, Kind
+from mockdriver.explore.known_findings import KnownFindings
+from mockdriver.explore.problems import Criteria
+from mockdriver.explore.run import ExploreError, NothingToInject, Run
+from mockdriver.explore.selection import parse_custom
+
+
+@dataclass(frozen=True)
+class Plan:
+    """The faults to inject, and the limits of the exploration.
+
+    By default, each of `kinds` is injected into each call of the RPCs that match `rpcs`. If `only`
+    is not empty, exactly those injections are run instead. Each is run `repeat` times. `owner`
+    identifies the command among others that save their runs in `directory`.
+    """
+
+    directory: Path
+    owner: str
+    criteria: Criteria
+    known: KnownFindings = field(default_factory=KnownFindings)
+    rpcs: Collection[str] = ("*",)
+    kinds: Sequence[Kind] = DEFAULT_KINDS
+    only: Sequence[Injection] = ()
+    max_runs: int | None = None
+    repeat: int = 1
+    timeout_seconds: float | None = None
+    must_reach: bool = False
+    """Whether it is an error if no run reaches its fault."""
+
+    def injections(self, baseline: Run, call_counts: Mapping[str, int]) -> Sequence[Injection]:
+        """Return the injections, also beyond `max_runs`. Raises NothingToInject for none."""
+        injections = self.only or [
+            *self._at_calls(baseline, call_counts),
+            *self._custom(baseline.custom_faults),
+        ]
+        if not injections:
+            raise NothingToInject("the command made no call that the selected faults apply to")
+        return injections
+
+    def _at_calls(self, baseline: Run, call_counts: Mapping[str, int]) -> Iterator[Injection]:
+        for rpc, count in call_counts.items():
+            if not any(fnmatchcase(rpc, pattern) for pattern in self.rpcs):
+                continue
+            deadlines = [c.original.deadline_seconds for c in baseline.calls if c.rpc == rpc]
+            for position in range(1, count + 1):
+                deadline = deadlines[position - 1] if position <= len(deadlines) else 0
+                for kind in self.kinds:
+                    if _applies(kind, rpc, position, deadline):
+                        yield Injection(rpc, position, kind)
+
+    def _custom(self, names: Sequence[str]) -> list[Injection]:
+        kinds = {kind.name: kind for kind in self.kinds}
+        try:
+            return [injection for name in names if (injection := parse_custom(name, kinds))]
+        except ValueError as error:
+            raise ExploreError(f"${report_directory.VARIABLE}/faults: {error}") from None
+
+
+def _applies(kind: Kind, rpc: str, position: int, deadline_seconds: float) -> bool:
+    if kind.name == "expired" and not 0 < deadline_seconds <= LONGEST_DEADLINE_SECONDS:
+        return False
+    return rpc in kind.rpcs and (position == 1 or not kind.every_call)
+
+
+def displaces_own_fault(injection: Injection, baseline: Run) -> bool:
+    """Return whether an injection would keep a fault of the test from acting as intended.
+
+    Only one fault acts on a call, and the others do not count that call. So the injection must not
+    take a call of the test's fault. If it does not make the CO repeat its call, it must not come
+    before one either, because the test's fault would then move to another call.
+    """
+    calls = [call for call in baseline.calls if call.rpc == injection.rpc]
+    taken = {call.sequence for call in baseline.taken}
+    positions = [number for number, call in enumerate(calls, 1) if call.sequence in taken]
+    if "code" in injection.kind.first:
+        return injection.position in positions
+    return any(injection.position <= position for position in positions)
+
+
+def require_calls(patterns: Collection[str], called_rpcs: Collection[str]) -> None:
+    """Raise NothingToInject if a pattern matches none of the RPCs."""
+    for pattern in patterns:
+        if not any(fnmatchcase(rpc, pattern) for rpc in called_rpcs):
+            raise NothingToInject(
+                f"the command made no call that the selected faults apply to: {pattern}"
+            )
