@@ -2,14 +2,20 @@ package mockdriver
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"os"
+	"sync"
+	"syscall"
 	"testing"
 )
 
 // runSocketVariable names the socket on which `mockdriver explore` provides servers to its command.
 const runSocketVariable = "MOCKDRIVER_RUN_SOCKET"
+
+// endedTests has the names of the tests that sent a request and have ended. With -count, a name recurs.
+var endedTests sync.Map
 
 // exploreResponse has an endpoint, a reason to skip, an error, or nothing.
 type exploreResponse struct {
@@ -27,8 +33,12 @@ func exploredServer(t testing.TB, options []string) *server {
 	if socket == "" {
 		return nil
 	}
-	response, err := requestServer(socket, t.Name(), options)
+	name := t.Name()
+	t.Cleanup(func() { endedTests.Store(name, true) })
+	response, err := requestServer(socket, name, options)
 	switch {
+	case errors.Is(err, syscall.ENOENT), errors.Is(err, syscall.ECONNREFUSED):
+		return nil // A process that outlives its run still has the variable.
 	case err != nil:
 		t.Fatalf("no response from mockdriver explore at %s=%q: %v", runSocketVariable, socket, err)
 	case response.Error != "":
@@ -57,6 +67,9 @@ func requestServer(socket, test string, options []string) (response exploreRespo
 	defer connection.Close()
 	arguments := append([]string{}, options...) // nil would be encoded as null
 	request := Fields{"test": test, "directory": directory, "arguments": arguments}
+	if _, ended := endedTests.Load(test); ended {
+		request["repeated"] = true
+	}
 	if err := json.NewEncoder(connection).Encode(request); err != nil {
 		return response, err
 	}

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"example.com/mockdriver"
@@ -39,12 +40,16 @@ func TestExploredServerKeepsItsFault(t *testing.T) {
 	fault := explored.AddFault(t, "Probe", mockdriver.Fields{"delay": "1ms"})
 	directory, _ := os.Getwd()
 
-	for _, get := range []func(testing.TB, ...string) *mockdriver.Driver{mockdriver.StartStrict, mockdriver.ReuseStrict} {
+	for round, get := range []func(testing.TB, ...string) *mockdriver.Driver{mockdriver.StartStrict, mockdriver.ReuseStrict} {
 		requests := fakeExplore(t, fmt.Sprintf(`{"endpoint": %q}`, explored.Endpoint))
 		test := record(t, func(t testing.TB) { equal(t, get(t).Endpoint, explored.Endpoint) })
 
 		equal(t, test.output, "")
-		equal(t, <-requests, fmt.Sprintf(`{"arguments":[],"directory":%q,"test":%q}`+"\n", directory, t.Name()))
+		request := <-requests
+		// With -count, an earlier run of this test has ended too.
+		equal(t, strings.Contains(request, `"repeated":true,`) || round == 0, true)
+		request = strings.Replace(request, `"repeated":true,`, "", 1)
+		equal(t, request, fmt.Sprintf(`{"arguments":[],"directory":%q,"test":%q}`+"\n", directory, t.Name()))
 	}
 	explored.Call(t, "csi.v1.Identity/Probe", "{}")
 	equal(t, fault.Acted(t), 1)
@@ -61,4 +66,13 @@ func TestExploreCanSkipFailOrIgnoreATest(t *testing.T) {
 	run(`{"error": "100% wrong"}`).expectFailure("100% wrong")
 	run("").expectFailure("no response from mockdriver explore at MOCKDRIVER_RUN_SOCKET")
 	equal(t, run("{}").output, "")
+}
+
+func TestStaleExploreSocketIsIgnored(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "s")
+	t.Setenv("MOCKDRIVER_RUN_SOCKET", file)
+	mockdriver.Reuse(t, threeZones...).Instance(t, "i-a")
+
+	equal(t, os.WriteFile(file, nil, 0o600), nil) // It refuses connections, as a dead socket does.
+	mockdriver.Reuse(t, threeZones...).Instance(t, "i-a")
 }

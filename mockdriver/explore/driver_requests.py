@@ -12,7 +12,9 @@ A fixture that finds MOCKDRIVER_RUN_SOCKET in its environment connects to that s
 from __future__ import annotations
 
 import json
+import os
 import socket
+import struct
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
@@ -21,11 +23,13 @@ from pydantic import BaseModel, ValidationError
 from mockdriver.endpoint import socket_temp_root
 from mockdriver.explore.leftovers import owned_directory
 from mockdriver.testing.explored import SOCKET_VARIABLE
+from mockdriver.testing.options import START_TIMEOUT_SECONDS
 
 _MAX_TEMP_ROOT_BYTES = 50
 """Leaves room for the sockets that a fixture asks for, which are two directories further down."""
 _MAX_REQUEST_BYTES = 1024 * 1024
 _READ_SECONDS = 10.0
+_UCRED = struct.Struct("iII")
 
 
 class Request(BaseModel):
@@ -35,6 +39,9 @@ class Request(BaseModel):
     """The flags of `mockdriver serve`."""
     directory: Path | None = None
     """The test's working directory, to which the flags are relative."""
+    start_timeout_seconds: float = START_TIMEOUT_SECONDS
+    repeated: bool = False
+    """Whether a test of this name has already ended, as happens with `go test -count=2`."""
     refusal: str = ""
     """If set, the test already has a driver, and this is why it cannot be explored."""
 
@@ -44,6 +51,11 @@ class Request(BaseModel):
         if self.directory and Path.cwd() in self.directory.resolve().parents:
             return f"{self.directory.resolve().relative_to(Path.cwd())}:{self.test}"
         return self.test
+
+    def is_nested_with(self, name: str) -> bool:
+        """Return whether one of this Go test and the named one is a subtest of the other."""
+        shorter, longer = sorted((self.name, name), key=len)
+        return self.directory is not None and longer.startswith(f"{shorter}/")
 
 
 class DriverRequests(ExitStack):
@@ -60,7 +72,7 @@ class DriverRequests(ExitStack):
         self._listener.listen()
         self._listener.settimeout(0)
         self.tests: dict[str, Path | None] = {}
-        """The tests that have sent a request. A Go test maps to its working directory."""
+        """The tests that have sent a request. A Go test maps to the directory of its package."""
         self.pending: tuple[Request, socket.socket] | None = None
         """The explored test's request, and the connection on which it waits for its driver."""
         self.refusal = ""
@@ -81,17 +93,34 @@ class DriverRequests(ExitStack):
         except (OSError, ValidationError) as error:
             respond(connection, error=f"invalid request: {error}")
             return
-        self.tests[request.name] = request.directory
+        self.tests[request.name] = request.directory and _starting_directory(connection)
         if request.name != self._explored:
-            if self._explored is not None and request.test:
-                respond(connection, skip="mockdriver explore is exploring another test")
-            else:
+            # Skipping a parent would skip the explored subtest, and a parent may need its subtests.
+            if self._explored is None or not request.test or request.is_nested_with(self._explored):
                 respond(connection)
+            else:
+                respond(connection, skip="mockdriver explore is exploring another test")
         elif self.pending is None:
             self.pending = request, connection
+        elif request.repeated and request.test:
+            respond(connection, skip="mockdriver explore runs each test once")
         else:
             self.refusal = self.refusal or request.refusal or "it starts more than one driver"
             respond(connection, error=f"cannot explore this test: {self.refusal}")
+
+
+def _starting_directory(connection: socket.socket) -> Path | None:
+    """Return the PWD with which the peer started. `go test` sets it to the package's directory.
+
+    The working directory would not do, because a test can change it.
+    """
+    with suppress(OSError):
+        credentials = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _UCRED.size)
+        pid, _user, _group = _UCRED.unpack(credentials)
+        for variable in Path(f"/proc/{pid}/environ").read_bytes().split(b"\0"):
+            if variable.startswith(b"PWD="):
+                return Path(os.fsdecode(variable.removeprefix(b"PWD=")))
+    return None
 
 
 def respond(connection: socket.socket, **response: object) -> None:

@@ -49,7 +49,7 @@ class Discovery(NamedTuple):
     """Whether the runner's driver got any CSI call."""
     call_counts: Mapping[str, int]
     tests: Mapping[str, Path | None]
-    """The tests that used a fixture. A Go test maps to its working directory."""
+    """The tests that used a fixture. A Go test maps to the directory of its package."""
 
 
 class Explorer:

@@ -23,7 +23,7 @@ from mockdriver.explore.run import (
 )
 from mockdriver.explore.runner import ExploredDriver, Runner
 from mockdriver.runtime import WallRuntime
-from mockdriver.testing.options import GRACE_SECONDS, START_TIMEOUT_SECONDS, flag_value
+from mockdriver.testing.options import GRACE_SECONDS, flag_value
 from mockdriver.testing.process import ServerProcess
 
 _MARKER = Fault(name="explore-0", rpc="Probe", code="INTERNAL", enabled=False)
@@ -36,7 +36,7 @@ class _RequestedServer(ServerProcess):
     def start(self, request: Request) -> str:
         """Start the server, and return its control endpoint. Raises StartFailed."""
         arguments = request.arguments or []
-        self._launch(arguments, START_TIMEOUT_SECONDS, request.directory)
+        self._launch(arguments, request.start_timeout_seconds, request.directory)
         return flag_value(arguments, "--control-endpoint") or self.endpoint
 
     @property

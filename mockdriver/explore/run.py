@@ -87,6 +87,6 @@ class Run(NamedTuple):
     custom_faults: Sequence[str] = ()
     """The names of the faults that the command can inject itself."""
     tests: Mapping[str, Path | None] = {}
-    """The tests that used a fixture. A Go test maps to its working directory."""
+    """The tests that used a fixture. A Go test maps to the directory of its package."""
     scenario: str | None = None
     """A shared driver's state when the run started, as a scenario."""

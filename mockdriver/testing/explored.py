@@ -7,6 +7,7 @@ defined in `mockdriver.explore.driver_requests`.
 
 from __future__ import annotations
 
+import inspect
 import json
 import os
 import socket
@@ -35,7 +36,7 @@ class ExploredProcess(ServerProcess):
             raise NotExplored
         # The server's other sockets are created here, so only `explore` may remove the directory.
         super().__init__(Path(tempfile.mkdtemp(prefix="", dir=Path(self._requests).parent)))
-        self._test = _current_test()
+        self._test = _pytest_test() or _unittest_test()
         self._pid = 0
         self._exit_code: int | None = None
 
@@ -47,9 +48,15 @@ class ExploredProcess(ServerProcess):
     ) -> None:
         if self._pid:
             self._refuse("it restarts the driver")
-        response = self._send(arguments=[os.fspath(argument) for argument in arguments])
+        try:
+            response = self._send(
+                arguments=[os.fspath(argument) for argument in arguments],
+                start_timeout_seconds=timeout_seconds,
+            )
+        except (ConnectionRefusedError, FileNotFoundError):  # `explore` was killed.
+            raise NotExplored from None
         if "skip" in response:
-            sys.modules["pytest"].skip(response["skip"])
+            _skip(response["skip"])
         if "endpoint" not in response:
             raise NotExplored
         self.socket = Path(response["endpoint"].removeprefix("unix://"))
@@ -92,7 +99,24 @@ class ExploredProcess(ServerProcess):
         return response
 
 
-def _current_test() -> str:
+def _skip(reason: str) -> None:
+    if _pytest_test():
+        sys.modules["pytest"].skip(reason)
+    raise sys.modules["unittest"].SkipTest(reason)
+
+
+def _unittest_test() -> str:
+    """Return the ID of the running unittest test, or "". unittest does not publish it."""
+    unittest = sys.modules.get("unittest")
+    frame = inspect.currentframe()
+    while unittest is not None and frame is not None:
+        if isinstance(test := frame.f_locals.get("self"), unittest.TestCase):
+            return str(test.id())
+        frame = frame.f_back
+    return ""
+
+
+def _pytest_test() -> str:
     """Return the ID of the running pytest test, or "" in any other program."""
     # A child of pytest inherits the variable, whose value is like "test_a.py::test_b (setup)".
     current = os.environ.get("PYTEST_CURRENT_TEST", "") if "pytest" in sys.modules else ""
