@@ -30,13 +30,19 @@ _READ_BYTES = 65536
 _log = logging.getLogger("mockdriver")
 
 
+def _heeded(numbers: Iterable[int]) -> set[int]:
+    """Return the signals to handle. nohup(1) ignores SIGHUP, and then it must stay ignored."""
+    under_nohup = signal.getsignal(signal.SIGHUP) is signal.SIG_IGN
+    return {number for number in numbers if not (under_nohup and number == signal.SIGHUP)}
+
+
 @contextlib.contextmanager
 def blocked_signals() -> Iterator[None]:
     """Block the stop signals, so that they stay pending until `on_signals` calls sigwait().
 
     Threads that start inside the `with` block inherit the signal mask.
     """
-    previous_mask = signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
+    previous_mask = signal.pthread_sigmask(signal.SIG_BLOCK, _heeded(STOP_SIGNALS))
     try:
         yield
     finally:
@@ -48,7 +54,9 @@ def handling_signals(
     callback: Callable[[int], object], numbers: Iterable[int] = STOP_SIGNALS
 ) -> Iterator[None]:
     """Pass each signal's number to `callback` in the main thread, until the block ends."""
-    previous = {n: signal.signal(n, lambda number, frame: callback(number)) for n in numbers}
+    previous = {
+        n: signal.signal(n, lambda number, frame: callback(number)) for n in _heeded(numbers)
+    }
     try:
         yield
     finally:
@@ -74,7 +82,7 @@ def serve_until_stopped(listening: Listening, config: ServerConfig) -> int:
 
     def stop(reason: str) -> None:
         reasons.append(reason)
-        _terminate(reason)
+        _terminate()
 
     def stop_on_lost_sockets(paths: list[Path]) -> None:
         lost.extend(paths)
@@ -111,16 +119,17 @@ def on_signals(runtime: Runtime) -> Callable[[], signal.Signals]:
     """
     received: list[signal.Signals] = []
     stopping = runtime.event()
+    numbers = _heeded(STOP_SIGNALS)
 
     def read() -> None:
-        received.append(signal.Signals(signal.sigwait(STOP_SIGNALS)))
+        received.append(signal.Signals(signal.sigwait(numbers)))
         stopping.set()
-        while signal.sigpending() & STOP_SIGNALS:
-            signal.sigwait(STOP_SIGNALS)
+        while signal.sigpending() & numbers:
+            signal.sigwait(numbers)
         debounce_end = runtime.now() + DEBOUNCE_SECONDS
-        number = signal.sigwait(STOP_SIGNALS)
+        number = signal.sigwait(numbers)
         while runtime.now() < debounce_end:
-            number = signal.sigwait(STOP_SIGNALS)
+            number = signal.sigwait(numbers)
         exit_immediately(number)
 
     def wait() -> signal.Signals:
@@ -131,12 +140,14 @@ def on_signals(runtime: Runtime) -> Callable[[], signal.Signals]:
     return wait
 
 
-def _terminate(reason: str) -> None:
+def _terminate() -> None:
     os.kill(os.getpid(), signal.SIGTERM)
 
 
-def stop_when_stdin_closes(runtime: Runtime, stop: Callable[[str], None] = _terminate) -> None:
+def stop_when_stdin_closes(runtime: Runtime, stop: Callable[[str], None] | None = None) -> None:
     """Start a thread that calls `stop` with the reason when standard input reaches EOF.
+
+    Without `stop`, the thread sends SIGTERM to this process.
 
     The input is discarded. EOF also arrives when the writer is killed, so this detects the parent's
     death portably. The alternative, PR_SET_PDEATHSIG, is Linux-only, and fires as soon as the
@@ -155,7 +166,10 @@ def stop_when_stdin_closes(runtime: Runtime, stop: Callable[[str], None] = _term
         with contextlib.suppress(OSError):
             while os.read(_STDIN, _READ_BYTES):
                 pass
-        stop("standard input is closed")
+        if stop is None:
+            _terminate()
+        else:
+            stop("standard input is closed")
 
     runtime.start(read_until_eof, "stdin-watch")
 
