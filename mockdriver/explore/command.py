@@ -8,6 +8,7 @@ import subprocess
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from pathlib import Path
 from typing import IO, NamedTuple
 
 from mockdriver.explore.leftovers import owned_session
@@ -36,6 +37,14 @@ _OTHER_ENDPOINT_VARIABLES = {
 If the user has set one for another server, a `mockdriver ctl` inside the command would miss the
 explored driver. Each therefore gets the value of the variable that it maps to. None removes it.
 """
+
+
+class Command(NamedTuple):
+    """A command line, with the directory and the additional variables that it needs."""
+
+    words: Sequence[str]
+    directory: Path | None
+    variables: Mapping[str, str]
 
 
 class Exit(NamedTuple):
@@ -90,7 +99,9 @@ class Process:
 
 
 @contextmanager
-def started(command: Sequence[str], variables: Mapping[str, str]) -> Iterator[Process]:
+def started(
+    command: Sequence[str], variables: Mapping[str, str], directory: Path | None = None
+) -> Iterator[Process]:
     """Start a command. Raises OSError if it cannot start.
 
     The command's session is terminated only when the `with` block exits. Until then,
@@ -99,6 +110,7 @@ def started(command: Sequence[str], variables: Mapping[str, str]) -> Iterator[Pr
     with tempfile.TemporaryFile() as log:
         process = subprocess.Popen(  # noqa: S603 - running this command is the purpose
             command,
+            cwd=directory,
             env=_environment(variables),
             stdin=subprocess.DEVNULL,
             stdout=log,

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 
 from mockdriver.client import ControlError
+from mockdriver.explore.command import Command
 from mockdriver.explore.explorer import Explorer
 from mockdriver.explore.fixture_runner import FixtureRunner
+from mockdriver.explore.go_test import GoBinaries, NotReplaceable
 from mockdriver.explore.plan import Plan, require_calls
 from mockdriver.explore.pool import Pool
 from mockdriver.explore.report import Report
@@ -36,6 +39,9 @@ class Explorations:
         self._settings = settings
         self._jobs = jobs
         self._show_progress = show_progress
+        self._go_binaries = GoBinaries(settings.command)
+        self._runs_unchanged = settings.command[0].endswith(".test")
+        """Whether a Go test's command is not replaced. It may already be a test binary."""
         self.reports: list[Report] = []
         """The results so far, which remain available if an exploration is interrupted."""
 
@@ -70,9 +76,10 @@ class Explorations:
             raise ExploreError(
                 f"{driver_flags[0]} does not apply, because the command starts its own drivers"
             )
-        self._explore_tests(sorted(discovery.tests))
+        with self._go_binaries:
+            self._explore_tests(dict(sorted(discovery.tests.items())))
 
-    def _explore_tests(self, tests: Sequence[str]) -> None:
+    def _explore_tests(self, tests: Mapping[str, Path | None]) -> None:
         """Explore the selected tests, or all. Raises ExploreError at the end if one had an error.
 
         A test that makes no call to inject a fault into, such as one that only calls Probe, is
@@ -99,7 +106,7 @@ class Explorations:
             called = [rpc for report in self.reports for rpc in report.called_rpcs]
             require_calls(self._plan.rpcs, called)
 
-    def _explore_test(self, test: str, tests: Sequence[str]) -> None:
+    def _explore_test(self, test: str, tests: Mapping[str, Path | None]) -> None:
         plan = self._plan
         if len(tests) > 1:
             plan = replace(plan, directory=plan.directory / _directory_name(test))
@@ -107,11 +114,27 @@ class Explorations:
         explorer = Explorer(plan, self._show_progress, test)
         explorer.report.test = test if len(tests) > 1 else None
         self.reports.append(explorer.report)
-        with Pool(partial(self._open_runner, test), self._jobs) as pool:
+        open_runner = partial(self._open_runner, test, self._command(tests[test]))
+        with Pool(open_runner, self._jobs) as pool:
             explorer.explore(pool, explorer.discover(pool))
 
-    def _open_runner(self, test: str, stop: Event) -> AbstractContextManager[Runner]:
-        return closing(FixtureRunner(self._settings, stop, test))
+    def _command(self, go_package: Path | None) -> Command:
+        """Return the command that runs a test, and as little else as possible."""
+        if go_package is not None and not self._runs_unchanged:
+            try:
+                return self._go_binaries.command(go_package)
+            except NotReplaceable as reason:
+                self._runs_unchanged = True
+                self._show_progress(
+                    f"Hint: each run repeats the whole command, because {reason}. "
+                    "A plain `go test`, or a binary from `go test -c`, is faster."
+                )
+        return Command(self._settings.command, None, {})
+
+    def _open_runner(
+        self, test: str, command: Command, stop: Event
+    ) -> AbstractContextManager[Runner]:
+        return closing(FixtureRunner(test, command, self._settings, stop))
 
 
 def _directory_name(test: str) -> str:

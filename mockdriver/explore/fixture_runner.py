@@ -10,7 +10,7 @@ from contextlib import ExitStack
 
 from mockdriver.client import ControlClient, ControlError
 from mockdriver.control.v1.faults_pb2 import Fault
-from mockdriver.explore.command import Process, started
+from mockdriver.explore.command import Command, Process, started
 from mockdriver.explore.driver_requests import DriverRequests, Request, respond
 from mockdriver.explore.execution import POLL_SECONDS, raise_if_stopped
 from mockdriver.explore.kinds import Injection
@@ -19,10 +19,11 @@ from mockdriver.explore.run import (
     FIRST_RUN_TIMEOUT_SECONDS,
     ExploreError,
     Run,
+    Settings,
     Timeout,
 )
 from mockdriver.explore.runner import ExploredDriver, Runner
-from mockdriver.runtime import WallRuntime
+from mockdriver.runtime import Event, WallRuntime
 from mockdriver.testing.options import GRACE_SECONDS, flag_value
 from mockdriver.testing.process import ServerProcess
 
@@ -61,15 +62,19 @@ class FixtureRunner(Runner):
         "the driver kept running even if the test stopped it."
     )
 
+    def __init__(self, test: str, command: Command, settings: Settings, stop: Event) -> None:
+        super().__init__(settings, stop, test)
+        self._command = command
+
     def _run(self, injection: Injection | None, timeout: Timeout, variables: dict[str, str]) -> Run:
         requests, server = self._requests, _RequestedServer()
         self._latest_run.enter_context(removed_if_killed(server.socket.parent))
         self._latest_run.callback(server.close)
         endpoints = dict.fromkeys(("CSI_ENDPOINT", "MOCKDRIVER_ENDPOINT"), server.endpoint)
+        words, directory, own_variables = self._command
+        environment = {**own_variables, **variables, **endpoints, **requests.variables}
         with ExitStack() as command:
-            process = command.enter_context(
-                started(self._settings.command, variables | endpoints | requests.variables)
-            )
+            process = command.enter_context(started(words, environment, directory))
             self._wait_for_request(requests, process, timeout)
             assert requests.pending is not None
             request, connection = requests.pending

@@ -18,6 +18,13 @@ pytestmark = [pytest.mark.go, pytest.mark.slow]
 
 EXPLORE = (MOCKDRIVER, "explore", "--rpc=CreateVolume", "--kind=lost", "--output=json")
 
+COUNTING_PACKAGE = """package other
+
+import "os"
+
+func init() { os.MkdirTemp(os.Getenv("RUNS"), "") }
+"""
+
 
 @pytest.fixture(scope="module")
 def module(tmp_path_factory):
@@ -31,8 +38,11 @@ def explore(module, tests):
     command = ("go", "test", "-vet=off", "-run", tests, ".")
     output_of(module, *command)
     result = run(module, *EXPLORE, "--", *command)
-    report, _ = json.JSONDecoder().raw_decode(result.stdout, result.stdout.index("{\n"))
-    return result, report
+    return result, report_of(result)
+
+
+def report_of(result):
+    return json.JSONDecoder().raw_decode(result.stdout, result.stdout.index("{\n"))[0]
 
 
 def test_explore_finds_the_planted_bug_in_a_go_test(module):
@@ -53,6 +63,25 @@ def test_explore_handles_several_go_tests_in_turn(module):
     assert outcomes == ["passed", "passed"]
     assert "TestRetryAfterReset" in result.stdout
     assert "it resets the driver" in result.stdout
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("prefix", [(), ("env",)], ids=["binary", "unchanged"])
+def test_explore_handles_subtests_and_a_count(module, tmp_path, prefix):
+    other = module / "other"
+    other.mkdir(exist_ok=True)
+    (other / "other_test.go").write_text(COUNTING_PACKAGE)
+    command = (*prefix, "go", "test", "-vet=off", "-count=2", "-run", "TestNested", "./...")
+
+    result = run(module, *EXPLORE, "--", *command, RUNS=str(tmp_path))
+
+    assert result.returncode == 0, result.stdout
+    assert [(item["test"], item["outcome"]) for item in report_of(result)["runs"]] == [
+        *[("TestNested", "passed")] * 2,
+        *[("TestNested/child", "passed")] * 2,
+    ]
+    assert len(list(tmp_path.iterdir())) == (5 if prefix else 1)
+    assert result.stdout.count("Hint: each run repeats the whole command") == len(prefix)
 
 
 def test_explored_tests_pass_gofmt_and_go_vet(module):

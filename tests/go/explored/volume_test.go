@@ -62,3 +62,11 @@ func retry(t *testing.T, call func(attempt int) error) {
 	}
 	t.Fatal("every attempt failed")
 }
+
+func TestNested(t *testing.T) {
+	sameName := func(t *testing.T) {
+		createAndDelete(t, mockdriver.Reuse(t, "--scenario", "own.yaml"), func(int) string { return "data" })
+	}
+	sameName(t)
+	t.Run("child", sameName)
+}
