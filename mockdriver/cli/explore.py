@@ -10,7 +10,7 @@ import shutil
 import sys
 import traceback
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
@@ -273,8 +273,11 @@ def explore(**options: Any) -> None:
         exit_code = _explore(options)
     except click.ClickException:
         raise
+    except KeyboardInterrupt:
+        exit_code = INTERRUPTED
     except Exception:  # Python would exit with 1, which means that there is a finding.
-        traceback.print_exc()
+        with suppress(OSError):
+            traceback.print_exc()
         exit_code = CANNOT_EXPLORE
     sys.exit(exit_code)
 
@@ -297,6 +300,9 @@ def _explore(options: dict[str, Any]) -> int:
         error, exit_code = "interrupted", INTERRUPTED
     except (ExploreError, ControlError, testing.StartFailed, OSError) as failure:
         error, exit_code = str(failure), CANNOT_EXPLORE
+    except Exception as failure:  # The results so far are still worth reporting.
+        traceback.print_exc()
+        error, exit_code = f"internal error: {failure!r}", CANNOT_EXPLORE
     reports, reproduce = explorations.reports, partial(_reproduce, options)
     observations = [item for report in reports for item in report.observations()]
     _print_reports(reports, plan.known.outdated(observations), error, options["format"], reproduce)

@@ -43,7 +43,7 @@ class RunHistory:
         self._runs[number] = run
         self._owners |= dict.fromkeys(_created(run.calls), number)
         if len(self._runs) > REMEMBERED_RUNS:
-            del self._runs[min(self._runs)]
+            del self._runs[next(iter(self._runs))]
             self._owners = {key: n for key, n in self._owners.items() if n in self._runs}
         return {**changed, number: run}
 
@@ -56,7 +56,8 @@ class RunHistory:
         for owner, calls in sorted(self._late_calls(run, reuses_names=reuses_names).items()):
             run, changed[owner] = _move(calls, run, self._runs[owner])
             self._owners |= dict.fromkeys(_created(calls), owner)
-        self._runs |= changed
+        # A run whose calls keep arriving moves to the end, so that it is not forgotten.
+        self._runs = {n: item for n, item in self._runs.items() if n not in changed} | changed
         return run, changed
 
     def _late_calls(self, run: Run, *, reuses_names: bool) -> dict[int, list[Call]]:

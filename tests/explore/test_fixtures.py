@@ -12,6 +12,7 @@ from xml.etree import ElementTree
 
 import pytest
 
+from mockdriver import testing
 from mockdriver.explore.driver_requests import DriverRequests
 from tests.serving import environment
 
@@ -209,6 +210,57 @@ def test_command_that_calls_csi_endpoint_can_still_start_other_drivers(explore):
     result = explore("--only CreateVolume:1:lost --", program, PROGRAM)
 
     assert (result.returncode, result.stdout) == (0, "2 runs: 2 passed\n"), result.stderr
+
+
+@pytest.mark.extended
+def test_unittest_tests_are_explored_and_one_bug_is_printed_once(explore):
+    tests = """
+    import unittest
+
+    class Tests(unittest.TestCase):
+        def test_a(self):
+            with start() as driver:
+                create_and_delete(driver, "ab")
+
+        test_b = test_a
+    """
+    command = [sys.executable, "-m", "unittest", "test_co"]
+
+    output = explore("--only CreateVolume:1:lost --", tests, command).stdout
+
+    assert output.count("  leak: ") == 1
+    assert "FINDING: CreateVolume:1:lost, as in test_co.Tests.test_a\n" in output
+    assert output.endswith("=== 2 tests\n4 runs: 2 passed, 2 findings\n")
+    assert explore("--only CreateVolume:1:lost --write-known k --", tests, command).returncode == 0
+    assert explore("--only CreateVolume:1:lost --known k --", tests, command).returncode == 0
+
+
+@pytest.mark.extended
+def test_driver_that_does_not_start_in_time_does_not_stop_the_other_tests(explore):
+    tests = """
+    import os
+
+    def test_a():
+        start(start_timeout_seconds=0.001 if os.path.exists("discovered") else 60).stop()
+        open("discovered", "w").close()
+
+    def test_b(mockdriver):
+        create_and_delete(mockdriver)
+    """
+
+    result = explore("--only CreateVolume:1:lost --", tests)
+
+    assert result.stdout == "=== test_co.py::test_b\n2 runs: 2 passed\n"
+    assert "test_a: mockdriver serve was not ready within 0.001 s" in result.stderr
+
+
+def test_fixture_starts_its_own_driver_if_explore_was_killed(monkeypatch):
+    with tempfile.TemporaryDirectory() as directory, socket.socket(socket.AF_UNIX) as stale:
+        stale.bind(f"{directory}/s")
+        monkeypatch.setenv("MOCKDRIVER_RUN_SOCKET", f"{directory}/s")
+
+        with testing.start() as driver:
+            assert driver.csi.identity.Probe().ready.value
 
 
 def test_output_of_a_failed_command_keeps_its_columns(run_explore):

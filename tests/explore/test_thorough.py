@@ -5,6 +5,7 @@ import sys
 
 import pytest
 
+from mockdriver.explore import plan
 from mockdriver.explore.command import Exit
 from mockdriver.explore.kinds import KINDS, THOROUGH_KINDS
 from tests.explore import orchestrator
@@ -22,7 +23,8 @@ def problems(report):
 
 @pytest.mark.slow
 def test_correct_orchestrator_has_no_finding(explore_json, monkeypatch):
-    for name in ("slow", "slow-response"):
+    monkeypatch.setattr(plan, "LONGEST_DEADLINE_SECONDS", 100)
+    for name in ("slow", "slow-response", "expired"):
         monkeypatch.setitem(KINDS[name].first, "delay", "10ms")
 
     report = explore_json(REVIEW, "orchestrator correct full")
