@@ -25,7 +25,17 @@ from mockdriver.mounts.mount_table import MountTables
 from mockdriver.mounts.safe_path import normalize
 from mockdriver.runtime import Runtime
 
-KINDS = ("volume", "snapshot", "attachment", "mount")
+CREATED_KINDS = {
+    "CreateVolume": "volume",
+    "CreateSnapshot": "snapshot",
+    "CreateVolumeGroupSnapshot": "snapshot",
+    "ControllerPublishVolume": "attachment",
+    "NodeStageVolume": "mount",
+    "NodePublishVolume": "mount",
+}
+"""The kind of resource that each creating RPC creates."""
+
+KINDS = tuple(dict.fromkeys(CREATED_KINDS.values()))
 
 _MIN_RECORDS_TO_PRUNE = 1_000
 
@@ -40,24 +50,15 @@ class Resource(NamedTuple):
     path: str = ""
 
 
-_RESOURCES: Mapping[str, Callable[[str, Any, str], Resource]] = {
-    "CreateVolume": lambda rpc, request, _: Resource("volume", rpc, request.name),
-    "CreateSnapshot": lambda rpc, request, _: Resource("snapshot", rpc, request.name),
-    "CreateVolumeGroupSnapshot": lambda rpc, request, _: Resource("snapshot", rpc, request.name),
-    "ControllerPublishVolume": lambda rpc, request, _: Resource(
-        "attachment", rpc, request.volume_id, request.node_id
-    ),
-    "NodeStageVolume": lambda rpc, request, node_id: Resource(
-        "mount", rpc, request.volume_id, node_id, normalize(request.staging_target_path)
-    ),
-    "NodePublishVolume": lambda rpc, request, node_id: Resource(
-        "mount", rpc, request.volume_id, node_id, normalize(request.target_path)
-    ),
-}
-"""Maps each creating RPC to a function that identifies the resource that a call creates.
-
-The function receives the RPC name, the request and the node ID.
-"""
+def _requested_resource(rpc: str, request: Any, node_id: str) -> Resource:
+    """Identify the resource that a call of one of the CREATED_KINDS creates."""
+    kind = CREATED_KINDS[rpc]
+    if kind == "attachment":
+        return Resource(kind, rpc, request.volume_id, request.node_id)
+    if kind == "mount":
+        path = request.staging_target_path if rpc == "NodeStageVolume" else request.target_path
+        return Resource(kind, rpc, request.volume_id, node_id, normalize(path))
+    return Resource(kind, rpc, request.name)
 
 
 def cloud_resource(record: object) -> Resource | None:
@@ -186,10 +187,9 @@ class Origins:
         nothing is recorded, and the result is its existing origin, if it has one. The caller must
         hold the in-flight lock for the resource.
         """
-        identify = _RESOURCES.get(entry.rpc)
-        if identify is None:
+        if entry.rpc not in CREATED_KINDS:
             return None
-        resource = identify(entry.rpc, request, entry.node_id or "")
+        resource = _requested_resource(entry.rpc, request, entry.node_id or "")
         if self._ids(resource):
             return self._records.get(resource)
         origin = Origin(resource, entry.sequence, weakref.ref(entry))

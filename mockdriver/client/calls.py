@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import UTC
 from itertools import takewhile
@@ -130,6 +130,7 @@ class Calls:
         real count may be higher.
         """
         response = self._count()
+        self._check(response)
         problem = self._warn_if_incomplete(response.incomplete)
         return PartialCount(response.count, problem) if problem else response.count
 
@@ -145,11 +146,21 @@ class Calls:
         return PartialList(calls, problem) if problem else calls
 
     def _count(self) -> journal_pb2.CountCallsResponse:
-        return self._warnings.check(self._journal.CountCalls(filter=self._filter))
+        return self._journal.CountCalls(filter=self._filter)
 
-    def _fetch(self, limit: int) -> tuple[_Calls, str]:
-        """Return the newest `limit` calls, and why some of them may be missing, or ""."""
-        response = self._warnings.check(self._journal.ListCalls(filter=self._filter, limit=limit))
+    def _check(self, response: Any, *, has_match: bool = False) -> None:
+        """Report a response's warnings. Calls that a restart lost cannot disprove a match."""
+        harmless = response.restart_gap if has_match else None
+        self._warnings.report([text for text in response.warnings if text != harmless])
+
+    def _fetch(
+        self, limit: int, is_wanted: Callable[[Call], bool] | None = None
+    ) -> tuple[_Calls, str]:
+        """Return the newest `limit` calls, and why some of them may be missing, or "".
+
+        Pass `is_wanted` if the caller only needs to know whether one such call exists.
+        """
+        response = self._journal.ListCalls(filter=self._filter, limit=limit)
         calls = [Call(call) for call in response.calls]
         has_gap = response.has_gap
         if 0 < len(calls) < min(response.total, limit or response.total):
@@ -159,6 +170,7 @@ class Calls:
                 calls[:0] = takewhile(lambda call: call.sequence < first, stream)
             calls = calls[-limit:]
             has_gap = bool(response.incomplete) and self._has_dropped_since(calls[0])
+        self._check(response, has_match=is_wanted is not None and any(map(is_wanted, calls)))
         return calls, "" if 0 < limit == len(calls) and not has_gap else response.incomplete
 
     def _has_dropped_since(self, call: Call) -> bool:
@@ -189,12 +201,14 @@ class Calls:
 
     def __bool__(self) -> bool:
         response = self._count()
+        self._check(response, has_match=response.count > 0)
         if response.incomplete and not response.count:
             raise EvidenceMissing(self._problem(response.incomplete))
         return response.count > 0
 
     def __len__(self) -> int:
         response = self._count()
+        self._check(response)
         if response.incomplete:
             raise EvidenceMissing(self._problem(response.incomplete))
         return response.count
@@ -203,11 +217,12 @@ class Calls:
         """Return whether a call, or any call of an RPC, matches the filter."""
         if not isinstance(item, Call):
             one_of("RPC", str(item), get_args(RpcName))
-        calls, reason = self._fetch(0)
-        if isinstance(item, Call):
-            found = any(call.sequence == item.sequence for call in calls)
-        else:
-            found = any(call.rpc == item for call in calls)
+
+        def is_wanted(call: Call) -> bool:
+            return call.sequence == item.sequence if isinstance(item, Call) else call.rpc == item
+
+        calls, reason = self._fetch(0, is_wanted)
+        found = any(map(is_wanted, calls))
         if reason and not found:
             raise EvidenceMissing(self._problem(reason))
         return found

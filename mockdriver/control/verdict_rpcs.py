@@ -44,7 +44,10 @@ class VerdictRpcs:
             count=calls,
             problem="\n".join(map(str, violations)),
             violations=_counts(item for item in merge(tallies) if isinstance(item.rule, Rule)),
-            warnings=[*map(str, hazards), *([] if calls else ["no calls were checked"])],
+            warnings=[
+                *map(str, hazards),
+                *([] if self._has_calls() else ["no calls were checked"]),
+            ],
             reported_violations=_counts(violations),
             reported_warnings=_counts(hazards),
         )
@@ -67,9 +70,7 @@ class VerdictRpcs:
             lines.append(f"and {plural(len(leaks) - len(lines), 'more leak')}")
         if reason := self._missing_evidence(after, also):
             lines.append(f"leaks cannot be ruled out: {reason}")
-        earlier_call = self._state.checks.origins.newest_earlier_call
-        has_calls = self._journal.violations()[1] or earlier_call > self._journal.cleared_through
-        warnings = [] if has_calls or leaks else ["no calls were checked for leaks"]
+        warnings = [] if self._has_calls() or leaks else ["no calls were checked for leaks"]
         if {*KINDS} <= {*request.ignore}:
             warnings.append("every kind of resource is ignored, so no leak can be found")
         if running:
@@ -85,6 +86,10 @@ class VerdictRpcs:
             warnings=warnings,
             in_flight=sorted(running)[:MAX_LISTED_LEAKS],
         )
+
+    def _has_calls(self) -> bool:
+        """Return whether this process or an earlier one served a call since the last clearing."""
+        return bool(self._journal.violations()[1] or self._journal.earlier.rpcs)
 
     def _optional_findings(self, enabled: set[str]) -> list[Violations]:
         if not enabled:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 
 from google.protobuf.message import Message
@@ -12,7 +12,8 @@ from mockdriver.cloud import CallContext
 from mockdriver.journal.entry import MAX_REQUEST_BYTES, Entry
 from mockdriver.journal.older_calls import OlderCalls, Relevance
 from mockdriver.journal.polling import POLLING_RPCS
-from mockdriver.journal.violations import Deviation, Finding, Hazard, Rule, Violations
+from mockdriver.journal.summary import Summary, SummaryRecord
+from mockdriver.journal.violations import Finding, OptionalCheck, Rule, Violations
 from mockdriver.runtime import Runtime
 from mockdriver.validation.errors import plural
 
@@ -95,12 +96,22 @@ class Journal:
         self._subscribers: tuple[CallContext, ...] = ()
         self._events: deque[Entry] = deque()
         self._event_count = 0
-        self._violations: dict[tuple[Rule | Hazard, Deviation | None, str], Violations] = {}
+        self._summary = Summary()
 
     def skip_earlier_processes(self, count: int) -> None:
         """Skip the sequence numbers of `count` earlier processes. Call this before serving."""
         self.sequence = self.window_start = max(self.sequence, count * RESTART_STRIDE)
         self.cleared_through = self.window_start
+
+    def resume(self, earlier: SummaryRecord, persist: Callable[[SummaryRecord], None]) -> None:
+        """Take over the summary of earlier processes, and pass every change to `persist`."""
+        with self._lock:
+            self._summary.resume(earlier, persist)
+
+    @property
+    def earlier(self) -> SummaryRecord:
+        """What earlier processes served since the journal was last cleared."""
+        return self._summary.earlier
 
     def begin(
         self,
@@ -120,6 +131,8 @@ class Journal:
             entry.sequence, entry.calls_in_flight = self.sequence, self._in_flight
             self._in_flight += 1
             self._ring.append(entry)
+            if rpc not in self._summary.rpcs:
+                self._summary.add_rpc(rpc)
             self._bytes += len(entry.request_bytes)
             if len(self._ring) > self.capacity or self._bytes > self._max_bytes:
                 self._evict_oldest()
@@ -177,11 +190,21 @@ class Journal:
             entry.warnings = (*entry.warnings, f"{rule}: {detail}")
         if former_rule:
             entry.former_notes = (*entry.former_notes, f"{former_rule}: {detail}")
+        self.count(Violations(rule, 1, entry.sequence, entry.rpc, detail, deviation, former_rule))
+
+    def count(self, tally: Violations) -> None:
+        """Add findings to the totals, without showing them on a call."""
         with self._lock:
-            tally = self._violations.get((rule, deviation, former_rule)) or Violations(
-                rule, 0, entry.sequence, entry.rpc, detail, deviation, former_rule
-            )
-            self._violations[rule, deviation, former_rule] = tally._replace(times=tally.times + 1)
+            self._summary.add_finding(tally)
+
+    def set_provisional(self, findings: Iterable[Violations]) -> None:
+        """Name the findings that can still be withdrawn, so that a restart does not lose them."""
+        with self._lock:
+            self._summary.set_provisional(filter(self.covers, findings))
+
+    def covers(self, tally: Violations) -> bool:
+        """Return whether a finding is about a call that `clear` has not removed."""
+        return tally.sequence > self.cleared_through or tally.sequence in self.carried_over
 
     def note_unread(self, rpc: str) -> None:
         """Record that a call timed out before the server read its request."""
@@ -195,7 +218,14 @@ class Journal:
         """
         with self._lock:
             calls = len(self._ring) + len(self._older) + self._older.dropped
-            return list(self._violations.values()), calls
+            tallies = list(self._summary.tallies.values())
+        return [item for item in tallies if not isinstance(item.rule, OptionalCheck)], calls
+
+    def optional_findings(self) -> list[Violations]:
+        """Return the counts of the optional checks' findings since `clear`."""
+        with self._lock:
+            tallies = list(self._summary.tallies.values())
+        return [item for item in tallies if isinstance(item.rule, OptionalCheck)]
 
     def entries(self) -> list[Entry]:
         """Return the live entries, oldest first. The entry of a call in flight can still change."""
@@ -243,7 +273,7 @@ class Journal:
         """Remove all completed calls, and return the number removed.
 
         Calls in flight are kept and sequence numbers continue. The counts of dropped calls and of
-        violations are reset.
+        violations are reset, and the calls of earlier processes no longer count as missing.
         """
         with self._lock:
             entries = self._retained()
@@ -258,7 +288,7 @@ class Journal:
             self._operations = sum(entry.rpc not in POLLING_RPCS for entry in self._ring)
             self._bytes = sum(len(entry.request_bytes) for entry in self._ring)
             self._older.clear()
-            self._violations.clear()
+            self._summary.clear(entry.rpc for entry in entries if not entry.ended)
             self.unread = {}
             return len(entries) - len(carried_over)
 

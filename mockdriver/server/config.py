@@ -48,6 +48,7 @@ class ServerConfig:
     journal_path: Path | None
     journal_size: int
     restarts: int
+    evidence_dir: Path | None
     grace_seconds: float
     until_stdin_closes: bool
     seed: int | None

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from mockdriver.endpoint import DEFAULT_ENDPOINT, TcpAddress, parse_address
 from mockdriver.server.config import BIND, OptionError, ServerConfig, option_errors
+from mockdriver.state.evidence import keep_evidence_in_directory
 from mockdriver.state.ownership.owned_volumes import OwnedVolumes
 from mockdriver.state.ownership.volume_claim import TEMPORARY, ForeignVolumes, VolumeClaim
 from mockdriver.state.persistence import StatePersister
@@ -27,6 +28,7 @@ class Storage:
 
     def __init__(self, config: ServerConfig, state: ServerState, on_failure: ExitStack) -> None:
         """Load the stored cloud into `state`, and check that the volumes belong to it."""
+        self._state, self._evidence_dir = state, config.evidence_dir
         self._persister: StatePersister | None = None
         self._claim: VolumeClaim | None = None
         path, contents = config.state_path, state.driver.contents
@@ -62,6 +64,8 @@ class Storage:
                 self._claim.acquire()
         if self._persister is not None:
             self._persister.start()
+        else:
+            keep_evidence_in_directory(self._state, self._evidence_dir)
 
 
 def volumes_dir(config: ServerConfig) -> Path:

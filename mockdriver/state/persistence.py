@@ -1,6 +1,7 @@
 """Saves and restores the state of a server for `serve --state`.
 
-That is the cloud, the mount tables, the agent registry, and the origins that the leak check uses.
+That is the cloud, the mount tables, the agent registry, the origins that the leak check uses, and
+the evidence for the other verdicts.
 """
 
 from __future__ import annotations
@@ -8,11 +9,8 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from functools import cache
 from pathlib import Path
 from typing import Any, NamedTuple
-
-from pydantic import ConfigDict, TypeAdapter
 
 from mockdriver.checks.origins import (
     DISCARDED,
@@ -29,9 +27,11 @@ from mockdriver.cloud.store import Store
 from mockdriver.journal.journal import RESTART_STRIDE
 from mockdriver.mounts.mount_table import MountsState, Published, TableState
 from mockdriver.mounts.targets import VolumeAccess
+from mockdriver.state import evidence
 from mockdriver.state.ownership.agent_registry import RECORD_TYPES
 from mockdriver.state.ownership.ledger import LEDGER_TYPES, LedgerChanges
 from mockdriver.state.ownership.owned_volumes import OwnedTargets
+from mockdriver.state.record_json import deserialize, serialize
 from mockdriver.state.server_state import ServerState
 from mockdriver.state.state_file import Key, StateFile, StateFileError
 
@@ -47,6 +47,9 @@ _HAS_LEDGER: Key = ("process", "has_ledger")
 _CLEARED: Key = ("process", "cleared")
 """The record of where the leak check starts. Files from older releases lack it."""
 
+_EVIDENCE = "evidence"
+"""The kind of the records of `evidence.py`. Files from older releases lack them."""
+
 _ORIGIN_SEPARATOR = "\n"
 """Separates a resource's JSON from the sequence number of the CSI call that created it, if any.
 
@@ -55,11 +58,6 @@ Sharing a record makes the two atomic, and costs no additional write.
 
 _MAX_MAPPING_MIB = 256
 """The limit on the instances' topology and health that one change writes."""
-
-# Reject unknown fields. They come from a newer version, and ignoring them would lose their data.
-_JSON = ConfigDict(
-    extra="forbid", ser_json_bytes="hex", val_json_bytes="hex", ser_json_inf_nan="constants"
-)
 
 
 @dataclass(frozen=True)
@@ -97,6 +95,7 @@ class StatePersister:
         self._starts = 0 if self.is_new else 1
         self._cleared: _Cleared | None = None
         self._origins: dict[Resource, int] = {}
+        self._evidence: dict[str, object] = {}
         if not self.is_new:
             try:
                 self._mounted = self._read_mounts()
@@ -106,24 +105,27 @@ class StatePersister:
                 raise StateFileError(text) from None
 
     def _restore(self) -> None:
-        head, runtime = _deserialize(_Head, self._file.head), self._state.runtime
+        head, runtime = deserialize(_Head, self._file.head), self._state.runtime
         store, tables = self._written, self._written.tables_by_kind
         unacknowledged, discarded = [], Discarded()
         for (kind, position), text in self._file.records.items():
             if kind in RECORD_TYPES:
                 self._state.agents.apply(
-                    {(kind, str(position)): _deserialize(RECORD_TYPES[kind], text)}
+                    {(kind, str(position)): deserialize(RECORD_TYPES[kind], text)}
                 )
             elif kind in LEDGER_TYPES:
                 node, key = json.loads(str(position))
-                record = _deserialize(LEDGER_TYPES[kind], text)
+                record = deserialize(LEDGER_TYPES[kind], text)
                 self._state.agents.ledger.apply({(kind, node, key): record})
             elif (kind, position) == _STARTS:
-                self._starts = _deserialize(int, text)
+                self._starts = deserialize(int, text)
             elif (kind, position) == _CLEARED:
-                self._cleared = _deserialize(_Cleared, text)
+                self._cleared = deserialize(_Cleared, text)
             elif (kind, position) == DISCARDED:
-                discarded = _deserialize(Discarded, text)
+                discarded = deserialize(Discarded, text)
+            elif kind == _EVIDENCE:
+                name = str(position)
+                self._evidence[name] = deserialize(evidence.RECORD_TYPES[name], text)
             elif kind == UNACKNOWLEDGED:
                 unacknowledged.append(int(position))
             elif kind not in _MOUNT_TYPES and (kind, position) != _HAS_LEDGER:
@@ -172,7 +174,7 @@ class StatePersister:
         """Restore the mounts, write the current state, and then write every change."""
         core, mounts = self._state.cloud.core, self._state.mounts
         ledger = self._state.agents.ledger
-        self._file.write(_ledger_records(ledger.records()) | {_HAS_LEDGER: _serialize(True)})
+        self._file.write(_ledger_records(ledger.records()) | {_HAS_LEDGER: serialize(True)})
         ledger.persist = lambda changes: self._file.write(_ledger_records(changes))
         core.persist = self._persist_cloud
         # Committing an empty transaction calls `_persist_cloud`, which writes whatever differs
@@ -188,6 +190,13 @@ class StatePersister:
             for path, entry in published.items():
                 current |= self._mount_record(node_id, "published", path, entry)
         stale = [key for key in self._file.records if key[0] in _MOUNT_TYPES and key not in current]
+        # This comes first, so that a file with a record of its start also has a summary.
+        evidence.keep_evidence(
+            self._state,
+            self._evidence,
+            lambda name, record: self._persist_records({(_EVIDENCE, name): record}),
+            has_origins=self._cleared is not None,
+        )
         self._file.write(current | dict.fromkeys(stale))
         self._file.records.clear()
         mounts.persist = self._persist_mount
@@ -221,8 +230,8 @@ class StatePersister:
         if self._cleared is not None:
             journal.cleared_through, journal.carried_over = self._cleared
         return {
-            _STARTS: _serialize(journal.sequence // RESTART_STRIDE + 1),
-            _CLEARED: _serialize(_Cleared(journal.cleared_through, journal.carried_over)),
+            _STARTS: serialize(journal.sequence // RESTART_STRIDE + 1),
+            _CLEARED: serialize(_Cleared(journal.cleared_through, journal.carried_over)),
         }
 
     def close(self) -> None:
@@ -254,7 +263,7 @@ class StatePersister:
                 last_places={kind: table.last_position for kind, table in tables.items()},
                 newest_call=self._newest_call(),
             )
-            self._file.write(records, _serialize(head))
+            self._file.write(records, serialize(head))
             self._written = store
 
     def _newest_call(self) -> int:
@@ -267,7 +276,7 @@ class StatePersister:
         self._persist_records({_CLEARED: _Cleared(through, carried_over)})
 
     def _persist_records(self, changes: Mapping[Any, object]) -> None:
-        self._file.write({key: _serialize(record) for key, record in changes.items()})
+        self._file.write({key: serialize(record) for key, record in changes.items()})
 
     def _persist_mount(self, node_id: str, part: str, key: Any, entry: Any) -> None:
         self._file.write(self._mount_record(node_id, part, key, entry))
@@ -278,7 +287,7 @@ class StatePersister:
         return {(part, json.dumps([node_id, *fields])): self._with_origin(entry, resource)}
 
     def _with_origin(self, record: Any, resource: Resource | None) -> str | None:
-        text = _serialize(record)
+        text = serialize(record)
         sequence = resource and self._state.checks.origins.sequence_of(resource)
         return f"{text}{_ORIGIN_SEPARATOR}{sequence}" if sequence else text
 
@@ -297,23 +306,10 @@ def _check_size(instances: Iterable[Instance]) -> None:
 
 
 def _ledger_records(changes: LedgerChanges) -> dict[Key, str | None]:
-    return {(kind, json.dumps(key)): _serialize(record) for (kind, *key), record in changes.items()}
+    return {(kind, json.dumps(key)): serialize(record) for (kind, *key), record in changes.items()}
 
 
 def _split_origin(kind: type, text: str) -> tuple[Any, int]:
     """Return a resource, and the sequence number of the call that created it or else 0."""
     record, _, sequence = text.partition(_ORIGIN_SEPARATOR)
-    return _deserialize(kind, record), int(sequence or 0)
-
-
-def _serialize(record: Any) -> str | None:
-    return None if record is None else _adapter(record.__class__).dump_json(record).decode()
-
-
-def _deserialize(kind: type, text: str) -> Any:
-    return _adapter(kind).validate_json(text)
-
-
-@cache
-def _adapter(kind: Any) -> TypeAdapter[Any]:
-    return TypeAdapter(kind | None, config=_JSON)  # pydantic takes no config for a bare dataclass.
+    return deserialize(kind, record), int(sequence or 0)

@@ -2,7 +2,6 @@
 
 import shutil
 import signal
-import tempfile
 from pathlib import Path
 
 import pytest
@@ -12,47 +11,16 @@ from mockdriver.client import ControlClient
 from mockdriver.cloud.errors import ChangeNotKept
 from mockdriver.journal.journal import RESTART_STRIDE
 from mockdriver.state.state_file import StateFile
-from tests.checks.orchestrator import Orchestrator
-from tests.control.persisted_server import PersistedServer
+from tests.checks.orchestrator import SCENARIO, RestartingOrchestrator
 from tests.driver.small_driver import assert_ok
 from tests.requests import CAPABILITY, create
 from tests.serving import serving
 
-SCENARIO = "{scenario: s, cloud: {instances: [{id: i-1, published: [old]}]}}"
-RELEASES = sorted(Path(__file__).parents[1].glob("compat/*/state.db"))
-
-
-class RestartingOrchestrator(Orchestrator):
-    def __init__(self, path):
-        super().__init__()
-        self.resume(path)
-
-    def resume(self, path):
-        self.control_server = PersistedServer(path, SCENARIO)
-        self.state = self.control_server.server.state
-        self.driver = self.state.driver
-
-    def kill_and_restart(self):
-        left = self.control_server.crash()
-        path = Path(tempfile.mkdtemp(dir=left.parent)) / "state.db"
-        for suffix in "", "-wal":
-            Path(f"{left}{suffix}").rename(f"{path}{suffix}")
-        self.resume(path)
-
-    def fail_after(self, rpc):
-        fault = {"rpc": rpc, "when": "after", "code": "INTERNAL", "times": 1}
-        self.control("Faults.CreateFault", fault=fault)
-
-    def create_everything(self, directory):
-        id = assert_ok(self.create_volume()).volume.volume_id
-        use = {"volume_id": id, "volume_capability": CAPABILITY}
-        staging = use | {"staging_target_path": str(directory)}
-        assert_ok(self.send("ControllerPublishVolume", node_id="i-1", **use))
-        assert_ok(self.send("NodeStageVolume", **staging))
-        assert_ok(self.send("NodePublishVolume", target_path=f"{directory}/target", **staging))
-        assert_ok(self.send("CreateSnapshot", name="s", source_volume_id=id))
-        assert_ok(self.send("CreateVolumeGroupSnapshot", name="g", source_volume_ids=[id, "old"]))
-        return id
+RELEASES = [
+    Path(__file__).parents[1] / "compat" / release / "state.db"
+    for release in ("fe80cd3", "fbde1f3", "cef37169")
+]
+"""The state files of the releases that did not record the origins of resources."""
 
 
 @pytest.fixture
@@ -202,12 +170,16 @@ def test_sequence_numbers_are_not_reused_after_a_long_run(co):
 
 
 def test_publish_cycle_writes_once_for_each_call(co, monkeypatch):
+    def cycle():
+        volume = {"volume_id": co.create_volume().response.volume.volume_id}
+        co.send("ControllerPublishVolume", node_id="i-1", volume_capability=CAPABILITY, **volume)
+        co.send("ControllerUnpublishVolume", **volume)
+        assert_ok(co.send("DeleteVolume", **volume))
+
+    cycle()  # The first call of each RPC also updates the journal's summary.
     writes, write = [], StateFile.write
     monkeypatch.setattr(StateFile, "write", lambda *args: writes.append(write(*args)))
-    volume = {"volume_id": co.create_volume().response.volume.volume_id}
-    co.send("ControllerPublishVolume", node_id="i-1", volume_capability=CAPABILITY, **volume)
-    co.send("ControllerUnpublishVolume", **volume)
-    assert_ok(co.send("DeleteVolume", **volume))
+    cycle()
 
     assert len(writes) == 4
 

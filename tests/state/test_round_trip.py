@@ -13,6 +13,7 @@ from mockdriver.cloud import CloudSnapshot
 from mockdriver.cloud.store import Store
 from mockdriver.state import persistence
 from mockdriver.state.ownership.agent_registry import RECORD_TYPES
+from mockdriver.state.record_json import deserialize, serialize
 from tests.control.persisted_server import PersistedServer
 from tests.control.small_server import SmallServer
 from tests.seeds import seeds
@@ -30,7 +31,7 @@ STORED_TYPES = [
 def test_stored_record_keeps_its_values_and_their_types(kind):
     for seed in seeds(50):
         record = value_of(kind, Random(seed))
-        assert repr(persistence._deserialize(kind, persistence._serialize(record))) == repr(record)
+        assert repr(deserialize(kind, serialize(record))) == repr(record)
 
 
 def exported_records(server):

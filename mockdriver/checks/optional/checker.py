@@ -1,8 +1,7 @@
-"""Runs the optional checks, and counts their findings."""
+"""Runs the optional checks. The journal counts their findings, but does not show them on calls."""
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable
 from typing import Any
 
@@ -20,7 +19,7 @@ from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.rpcs import RPCS
 from mockdriver.journal import Journal
 from mockdriver.journal.deadline import NO_DEADLINE_SECONDS
-from mockdriver.journal.violations import OptionalCheck, Violations, merge
+from mockdriver.journal.violations import OptionalCheck, Violations
 from mockdriver.request_errors import OperationPending
 from mockdriver.runtime import Lock, Runtime
 
@@ -57,9 +56,6 @@ class OptionalChecker:
         self._lock = lock
         self._concurrency = Concurrency()
         self._expansions = Expansions()
-        self._cleared = journal.cleared_through, journal.carried_over
-        self._first: dict[str, Violations] = {}
-        self._times = Counter[str]()
         self.reset(history)
 
     def reset(self, history: History) -> None:
@@ -70,6 +66,7 @@ class OptionalChecker:
         self._backoff = Backoff(self._runtime, self._journal)
         self._limits = Limits(self.driver.cloud)
         self._expansions = Expansions()
+        self._store_expansions()
 
     def start(self, call: Call, caller: RpcContext) -> None:
         """Check a call that has locked its volume, before any fault applies."""
@@ -105,6 +102,7 @@ class OptionalChecker:
             lost = self._expansions.lost
             if lost and getattr(call.request, "volume_id", "") in lost:
                 self._expansions.succeed(call, response, self._history)
+                self._store_expansions()
         elif rpc == "NodeGetInfo" and not call.request.controller_get_node_info:
             self._limits.tell_node_side(response)
 
@@ -119,6 +117,8 @@ class OptionalChecker:
             self._note(OptionalCheck.NO_BACKOFF, call, detail)
         if NODE_EXPAND_VOLUME in self.driver.config.capabilities:
             self._expansions.fail(call, code, self._history)
+            if call.rpc.endswith("ExpandVolume"):
+                self._store_expansions()
 
     def findings(self, local_resources: Iterable[Leak]) -> list[Violations]:
         """Return the findings since the journal was cleared, oldest first.
@@ -134,16 +134,15 @@ class OptionalChecker:
             )
         ]
         with self._lock:
-            self._forget_cleared()
-            tallies = [item._replace(times=self._times[item.rule]) for item in self._first.values()]
-            tallies += filter(self._is_current, self._concurrency.in_flight())
-            tallies += filter(self._is_current, self._skipped_expansions())
+            tallies = self._journal.optional_findings()
+            tallies += filter(self._journal.covers, self._concurrency.in_flight())
+            tallies += filter(self._journal.covers, self._skipped_expansions())
             tallies += [
                 Violations(OptionalCheck.REMOVED_TARGET, 1, item.sequence, item.rpc, detail)
                 for item, step in missing
                 if (detail := targets.blame(item.id, step, self._history.steps))
             ]
-        return merge(sorted(tallies, key=lambda item: item.sequence))
+        return sorted(tallies, key=lambda item: item.sequence)
 
     def _check_target(self, call: Call, *, is_local: bool) -> None:
         volume_id, step = call.request.volume_id, step_of(call)
@@ -155,31 +154,18 @@ class OptionalChecker:
             with self._lock:
                 if volume_id in self._expansions.lost:
                     self._expansions.unpublish(call, self.driver)
+                    self._store_expansions()
 
     def _skipped_expansions(self) -> list[Violations]:
         return [lost.finding for lost in self._expansions.lost.values() if lost.finding]
 
+    def _store_expansions(self) -> None:
+        self._journal.set_provisional(self._skipped_expansions())
+
     def _note(self, check: OptionalCheck, call: Call, detail: str) -> None:
-        self._forget_cleared()
-        if check not in self._first:
-            self._first[check] = Violations(check, 1, call.sequence, call.rpc, detail)
-        self._times[check] += 1
+        self._journal.count(Violations(check, 1, call.sequence, call.rpc, detail))
 
     def _add(self, tally: Violations) -> None:
         """Count findings about earlier calls, unless the journal has been cleared of them."""
-        self._forget_cleared()
-        if self._is_current(tally):
-            self._first.setdefault(tally.rule, tally)
-            self._times[tally.rule] += tally.times
-
-    def _is_current(self, tally: Violations) -> bool:
-        cleared_through, carried_over = self._cleared
-        return tally.sequence > cleared_through or tally.sequence in carried_over
-
-    def _forget_cleared(self) -> None:
-        """Reset the counts if the journal has been cleared since the last use."""
-        cleared = self._journal.cleared_through, self._journal.carried_over
-        if cleared != self._cleared:
-            self._cleared = cleared
-            self._first.clear()
-            self._times.clear()
+        if self._journal.covers(tally):
+            self._journal.count(tally)

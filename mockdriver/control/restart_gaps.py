@@ -1,0 +1,102 @@
+"""Decides, for every verdict, whether a restart lost calls that could change it.
+
+A request without `after` covers the calls since the journal was last cleared, and a restart does
+not count as clearing it. A request with `after` is not handled here: a later mark has no gap, and
+the journal itself reports an earlier one (see `Journal.gap`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any
+
+from csi_spec import csi_pb2
+from mockdriver.checks.origins import CREATED_KINDS
+from mockdriver.control.messages import to_dict
+from mockdriver.driver.rpcs import RPCS
+from mockdriver.journal.entry import RUNNING
+from mockdriver.journal.filters import CallFilter
+from mockdriver.journal.older_calls import DroppedKind
+from mockdriver.journal.summary import SummaryRecord
+
+_MAX_NAMED_RPCS = 3
+
+_CLEAR = "clear the journal after the restart"
+_PASS_MARK = f"check before the restart, pass a later mark as `after`, or {_CLEAR}"
+_KEEP_STATE = f"start the server with --state, check before the restart, or {_CLEAR}"
+
+_Gap = tuple[Iterable[str], str]
+"""The RPCs whose lost calls could change a verdict, and what the user can do about it."""
+
+_NO_GAP: _Gap = (), ""
+
+
+def add_restart_gap(rpc: str, request: Any, response: Any, earlier: SummaryRecord) -> None:
+    """Add a warning to a verdict if the `earlier` processes' calls could change it."""
+    if not earlier.rpcs or rpc not in _VERDICTS:
+        return
+    lost, advice = _VERDICTS[rpc](request, response, earlier)
+    if names := sorted(lost):
+        calls = f"{', '.join(names)} calls" if len(names) <= _MAX_NAMED_RPCS else "calls"
+        response.restart_gap = (
+            f"the server restarted, and the result does not cover its earlier {calls}; {advice}"
+        )
+        response.warnings.append(response.restart_gap)
+
+
+def _count(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:
+    # A request without a filter only reads the newest sequence number, to use it as a mark.
+    return _matching(request.filter, earlier) if request.HasField("filter") else _NO_GAP
+
+
+def _list(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:
+    is_full = 0 < request.limit <= response.total
+    return _NO_GAP if is_full else _matching(request.filter, earlier)
+
+
+def _expect(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:
+    # The calls that remain are enough to prove a lower bound or an order.
+    is_proven = response.met and (request.HasField("at_least") or request.in_this_order)
+    return _NO_GAP if is_proven else _matching(request.filter, earlier)
+
+
+def _timeline(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:
+    is_full = 0 < request.limit <= response.total
+    return _NO_GAP if is_full or request.after else (earlier.rpcs, _PASS_MARK)
+
+
+def _rules(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:
+    return earlier.lost_findings, _KEEP_STATE
+
+
+def _leaks(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:
+    creating = {rpc for rpc, kind in CREATED_KINDS.items() if kind not in request.ignore}
+    return _NO_GAP if request.after else (creating & earlier.lost_origins, _KEEP_STATE)
+
+
+def _matching(filter_message: Any, earlier: SummaryRecord) -> _Gap:
+    call_filter = CallFilter(**to_dict(filter_message))
+    if call_filter.after or call_filter.code == RUNNING:
+        return _NO_GAP
+    kinds = (
+        DroppedKind(
+            rpc.service,
+            rpc.name,
+            getattr(csi_pb2, f"{rpc.name}Request"),
+            getattr(csi_pb2, f"{rpc.name}Response"),
+            uneventful=False,
+        )
+        for rpc in RPCS
+        if rpc.name in earlier.rpcs
+    )
+    return {kind.rpc for kind in kinds if call_filter.could_match(kind)}, _PASS_MARK
+
+
+_VERDICTS: Mapping[str, Callable[[Any, Any, SummaryRecord], _Gap]] = {
+    "CountCalls": _count,
+    "ListCalls": _list,
+    "ExpectCalls": _expect,
+    "GetTimeline": _timeline,
+    "VerifyRules": _rules,
+    "ExpectNoLeaks": _leaks,
+}

@@ -1,0 +1,77 @@
+"""Hands the evidence for verdicts from one server process to the next.
+
+The evidence is the journal's summary and the record of which faults have fired. With `--state`, it
+is stored in the state file. A fixture without a state file names a directory for it instead.
+`control/restart_gaps.py` decides which verdicts it leaves in doubt.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from mockdriver.cloud.errors import ChangeNotKept
+from mockdriver.faults.targets import rpcs
+from mockdriver.journal.summary import SummaryRecord
+from mockdriver.state.record_json import deserialize, serialize
+from mockdriver.state.server_state import ServerState
+
+CALLS = "calls"
+RECORD_TYPES = {CALLS: SummaryRecord}
+"""The type of each part of the evidence, by the name under which it is stored."""
+
+Write = Callable[[str, object], None]
+"""Stores a record under a name. Raises ChangeNotKept or OSError."""
+
+_log = logging.getLogger("mockdriver")
+
+
+def keep_evidence(
+    state: ServerState, stored: Mapping[str, object], write: Write, *, has_origins: bool
+) -> None:
+    """Take over the `stored` evidence, and `write` each later change. Call this before serving.
+
+    `has_origins` is whether the leak check covers the calls of the previous process.
+    """
+    summary = stored.get(CALLS)
+    if not isinstance(summary, SummaryRecord):
+        # Without a summary, the previous process may have served anything.
+        unknown = frozenset(rpcs() if state.journal.window_start else ())
+        summary = SummaryRecord(unknown, lost_findings=unknown)
+    if not has_origins:
+        summary = replace(summary, lost_origins=summary.rpcs)
+
+    def persist(name: str, record: object) -> None:
+        # A failed write must not fail the call. The next write has the whole record again.
+        try:
+            write(name, record)
+        except (ChangeNotKept, OSError) as error:
+            _log.warning("verdicts after a restart may miss some %s: %s", name, error)
+
+    state.journal.resume(summary, partial(persist, CALLS))
+
+
+def keep_evidence_in_directory(state: ServerState, directory: Path | None) -> None:
+    """Keep the evidence of a server that has no state file, and so starts with a new cloud.
+
+    Without a directory, nothing is stored.
+    """
+    stored = {}
+    if directory is not None:
+        for name, kind in RECORD_TYPES.items():
+            with suppress(OSError, ValueError):
+                stored[name] = deserialize(kind, (directory / name).read_text(encoding="utf-8"))
+    if summary := stored.get(CALLS):
+        stored[CALLS] = replace(summary, findings=(), lost_findings=summary.rpcs)
+
+    def write(name: str, record: object) -> None:
+        if directory is not None:
+            directory.mkdir(mode=0o700, exist_ok=True)
+            # If the process is killed during the write, the next one ignores the invalid file.
+            (directory / name).write_text(serialize(record) or "", encoding="utf-8")
+
+    keep_evidence(state, stored, write, has_origins=False)

@@ -1,0 +1,178 @@
+"""After a restart, each verdict is either right or warns that its evidence is incomplete."""
+
+import shutil
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from mockdriver.client import StrictModeError
+from mockdriver.state.evidence import keep_evidence_in_directory
+from mockdriver.testing import start
+from tests.checks.orchestrator import SCENARIO, Orchestrator, RestartingOrchestrator
+from tests.control.small_server import SmallServer
+from tests.requests import CAPABILITY, create
+from tests.seeds import seeds
+
+RPCS = ("Probe", "CreateVolume", "ListVolumes", "DeleteVolume")
+
+
+class StatelessOrchestrator(Orchestrator):
+    """Restarts its server as a fixture without a state file does."""
+
+    def __init__(self, directory):
+        super().__init__()
+        self._directory, self._restarts = directory, -1
+        self.kill_and_restart()
+
+    def kill_and_restart(self):
+        self._restarts += 1
+        self.control_server = SmallServer(SCENARIO)
+        state = self.control_server.server.state
+        state.journal.skip_earlier_processes(self._restarts)
+        keep_evidence_in_directory(state, self._directory)
+        self.driver = state.driver
+
+
+def call(co, rpc, number):
+    """Make a call. CreateVolume leaks a volume, and ListVolumes breaks a rule."""
+    fields = {
+        "CreateVolume": {"name": f"v{number}", "volume_capabilities": [CAPABILITY]},
+        "ListVolumes": {"max_entries": -1},
+        "DeleteVolume": {"volume_id": "unknown"},
+    }
+    co.send(rpc, **fields.get(rpc, {}))
+
+
+@pytest.mark.parametrize("has_state", [True, False])
+@pytest.mark.parametrize("seed", seeds(10))
+def test_verdict_warns_exactly_if_a_lost_call_could_change_it(tmp_path, seed, has_state):
+    co = RestartingOrchestrator(tmp_path / "db") if has_state else StatelessOrchestrator(tmp_path)
+    random, lost, retained = Random(seed), [], []
+    for number in range(30):
+        action = random.choice([*RPCS, "restart", "restart", "clear"])
+        if action == "restart":
+            co.kill_and_restart()
+            lost, retained = lost + retained, []
+        elif action == "clear":
+            co.control("Journal.ClearCalls")
+            lost, retained = [], []
+        else:
+            call(co, action, number)
+            retained.append(action)
+
+        judged = retained + lost if has_state else retained
+        rules, leaks = co.control("Journal.VerifyRules"), co.check()
+        assert rules.met == ("ListVolumes" not in judged)
+        assert bool(rules.restart_gap) == bool(lost and not has_state)
+        assert leaks.met == ("CreateVolume" not in judged)
+        assert bool(leaks.restart_gap) == ("CreateVolume" in lost and not has_state)
+        assert bool(co.control("Diagnostics.GetTimeline").restart_gap) == bool(lost)
+        for rpc in RPCS:
+            selected = {"filter": {"rpc": rpc}}
+            never = co.control("Journal.ExpectCalls", never=True, **selected)
+            assert never.met == (rpc not in retained)
+            for response in (
+                never,
+                co.control("Journal.CountCalls", **selected),
+                co.control("Journal.ListCalls", **selected),
+            ):
+                assert bool(response.restart_gap) == (rpc in lost)
+                assert list(response.warnings) == [response.restart_gap] * (rpc in lost)
+            once = co.control("Journal.ExpectCalls", at_least=1, **selected)
+            assert not (once.met and once.warnings)
+
+        mark = co.control("Journal.CountCalls")
+        after = {"after": mark.last_sequence}
+        assert not mark.warnings
+        assert not co.control("Journal.ExpectCalls", filter=after, never=True).warnings
+        assert not co.control("Diagnostics.GetTimeline", **after).warnings
+        assert not co.check(**after).restart_gap
+
+
+def test_first_finding_of_each_name_survives_several_restarts(tmp_path):
+    co = RestartingOrchestrator(tmp_path / "db")
+    for _ in range(2):
+        co.send("ListVolumes", max_entries=-1)
+    co.send("DeleteVolume", volume_id="old")
+    for _ in range(50):
+        co.send("ControllerGetNodeInfo", node_id="late")
+    before = co.control("Journal.VerifyRules", enable=["no-backoff"])
+
+    for _ in range(3):
+        co.kill_and_restart()
+        after = co.control("Journal.VerifyRules", enable=["no-backoff"])
+        assert after.problem == before.problem.removesuffix(" (1 more)")
+        assert set(after.reported_warnings) == {"delete-in-use", "no-backoff"}
+        assert len(after.warnings) == 2
+    assert co.control("Journal.VerifyRules", ignore=["field-value", "unchanged-retry"]).met
+
+
+@pytest.mark.parametrize(("is_retried", "expected"), [(False, {"lost-expansion"}), (True, set())])
+def test_finding_that_can_be_withdrawn_survives_a_restart_unless_it_was(
+    tmp_path, is_retried, expected
+):
+    co = RestartingOrchestrator(tmp_path / "db")
+    fault = {"rpc": "ControllerExpandVolume", "when": "after", "code": "UNAVAILABLE", "times": 1}
+    co.control("Faults.CreateFault", fault=fault)
+    expansion = {"volume_id": "old", "capacity_range": {"required_bytes": 2**40}}
+    co.send("ControllerExpandVolume", **expansion)
+    use = {
+        "volume_id": "old",
+        "volume_capability": CAPABILITY,
+        "staging_target_path": f"{tmp_path}",
+    }
+    co.send("NodeStageVolume", **use)
+    co.send("NodePublishVolume", target_path=f"{tmp_path}/pod", **use)
+    co.send("NodeUnpublishVolume", volume_id="old", target_path=f"{tmp_path}/pod")
+    if is_retried:
+        co.send("ControllerExpandVolume", **expansion)
+
+    co.kill_and_restart()
+
+    verdict = co.control("Journal.VerifyRules", enable=["lost-expansion"])
+    assert set(verdict.reported_warnings) - {"node-expansion"} == expected
+
+
+@pytest.mark.parametrize(("release", "has_origins"), [("cef37169", False), ("6f0ac37b", True)])
+def test_state_file_of_an_earlier_release_has_a_gap_until_the_journal_is_cleared(
+    tmp_path, release, has_origins
+):
+    source = Path(__file__).parents[1] / "compat" / release / "state.db"
+    co = RestartingOrchestrator(Path(shutil.copyfile(source, tmp_path / "db")))
+    co.kill_and_restart()
+
+    assert "does not cover its earlier calls" in co.control("Journal.VerifyRules").restart_gap
+    assert bool(co.check().restart_gap) != has_origins
+
+    co.control("Journal.ClearCalls")
+    co.kill_and_restart()
+    assert not co.control("Journal.VerifyRules").restart_gap
+
+
+@pytest.mark.slow
+def test_strict_fixture_fails_only_on_what_a_restart_leaves_in_doubt():
+    with start(strict=True) as driver:
+        driver.csi.controller.CreateVolume(create("leaked"))
+        driver.csi.identity.Probe()
+        driver.kill()
+        driver.restart()
+        driver.csi.identity.Probe()
+        probes = driver.calls("Probe")
+
+        assert probes
+        assert "Probe" in driver.calls()
+        assert probes.last().code == "OK"
+        probes.expect(at_least=1)
+        driver.calls("Probe", after=driver.mark()).expect(never=True)
+        for verdict in (
+            driver.verify_rules,
+            driver.expect_no_leaks,
+            driver.timeline,
+            probes.list,
+            lambda: probes.count,
+            lambda: probes.expect(exactly=1),
+            lambda: bool(driver.calls("CreateVolume")),
+        ):
+            with pytest.raises(StrictModeError, match="the server restarted"):
+                verdict()
