@@ -50,7 +50,8 @@ class FaultsService:
 
     def UpdateFault(self, request: pb.UpdateFaultRequest, caller: CallContext) -> pb.Fault:
         required(request.fault, "name")
-        return _to_message(self._faults.update(_parse_fault(request.fault)))
+        update = self._faults.amend if request.keep_counters else self._faults.update
+        return _to_message(update(_parse_fault(request.fault)))
 
     def EnableFault(self, request: pb.EnableFaultRequest, caller: CallContext) -> pb.Fault:
         required(request, "name")
@@ -78,8 +79,11 @@ class FaultsService:
     def CheckFaults(
         self, request: pb.CheckFaultsRequest, caller: CallContext
     ) -> pb.CheckFaultsResponse:
-        warnings = self._faults.check_unfired(forget=request.forget, added_only=request.added_only)
-        return pb.CheckFaultsResponse(warnings=warnings)
+        unfired = self._faults.check_unfired(forget=request.forget, added_only=request.added_only)
+        return pb.CheckFaultsResponse(
+            warnings=[fault.warning for fault in unfired],
+            unfired=[message(pb.UnfiredFault, fault) for fault in unfired],
+        )
 
     def ListBarriers(
         self, request: pb.ListBarriersRequest, caller: CallContext

@@ -6,8 +6,10 @@ client calls CheckFaults with `forget`.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import count
+from typing import NamedTuple
 
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.message_text import quoted
@@ -25,6 +27,7 @@ class Usage:
     """
 
     fault: FaultModel
+    number: int
     was_enabled: bool
     from_scenario: bool = False
     matched_in: int = -1
@@ -32,16 +35,48 @@ class Usage:
     fired_in: int = -1
 
 
+class Unfired(NamedTuple):
+    """A fault that has not fired. `removed` is false while it is installed."""
+
+    number: int
+    name: str
+    removed: bool
+    warning: str
+
+
+@dataclass(frozen=True)
+class UsageRecord:
+    """What a restarted server must know about the faults of the current period."""
+
+    unfired: tuple[tuple[str, str], ...] = ()
+    """The name and the warning of each added fault that has not fired. A restart removes them."""
+    fired: tuple[str, ...] = ()
+    """The names of the scenario's faults that have fired. A restart installs them again."""
+
+
 class UsageTracker:
     """Finds the faults that have not fired in the current period. It is not thread-safe."""
 
     def __init__(self) -> None:
         self.period = 0
+        self._numbers = count(1)
         self._removed: dict[Usage, None] = {}
+        self._inherited: list[Unfired] = []
+        self._fired_from_scenario: set[str] = set()
+
+    def track(self, fault: FaultModel) -> Usage:
+        return Usage(fault, next(self._numbers), fault.enabled)
 
     def start_period(self) -> None:
         self.period += 1
         self._removed.clear()
+        self._inherited.clear()
+        self._fired_from_scenario.clear()
+
+    def mark_fired(self, usage: Usage) -> None:
+        usage.fired_in = self.period
+        if usage.from_scenario:
+            self._fired_from_scenario.add(usage.fault.name or "")
 
     def remember(self, removed: Usage) -> None:
         if self._is_unfired(removed):
@@ -51,14 +86,33 @@ class UsageTracker:
 
     def forget_scenario(self) -> None:
         self._removed = {usage: None for usage in self._removed if not usage.from_scenario}
+        self._fired_from_scenario.clear()
 
-    def warnings(self, installed: Iterable[Usage], *, added_only: bool) -> list[str]:
-        """Describe each installed or removed fault that has not fired."""
-        return [
-            self._describe(usage)
-            for usage in dict.fromkeys([*self._removed, *installed])
-            if self._is_unfired(usage) and not (added_only and usage.from_scenario)
+    def unfired(self, installed: Sequence[Usage], *, added_only: bool) -> list[Unfired]:
+        """Return each installed or removed fault that has not fired."""
+        present = set(installed)
+        return self._inherited + [
+            Unfired(item.number, item.fault.name or "", item not in present, self._describe(item))
+            for item in dict.fromkeys([*self._removed, *installed])
+            if self._is_unfired(item) and not (added_only and item.from_scenario)
         ]
+
+    def record(self, installed: Sequence[Usage]) -> UsageRecord:
+        added = self.unfired(installed, added_only=True)
+        return UsageRecord(
+            tuple((item.name, item.warning) for item in added),
+            tuple(sorted(self._fired_from_scenario)),
+        )
+
+    def inherit(self, earlier: UsageRecord, installed: Sequence[Usage]) -> None:
+        """Continue the period of an earlier server process."""
+        self._inherited = [
+            Unfired(next(self._numbers), name, removed=True, warning=warning)
+            for name, warning in earlier.unfired[-MAX_REMOVED:]
+        ]
+        for usage in installed:
+            if usage.from_scenario and usage.fault.name in earlier.fired:
+                self.mark_fired(usage)
 
     def _is_unfired(self, usage: Usage) -> bool:
         return usage.was_enabled and not usage.fault.optional and usage.fired_in != self.period

@@ -108,10 +108,10 @@ def test_unfired_faults_are_tracked_across_load_and_restore():
     faults.choose(publish())
     faults.restore(initial)
 
-    [warning] = faults.check_unfired(forget=True)
+    [(*_, warning)] = faults.check_unfired(forget=True)
     assert '"skips"' in warning
     assert "excluded every matching call" in warning
-    [warning] = faults.check_unfired()
+    [(*_, warning)] = faults.check_unfired()
     assert '"fires"' in warning
     assert faults.check_unfired(added_only=True) == []
 

@@ -12,7 +12,7 @@ from tests.planting import Plant, assert_caught_by, patch_attribute
 
 
 def skip_reason_ignoring_times(state: FaultState, number: int) -> str | None:
-    return None if number in state._numbers else "not one of the calls"
+    return None if number in state.numbers else "not one of the calls"
 
 
 def choose_counting_only_triggers(faults: FaultEngine, call: Any) -> FaultState | None:

@@ -1,0 +1,77 @@
+"""The engine knows which faults never fired, across amendments and server restarts."""
+
+from pydantic import TypeAdapter
+
+from csi_spec import csi_pb2
+from mockdriver.faults.engine import FaultEngine
+from mockdriver.faults.fault_model import FaultModel
+from mockdriver.faults.targets import rpc_call
+from mockdriver.faults.usage import UsageRecord
+from mockdriver.runtime import VirtualRuntime
+
+
+def fault(name, **fields):
+    fields.setdefault("request", {"volume_id": name})
+    return FaultModel(name=name, rpc="DeleteVolume", code="INTERNAL", **fields)
+
+
+def fires(engine, volume):
+    request = csi_pb2.DeleteVolumeRequest(volume_id=volume)
+    return engine.choose(rpc_call("DeleteVolume", request, None)) is not None
+
+
+def unfired(engine, **options):
+    return [(item.name, item.removed) for item in engine.check_unfired(**options)]
+
+
+def start(records):
+    """Start an engine with two scenario faults that continues from the last of `records`."""
+    engine = FaultEngine(VirtualRuntime(), [fault("fired"), fault("idle")])
+    adapter = TypeAdapter(UsageRecord)
+    earlier = adapter.validate_json(records[-1]) if records else None
+    engine.keep_usage(earlier, lambda record: records.append(adapter.dump_json(record)))
+    return engine
+
+
+def test_faults_with_the_same_name_have_different_numbers():
+    engine = FaultEngine(VirtualRuntime(), [fault("a")])
+    engine.delete("a")
+    engine.create(fault("a"))
+
+    assert unfired(engine) == [("a", True), ("a", False)]
+    assert len({item.number for item in engine.check_unfired()}) == 2
+
+
+def test_restarts_keep_the_verdict_until_a_new_period_starts():
+    records = []
+    engine = start(records)
+    engine.create(fault("lost"))
+    engine.create(fault("used"))
+    assert fires(engine, "fired")
+    assert fires(engine, "used")
+
+    start(records)
+    assert unfired(start(records), forget=True) == [("lost", True), ("idle", False)]
+    assert unfired(start(records)) == [("fired", False), ("idle", False)]
+
+
+def test_only_the_first_firing_is_persisted():
+    records = []
+    engine = start(records)
+
+    assert all(fires(engine, "fired") for _ in range(3))
+    assert len(records) == 1
+
+
+def test_amended_fault_keeps_its_counters_and_expiry():
+    runtime = VirtualRuntime()
+    engine = FaultEngine(runtime, [fault("a", times=2, lifetime="10s")])
+    assert fires(engine, "a")
+    runtime.advance(8)
+
+    engine.amend(fault("a", times=2, lifetime="10s", request={"volume_id": "b"}))
+
+    assert unfired(engine) == []
+    assert [fires(engine, volume) for volume in "abb"] == [False, True, False]
+    runtime.advance(3)
+    assert engine.snapshot().faults == ()
