@@ -20,9 +20,9 @@ def seeds(count: int) -> list[int]:
     return [*sample, *others]
 
 
-def seed_batches(count: int) -> list[object]:
+def seed_batches(count: int, sample: int = 0) -> list[object]:
     """Return the seeds as two parameters, for a test that loops over many cheap seeds."""
-    sample = max(count // 10, _SAMPLED_SEEDS)
+    sample = sample or max(count // 10, _SAMPLED_SEEDS)
     return [
         pytest.param(range(sample), id="first seeds"),
         pytest.param(range(sample, count), id="other seeds", marks=pytest.mark.extended),

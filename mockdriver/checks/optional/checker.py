@@ -59,6 +59,7 @@ class OptionalChecker:
         self._lock = lock
         self._concurrency = Concurrency()
         self._expansions = Expansions()
+        self._backoff = Backoff(runtime, journal, self._add)
         self._cleared = journal.cleared_through, journal.carried_over
         self._first: dict[str, Violations] = {}
         self._times = Counter[str]()
@@ -66,10 +67,10 @@ class OptionalChecker:
 
     def reset(self, history: History) -> None:
         """Forget earlier calls, because the cloud was replaced. Their findings remain."""
-        for tally in self._skipped_expansions():
+        for tally in (*self._skipped_expansions(), *self._backoff.suspicions()):
             self._add(tally)
         self._history = history
-        self._backoff = Backoff(self._runtime, self._journal)
+        self._backoff = Backoff(self._runtime, self._journal, self._add)
         self._limits = Limits(self.driver.cloud)
         self._expansions = Expansions()
 
@@ -84,6 +85,9 @@ class OptionalChecker:
                     detail = "the call has no deadline, so the CO may wait for it forever"
                     self._note(OptionalCheck.NO_DEADLINE, call, detail)
         rpc = call.rpc
+        if rpc in self._backoff.followed_rpcs:
+            with self._lock:
+                self._backoff.start(call)
         if rpc not in VOLUME_RPCS:
             return
         self._concurrency.running[call.sequence] = call, caller
@@ -97,7 +101,7 @@ class OptionalChecker:
     def succeed(self, call: Call, response: Any, data: bytes) -> None:
         """Record a response, before the history does."""
         rpc = call.rpc
-        if rpc in self._backoff.streaks:
+        if rpc in self._backoff.followed_rpcs:
             self._backoff.succeed(call)
         if rpc == "ControllerGetNodeInfo":
             self._limits.tell(call.node_id, response, data)
@@ -117,8 +121,7 @@ class OptionalChecker:
             self._add(overlaps)
         if isinstance(error, OperationPending):
             self._concurrency.abort(call)
-        if detail := self._backoff.fail(call, error, code):
-            self._note(OptionalCheck.NO_BACKOFF, call, detail)
+        self._backoff.fail(call, error, code)
         if NODE_EXPAND_VOLUME in self.driver.config.capabilities:
             self._expansions.fail(call, code, self._history)
 
@@ -140,6 +143,7 @@ class OptionalChecker:
             tallies = [item._replace(times=self._times[item.rule]) for item in self._first.values()]
             tallies += filter(self._is_current, self._concurrency.in_flight())
             tallies += filter(self._is_current, self._skipped_expansions())
+            tallies += filter(self._is_current, self._backoff.suspicions())
             tallies += [
                 Violations(OptionalCheck.REMOVED_TARGET, 1, item.sequence, item.rpc, detail)
                 for item, step in missing
