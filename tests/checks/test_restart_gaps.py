@@ -176,3 +176,19 @@ def test_strict_fixture_fails_only_on_what_a_restart_leaves_in_doubt():
         ):
             with pytest.raises(StrictModeError, match="the server restarted"):
                 verdict()
+
+
+@pytest.mark.parametrize("has_state", [True, False])
+def test_only_faults_that_fired_in_no_process_are_reported(tmp_path, has_state):
+    co = RestartingOrchestrator(tmp_path / "db") if has_state else StatelessOrchestrator(tmp_path)
+    for name, rpc in ("used", "Probe"), ("unused", "DeleteVolume"):
+        co.control("Faults.CreateFault", fault={"name": name, "rpc": rpc, "code": "INTERNAL"})
+    co.send("Probe")
+    for _ in range(2):
+        co.kill_and_restart()
+
+    assert [item.name for item in co.control("Faults.CheckFaults", forget=True).unfired] == [
+        "unused"
+    ]
+    co.kill_and_restart()
+    assert not co.control("Faults.CheckFaults").warnings

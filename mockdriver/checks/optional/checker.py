@@ -56,17 +56,18 @@ class OptionalChecker:
         self._lock = lock
         self._concurrency = Concurrency()
         self._expansions = Expansions()
+        self._backoff = Backoff(runtime, journal, self._add)
         self.reset(history)
 
     def reset(self, history: History) -> None:
         """Forget earlier calls, because the cloud was replaced. Their findings remain."""
-        for tally in self._skipped_expansions():
+        for tally in self._provisional():
             self._add(tally)
         self._history = history
-        self._backoff = Backoff(self._runtime, self._journal)
+        self._backoff = Backoff(self._runtime, self._journal, self._add)
         self._limits = Limits(self.driver.cloud)
         self._expansions = Expansions()
-        self._store_expansions()
+        self._store_provisional()
 
     def start(self, call: Call, caller: RpcContext) -> None:
         """Check a call that has locked its volume, before any fault applies."""
@@ -79,6 +80,9 @@ class OptionalChecker:
                     detail = "the call has no deadline, so the CO may wait for it forever"
                     self._note(OptionalCheck.NO_DEADLINE, call, detail)
         rpc = call.rpc
+        if rpc in self._backoff.followed_rpcs:
+            with self._lock:
+                self._backoff.start(call)
         if rpc not in VOLUME_RPCS:
             return
         self._concurrency.running[call.sequence] = call, caller
@@ -92,8 +96,9 @@ class OptionalChecker:
     def succeed(self, call: Call, response: Any, data: bytes) -> None:
         """Record a response, before the history does."""
         rpc = call.rpc
-        if rpc in self._backoff.streaks:
+        if rpc in self._backoff.followed_rpcs:
             self._backoff.succeed(call)
+            self._store_provisional()
         if rpc == "ControllerGetNodeInfo":
             self._limits.tell(call.node_id, response, data)
         elif rpc in VOLUME_RPCS:
@@ -102,7 +107,7 @@ class OptionalChecker:
             lost = self._expansions.lost
             if lost and getattr(call.request, "volume_id", "") in lost:
                 self._expansions.succeed(call, response, self._history)
-                self._store_expansions()
+                self._store_provisional()
         elif rpc == "NodeGetInfo" and not call.request.controller_get_node_info:
             self._limits.tell_node_side(response)
 
@@ -113,12 +118,10 @@ class OptionalChecker:
             self._add(overlaps)
         if isinstance(error, OperationPending):
             self._concurrency.abort(call)
-        if detail := self._backoff.fail(call, error, code):
-            self._note(OptionalCheck.NO_BACKOFF, call, detail)
+        self._backoff.fail(call, error, code)
         if NODE_EXPAND_VOLUME in self.driver.config.capabilities:
             self._expansions.fail(call, code, self._history)
-            if call.rpc.endswith("ExpandVolume"):
-                self._store_expansions()
+        self._store_provisional()
 
     def findings(self, local_resources: Iterable[Leak]) -> list[Violations]:
         """Return the findings since the journal was cleared, oldest first.
@@ -136,7 +139,7 @@ class OptionalChecker:
         with self._lock:
             tallies = self._journal.optional_findings()
             tallies += filter(self._journal.covers, self._concurrency.in_flight())
-            tallies += filter(self._journal.covers, self._skipped_expansions())
+            tallies += filter(self._journal.covers, self._provisional())
             tallies += [
                 Violations(OptionalCheck.REMOVED_TARGET, 1, item.sequence, item.rpc, detail)
                 for item, step in missing
@@ -154,13 +157,15 @@ class OptionalChecker:
             with self._lock:
                 if volume_id in self._expansions.lost:
                     self._expansions.unpublish(call, self.driver)
-                    self._store_expansions()
+                    self._store_provisional()
 
-    def _skipped_expansions(self) -> list[Violations]:
-        return [lost.finding for lost in self._expansions.lost.values() if lost.finding]
+    def _provisional(self) -> list[Violations]:
+        """Return the findings that the CO's next calls can still withdraw."""
+        skipped = [lost.finding for lost in self._expansions.lost.values() if lost.finding]
+        return [*skipped, *self._backoff.suspicions()]
 
-    def _store_expansions(self) -> None:
-        self._journal.set_provisional(self._skipped_expansions())
+    def _store_provisional(self) -> None:
+        self._journal.set_provisional(self._provisional())
 
     def _note(self, check: OptionalCheck, call: Call, detail: str) -> None:
         self._journal.count(Violations(check, 1, call.sequence, call.rpc, detail))
