@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Any, NamedTuple
 
 from google.protobuf.message import DecodeError, Message
@@ -81,7 +82,10 @@ class Entry:
     description`.
     """
     former_notes: tuple[str, ...] = field(default=(), init=False)
-    """The warnings that an earlier release recorded as notes, in that form. Only for filters."""
+    """Each warning that used to be a violation, written as `former rule: description`.
+
+    Only a filter's `note` reads these, so that a test that names the former rule still matches.
+    """
     cloud_calls: list[CloudCall] = field(default_factory=list, init=False)
     """The cloud API calls made so far, in order of completion."""
 
@@ -107,15 +111,17 @@ class Entry:
 
     def fields(self, side: str) -> dict[str, Any] | None:
         """Return the unredacted `request` or `response` for matching, or None if it is missing."""
-        if side not in (cache := self.__dict__.setdefault("_fields", {})):
-            if side == "request":
-                message = parse_message(self.request_type, self.request_bytes)
-            else:
-                ok = self.code == "OK"
-                message = parse_message(self.response_type, self.response_bytes) if ok else None
-            cache[side] = None if message is None else field_paths.to_json_dict(message)
-        data: dict[str, Any] | None = cache[side]
-        return data
+        if side == "request":
+            return self._request_fields
+        return self._response_fields if self.code == "OK" else None
+
+    @cached_property
+    def _request_fields(self) -> dict[str, Any] | None:
+        return _to_fields(self.request_type, self.request_bytes)
+
+    @cached_property
+    def _response_fields(self) -> dict[str, Any] | None:
+        return _to_fields(self.response_type, self.response_bytes)
 
     @property
     def ended(self) -> bool:
@@ -143,13 +149,14 @@ class Entry:
         Unless `ended` is true, the copy omits the outcome, which may be only partly written.
         """
         snapshot = object.__new__(Entry)
-        snapshot.__dict__.update(self.__dict__, cloud_calls=list(self.cloud_calls))
-        if deadline := snapshot.__dict__.pop("deadline", None):
+        vars(snapshot).update(vars(self))  # Several times faster than copy.copy.
+        snapshot.cloud_calls = list(self.cloud_calls)
+        if deadline := snapshot.deadline:
             snapshot.timed_out = deadline.has_passed()
-            snapshot.timeout_seconds = deadline.timeout_seconds
+            snapshot.timeout_seconds, snapshot.deadline = deadline.timeout_seconds, None
         if not ended:
-            for name in ("code", "code_number", "message", "duration_seconds", "response_bytes"):
-                snapshot.__dict__.pop(name, None)
+            snapshot.code, snapshot.code_number, snapshot.message = RUNNING, -1, ""
+            snapshot.duration_seconds, snapshot.response_bytes = 0.0, b""
         return snapshot
 
 
@@ -161,6 +168,11 @@ def parse_message(type_: type[Message], body: bytes) -> Message | None:
     except DecodeError:
         return None
     return message
+
+
+def _to_fields(type_: type[Message], body: bytes) -> dict[str, Any] | None:
+    message = parse_message(type_, body)
+    return None if message is None else field_paths.to_json_dict(message)
 
 
 def _truncate(message: Any) -> None:
