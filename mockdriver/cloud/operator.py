@@ -28,6 +28,7 @@ from mockdriver.cloud.resources import (
     InstanceType,
     NetworkInterface,
     Region,
+    Tombstone,
     Zone,
 )
 from mockdriver.cloud.store import Store, Transitioning
@@ -149,6 +150,7 @@ class Operator:
         disks: Sequence[DiskToAttach] = (),
         new_type: InstanceType | None = None,
         force: bool = False,
+        precondition: Callable[[Store], None] | None = None,
     ) -> Instance:
         """Atomically add an instance with its network interfaces, boot disk and other disks.
 
@@ -157,17 +159,21 @@ class Operator:
         The interfaces are added last, even if no slot is free, so they cannot make an attach fail.
 
         Raises the same errors as an attach. `force` skips the `max_attachments`, zone, disk type
-        and slot checks.
+        and slot checks. `precondition` runs first in the same transaction, and may raise.
         """
         if isinstance(network_interfaces, int):
             network_interfaces = [
                 f"{instance.id}-eni-{n}" for n in range(1, network_interfaces + 1)
             ]
         with self._core as store:
+            if precondition is not None:
+                precondition(store)
             if instance.type is not None:
                 _instance_type(store, instance.type, new_type)
             self._register_zone(store, instance.zone)
             store.instances.add(instance)
+            if instance.id in store.tombstones:
+                store.tombstones.remove(instance.id)
             if boot_disk is not None:
                 if boot_disk in store.disks:
                     store.change_disk(replace(store.disks[boot_disk], boot=True))
@@ -219,6 +225,7 @@ class Operator:
         with self._core as store:
             attachments = store.attachments_on(store.instances[id].id)
             store.remove_instance(id)
+            store.tombstones.put(Tombstone(id))
             for attachment in attachments:
                 self._core.wake_watchers(attachment)
                 if attachment.boot and not store.attachments_of(attachment.disk):

@@ -133,6 +133,13 @@ class Instance:
 
 
 @dataclass(frozen=True, slots=True)
+class Tombstone:
+    """The id of a removed instance. It lasts until an instance with that id is added."""
+
+    id: str
+
+
+@dataclass(frozen=True, slots=True)
 class NetworkInterface:
     """A network interface of an instance; it may use one of the instance's slots."""
 

@@ -44,6 +44,7 @@ from mockdriver.cloud.resources import (
     InstanceType,
     NetworkInterface,
     Region,
+    Tombstone,
     Zone,
     to_gib,
 )
@@ -105,6 +106,7 @@ class Store:
             self.removed_instances,
             self._descriptions,
         )
+        self.tombstones = Table[str, Tombstone](Tombstone, attrgetter("id"), KeyError, undo)
 
         self.interfaces_on = Groups[NetworkInterface](lambda item: (item.instance,))
         self.network_interfaces = Table[str, NetworkInterface](
@@ -190,6 +192,7 @@ class Store:
             self.instance_types,
             self.disk_types,
             self.instances,
+            self.tombstones,
             self.network_interfaces,
             self.disks,
             self.attachments,

@@ -333,6 +333,7 @@ class CloudService:
     def ChangeInstance(self, request: pb.Instance, caller: CallContext) -> Any:
         _warn_about_reasons(request.health)
         required(request, "id")
+        self._admit(request.id)
         changes = to_dict(request, "force")
         if "type" in changes:
             changes["type"] = request.type or None
@@ -357,6 +358,7 @@ class CloudService:
         return self.ChangeInstance(pb.Instance(id=request.id, state=InstanceState.RUNNING), caller)
 
     def RebootInstance(self, request: pb.RebootInstanceRequest, caller: CallContext) -> Any:
+        self._admit(request.id)
         instance = self.GetInstance(request, caller)
         if instance.state == InstanceState.STOPPED:
             raise InstanceNotRunning(request.id)
@@ -365,14 +367,20 @@ class CloudService:
 
     def RemoveInstance(self, request: pb.RemoveInstanceRequest, caller: CallContext) -> None:
         required(request, "id")
+        self._admit(request.id)
         self._operator.terminate_instance(request.id)
         self._drop_mounts(request.id)
+
+    def _admit(self, node_id: str) -> None:
+        """Let a node join, so that a test can prepare it before the CO's first call."""
+        self._state.driver.joining.admit(node_id)
 
     def _drop_mounts(self, node_id: str) -> None:
         self._state.mounts.forget_node(node_id, self._state.driver.targets)
 
     def GetNodeInfo(self, request: pb.GetNodeInfoRequest, caller: CallContext) -> pb.NodeInfo:
         required(request, "node_id")
+        self._admit(request.node_id)
 
         def info(store: Store) -> pb.NodeInfo:
             described = store.describe(request.node_id)
@@ -398,6 +406,7 @@ class CloudService:
     ) -> Any:
         count = _interface_count(request)
         id = validate(Id, request.id, "id") if request.id else None
+        self._admit(request.instance)
         added = self._operator.add_network_interfaces(request.instance, count, id)
         messages = [message(pb.NetworkInterface, interface) for interface in added]
         return pb.AddNetworkInterfaceResponse(network_interfaces=messages)
@@ -406,6 +415,7 @@ class CloudService:
         self, request: pb.RemoveNetworkInterfaceRequest, caller: CallContext
     ) -> None:
         count = _interface_count(request)
+        self._admit(request.instance)
         self._operator.remove_network_interfaces(request.instance, count, request.id or None)
 
     # ---------------------------------------------------------------------------------------- disks
@@ -478,6 +488,7 @@ class CloudService:
     def Attach(self, request: pb.AttachRequest, caller: CallContext) -> Any:
         required(request, "instance", "disk")
         self._state.loaded.driver.check_volume_id(request.disk, "disk")
+        self._admit(request.instance)
         attachment = self._operator.attach(
             request.disk,
             request.instance,

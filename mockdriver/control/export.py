@@ -67,6 +67,9 @@ def _contents(
     omissions: list[str] = []
     cloud = cloud_data(snapshot.cloud, omissions)
     if (template := loaded.instance_template) is not None:
+        if template.auto_join:
+            removed = tuple(item.id for item in snapshot.cloud.store.tombstones)
+            template = template.model_copy(update={"removed": removed})
         cloud["instance_template"] = template.model_dump(mode="json", exclude_defaults=True)
     data = {
         "scenario": name,

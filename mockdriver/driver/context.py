@@ -22,7 +22,9 @@ from mockdriver.mounts.directory_targets import DirectoryTargets
 from mockdriver.mounts.mount_table import MountTables
 from mockdriver.mounts.targets import Targets
 from mockdriver.runtime import Runtime
+from mockdriver.scenario.cloud_model import InstanceTemplate
 from mockdriver.scenario.driver_model import DEFAULT_NAME
+from mockdriver.scenario.joining import AutoJoin
 from mockdriver.validation.field_types import MAX_CSI_BYTES
 
 
@@ -62,6 +64,7 @@ class DriverConfig:
     create_missing_directories: bool = False
     follow_symlinks: bool = False
     ignored_mount_options: tuple[str, ...] = ()
+    instance_template: InstanceTemplate | None = None
 
 
 class DriverContext:
@@ -76,7 +79,8 @@ class DriverContext:
         self.config = config
         self.cloud = cloud
         self.client = CloudClient(cloud, runtime, faults)
-        self.region = RegionInfo(cloud)
+        self.region = RegionInfo(cloud, config.instance_template)
+        self.joining = AutoJoin(cloud, config.instance_template)
         self.has_topology = VOLUME_ACCESSIBILITY_CONSTRAINTS in config.capabilities
         self.topology = TopologyBuilder(
             cloud, config.name, config.topology_keys, enabled=self.has_topology

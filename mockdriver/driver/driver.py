@@ -18,7 +18,7 @@ from mockdriver.driver.new_volumes import NAME_TAG
 from mockdriver.driver.node import NodeService
 from mockdriver.driver.node_metadata import NodeMetadata, require_running
 from mockdriver.driver.observer import CallObserver
-from mockdriver.driver.pipeline import EndProcess, Handlers, RpcPipeline
+from mockdriver.driver.pipeline import EndProcess, Handler, Handlers, RpcPipeline
 from mockdriver.driver.snapshot_metadata import SnapshotMetadataService
 from mockdriver.faults.engine import FaultEngine
 from mockdriver.journal import Journal
@@ -70,6 +70,7 @@ class Driver(DriverContext):
             end_process,
             observer,
             partial(require_running, cloud),
+            self.joining.admit if self.joining.is_on else None,
         )
         self._identity = self._pipeline.handlers("Identity", IdentityService(self), None)
         self._controller = self._pipeline.handlers("Controller", ControllerService(self), None)
@@ -79,7 +80,7 @@ class Driver(DriverContext):
         self._snapshot_metadata = self._pipeline.handlers(
             "SnapshotMetadata", SnapshotMetadataService(self), None
         )
-        self._nodes: dict[str | None, Handlers] = {}
+        self._nodes: dict[str, Handlers] = {}
 
     def stop(self, caller: CallContext) -> None:
         """Reject new calls, fail blocked calls with UNAVAILABLE, and wait for all calls to end.
@@ -124,15 +125,29 @@ class Driver(DriverContext):
         return services
 
     def node_handlers(self, node_id: str | None) -> Handlers:
-        """Return a node's handlers. They are cached only if the instance exists."""
+        """Return a node's handlers. They are cached only if the instance exists.
+
+        None stands for a socket that started without a node. It serves the oldest instance.
+        """
+        if node_id is None:
+            without_node = self._pipeline.handlers("Node", self._node_service(None), None)
+            return {rpc: self._on_first_instance(rpc, item) for rpc, item in without_node.items()}
         handlers = self._nodes.get(node_id)
         if handlers is None:
             handlers = self._pipeline.handlers("Node", self._node_service(node_id), node_id)
-            if node_id is not None and self.cloud.inspect(lambda store: node_id in store.instances):
+            if self.cloud.inspect(lambda store: node_id in store.instances):
                 # If two calls create a node's handlers at once, both must use the same set. Each
                 # set has its own locks, so separate sets would not detect conflicting calls.
                 handlers = self._nodes.setdefault(node_id, handlers)
         return handlers
+
+    def _on_first_instance(self, rpc: str, without_node: Handler) -> Handler:
+        def handle(body: bytes, context: object) -> bytes:
+            first = self.region.first_instance()
+            handler: Handler = without_node if first is None else self.node_handlers(first.id)[rpc]
+            return handler(body, context)
+
+        return handle
 
     def _node_service(self, node_id: str | None) -> NodeService:
         return NodeService(

@@ -1,8 +1,8 @@
 """The steps that every RPC passes, from request bytes to response bytes.
 
 In order: journal the call, check that the driver, the node and the capability are available, parse
-and validate the request, check for spec violations, lock the volume or snapshot, apply faults, run
-the service method, and map errors to status codes.
+and validate the request, let a new node join, check for spec violations, lock the volume or
+snapshot, apply faults, run the service method, and map errors to status codes.
 
 Whatever depends only on the RPC type is computed once, when its handler is built. Rarely used
 features, such as faults, add only one cheap check to a call that does not use them.
@@ -39,6 +39,9 @@ from mockdriver.runtime import Runtime
 
 _NO_LOCK = nullcontext()
 
+_JOINING_RPCS = ("ControllerGetNodeInfo", "ControllerPublishVolume")
+"""The RPCs that make a node join, besides those of the Node service."""
+
 
 class PeerContext(Peer, Protocol):
     """The subset of grpc.ServicerContext that the pipeline uses."""
@@ -72,6 +75,7 @@ class RpcPipeline:
         end_process: EndProcess | None,
         observer: CallObserver,
         require_running: Callable[[str], None],
+        join: Callable[[str], None] | None = None,
     ) -> None:
         self._runtime = runtime
         self._journal = journal
@@ -80,6 +84,7 @@ class RpcPipeline:
         self._end_process = end_process
         self._observer = observer
         self._require_running = require_running
+        self._join = join
         self._codes = codes_of(config.error_mapping)
         self._max_volume_id_bytes = config.max_volume_id_bytes
         # No lock is required, because every access is a single atomic dict operation.
@@ -111,6 +116,7 @@ class RpcPipeline:
         parser = RequestParser(request_type, rpc.required, self._max_volume_id_bytes)
         faults, journal, runtime = self._faults, self._journal, self._runtime
         callers, waiting, observer = self._callers, self._waiting, self._observer
+        join = self._join if node_id is not None or rpc.name in _JOINING_RPCS else None
 
         def handle(body: bytes, context: PeerContext, relayed: RpcContext | None = None) -> bytes:
             entry = journal.begin(rpc.service, rpc.name, request_type, response_type, body, node_id)
@@ -123,6 +129,8 @@ class RpcPipeline:
             try:
                 self._admit(disabled_reason, node_id)
                 request = parser.parse(body)
+                if join is not None:  # The checks and faults must see the node's instance.
+                    join(request.node_id if node_id is None else node_id)
                 call = observer.received(entry, request)
                 operation = run_with_faults if faults.may_match(rpc.name) else method
                 with _NO_LOCK if rpc.key is None else guard.holding(rpc.key(request)):

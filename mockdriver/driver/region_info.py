@@ -10,14 +10,18 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from mockdriver.cloud import Cloud, DiskType, Instance, InstanceType, Region
+from mockdriver.cloud.store import Store
 from mockdriver.driver import disk_types
 from mockdriver.driver.disk_types import Choices
+from mockdriver.scenario.cloud_model import InstanceTemplate
 from mockdriver.scenario.provider_model import Provider, provider
 
 
 class RegionInfo:
-    def __init__(self, cloud: Cloud) -> None:
+    def __init__(self, cloud: Cloud, template: InstanceTemplate | None = None) -> None:
         self._cloud = cloud
+        # A CO can know a node that joins at its first call before the cloud has its instance.
+        self._template = template if template is not None and template.auto_join else None
 
     @property
     def name(self) -> str:
@@ -57,9 +61,25 @@ class RegionInfo:
             names = [zone.name for zone in store.zones]
             return sorted(names, key=lambda name: not store.zone_users(name))
 
-    def zone_of_first_instance(self) -> str | None:
+    def first_instance(self) -> Instance | None:
         with self._cloud.core as store:
-            return next((instance.zone for _, instance in store.instances.after(0)), None)
+            return next((instance for _, instance in store.instances.after(0)), None)
+
+    def zone_of_first_instance(self) -> str | None:
+        """Return the zone of the oldest instance, or else the first zone in which one can join."""
+        first = self.first_instance() or next(iter(self._cloud.inspect(self._future_nodes)), None)
+        return None if first is None else first.zone
+
+    def _future_nodes(self, store: Store) -> list[Instance]:
+        """Return a nameless instance for each zone in which a node can join at its first call."""
+        if (template := self._template) is None:
+            return []
+        zones = template.zones or (store.region.default_zone,)
+        return [
+            Instance("", zone, template.type, topology=template.topology)
+            for zone in zones
+            if zone in store.zones
+        ]
 
     def available_bytes(self, zones: Iterable[str], types: Choices) -> list[tuple[int, int]]:
         """Return two amounts of free capacity for each zone, in bytes.
@@ -77,16 +97,18 @@ class RegionInfo:
         return result
 
     def has_topology_keys(self, keys: Iterable[str]) -> bool:
-        """Return whether every key is a topology key that an instance or a type declares.
+        """Return whether every key is a topology key that a node or a type declares.
 
         The keys must be in lowercase. The driver's own zone and region keys do not count.
         """
+        of_template = {key.lower() for key in self._template.topology} if self._template else ()
         with self._cloud.core as store:
-            return all(store.has_topology_key(key) for key in keys)
+            return all(key in of_template or store.has_topology_key(key) for key in keys)
 
     def nodes(self) -> list[tuple[Instance, InstanceType]]:
         with self._cloud.core as store:
-            return [(instance, store.type_of(instance)) for instance in store.instances]
+            instances = (*store.instances, *self._future_nodes(store))
+            return [(instance, store.type_of(instance)) for instance in instances]
 
     def disk_type(self, name: str) -> DiskType | None:
         with self._cloud.core as store:

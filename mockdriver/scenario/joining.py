@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from hashlib import sha256
 from itertools import islice
 
 from mockdriver.cloud import Cloud
-from mockdriver.cloud.errors import ChangeNotKept, CloudError
+from mockdriver.cloud.errors import ChangeNotKept, CloudError, InstanceNotFound
+from mockdriver.cloud.store import Store
+from mockdriver.faults.pattern import Pattern
 from mockdriver.message_text import quoted
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario import instance_types
@@ -22,9 +27,59 @@ _MAX_PREFIX_BYTES = 100
 """The longest node name that is used in generated disk IDs. A longer name is replaced with its
 hash, because disk IDs are limited to 128 bytes."""
 
+_FINAL_NUMBER = re.compile(r"[0-9]+$")
+_WILDCARD = re.compile(r"[*?\\]")
+
 
 class CannotJoin(ValueError):
     """The cloud cannot create an instance for a node that wants to join."""
+
+
+class _NothingToAdd(Exception):
+    """Another call has just added or removed the node's instance."""
+
+
+class AutoJoin:
+    """Admits the nodes that `instance_template.auto_join` names, at their first calls."""
+
+    def __init__(self, cloud: Cloud, template: InstanceTemplate | None) -> None:
+        self._cloud = cloud
+        self._template = template
+        self._patterns = () if template is None else tuple(map(Pattern, template.auto_join))
+        self.is_on = bool(self._patterns)
+
+    def covers(self, node: str) -> bool:
+        return any(pattern.matches(node) for pattern in self._patterns)
+
+    def may_join(self, node_or_pattern: str) -> bool:
+        """Return whether an ID, or a pattern in a fault or filter, can name a node that joins."""
+        if Pattern(node_or_pattern).is_exact:
+            return self.covers(node_or_pattern)
+        return any(_may_overlap(node_or_pattern, pattern.text) for pattern in self._patterns)
+
+    def admit(self, node: str) -> None:
+        """Create the instance of a covered node, unless it exists or was removed.
+
+        Raises InstanceNotFound with the reason if the node cannot join, or ChangeNotKept.
+        """
+
+        def is_known(store: Store) -> bool:
+            return node in store.instances or node in store.tombstones
+
+        if self._template is None or not self.covers(node) or self._cloud.inspect(is_known):
+            return
+        try:
+            _join(self._cloud, self._template, node, unless=is_known)
+        except CannotJoin as error:
+            raise InstanceNotFound.with_message(str(error)) from None
+
+
+def _may_overlap(first: str, second: str) -> bool:
+    """Return whether two patterns agree before their first wildcards and after their last ones."""
+    parts = _WILDCARD.split(first), _WILDCARD.split(second)
+    short_start, long_start = sorted((item[0] for item in parts), key=len)
+    short_end, long_end = sorted((item[-1] for item in parts), key=len)
+    return long_start.startswith(short_start) and long_end.endswith(short_end)
 
 
 def ensure_instance(cloud: Cloud, template: InstanceTemplate | None, node: str) -> None:
@@ -37,13 +92,26 @@ def ensure_instance(cloud: Cloud, template: InstanceTemplate | None, node: str) 
             f"the scenario has no instance {quoted(node)} and no cloud.instance_template; its "
             f"instances are: {', '.join(known) or 'none'}"
         )
+    _join(cloud, template, node, unless=lambda store: node in store.instances)
+
+
+def _join(
+    cloud: Cloud, template: InstanceTemplate, node: str, *, unless: Callable[[Store], bool]
+) -> None:
+    """Create an instance. `unless` and the limit are checked atomically, because calls can race."""
     failed = f"cannot create instance {quoted(node)} from cloud.instance_template"
-    if cloud.inspect(lambda store: len(store.instances)) >= template.max_instances:
-        raise CannotJoin(
-            f"{failed}: the cloud has reached max_instances ({template.max_instances})"
-        )
+
+    def precondition(store: Store) -> None:
+        if unless(store):
+            raise _NothingToAdd
+        if len(store.instances) >= template.max_instances:
+            raise CannotJoin(
+                f"{failed}: the cloud has reached max_instances ({template.max_instances})"
+            )
+
     try:
-        _create(cloud, template, node)
+        with suppress(_NothingToAdd):
+            _create(cloud, template, node, precondition)
     except ChangeNotKept:
         raise
     except (CloudError, InvalidInput) as error:
@@ -61,6 +129,8 @@ def check_template(template: InstanceTemplate, cloud: Cloud, report: Report) -> 
     for index, zone in enumerate(template.zones):
         if store.region.zones_are_fixed and zone not in store.zones:
             report.add((*path, "zones", index), unknown_name_error("zone", zone, cloud.zones()))
+    if template.removed and not template.auto_join:
+        report.warn((*path, "removed"), "has no effect without auto_join")
     if not report.errors:
         trial = Cloud(VirtualRuntime())
         trial.restore(cloud.snapshot())
@@ -70,7 +140,12 @@ def check_template(template: InstanceTemplate, cloud: Cloud, report: Report) -> 
             report.add(path, str(error))
 
 
-def _create(cloud: Cloud, template: InstanceTemplate, node: str) -> None:
+def _create(
+    cloud: Cloud,
+    template: InstanceTemplate,
+    node: str,
+    precondition: Callable[[Store], None] | None = None,
+) -> None:
     name = validate(Id, node, "node").encode()
     digest = sha256(name).hexdigest()
     prefix = node if len(name) <= _MAX_PREFIX_BYTES else digest
@@ -87,9 +162,20 @@ def _create(cloud: Cloud, template: InstanceTemplate, node: str) -> None:
         boot_disk = boot_disk.replace(NODE_PLACEHOLDER, prefix)
     if boot_disk is not None:
         fields["boot_disk"] = boot_disk
-    zone = zones[int(digest, 16) % len(zones)]
+    # The zone of any other node depends only on its hash, which existing clusters rely on.
+    named_zone = _zone_in_name(node, zones) if AutoJoin(cloud, template).covers(node) else None
+    zone = named_zone or zones[int(digest, 16) % len(zones)]
     # Validation would copy the topology for each node.
     model = validate(NewInstance, fields).model_copy(update={"topology": template.topology})
     plan = plan_instance(model, node, zone=zone)
     resolved = cloud.inspect(lambda store: instance_types.resolve(store, template.type))
-    add_instance(cloud, plan, new_type=resolved.type)
+    add_instance(cloud, plan, new_type=resolved.type, precondition=precondition)
+
+
+def _zone_in_name(node: str, zones: Sequence[str]) -> str | None:
+    """Return the zone that a node's name contains, or else the one that its number selects."""
+    named = [zone for zone in zones if re.search(rf"(?<![^\W_]){re.escape(zone)}(?![^\W_])", node)]
+    if named:
+        return max(named, key=len)
+    number = _FINAL_NUMBER.search(node)
+    return zones[int(number[0]) % len(zones)] if number else None

@@ -16,7 +16,7 @@ from mockdriver.scenario.document.source import read_text
 from mockdriver.scenario.driver_model import name_warnings
 from mockdriver.scenario.garbage import collector_paused
 from mockdriver.scenario.instance_types import lost_limit_warning
-from mockdriver.scenario.joining import check_template
+from mockdriver.scenario.joining import AutoJoin, check_template
 from mockdriver.scenario.model import LoadedScenario, ScenarioModel
 from mockdriver.scenario.plans import NUMBER_PLACEHOLDER, plan_cloud
 from mockdriver.scenario.report import Report
@@ -60,6 +60,7 @@ def read_scenario(report: Report) -> LoadedScenario | None:
     if cloud is None:
         return None
     report.nodes = dict.fromkeys(instance.id for instance in cloud.core.store.instances)
+    report.may_join = AutoJoin(cloud, model.cloud.instance_template).may_join
     name_warnings(report, model.driver, cloud)
     _warn_about_surprises(report, model)
     return LoadedScenario(

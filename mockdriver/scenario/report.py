@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from itertools import chain, islice
 from typing import TypeVar
@@ -33,6 +33,7 @@ class Report:
 
     `nodes` holds the known node IDs, and `node_references` the places where the file names a node.
     They are compared only in `warnings`, because a fault may name a node that the story adds later.
+    `may_join` tells whether an ID or pattern can name a node that joins at its first call.
     """
 
     def __init__(self, text: str, file: str, document: Document | None = None) -> None:
@@ -42,6 +43,7 @@ class Report:
         self.document = read_document(text, file) if document is None else document
         self.errors: list[Diagnostic] = []
         self.nodes: dict[str, None] = {}
+        self.may_join: Callable[[str], bool] = lambda _: False
         self.node_references: list[NodeReference] = []
         self._warnings: dict[tuple[Path, str], None] = {}
 
@@ -90,7 +92,8 @@ class Report:
         """Yield a warning for each reference that matches no node. A pattern is checked once."""
         patterns = {text: None for _, text in self.node_references if text not in self.nodes}
         checked = islice(patterns, _MAX_NODE_COMPARISONS // max(1, len(self.nodes)))
-        problems = unknown_nodes((((text,), text) for text in checked), self.nodes)
+        references = (((text,), text) for text in checked if not self.may_join(text))
+        problems = unknown_nodes(references, self.nodes)
         unknown = {text: problem for (text,), problem in islice(problems, MAX_ERRORS)}
         for path, text in dict.fromkeys(self.node_references):
             if text in unknown:

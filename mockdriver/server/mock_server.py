@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import mockdriver
 from mockdriver.checks.co_checks import CoChecks
@@ -163,6 +163,7 @@ def make_server(
 
     def make_driver(loaded: LoadedScenario, mounts: MountTables, checks: CoChecks) -> Driver:
         config = driver_config(loaded.driver, overrides)
+        config = replace(config, instance_template=loaded.instance_template)
         return Driver(config, cloud, runtime, journal, faults, end_process, mounts, checks)
 
     state = ServerState(runtime, loaded, cloud, journal, faults, make_driver, agents)

@@ -11,6 +11,7 @@ from mockdriver.cloud import Cloud
 from mockdriver.cloud.errors import ZoneNotFound
 from mockdriver.runtime import VirtualRuntime
 from mockdriver.scenario.build import build
+from mockdriver.scenario.cloud_data import cloud_data
 from mockdriver.scenario.loader import loads
 from tests.cloud.small_region import CO_TAGS, InspectingOperator
 from tests.scenario.samples import errors_of
@@ -114,3 +115,11 @@ def test_resources_without_a_zone_use_default_zone() -> None:
     assert InspectingOperator(cloud.core).instance("i-1").zone == "b"
     assert InspectingOperator(cloud.core).disk("d").zone == "b"
     assert cloud.core.store.region.default_zone == "b"
+
+
+def test_count_from_accepts_zero_and_the_export_keeps_it() -> None:
+    cloud = cloud_of("instances: {id: 'i-{n}', count: 3, count_from: 0, zones: [a, a]}")
+    assert [item.id for item in cloud.core.store.instances] == ["i-0", "i-1", "i-2"]
+    assert cloud_data(cloud.snapshot(), [])["instances"] == [
+        {"id": "i-{n}", "zone": "a", "count": 3, "count_from": 0}
+    ]

@@ -109,6 +109,7 @@ def consistent_store(random):
         fields = {"zone": pick(*zones), "type": pick(None, *types), "health": health}
         store.instances.add(make(r.Instance, id=id, **fields))
         store.network_interfaces.add(make(r.NetworkInterface, id=id, instance=pick(*instances)))
+    store.tombstones.add(r.Tombstone("removed instance"))
     for id in disks:
         zone, *other_zones = random.sample(zones, len(zones))
         disk = make(

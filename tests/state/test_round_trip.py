@@ -18,6 +18,9 @@ from tests.control.small_server import SmallServer
 from tests.seeds import seeds
 from tests.state.records import consistent_store, value_of
 
+AUTO_JOIN = "{scenario: s, cloud: {instance_template: {auto_join: '*'}}}"
+"""A scenario whose export includes the IDs of removed instances."""
+
 STORED_TYPES = [
     *(table.type for table in Store().tables),
     *persistence._MOUNT_TYPES.values(),
@@ -53,7 +56,7 @@ def test_cloud_survives_a_restart_and_an_export(tmp_path, seed):
     server = PersistedServer(tmp_path / "state.db", "scenario: empty")
     server.cloud.load(CloudSnapshot(0.0, store, []))
 
-    restarted = PersistedServer(server.crash(), "scenario: empty")
+    restarted = PersistedServer(server.crash(), AUTO_JOIN)
     assert repr(restarted.contents()) == repr(server.contents())
     for name in ("Apis", "Instances", "InstanceTypes", "Disks", "Attachments", "DiskSnapshots"):
         assert restarted.call(f"Cloud.List{name}") == server.call(f"Cloud.List{name}")
