@@ -105,7 +105,11 @@ class _LazyCommands(click.Group):
         sys.exit(click.UsageError.exit_code)
 
 
-_SETTINGS = {"help_option_names": ["-h", "--help"], "show_default": True}
+_SETTINGS = {
+    "help_option_names": ["-h", "--help"],
+    "show_default": True,
+    "token_normalize_func": str.lower,  # Accept the choices of every option in any letter case.
+}
 
 
 @click.command(cls=_LazyCommands, context_settings=_SETTINGS)

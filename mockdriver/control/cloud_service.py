@@ -559,11 +559,11 @@ class CloudService:
 
     def SetQuota(self, request: pb.SetQuotaRequest, caller: CallContext) -> pb.Api:
         required(request, "api")
-        validate(ApiName, request.api, "api")
+        name = validate(ApiName, request.api, "api")
         model = validate(QuotaModel, to_dict(request.quota), "quota")
-        self._state.cloud.api.set_quota(request.api, model.quota())
-        response = next(api for api in self._apis() if api.name == request.api)
-        for key, text in model.ignored_keys(request.api):
+        self._state.cloud.api.set_quota(name, model.quota())
+        response = next(api for api in self._apis() if api.name == name)
+        for key, text in model.ignored_keys(name):
             _with_warning(response, f"quota.{key}: {text}")
         return response
 

@@ -87,15 +87,17 @@ class CapabilityError(ValueError):
 
 
 def parse_switch(text: str) -> tuple[Capability, bool]:
-    """Parse `[service.]NAME=on|off`. Raises CapabilityError.
+    """Parse `[service.]NAME=on|off`, in any letter case. Raises CapabilityError.
 
     The service is optional if the name is unique among all CSI capabilities.
     """
     name, _, value = text.partition("=")
-    if value not in ("on", "off"):
+    if value.lower() not in ("on", "off"):
         raise CapabilityError(f"{text}: expected [service.]NAME=on|off")
-    service, dot, short = name.rpartition(".")
-    matches = [item for item in ALL if item.name == short and (not dot or item.service == service)]
+    service, dot, short = name.lower().rpartition(".")
+    matches = [
+        item for item in ALL if item.name.lower() == short and (not dot or item.service == service)
+    ]
     if len(matches) > 1:
         raise CapabilityError(
             f"{name}: the name is ambiguous; use one of: {', '.join(map(str, matches))}"
@@ -103,7 +105,7 @@ def parse_switch(text: str) -> tuple[Capability, bool]:
     if not matches:
         known = ", ".join(map(str, ALL))
         raise CapabilityError(f"{name}: unknown capability; expected one of: {known}")
-    return matches[0], value == "on"
+    return matches[0], value.lower() == "on"
 
 
 def is_on_by_default(capability: Capability) -> bool:

@@ -33,7 +33,7 @@ from mockdriver.validation.errors import (
     unknown_code,
     unknown_name_error,
 )
-from mockdriver.validation.keys import by_fold, respell
+from mockdriver.validation.keys import by_fold, keyword, respell
 from mockdriver.validation.status_codes import STATUS_CODES, code_name
 
 MAX_ID_BYTES = 256
@@ -92,6 +92,8 @@ class OneOf:
         return {"type": "string", "enum": list(self.names)}
 
     def validate(self, name: str) -> str:
+        """Return a name's canonical spelling. Raises InvalidInput."""
+        name = keyword(name, self.names)
         if name not in self.names:
             raise InvalidInput((), unknown_name_error(self.noun, name, self.names))
         return name
@@ -210,14 +212,15 @@ def _seconds(value: object) -> float:
 
 
 _IMMEDIATELY = "immediately"
-_READS = re.compile(r"([0-9]{1,9}) reads?")
+_READS = re.compile(r"([0-9]{1,9}) reads?", re.IGNORECASE)
 _TRANSITION_PATTERN = f"^(after )?({durations.PATTERN[1:-1]}|[0-9]+ reads?)$"
 
 
 def _transition(value: object) -> Transition:
-    text = value.removeprefix("after ") if isinstance(value, str) else ""
-    if text in (_IMMEDIATELY, "held"):
-        return Transition(held=text == "held")
+    # Only the words ignore case. The units of a duration do not, because "1M" could be a month.
+    text = re.sub("(?i)^after ", "", value) if isinstance(value, str) else ""
+    if text.lower() in (_IMMEDIATELY, "held"):
+        return Transition(held=text.lower() == "held")
     if reads := _READS.fullmatch(text):
         return Transition(after_reads=int(reads[1]))
     seconds = durations.parse_duration(text)

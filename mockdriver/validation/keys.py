@@ -1,11 +1,11 @@
-"""Key spellings: `size_gib`, `sizeGiB` and `size-gib` are the same key.
+"""Spellings: `size_gib`, `sizeGiB` and `size-gib` are one key, and `aws` and `AWS` one keyword.
 
-This applies to keys that the format defines, never to user data such as tag names.
+This applies to words that the format defines, never to user data such as IDs and tag names.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
 from mockdriver.message_text import quoted
@@ -22,6 +22,14 @@ def fold(key: str) -> str:
 
 def by_fold(names: Iterable[str]) -> dict[str, str]:
     return {fold(name): name for name in names}
+
+
+def keyword(text: str, names: Collection[str]) -> str:
+    """Return the only name that equals `text` apart from letter case, or else `text` itself."""
+    if text in names:
+        return text
+    matches = [name for name in names if name.lower() == text.lower()]
+    return matches[0] if len(matches) == 1 else text
 
 
 def respell(data: Mapping[str, Any], names: Mapping[str, str]) -> dict[str, Any]:

@@ -5,9 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Mapping
 from contextvars import ContextVar, copy_context
+from enum import StrEnum
 from functools import cache
 from itertools import islice, takewhile
-from typing import Any, NamedTuple, TypeVar, get_args, get_origin, overload
+from types import UnionType
+from typing import Any, Literal, NamedTuple, TypeVar, Union, cast, get_args, get_origin, overload
 
 from pydantic import BaseModel, ConfigDict, TypeAdapter, ValidationError, model_validator
 from pydantic_core import ErrorDetails, PydanticCustomError
@@ -20,7 +22,7 @@ from mockdriver.validation.errors import (
     not_allowed,
     unknown_name_error,
 )
-from mockdriver.validation.keys import fold, respell
+from mockdriver.validation.keys import fold, keyword, respell
 
 _T = TypeVar("_T")
 
@@ -100,10 +102,10 @@ class Model(BaseModel):
 
     @classmethod
     def _normalize_keys(cls, data: Any) -> Any:
-        """Accept camelCase keys, skip `x-` keys, and let null select a field's default."""
+        """Accept camelCase keys and keywords in any case, and skip `x-` keys and null defaults."""
         if not isinstance(data, dict):
             return data
-        spellings, canonical, nullable = _key_table(cls)
+        spellings, canonical, nullable, keywords = _key_table(cls)
         if not canonical.issuperset(data):
             data = respell(data, spellings)
         result: dict[str, Any] = {}
@@ -115,6 +117,8 @@ class Model(BaseModel):
                 result[key] = UnknownName("unknown key", key, known)
                 if len(result) > len(known) + MAX_ERRORS:
                     break
+            elif key in keywords and isinstance(value, str):
+                result[key] = keyword(value, keywords[key])
             elif value is not None or key in nullable:
                 result[key] = value
         return result
@@ -135,6 +139,8 @@ class _KeyTable(NamedTuple):
     canonical: frozenset[str]
     nullable: frozenset[str]
     """The keys that default to None."""
+    keywords: Mapping[str, tuple[str, ...]]
+    """The allowed values of each key that has a fixed set of them."""
 
 
 @cache
@@ -144,7 +150,23 @@ def _key_table(model: type[Model]) -> _KeyTable:
         {fold(spelling): key for spelling, key in spellings.items()},
         frozenset(spellings.values()),
         frozenset(field.alias or name for name, field in fields if field.default is None),
+        {
+            field.alias or name: words
+            for name, field in fields
+            if (words := _keywords(field.annotation))
+        },
     )
+
+
+def _keywords(type_: object) -> tuple[str, ...]:
+    """Return the values of an enum or a Literal, which may be optional. Other types have none."""
+    if get_origin(type_) in (Union, UnionType):
+        members = [item for item in get_args(type_) if item is not type(None)]
+        return _keywords(members[0]) if len(members) == 1 else ()
+    if get_origin(type_) is Literal:
+        return tuple(item for item in get_args(type_) if isinstance(item, str))
+    is_enum = isinstance(type_, type) and issubclass(type_, StrEnum)
+    return tuple(map(str, cast("type[StrEnum]", type_))) if is_enum else ()
 
 
 @overload
@@ -156,6 +178,8 @@ def validate(type_: Any, value: object, *path: str | int) -> Any:
 
     Raises InvalidInput, with `path` prepended to the location of each error.
     """
+    if isinstance(value, str):
+        value = keyword(value, _keywords(type_))
     token = _errors_found.set(0)
     try:
         return _adapter(type_).validate_python(value)

@@ -38,14 +38,14 @@ def spellings(code: str) -> tuple[str, ...]:
     return code, go_name(code), code.lower(), str(STATUS_CODES.index(code))
 
 
-_NAMES = {spelling: code for code in STATUS_CODES for spelling in spellings(code)}
+_NAMES = {spelling.lower(): code for code in STATUS_CODES for spelling in spellings(code)}
 
 
 def code_name(value: object) -> str:
-    """Return the canonical name of a status code. Unrecognized input is returned as a string.
+    """Return the canonical name of a status code in any letter case, or else the input as a string.
 
     A leading `!`, which negates the code in a call filter, is preserved.
     """
     text = str(value)
     bare = text.removeprefix("!")
-    return text.removesuffix(bare) + _NAMES.get(bare, bare)
+    return text.removesuffix(bare) + _NAMES.get(bare.lower(), bare)

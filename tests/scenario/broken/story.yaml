@@ -95,9 +95,9 @@ story:
   - wait_for_calls: {count: many, timeout: 5}
 #> 22: story[41].wait_for_calls.count: "many" is not allowed; expected an integer
 #> 35: story[41].wait_for_calls.timeout: 5 is not allowed; expected a duration with a unit, such as 50ms, 2s, 1m30s or 1h, up to 8760h
-  - calls: {service: Nod, code: "!NOTFOUND"}
+  - calls: {service: Nod, code: "!NOT_FUOND"}
 #> 13: story[42].calls.service: unknown service "Nod", did you mean "Node"?
-#> 27: story[42].calls.code: "NOTFOUND" is not a status code, did you mean "NOT_FOUND"?
+#> 27: story[42].calls.code: "NOT_FUOND" is not a status code, did you mean "NOT_FOUND"?
   - calls: {in_this_order: [{rpc: DeleteVolume, response: {volume_id: a}}, 5]}
 #> 76: story[43].calls.in_this_order[1]: 5 is not allowed; expected a mapping
   # expectations
@@ -107,8 +107,8 @@ story:
 #> 7: story[44].expect.OK: -1 is not allowed; expected at least 0
       resource_exhaust: 1
 #> 7: story[44].expect.resource_exhaust: unknown key, did you mean "RESOURCE_EXHAUSTED"?
-      code: NOTFOUND
-#> 7: story[44].expect.code: "NOTFOUND" is not a status code, did you mean "NOT_FOUND"?
+      code: NOT_FUOND
+#> 7: story[44].expect.code: "NOT_FUOND" is not a status code, did you mean "NOT_FOUND"?
       max_volumes_per_node: lots
 #> 7: story[44].expect.max_volumes_per_node: "lots" is not allowed; expected an integer
       published_volumes: [a, a]
