@@ -9,13 +9,17 @@ import click
 
 from benchmarks import call_rate, explore, fixtures, go_module, polling, startup, states
 
-COMPARISONS = {"startup": startup.main, "lookups": call_rate.lookups, "cycle": call_rate.cycle}
+COMPARISONS = {
+    "startup": startup.main,
+    "lookups": call_rate.lookups,
+    "cycle": call_rate.cycle,
+    "explore": explore.main,
+}
 BENCHMARKS: dict[str, Callable[..., None]] = {
     **COMPARISONS,
     "faults": call_rate.faults,
     "burst": call_rate.burst,
     "polling": polling.main,
-    "explore": explore.main,
     "fixtures": fixtures.main,
     "go": go_module.main,
     "snapshots": states.main,
