@@ -9,10 +9,11 @@ export KUBEBUILDER_ASSETS ?= .envtest/bin
 test: sidecar $(KUBEBUILDER_ASSETS)/kube-apiserver
 	go test -count=1 -v $(ARGS)
 
-# --thorough makes a failed test a finding, and --strict does the same for a warning.
+# --thorough makes a failed test a finding, and --strict does the same for a warning. Only new
+# findings fail. To accept one, run `make explore ARGS='--write-known known-findings.yaml'`.
 explore: sidecar $(KUBEBUILDER_ASSETS)/kube-apiserver
-	mockdriver explore --thorough --strict --preset kubernetes --kind refused --kind lost $(ARGS) \
-		-- go test -run TestAttachAndDetach
+	mockdriver explore --thorough --strict --preset kubernetes --kind refused --kind lost \
+		--known known-findings.yaml $(ARGS) -- go test -run TestAttachAndDetach
 
 # Builds the release that go.mod pins. To test your own code, replace `tool` with ./cmd/NAME.
 sidecar:
