@@ -17,6 +17,7 @@ from mockdriver.explore.run import ExploreError, Held, Timeout
 from mockdriver.runtime import Event, WallRuntime
 
 POLL_SECONDS = 0.02
+_LONGEST_POLL_SECONDS = 0.25
 
 REACTION_SECONDS = 0.1
 """How long a call stays held after the action, so that the driver notices a killed caller."""
@@ -95,8 +96,11 @@ class Execution(ExitStack):
         self, injection: Injection, process: Process, deadline: float, filling: ExitStack
     ) -> float:
         """Wait until the call is held, and act. Return how many seconds the action took."""
+        waiting_since = self._clock.now()
         while not (call := self._held_call()):
-            if self._wait(process, self._clock.now()) or self._clock.now() >= deadline:
+            # Ask less often as time passes, because a real workload takes seconds to get there.
+            pause = min((self._clock.now() - waiting_since) / 10, _LONGEST_POLL_SECONDS)
+            if self._wait(process, self._clock.now() + pause) or self._clock.now() >= deadline:
                 return 0.0
         began = self._clock.now()
         variables = _held_variables(call)

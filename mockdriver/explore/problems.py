@@ -155,7 +155,7 @@ def _could_clean_up(run: Run) -> bool:
     if run.exit.code is None:
         return False
     last = next((call for call in reversed(run.calls) if call.rpc in EXPLORED_RPCS), None)
-    if last in run.taken and last.rpc in TEARDOWN_RPCS and last.code != "OK":
+    if last and last in run.taken and last.rpc in TEARDOWN_RPCS and last.code != "OK":
         return False
     injection = run.injection
     if injection is None or not run.was_reached or injection.rpc not in TEARDOWN_RPCS:
