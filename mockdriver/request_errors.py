@@ -36,7 +36,7 @@ class OperationPending(DriverError):
 class PathInTheWay(DriverError):
     """The state of the file system at a path prevents the operation.
 
-    `missing` is true if a parent directory does not exist, so the path itself cannot exist.
+    `missing` is true if a directory that the CO must provide is absent or is another kind of file.
     """
 
     def __init__(self, field: str, problem: str, *, missing: bool = False) -> None:

@@ -6,9 +6,10 @@ from collections.abc import Callable, Mapping
 
 from google.protobuf.message import Message
 
-from mockdriver.checks import fields, ordering, references
+from mockdriver.checks import fields, ordering, references, topologies
 from mockdriver.checks.history import History
 from mockdriver.checks.optional.checker import OptionalChecker
+from mockdriver.checks.origins import Origins
 from mockdriver.checks.retries import Retries
 from mockdriver.checks.steps import Call
 from mockdriver.driver.context import DriverContext
@@ -27,7 +28,8 @@ _NODE_SETUP = (
 )
 _CHECKS: Mapping[str, tuple[Callable[[Call, History, DriverContext], Findings], ...]] = {
     "CreateVolume": (
-        references.topology_requirement,
+        topologies.syntax,
+        topologies.topology_requirement,
         references.restore,
         references.foreign_volume,
     ),
@@ -36,14 +38,23 @@ _CHECKS: Mapping[str, tuple[Callable[[Call, History, DriverContext], Findings], 
     "ControllerPublishVolume": (
         references.node_id,
         references.volume_context,
-        references.accessibility,
+        topologies.accessibility,
         ordering.second_node,
     ),
-    "ControllerUnpublishVolume": (ordering.detach_order, references.foreign_volume),
+    "ControllerUnpublishVolume": (
+        ordering.detach_order,
+        references.foreign_volume,
+        references.unpublished_node,
+    ),
     "ControllerExpandVolume": (references.foreign_volume, ordering.offline_expansion),
     "ControllerModifyVolume": (references.foreign_volume,),
     "ValidateVolumeCapabilities": (references.volume_context,),
-    "CreateSnapshot": (references.topology_requirement, references.foreign_volume),
+    "CreateSnapshot": (
+        topologies.syntax,
+        topologies.topology_requirement,
+        references.foreign_volume,
+    ),
+    "GetCapacity": (topologies.syntax,),
     "DeleteSnapshot": (references.group_snapshot,),
     "CreateVolumeGroupSnapshot": (references.foreign_volume,),
     "DeleteVolumeGroupSnapshot": (),
@@ -61,29 +72,35 @@ They run before faults apply, so no fault can hide a violation.
 
 
 class RuleChecker:
-    def __init__(self, driver: DriverContext, runtime: Runtime, journal: Journal) -> None:
+    def __init__(
+        self, driver: DriverContext, runtime: Runtime, journal: Journal, origins: Origins
+    ) -> None:
         self._driver = driver
         self._journal = journal
+        self._origins = origins
         self._lock = runtime.lock()
-        self._history, self._retries = History(driver), Retries(driver.cloud, journal)
+        self._start_history()
         self.optional = OptionalChecker(driver, self._history, runtime, journal, self._lock)
 
     def reset(self) -> None:
         """Forget earlier calls, because the cloud that they referred to was replaced."""
         with self._lock:
-            self._history = History(self._driver)
-            self._retries = Retries(self._driver.cloud, self._journal)
+            self._start_history()
             self.optional.reset(self._history)
+
+    def _start_history(self) -> None:
+        self._history = History(self._driver, self._journal, self._origins)
+        self._retries = Retries(self._driver, self._history, self._journal)
 
     def continue_with(self, driver: DriverContext) -> None:
         """Check the calls of a restarted driver, and keep the history of the earlier calls."""
-        self._driver = self.optional.driver = driver
-        self._history.steps.capabilities = driver.config.capabilities
+        self._driver = self.optional.driver = self._retries.driver = driver
+        self._history.capabilities.set_actual(driver.config.capabilities)
 
     def before(self, entry: Entry, request: object) -> Call:
         """Check a request that has passed field validation."""
         call = _call(entry, request)
-        self._record(entry, fields.check(call, self._driver.config.capabilities))
+        self._record(entry, fields.check(call, self._history.capabilities))
         if (checks := _CHECKS.get(call.rpc)) is not None:
             with self._lock:
                 for check in checks:
@@ -95,7 +112,7 @@ class RuleChecker:
         with self._lock:
             self._record(entry, self._retries.succeed(call, response))
             self.optional.succeed(call, response, data)
-            self._history.succeed(call, response)
+            self._history.succeed(call, response, data, has_fault=bool(entry.faults))
 
     def rejected(self, entry: Entry, error: Exception) -> None:
         """Record the spec violation, if any, for which the driver rejected a request.

@@ -45,7 +45,7 @@ class CoChecks(CallObserver):
         if hasattr(self, "rules"):
             self.rules.continue_with(driver)
         else:
-            self.rules = RuleChecker(driver, self._runtime, self._journal)
+            self.rules = RuleChecker(driver, self._runtime, self._journal, self.origins)
 
     @contextmanager
     def replacing_cloud(self) -> Iterator[None]:

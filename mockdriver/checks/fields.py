@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from mockdriver.checks.steps import Call
+from mockdriver.checks.told_capabilities import ToldCapabilities
 from mockdriver.driver import capabilities as can
 from mockdriver.journal.violations import Deviation, Finding, Findings, Hazard, Rule
 from mockdriver.message_text import single_quoted
@@ -27,14 +28,14 @@ _REQUIRED_BUT_TOLERATED = {
 """Required fields that csi-sanity omits. The driver records a violation but accepts the call."""
 
 
-def check(call: Call, capabilities: can.Capabilities) -> Findings:
+def check(call: Call, capabilities: ToldCapabilities) -> Findings:
     required = _REQUIRED_BUT_TOLERATED.get(call.rpc)
     if required is not None and not getattr(call.request, required):
         yield Finding(Rule.REQUIRED_FIELD, f"{required} is required but empty")
     for field, value in call.request.ListFields():
         name = field.name
         capability = _GATED_FIELDS.get((call.rpc, name))
-        if capability is not None and capability not in capabilities:
+        if capability is not None and capability in capabilities.off:
             detail = f"{name} is set, but the capability {capability} is off"
             yield Finding(Rule.CAPABILITY, detail)
         elif name.endswith("_path") and not value.startswith("/"):

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from csi_spec import csi_pb2
+from mockdriver.checks.origins import Origins, cloud_resource
 from mockdriver.checks.steps import (
     MAX_RECORDS,
     SETUP,
@@ -17,15 +18,18 @@ from mockdriver.checks.steps import (
     Steps,
     step_of,
 )
+from mockdriver.checks.told_capabilities import SERVICES, ToldCapabilities
+from mockdriver.driver.access import is_out_of_band
+from mockdriver.driver.capabilities import LIST_VOLUMES_PUBLISHED_NODES, NODE_EXPAND_VOLUME
 from mockdriver.driver.context import DriverContext
 from mockdriver.driver.snapshots import GROUP_TAG
+from mockdriver.journal import Journal
 
-MAX_NODE_TOPOLOGIES = 8
+MAX_NODES = 50_000
+MAX_NODE_IDS = MAX_NODE_TOPOLOGIES = 8
 MAX_TOPOLOGY_KEYS = 1_000
 
 Segments = Mapping[str, str]
-
-_LISTINGS = frozenset({"ListVolumes", "ControllerGetVolume", "ControllerGetNodeInfo"})
 
 
 def segments_of(topologies: Iterable[csi_pb2.Topology]) -> list[Segments]:
@@ -70,24 +74,64 @@ class SnapshotHistory(NamedTuple):
 class History:
     """Everything that the rules know about earlier calls. Not thread-safe."""
 
-    def __init__(self, context: DriverContext) -> None:
+    def __init__(self, context: DriverContext, journal: Journal, origins: Origins) -> None:
         self._cloud = context.cloud
-        self.steps = Steps(context)
+        self._origins = origins
+        self.capabilities = ToldCapabilities(context.config.capabilities)
+        self.steps = Steps(context, self.capabilities, journal)
         self.volumes = BoundedDict[str, VolumeHistory](MAX_RECORDS)
         self.snapshots = BoundedDict[str, SnapshotHistory](MAX_RECORDS)
         self.snapshot_groups = BoundedDict[str, str](MAX_RECORDS)
         """The group ID of each snapshot, or "". It is kept after a group is deleted."""
         self.node_ids = BoundedDict[str, None](MAX_RECORDS)
-        """The node IDs that the CO can know from NodeGetInfo. Empty until the first response."""
+        """The node IDs that NodeGetInfo has returned."""
+        self.listed_node_ids = BoundedDict[str, None](MAX_RECORDS)
+        """The node IDs that a fault has put into a response of ListVolumes or GetVolume."""
+        self._other_ids = BoundedDict[str, tuple[str, ...]](MAX_NODES)
+        """The IDs that a fault made each node report instead of its own."""
+        self._lookups = BoundedDict[str, bytes](MAX_NODES)
+        """Each node's latest ControllerGetNodeInfo response, serialized."""
         self.node_topologies = BoundedDict[str, list[Segments]](MAX_RECORDS)
         """The topologies reported for each node. Older ones are kept, as a CO may still use them.
         """
+        self.told_topologies = BoundedDict[str, list[Segments]](MAX_RECORDS)
+        """The topologies that a fault may have changed in a listing of each volume."""
         self.topology_keys = BoundedDict[str, None](MAX_TOPOLOGY_KEYS)
 
     def size_of(self, volume_id: str) -> int:
         """Return the largest size that the CO can assume a volume to have, or 0 if unknown."""
         volume = self.volumes.get(volume_id) or VolumeHistory()
         return max(volume.capacity_bytes, self._actual_size(volume_id))
+
+    def ids_of(self, node_id: str) -> tuple[str, ...]:
+        """Return the IDs by which the CO can know the node that serves a Node RPC."""
+        return node_id, *self._other_ids.get(node_id, ())
+
+    def listed_on(self, node_id: str) -> set[str]:
+        """Return the volumes that a node's latest lookup listed."""
+        data = self._lookups.get(node_id, b"")
+        response = csi_pb2.ControllerGetNodeInfoResponse.FromString(data)
+        return {item.volume_id for item in response.published_volumes}
+
+    def known_attachments(self, node_id: str) -> list[str]:
+        """Return the CSI volumes on a node, except those that the CO cannot know of.
+
+        It cannot know a scenario's `published` volume until it names it or a lookup lists it.
+        """
+        attachments = self._cloud.inspect(lambda store: list(store.attachments_on(node_id)))
+        listed = self.listed_on(node_id)
+        return [
+            item.disk
+            for item in attachments
+            if not is_out_of_band(item.tags)
+            and (
+                item.disk in listed
+                or item.disk in self.volumes
+                or item.disk in self.steps
+                # The CO published it before the server restarted.
+                or ((resource := cloud_resource(item)) and self._origins.sequence_of(resource))
+            )
+        ]
 
     def begin(self, call: Call) -> None:
         if call.rpc in STEP_RPCS:
@@ -110,10 +154,15 @@ class History:
             for member in members:
                 self.snapshot_groups.setdefault(member.id, group_id)
 
-    def succeed(self, call: Call, response: Any) -> None:
-        if call.rpc in _LISTINGS:
-            self.steps.last_listing = max(self.steps.last_listing, call.sequence)
+    def succeed(self, call: Call, response: Any, data: bytes, *, has_fault: bool) -> None:
+        """Record a response. `data` is its serialized form."""
+        if call.rpc == "ControllerGetNodeInfo":
+            self._looked_up(call, response, data)
+            return
         if record := _RECORDERS.get(call.rpc):
+            record(self, call, response)
+        # Without a fault, these responses agree with the actual state, so they need no record.
+        if has_fault and (record := _FAULT_RECORDERS.get(call.rpc)):
             record(self, call, response)
         if call.rpc in STEP_RPCS:
             self.steps.succeed(call)
@@ -140,18 +189,50 @@ class History:
                 del self.volumes[volume_id]
 
     def _node_info(self, call: Call, response: Any) -> None:
-        # This is the first NodeGetInfo response. Other nodes may have registered with an earlier
-        # driver process, so assume that the CO knows the ID of every existing instance.
-        if not self.node_ids:
-            ids = self._cloud.inspect(lambda store: [item.id for item in store.instances])
-            self.node_ids.update(dict.fromkeys(ids))
         self.node_ids[response.node_id] = None
+        if response.node_id not in (ids := self.ids_of(call.node_id)):
+            self._other_ids[call.node_id] = (*ids[1:], response.node_id)[-MAX_NODE_IDS:]
         # With controller_get_node_info, the CO must ignore this response's topology.
         if not call.request.controller_get_node_info:
             self._add_node_topology(response.node_id, response)
 
-    def _controller_node_info(self, call: Call, response: Any) -> None:
-        self._add_node_topology(call.node_id, response)
+    def _looked_up(self, call: Call, response: Any, data: bytes) -> None:
+        node_id = call.node_id
+        if data != self._lookups.get(node_id):  # Periodic lookups rarely show a change.
+            self._lookups[node_id] = data
+            self._add_node_topology(node_id, response)
+        if volumes := self.steps.volumes_on(node_id):
+            listed = {item.volume_id for item in response.published_volumes}
+            for volume_id in list(volumes):
+                self.steps.settle(call, volume_id, node_id, is_listed=volume_id in listed)
+
+    def _volumes_listed(self, call: Call, response: Any) -> None:
+        has_nodes = LIST_VOLUMES_PUBLISHED_NODES not in self.capabilities.off
+        if call.rpc == "ListVolumes" and not has_nodes:
+            return
+        for entry in _volume_entries(call, response):
+            volume_id = entry.volume.volume_id
+            for node_id in list(self.steps.nodes_of(volume_id)):
+                is_listed = node_id in entry.status.published_node_ids
+                self.steps.settle(call, volume_id, node_id, is_listed=is_listed)
+
+    def _volumes_misreported(self, call: Call, response: Any) -> None:
+        for entry in _volume_entries(call, response):
+            self.listed_node_ids.update(dict.fromkeys(entry.status.published_node_ids))
+            told = segments_of(entry.volume.accessible_topology)
+            known = self.told_topologies.get(entry.volume.volume_id, [])
+            new = [item for item in told or [{}] if item not in known]
+            self.told_topologies[entry.volume.volume_id] = [*known, *new][-MAX_NODE_TOPOLOGIES:]
+
+    def _snapshots_misreported(self, call: Call, response: Any) -> None:
+        for entry in response.entries if call.rpc == "ListSnapshots" else [response]:
+            self.snapshots[entry.snapshot.snapshot_id] = SnapshotHistory.of(entry.snapshot)
+            self.snapshot_groups.setdefault(
+                entry.snapshot.snapshot_id, entry.snapshot.group_snapshot_id
+            )
+
+    def _capabilities_misreported(self, call: Call, response: Any) -> None:
+        self.capabilities.tell(call.rpc, response)
 
     def _add_node_topology(self, node_id: str, response: Any) -> None:
         [segments] = segments_of([response.accessible_topology])
@@ -175,7 +256,10 @@ class History:
 
     def _expanded(self, call: Call, response: Any) -> None:
         volume = self._volume(call.request.volume_id)
-        if response.node_expansion_required and response.capacity_bytes > volume.capacity_bytes:
+        is_required = (
+            response.node_expansion_required and NODE_EXPAND_VOLUME in self.capabilities.on
+        )
+        if is_required and response.capacity_bytes > volume.capacity_bytes:
             volume.unexpanded = volume.unexpanded or set()
         volume.capacity_bytes, volume.size_before_expansion = response.capacity_bytes, 0
 
@@ -225,9 +309,16 @@ class History:
         return 0 if disk is None else disk.size_bytes
 
 
+def _volume_entries(call: Call, response: Any) -> Iterable[Any]:
+    """Return the messages of a listing that each have a `volume` and a `status`."""
+    entries: Iterable[Any] = response.entries if call.rpc == "ListVolumes" else [response]
+    return entries
+
+
 _RECORDERS = {
     "NodeGetInfo": History._node_info,
-    "ControllerGetNodeInfo": History._controller_node_info,
+    "ListVolumes": History._volumes_listed,
+    "ControllerGetVolume": History._volumes_listed,
     "CreateVolume": History._created,
     "DeleteVolume": History._deleted,
     "ControllerExpandVolume": History._expanded,
@@ -239,4 +330,11 @@ _RECORDERS = {
     "CreateVolumeGroupSnapshot": History._snapshot_taken,
     "DeleteSnapshot": History._snapshot_deleted,
     "DeleteVolumeGroupSnapshot": History._snapshot_deleted,
+}
+_FAULT_RECORDERS = {
+    **dict.fromkeys(SERVICES, History._capabilities_misreported),
+    "ListVolumes": History._volumes_misreported,
+    "ControllerGetVolume": History._volumes_misreported,
+    "ListSnapshots": History._snapshots_misreported,
+    "GetSnapshot": History._snapshots_misreported,
 }

@@ -20,11 +20,14 @@ _Mode = csi_pb2.VolumeCapability.AccessMode
 
 
 def setup_order(call: Call, history: History, driver: DriverContext) -> Findings:
-    request, capabilities = call.request, driver.config.capabilities
+    request, capabilities = call.request, history.capabilities.on
     if call.rpc == "NodePublishVolume" and inline_volumes.is_requested(request):
         return  # Inline volumes are neither attached nor staged.
     if can.PUBLISH_UNPUBLISH_VOLUME in capabilities:
-        yield from _require(request.volume_id, Step(ATTACHED, call.node_id), history)
+        steps = [Step(ATTACHED, id) for id in history.ids_of(call.node_id)]
+        yield from min(
+            (list(_require(request.volume_id, step, history)) for step in steps), key=len
+        )
     if call.rpc == "NodePublishVolume" and can.STAGE_UNSTAGE_VOLUME in capabilities:
         if path := safe_path.normalize(request.staging_target_path):
             yield from _require(request.volume_id, Step(STAGED, call.node_id, path), history)
@@ -106,7 +109,7 @@ def delete_order(call: Call, history: History, driver: DriverContext) -> Finding
 
 def offline_expansion(call: Call, history: History, driver: DriverContext) -> Findings:
     volume_id = call.request.volume_id
-    if can.ONLINE in driver.config.capabilities:
+    if can.OFFLINE not in history.capabilities.on or can.ONLINE not in history.capabilities.off:
         return
     # Check only a request that grows the volume. Repeating a finished expansion is harmless.
     if call.request.capacity_range.required_bytes > history.size_of(volume_id):
@@ -144,7 +147,7 @@ def expand_order(call: Call, history: History, driver: DriverContext) -> Finding
     volume_id = call.request.volume_id
     if not any(item.done for item in history.steps.mounts(volume_id, call.node_id)):
         yield Finding(Rule.SETUP_ORDER, "the volume is neither staged nor published on this node")
-    if can.EXPAND_VOLUME in driver.config.capabilities:
+    if can.EXPAND_VOLUME in history.capabilities.on:
         volume = history.volumes.get(volume_id)
         size = (volume.size_before_expansion if volume else 0) or history.size_of(volume_id)
         if 0 < size < (required := call.request.capacity_range.required_bytes):

@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from itertools import chain, takewhile
 from typing import Any, NamedTuple
 
+from mockdriver.checks.history import History, segments_of
+from mockdriver.checks.origins import cloud_resource
 from mockdriver.checks.steps import UNKNOWN_OUTCOME, BoundedDict, Call
-from mockdriver.cloud import Cloud
+from mockdriver.checks.topologies import mismatch, of_zones
 from mockdriver.cloud.errors import DiskTypeLimitExceeded, Throttled
-from mockdriver.driver.access import is_out_of_band
+from mockdriver.driver.context import DriverContext
 from mockdriver.driver.fault_layer import is_injected
+from mockdriver.driver.snapshots import GROUP_TAG
 from mockdriver.journal import Journal
 from mockdriver.journal.violations import Finding, Findings, Hazard, Rule
 from mockdriver.request_errors import DriverError, PatienceExhausted
 
-MAX_FAILURES = 1_000
+MAX_FAILURES = 10_000
 """How many failed requests are remembered for each RPC."""
 
 MAX_REMEDIES = 10_000
@@ -36,9 +41,9 @@ _REMEDIES = {
 }
 """The errors after which the CO must not simply repeat its request, by RPC and status code.
 
-Each maps to its remedies: the RPCs whose success makes an unchanged retry legitimate. "free slot"
-stands for any response that shows that the node can attach another volume. The numbers are lines of
-spec.md in CSI v1.14.0.
+Each maps to its remedies: the RPCs whose success makes an unchanged retry legitimate, if they
+concern the same name, zone, volume or node. "free slot" stands for any response that shows that the
+node can attach another volume. The numbers are lines of spec.md in CSI v1.14.0.
 """
 
 _MAY_REPEAT_INVALID = frozenset(
@@ -77,24 +82,31 @@ class _Failure(NamedTuple):
 class Retries:
     """Remembers failed requests that must not be retried unchanged. Not thread-safe."""
 
-    def __init__(self, cloud: Cloud, journal: Journal) -> None:
-        self._cloud = cloud
+    def __init__(self, driver: DriverContext, history: History, journal: Journal) -> None:
+        self.driver = driver
+        self._history = history
         self._journal = journal
         self._failures: dict[str, BoundedDict[int, _Failure]] = {}
         self._remedies = BoundedDict[tuple[str, str], int](MAX_REMEDIES)
-        """The journal's sequence number when each remedy last succeeded on a node or volume."""
-        self._reported_capacity = 0
+        """The journal's sequence number when each remedy last succeeded on a resource or node."""
+        self._capacities = BoundedDict[frozenset[tuple[str, str]], tuple[int, int]](MAX_REMEDIES)
+        """By topology, the journal's sequence number and the bytes of the latest GetCapacity."""
 
     def succeed(self, call: Call, response: Any) -> Findings:
+        """Check and record a response, before the history does."""
         if self._failures.get(call.rpc):
             yield from self._check(call, request_key(call), "OK")
+        sequence = self._journal.sequence
         if call.rpc in _REMEDY_RPCS:
-            self._remedies[call.rpc, _subject(call.rpc, call)] = self._journal.sequence
+            self._remedies[call.rpc, _subject(call.rpc, call)] = sequence
         if call.rpc == "GetCapacity":
-            self._remedies[call.rpc, ""] = self._journal.sequence
-            self._reported_capacity = response.available_capacity
-        elif self._shows_free_slot(call, response):
-            self._remedies["free slot", call.node_id] = self._journal.sequence
+            [segments] = segments_of([call.request.accessible_topology])
+            self._capacities[frozenset(segments.items())] = sequence, response.available_capacity
+        elif call.rpc == "ControllerUnpublishVolume" or self._failures.get(
+            "ControllerPublishVolume"
+        ):
+            for node_id in self._nodes_with_free_slot(call, response):
+                self._remedies["free slot", node_id] = sequence
 
     def fail(self, call: Call, error: Exception, code: str) -> Findings:
         # GCP reports throttling as RESOURCE_EXHAUSTED. That says nothing about capacity, and
@@ -140,29 +152,60 @@ class Retries:
             del self._failures[call.rpc][key]
 
     def _was_remedied(self, call: Call, earlier: _Failure) -> bool:
-        for remedy in _REMEDIES.get((call.rpc, earlier.code), ()):
-            if remedy == "GetCapacity" and self._reported_capacity < max(
-                1, call.request.capacity_range.required_bytes
-            ):
-                continue
-            for subject in _subject(remedy, call), "":  # An empty node ID means all nodes.
-                if self._remedies.get((remedy, subject), 0) >= earlier.sequence:
-                    return True
-        return False
+        if (call.rpc, earlier.code) == ("CreateVolume", _EXHAUSTED):
+            return self._has_capacity(call.request, earlier.sequence)
+        return any(
+            self._name_was_freed(call, remedy, earlier.sequence)
+            if remedy.startswith("Delete")
+            else self._remedies.get((remedy, _subject(remedy, call)), 0) >= earlier.sequence
+            for remedy in _REMEDIES.get((call.rpc, earlier.code), ())
+        )
 
-    def _shows_free_slot(self, call: Call, response: Any) -> bool:
+    def _name_was_freed(self, call: Call, remedy: str, since: int) -> bool:
+        resources = map(cloud_resource, self._deleted(remedy, since))
+        return any(item and item.subject == call.request.name for item in resources)
+
+    def _has_capacity(self, request: Any, since: int) -> bool:
+        """Return whether the CO has freed or seen capacity where a request allows the volume."""
+        requisite = segments_of(request.accessibility_requirements.requisite)
+        required_bytes = max(1, request.capacity_range.required_bytes)
+        places = [
+            dict(segments)
+            for segments, (sequence, available_bytes) in self._capacities.items()
+            if sequence >= since and available_bytes >= required_bytes
+        ]
+        for disk in self._deleted("DeleteVolume", since):
+            places += of_zones(disk.zones, self.driver)
+        return bool(places) and mismatch(places, requisite) is None
+
+    def _deleted(self, remedy: str, since: int) -> list[Any]:
+        """Return the disks or snapshots for which a delete RPC has succeeded since a call."""
+        recent = takewhile(lambda item: item[1] >= since, reversed(self._remedies.items()))
+        ids = {id for (rpc, id), _ in recent if rpc == remedy}
+        if not ids:
+            return []
+        with self.driver.cloud.core as store:
+            # A resource still exists if a fault has faked its deletion.
+            records: Iterator[Any] = (
+                chain(store.disks, store.removed_disks)
+                if remedy == "DeleteVolume"
+                else chain(store.snapshots, store.removed_snapshots)
+            )
+            return [item for item in records if item.id in ids or item.tags.get(GROUP_TAG) in ids]
+
+    def _nodes_with_free_slot(self, call: Call, response: Any) -> list[str]:
+        """Return the nodes on which a response shows that the CO can attach another volume."""
         if call.rpc == "ControllerUnpublishVolume":
-            return True
-        if not self._failures.get("ControllerPublishVolume"):
-            return False
+            if call.node_id:
+                return [call.node_id]
+            return list(self._history.steps.nodes_of(call.request.volume_id))
         if call.rpc == "ControllerGetNodeInfo":
-            used = len(response.published_volumes)
+            node_id, used = call.node_id, len(response.published_volumes)
         elif call.rpc == "NodeGetInfo" and not call.request.controller_get_node_info:
-            attachments = self._cloud.inspect(lambda store: store.attachments_on(call.node_id))
-            used = sum(not is_out_of_band(item.tags) for item in attachments)
+            node_id, used = response.node_id, len(self._history.known_attachments(response.node_id))
         else:
-            return False
-        return not 0 < response.max_volumes_per_node <= used
+            return []
+        return [] if 0 < response.max_volumes_per_node <= used else [node_id]
 
 
 def request_key(call: Call) -> int:
@@ -171,13 +214,12 @@ def request_key(call: Call) -> int:
 
 
 def _subject(remedy: str, call: Call) -> str:
-    """Return the ID of the volume or node that a remedy must apply to, or "" for any.
-
-    A create request has no volume ID, so deleting any resource counts as a remedy.
-    """
-    if remedy.startswith(("Delete", "Get")):
-        return ""
-    if remedy.startswith("Controller"):
+    """Return the ID of the resource or node that a remedy applies to."""
+    if remedy == "DeleteSnapshot":
+        return str(call.request.snapshot_id)
+    if remedy == "DeleteVolumeGroupSnapshot":
+        return str(call.request.group_snapshot_id)
+    if remedy.startswith(("Controller", "Delete")):
         return str(call.request.volume_id)
     # The remaining remedies free a slot or a path on a node. The volume that occupied it can differ
     # from the one in the failed request, so a remedy for any volume on the node counts.

@@ -8,15 +8,17 @@ for a step, as for volumes that a scenario starts with, the actual state is used
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypeVar
 
+from mockdriver.checks.told_capabilities import ToldCapabilities
 from mockdriver.cloud import AttachmentState
 from mockdriver.cloud.resources import NO_TAGS
 from mockdriver.driver import access
 from mockdriver.driver.capabilities import PUBLISH_READONLY
 from mockdriver.driver.context import DriverContext
+from mockdriver.journal import Journal
 from mockdriver.journal.entry import RUNNING
 from mockdriver.mounts import safe_path
 
@@ -39,6 +41,7 @@ TEARDOWN = {
     "NodeUnpublishVolume": PUBLISHED,
 }
 STEP_RPCS = SETUP | TEARDOWN
+_ATTACHING = AttachmentState.ATTACHING
 _PATH_FIELDS = {STAGED: "staging_target_path", PUBLISHED: "target_path"}
 
 _NO_RESPONSE = frozenset({"DEADLINE_EXCEEDED", "CANCELLED", RUNNING})
@@ -133,7 +136,7 @@ class Belief(NamedTuple):
 class _Record:
     done: bool
     sequence: int
-    """The sequence number of the latest call for this step."""
+    """The journal's sequence number when a call for this step last began or ended."""
     tags: Mapping[str, str] = field(default_factory=lambda: NO_TAGS)
     doubt: Doubt | None = None
     running: tuple[Doubt, ...] = ()
@@ -142,23 +145,41 @@ class _Record:
 
     The CO may use such a mount again, but is not required to remove it.
     """
+    was_unlisted: bool = False
+    """Whether a later response showed that this attachment is gone, as after a manual detach.
+
+    A CO need not read such responses, so it may assume either state.
+    """
 
 
 class Steps:
     """The steps of all volumes. Not thread-safe."""
 
-    def __init__(self, context: DriverContext) -> None:
+    def __init__(
+        self, context: DriverContext, capabilities: ToldCapabilities, journal: Journal
+    ) -> None:
         self._cloud = context.cloud
         self._mounts = context.mounts
-        self.capabilities = context.config.capabilities
-        """The capabilities of the current driver. A new scenario can change them."""
+        self._capabilities = capabilities
+        self._journal = journal
         self._volumes = BoundedDict[str, dict[str, dict[Step, _Record]]](MAX_RECORDS)
         self._volume_by_path = BoundedDict[tuple[str, str], str](MAX_RECORDS)
-        self.last_listing = 0
-        """The sequence number of the latest call that listed the attached volumes."""
+        self._volumes_by_node = BoundedDict[str, dict[str, None]](MAX_RECORDS)
+        """The volumes that have a record of an attachment on each node."""
 
     def __contains__(self, volume_id: str) -> bool:
         return volume_id in self._volumes
+
+    def has_record(self, volume_id: str, node_id: str) -> bool:
+        return bool(self._records(volume_id, node_id))
+
+    def volumes_on(self, node_id: str) -> Collection[str]:
+        """Return the volumes that the CO has attached to a node, or has tried to."""
+        return self._volumes_by_node.get(node_id, ())
+
+    def nodes_of(self, volume_id: str) -> Collection[str]:
+        """Return the nodes on which a volume has a step."""
+        return self._volumes.get(volume_id, ())
 
     def is_certain(self, volume_id: str, step: Step) -> bool:
         """Return whether the CO was told that a step is done, and has not tried to undo it."""
@@ -170,7 +191,7 @@ class Steps:
         tags = self._actual(volume_id, step.node_id, attachments=step.state == ATTACHED).get(step)
         if record is not None and not record.written_off:
             return self._belief(step, record, tags)
-        done = tags is not None and not self._is_attaching(volume_id, step)
+        done = tags is not None and self._cloud_state(volume_id, step) is not _ATTACHING
         return Belief(step, done, None, exists=tags is not None, tags=tags or NO_TAGS)
 
     def attachments(self, volume_id: str) -> list[Belief]:
@@ -191,7 +212,7 @@ class Steps:
         """Return the attachment tags that describe a ControllerPublishVolume request."""
         request = call.request
         tags = access.publish_tags(request.volume_capability.access_mode.mode, request.readonly)
-        supports_readonly = PUBLISH_READONLY in self.capabilities
+        supports_readonly = PUBLISH_READONLY in self._capabilities.actual
         return tags if supports_readonly else {**tags, access.READONLY: "unknown"}
 
     def begin(self, call: Call) -> None:
@@ -206,7 +227,7 @@ class Steps:
             if record is None:
                 belief = self.belief(volume_id, step)
                 record = self._put(volume_id, step, _Record(belief.done, 0, belief.tags))
-            record.sequence = call.sequence
+            record.sequence = self._journal.sequence
             if record.done != is_setup:
                 record.running += (Doubt(call.sequence, call.rpc, RUNNING),)
                 if call.rpc == "ControllerPublishVolume":
@@ -215,7 +236,7 @@ class Steps:
     def succeed(self, call: Call) -> None:
         volume_id = call.request.volume_id
         for step in self._steps_of(call):
-            record = self._put(volume_id, step, _Record(call.rpc in SETUP, call.sequence))
+            record = self._put(volume_id, step, _Record(call.rpc in SETUP, self._journal.sequence))
             if call.rpc == "ControllerPublishVolume":
                 record.tags = self.requested_access(call)
             elif record.done:
@@ -232,6 +253,9 @@ class Steps:
             record = self._records(volume_id, step.node_id).get(step)
             if record is None:
                 continue
+            record.sequence = self._journal.sequence
+            if call.rpc in SETUP and code in UNKNOWN_OUTCOME:
+                record.was_unlisted = False
             others = tuple(item for item in record.running if item.sequence != call.sequence)
             # The call is absent from `running` if it could not have changed the step, or if another
             # call for the step has succeeded since. Its failure then adds no doubt.
@@ -239,6 +263,26 @@ class Steps:
                 record.running = others
                 record.doubt = _after_error(record.doubt, Doubt(call.sequence, call.rpc, code))
             self._drop_if_redundant(volume_id, step)
+
+    def settle(self, listing: Call, volume_id: str, node_id: str, *, is_listed: bool) -> None:
+        """Record that a response to `listing` showed whether a volume is attached to a node.
+
+        The response proves nothing if it overlapped a call for that attachment, or if the cloud is
+        still attaching or detaching the volume (CSI spec, ControllerGetNodeInfo).
+        """
+        step = Step(ATTACHED, node_id)
+        record = self._records(volume_id, node_id).get(step)
+        if record is None or (record.done == is_listed and not record.doubt):
+            return
+        if record.running or listing.sequence <= record.sequence:
+            return
+        if self._cloud_state(volume_id, step) not in (None, AttachmentState.ATTACHED):
+            return
+        if record.done == is_listed:
+            record.doubt = None
+            self._drop_if_redundant(volume_id, step)
+        elif record.done:
+            record.was_unlisted = True
 
     def forget_undone(self, volume_id: str) -> None:
         """Drop the records that a deleted volume no longer needs."""
@@ -273,15 +317,11 @@ class Steps:
         return sorted((item for item in beliefs if item.done or item.doubt), key=lambda b: b.step)
 
     def _belief(self, step: Step, record: _Record, actual: Mapping[str, str] | None) -> Belief:
-        done, exists = record.done, actual is not None
+        exists = actual is not None
+        if record.was_unlisted:
+            return Belief(step, False, None, exists)
         doubt = record.running[0] if record.running else record.doubt
-        # A later ListVolumes, ControllerGetVolume or ControllerGetNodeInfo response tells the CO
-        # whether the volume is attached, even after an out-of-band detach.
-        if step.state == ATTACHED and not record.running and self.last_listing > record.sequence:
-            if not exists:
-                return Belief(step, False, None, exists)
-            doubt = None if done else doubt
-        return Belief(step, done, doubt, exists, record.tags)
+        return Belief(step, record.done, doubt, exists, record.tags)
 
     def _records(self, volume_id: str, node_id: str) -> dict[Step, _Record]:
         return self._volumes.get(volume_id, {}).get(node_id, {})
@@ -308,6 +348,13 @@ class Steps:
             self._volumes[volume_id] = {}
         nodes = self._volumes[volume_id]
         records = nodes.setdefault(step.node_id, {})
+        if step.state == ATTACHED and step not in records:
+            volumes = self._volumes_by_node.get(step.node_id)
+            if volumes is None:
+                volumes = self._volumes_by_node[step.node_id] = {}
+            volumes[volume_id] = None
+            if len(volumes) > MAX_STEPS:
+                del volumes[next(iter(volumes))]
         records[step] = record
         if len(records) > MAX_STEPS:
             del records[next(iter(records))]
@@ -323,6 +370,8 @@ class Steps:
             return
         if step not in self._actual(volume_id, step.node_id, attachments=step.state == ATTACHED):
             del records[step]
+            if step.state == ATTACHED:
+                self._volumes_by_node.get(step.node_id, {}).pop(volume_id, None)
             if not records:
                 del self._volumes[volume_id][step.node_id]
                 if not self._volumes[volume_id]:
@@ -351,12 +400,13 @@ class Steps:
             steps += [Step(STAGED, node, path) for path in staged]
         return dict.fromkeys(steps, NO_TAGS)
 
-    def _is_attaching(self, volume_id: str, step: Step) -> bool:
+    def _cloud_state(self, volume_id: str, step: Step) -> AttachmentState | None:
+        """Return the state of a step's attachment, or None if the step is a mount or is absent."""
         if step.state != ATTACHED:
-            return False
+            return None
         with self._cloud.core as store:
             attachment = store.attachments.get((volume_id, step.node_id))
-        return attachment is not None and attachment.state is AttachmentState.ATTACHING
+        return None if attachment is None else attachment.state
 
 
 def _after_error(earlier: Doubt | None, failed: Doubt) -> Doubt | None:

@@ -70,7 +70,8 @@ def _rules(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:
 
 
 def _leaks(request: Any, response: Any, earlier: SummaryRecord) -> _Gap:
-    creating = {rpc for rpc, kind in CREATED_KINDS.items() if kind not in request.ignore}
+    ignored = {kind.lower() for kind in request.ignore}
+    creating = {rpc for rpc, kind in CREATED_KINDS.items() if kind not in ignored}
     return _NO_GAP if request.after else (creating & earlier.lost_origins, _KEEP_STATE)
 
 

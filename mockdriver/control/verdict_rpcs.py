@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+
+from google.protobuf.message import Message
 
 from mockdriver.checks.origins import KINDS, Leak
 from mockdriver.cloud import CallContext
@@ -12,6 +14,7 @@ from mockdriver.journal.violations import PRESETS, Hazard, OptionalCheck, Rule, 
 from mockdriver.state.server_state import ServerState
 from mockdriver.validation.errors import InvalidInput, plural, unknown_name_error
 from mockdriver.validation.field_types import Seconds
+from mockdriver.validation.keys import keyword
 from mockdriver.validation.models import validate
 
 MAX_LISTED_LEAKS = 1_000
@@ -55,15 +58,11 @@ class VerdictRpcs:
     def ExpectNoLeaks(
         self, request: pb.ExpectNoLeaksRequest, caller: CallContext
     ) -> pb.ExpectNoLeaksResponse:
-        for index, kind in enumerate(request.ignore):
-            if kind not in KINDS:
-                raise InvalidInput(("ignore", index), unknown_name_error("kind", kind, KINDS))
+        ignore = _keywords(request, "ignore", "kind", KINDS)
         after = validate(Mark, request.after, "after") or self._journal.cleared_through
         timeout_seconds = validate(Seconds, request.timeout or "0s", "timeout")
         also = frozenset() if request.after else self._journal.carried_over
-        leaks, running = self._wait_for_cleanup(
-            after, also, {*request.ignore}, timeout_seconds, caller
-        )
+        leaks, running = self._wait_for_cleanup(after, also, ignore, timeout_seconds, caller)
 
         lines = [str(leak) for leak in leaks[:MAX_DESCRIBED_LEAKS]]
         if len(leaks) > len(lines):
@@ -71,7 +70,7 @@ class VerdictRpcs:
         if reason := self._missing_evidence(after, also):
             lines.append(f"leaks cannot be ruled out: {reason}")
         warnings = [] if self._has_calls() or leaks else ["no calls were checked for leaks"]
-        if {*KINDS} <= {*request.ignore}:
+        if {*KINDS} <= ignore:
             warnings.append("every kind of resource is ignored, so no leak can be found")
         if running:
             warnings.append(f"call {min(running)} is still in flight and may create a resource")
@@ -139,11 +138,8 @@ class VerdictRpcs:
 
 def _enabled(request: pb.VerifyRulesRequest) -> set[str]:
     """Return the names of the optional checks that the request's `enable` selects."""
-    names = ["all", *(item.value for item in OptionalCheck)]
-    for index, name in enumerate(request.enable):
-        if name not in names:
-            raise InvalidInput(("enable", index), unknown_name_error("optional check", name, names))
-    return {*OptionalCheck} if "all" in request.enable else {*request.enable}
+    names = _keywords(request, "enable", "optional check", ["all", *map(str, OptionalCheck)])
+    return {*OptionalCheck} if "all" in names else names
 
 
 def _tolerated(request: pb.VerifyRulesRequest) -> set[str]:
@@ -152,13 +148,22 @@ def _tolerated(request: pb.VerifyRulesRequest) -> set[str]:
     `ignore` names rules and warnings. A preset can also name a `Deviation`, which tolerates a
     finding only in the circumstances in which a particular CO is known to cause it.
     """
-    names = [item.value for item in (*Rule, *Hazard, *OptionalCheck)]
-    for index, name in enumerate(request.ignore):
-        if name not in names:
-            raise InvalidInput(("ignore", index), unknown_name_error("rule", name, names))
-    if request.preset and request.preset not in PRESETS:
-        raise InvalidInput(("preset",), unknown_name_error("preset", request.preset, PRESETS))
-    return {*request.ignore, *PRESETS.get(request.preset, ())}
+    names = _keywords(request, "ignore", "rule", [*map(str, (*Rule, *Hazard, *OptionalCheck))])
+    if not request.preset:
+        return names
+    preset = keyword(request.preset, PRESETS)
+    if preset not in PRESETS:
+        raise InvalidInput(("preset",), unknown_name_error("preset", preset, PRESETS))
+    return {*names, *PRESETS[preset]}
+
+
+def _keywords(request: Message, field: str, noun: str, allowed: Sequence[str]) -> set[str]:
+    """Return the canonical spellings of the names in a list field. Raises InvalidInput."""
+    names = [keyword(name, allowed) for name in getattr(request, field)]
+    for index, name in enumerate(names):
+        if name not in allowed:
+            raise InvalidInput((field, index), unknown_name_error(noun, name, allowed))
+    return set(names)
 
 
 def _counts(tallies: Iterable[Violations]) -> dict[str, int]:

@@ -18,9 +18,9 @@ class Rule(StrEnum):
 
     REQUIRED_FIELD = "required-field"  # 504, 505, 928, 1034, 1046, 2923
     SIZE_LIMIT = "size-limit"  # 494, 975, 2027
-    FIELD_VALUE = "field-value"  # 531, 546, 855, 1050, 1055, 1501, 1625, 1722, 2381, 2519
+    FIELD_VALUE = "field-value"  # 531, 546, 855, 1050, 1055, 1268, 1501, 1625, 1722, 2381, 2519
     ABSOLUTE_PATH = "absolute-path"  # 2760, 2835, 2921, 2932, 3011, 3057, 3068, 3146, 3158, 3462
-    DIRECTORY_EXISTS = "directory-exists"  # 2766, 2935
+    DIRECTORY_EXISTS = "directory-exists"  # 2762, 2766, 2935
     CAPABILITY = "capability"  # 906, 922, 1381, 2113, 2361, 2755, 2915, 3364
     EMPTY_TOPOLOGY = "empty-topology"  # 1132
     TOPOLOGY_REQUIREMENT = "topology-requirement"  # 903, 1196, 2358
@@ -39,7 +39,7 @@ class Rule(StrEnum):
 
 
 class Hazard(StrEnum):
-    """Dangerous behavior that violates no MUST requirement of CSI. It is reported as a warning.
+    """Dangerous behavior that CSI does not clearly forbid. It is reported as a warning.
 
     The numbers are the lines of spec.md that come closest to forbidding it.
     """
@@ -47,13 +47,15 @@ class Hazard(StrEnum):
     SECOND_NODE = "second-node"  # 1362, 1427
     SECOND_TARGET = "second-target"  # 2881
     DELETE_IN_USE = "delete-in-use"  # 1347
-    FORCED_DETACH = "forced-detach"  # 1462
+    FORCED_DETACH = "forced-detach"  # 1462 allows it, although 1434 and 2818 have no exception.
     UNKNOWN_OUTCOME = "unknown-outcome"  # 1360, 2879
     NODE_EXPANSION = "node-expansion"  # 2627 requires the call, but sets no deadline.
     IGNORED_TOPOLOGY_KEY = "ignored-topology-key"  # 903
     SHARED_STAGING_PATH = "shared-staging-path"  # 2762
     UNUSABLE_PATH = "unusable-path"  # 2770, 3066, 3445, 3460
     FUTILE_RETRY = "futile-retry"  # 1989, 2495, 2697, 3499, 3701, 3754, 3910, 4004
+    UNKNOWN_NODE = "unknown-node"  # 1479, 3375
+    SMALL_RESTORE = "small-restore"  # 2381
 
 
 class OptionalCheck(StrEnum):
@@ -102,6 +104,12 @@ class Deviation(StrEnum):
     """
     ALLOWED_TOPOLOGIES = auto()
     """external-provisioner copies a StorageClass's `allowedTopologies`, whatever their keys."""
+    UNSETTLED_SLOT = auto()
+    """The scheduler reuses the slot of a volume that is detaching, or whose attach timed out.
+
+    Before Kubernetes 1.32 it counted only the volumes of pods. Later releases also count
+    VolumeAttachments, but from a cache that can lag.
+    """
 
 
 PRESETS: Mapping[str, frozenset[Rule | Hazard | OptionalCheck | Deviation]] = {
@@ -134,7 +142,7 @@ class Finding(NamedTuple):
     detail: str
     deviation: Deviation | None = None
     former_rule: str = ""
-    """For a warning, the rule under which release cef37169 reported the same call.
+    """For a warning, the rule under which an earlier release reported the same call.
 
     Tests that were written for that release use this name, so `ignore` and `note` still match it.
     """

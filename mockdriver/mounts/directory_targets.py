@@ -61,7 +61,8 @@ class DirectoryTargets(Targets):
             if status is None:
                 raise missing_directory(field, target.path)
             if not stat.S_ISDIR(status.st_mode):
-                raise PathInTheWay(field, f"{single_quoted(target.path)} is not a directory")
+                problem = f"{single_quoted(target.path)} is not a directory"
+                raise PathInTheWay(field, problem, missing=True)
 
     def publish(self, target: Target) -> Identity | None:
         path, volume_id, access = real_path(target), target.volume_id, target.use

@@ -10,6 +10,7 @@ from tests.driver.model_orchestrator import (
     SPARE,
     TEARDOWN,
     UNCERTAIN,
+    ZONE_KEY,
     ModelOrchestrator,
     Volume,
     sized,
@@ -90,9 +91,25 @@ def missing_directory(co):
     )
 
 
-def small_restore(co):
-    source = {"snapshot": {"snapshot_id": new_snapshot(co).response.snapshot.snapshot_id}}
-    return lambda: co.provision(volume_content_source=source)
+def small_restore(**capacity_range):
+    def prepare(co):
+        source = {"snapshot": {"snapshot_id": new_snapshot(co).response.snapshot.snapshot_id}}
+        return lambda: co.provision(volume_content_source=source, capacity_range=capacity_range)
+
+    return prepare
+
+
+def file_as_staging_path(co):
+    volume = new_volume(co, 1)
+    path = co.directory / "file"
+    path.touch()
+    return lambda: until(
+        "FAILED_PRECONDITION", co.step, "NodeStageVolume", volume, staging_target_path=str(path)
+    )
+
+
+def create_in(**segments):
+    return create_with(accessibility_requirements={"requisite": [{"segments": segments}]})
 
 
 def other_zone(co):
@@ -125,6 +142,7 @@ def foreign(rpc):
     def prepare(co):
         co.control("Attach", instance=SPARE, disk="foreign")
         if rpc == "CreateSnapshot":
+            until("OK", co.send, "ControllerGetNodeInfo", node_id=SPARE)
             return lambda: co.send(rpc, name="s", source_volume_id="foreign")
         return lambda: co.step(rpc, Volume("foreign", node=SPARE))
 
@@ -201,7 +219,12 @@ MISTAKES = [
     ("required-field", on_new_volume(2, "NodePublishVolume", staging_target_path="")),
     ("size-limit", create_with(name="x" * 129)),
     ("field-value", create_with(capacity_range=sized(-1))),
-    ("field-value", small_restore),
+    ("field-value", small_restore(limit_bytes=GIB)),
+    ("small-restore", small_restore(required_bytes=GIB)),
+    ("field-value", create_in(**{ZONE_KEY: "a", ZONE_KEY.upper(): "a"})),
+    ("field-value", create_in(**{ZONE_KEY: "not a zone"})),
+    ("field-value", create_in(**{"a/b/c": "a"})),
+    ("unknown-node", on_new_volume(1, "ControllerUnpublishVolume", node_id="host")),
     ("unusable-path", on_new_volume(3, "NodeExpandVolume", staging_target_path="/elsewhere")),
     ("absolute-path", on_new_volume(1, "NodeStageVolume", staging_target_path="relative")),
     ("capability", on_new_volume(0, "ControllerPublishVolume", readonly=True)),
@@ -239,6 +262,7 @@ MISTAKES = [
 # disks before it makes these calls.
 MISTAKES_ON_EXISTING_DISKS = [
     ("directory-exists", missing_directory),
+    ("directory-exists", file_as_staging_path),
     ("foreign-volume", foreign("ControllerUnpublishVolume")),
     ("foreign-volume", foreign("CreateSnapshot")),
     ("exhausted-retry", retry_on_full_node),

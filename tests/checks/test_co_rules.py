@@ -182,7 +182,6 @@ WITHOUT_CAPABILITY = [
     ("capability", can.PUBLISH_READONLY, lambda n: n.driver.publish("vol-1", readonly=True)),
     ("capability", can.NODE_INFO_FROM_CONTROLLER, lambda n: n.driver.node_info(flagged=True)),
     ("capability", can.PUBLISH_UNPUBLISH_VOLUME, lambda n: n.stage(publish_context={"a": "b"})),
-    ("offline-expansion", can.ONLINE, lambda n: n.driver.publish("vol-1") and expand(n)),
     ("unchanged-retry", can.EXPAND_VOLUME, lambda n: expand(n) and expand(n)),
 ]
 
@@ -192,6 +191,17 @@ def test_violation_is_recorded_in_the_journal(node, rule, code, misbehave):
     assert misbehave(node).code == code
     assert violation_counts(node) == {rule: 1}
     assert node.driver.journal.entries()[-1].notes[0].startswith(f"{rule}: ")
+
+
+@pytest.mark.parametrize("online", [True, False])
+@pytest.mark.parametrize("offline", [True, False])
+def test_expanding_an_attached_volume_is_a_violation_only_with_offline_alone(
+    tmp_path, online, offline
+):
+    node = SmallNode(tmp_path, switches={can.ONLINE: online, can.OFFLINE: offline})
+    node.driver.publish("vol-1")
+    expand(node)
+    assert violation_counts(node) == ({"offline-expansion": 1} if offline and not online else {})
 
 
 @pytest.mark.parametrize(("rule", "off", "misbehave"), WITHOUT_CAPABILITY)

@@ -144,9 +144,11 @@ class ModelOrchestrator(Client):
     the same seed produces the same workload with and without them.
     """
 
-    def __init__(self, directory, seed, *, latency=False, offline=False, capabilities=None):
+    def __init__(
+        self, directory, seed, *, latency=False, offline=False, capabilities=None, cloud=CLOUD
+    ):
         switches = {"ONLINE": False, "OFFLINE": True} if offline else {}
-        super().__init__(directory, {"plugin": switches} | (capabilities or {}))
+        super().__init__(directory, {"plugin": switches} | (capabilities or {}), cloud)
         self.random, self._offline = Random(seed), offline
         self._latency = Random(f"latency {seed}") if latency else None
         self.codes_to_inject = (*UNCERTAIN, "INTERNAL", "NOT_FOUND", "RESOURCE_EXHAUSTED")
@@ -212,6 +214,9 @@ class ModelOrchestrator(Client):
                 ("State.RestartDriver", {}),
             ]
         )
+        self.try_to_change(rpc, **fields)
+
+    def try_to_change(self, rpc, **fields):
         with suppress(CloudError), self.control_server.runtime.working():
             self.control(rpc, **fields)
 

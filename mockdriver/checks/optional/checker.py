@@ -65,7 +65,7 @@ class OptionalChecker:
             self._add(tally)
         self._history = history
         self._backoff = Backoff(self._runtime, self._journal, self._add)
-        self._limits = Limits(self.driver.cloud)
+        self._limits = Limits(self.driver.cloud, history)
         self._expansions = Expansions()
         self._store_provisional()
 
@@ -88,8 +88,8 @@ class OptionalChecker:
         self._concurrency.running[call.sequence] = call, caller
         if rpc == "ControllerPublishVolume":
             with self._lock:
-                if detail := self._limits.check(call, self._history.steps):
-                    self._note(OptionalCheck.OVER_LIMIT, call, detail)
+                if finding := self._limits.check(call):
+                    self._journal.count(finding)
         elif rpc in ("NodePublishVolume", "NodeUnpublishVolume"):
             self._check_target(call, is_local=is_local)
 
@@ -119,7 +119,7 @@ class OptionalChecker:
         if isinstance(error, OperationPending):
             self._concurrency.abort(call)
         self._backoff.fail(call, error, code)
-        if NODE_EXPAND_VOLUME in self.driver.config.capabilities:
+        if NODE_EXPAND_VOLUME in self._history.capabilities.on:
             self._expansions.fail(call, code, self._history)
         self._store_provisional()
 

@@ -17,6 +17,9 @@ from mockdriver.checks.steps import (
 from mockdriver.driver.context import DriverContext
 from mockdriver.journal.violations import OptionalCheck, Violations
 
+_NO_RETRY = frozenset({"INVALID_ARGUMENT", "OUT_OF_RANGE", "UNIMPLEMENTED"})
+"""After these errors, the CO can neither repeat the expansion nor finish it on the node."""
+
 
 @dataclass(slots=True)
 class _Lost:
@@ -50,6 +53,8 @@ class Expansions:
             volume = history.volumes.get(volume_id)
             if code in UNKNOWN_OUTCOME and volume is not None and volume.size_before_expansion:
                 self.lost[volume_id] = _Lost(call.sequence, code, volume.size_before_expansion)
+            elif code in _NO_RETRY:
+                self.lost.pop(volume_id, None)
             elif volume_id in self.lost:
                 self.lost[volume_id].finding = None
 

@@ -6,14 +6,14 @@ from dataclasses import dataclass
 from math import inf
 
 from csi_spec import csi_pb2
-from mockdriver.checks.steps import ATTACHED, Belief, BoundedDict, Call, Step, Steps
+from mockdriver.checks.history import MAX_NODES, History
+from mockdriver.checks.steps import ATTACHED, Belief, BoundedDict, Call, Step
 from mockdriver.cloud import Cloud
 from mockdriver.driver.access import is_out_of_band
 from mockdriver.journal.entry import RUNNING
+from mockdriver.journal.violations import Deviation, OptionalCheck, Violations
 from mockdriver.message_text import single_quoted
 from mockdriver.validation.errors import plural
-
-MAX_NODES = 50_000
 
 _Lookup = csi_pb2.ControllerGetNodeInfoResponse
 
@@ -35,8 +35,9 @@ class _Told:
 class Limits:
     """Remembers the volume limit of each node. Not thread-safe."""
 
-    def __init__(self, cloud: Cloud) -> None:
+    def __init__(self, cloud: Cloud, history: History) -> None:
         self._cloud = cloud
+        self._history = history
         self._nodes = BoundedDict[str, _Told](MAX_NODES)
 
     def tell(self, node_id: str, response: _Lookup, data: bytes) -> None:
@@ -56,34 +57,61 @@ class Limits:
         lookup = _Lookup(max_volumes_per_node=response.max_volumes_per_node)
         self.tell(response.node_id, lookup, lookup.SerializeToString())
 
-    def check(self, call: Call, steps: Steps) -> str:
-        """Return a description if the CO has already filled the node of a publish request."""
+    def check(self, call: Call) -> Violations | None:
+        """Return a finding if the CO has already filled the node of a publish request."""
         node_id, told = call.node_id, self._nodes.get(call.node_id)
-        # Most nodes have room. Reading one size needs no lock.
-        if told is None or self._cloud.core.store.attachments_on.size(node_id) < told.max_volumes:
-            return ""
-        attachments = self._cloud.inspect(lambda store: list(store.attachments_on(node_id)))
-        if any(item.disk == call.request.volume_id for item in attachments):
-            return ""  # A repeated call needs no further slot.
-        non_csi = {item.disk for item in attachments if is_out_of_band(item.tags)}
-        step = Step(ATTACHED, node_id)
-        used = sum(
-            _is_wanted(steps.belief(item.disk, step))
-            for item in attachments
-            if item.disk not in non_csi
+        if told is None:
+            return None
+        # Most nodes have room, which these single reads show without a lock.
+        store = self._cloud.core.store
+        if (call.request.volume_id, node_id) in store.attachments:
+            return None  # A repeated call needs no further slot.
+        recorded = self._history.steps.volumes_on(node_id)
+        absent = sum((volume_id, node_id) not in store.attachments for volume_id in recorded)
+        if store.attachments_on.size(node_id) + absent <= told.max_volumes:
+            return None  # `absent` includes the requested volume.
+        in_use = self._slots_in_use(call)
+        deducted = self._non_csi_count(node_id, told)
+        limit = max(0, int(told.max_volumes) - deducted)
+        if len(in_use) < limit:
+            return None
+        formula = f" ({told.max_volumes} reported - {deducted} non-CSI)" if deducted else ""
+        detail = (
+            f"node {single_quoted(node_id)} already has {plural(len(in_use), 'CSI volume')}, "
+            f"and the CO was told a limit of {limit}{formula}"
         )
+        deviation = None
+        if (unsettled := len(in_use) - sum(map(_is_wanted, in_use))) > len(in_use) - limit:
+            detail += f"; the CO has not finished unpublishing {unsettled} of them"
+            deviation = Deviation.UNSETTLED_SLOT
+        return Violations(OptionalCheck.OVER_LIMIT, 1, call.sequence, call.rpc, detail, deviation)
+
+    def _slots_in_use(self, call: Call) -> list[Belief]:
+        """Return the other volumes that a careful CO counts on the node of a request."""
+        steps, step = self._history.steps, Step(ATTACHED, call.node_id)
+        volumes = {*self._history.known_attachments(call.node_id), *steps.volumes_on(call.node_id)}
+        disks = self._cloud.core.store.disks
+        beliefs = (
+            steps.belief(id, step) for id in volumes - {call.request.volume_id} if id in disks
+        )
+        return list(filter(_uses_slot, beliefs))
+
+    def _non_csi_count(self, node_id: str, told: _Told) -> int:
+        """Return how many disks the CO was told to deduct from the node's limit."""
+        attachments = self._cloud.inspect(lambda store: list(store.attachments_on(node_id)))
+        non_csi = {item.disk for item in attachments if is_out_of_band(item.tags)}
         for data in told.shortest, told.latest:
             non_csi &= {item.volume_id for item in _Lookup.FromString(data).published_volumes}
         # The CO has a record of each volume that it has tried to publish, whoever attached it.
-        deducted = sum(volume_id not in steps for volume_id in non_csi)
-        limit = max(0, int(told.max_volumes) - deducted)
-        if used < limit:
-            return ""
-        formula = f" ({told.max_volumes} reported - {deducted} non-CSI)" if deducted else ""
-        return (
-            f"node {single_quoted(node_id)} already has {plural(used, 'CSI volume')}, "
-            f"and the CO was told a limit of {limit}{formula}"
-        )
+        return sum(volume_id not in self._history.steps for volume_id in non_csi)
+
+
+def _uses_slot(belief: Belief) -> bool:
+    """Return whether a volume counts. It does from its publish until its unpublish succeeds."""
+    if belief.exists:
+        return belief.done or belief.doubt is not None
+    # The volume is detached, but the CO's unpublish has not confirmed that.
+    return belief.done and belief.doubt is not None and not belief.doubt.refused
 
 
 def _is_wanted(belief: Belief) -> bool:
