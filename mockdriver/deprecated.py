@@ -60,7 +60,7 @@ MODULES: Mapping[str, tuple[str, ...]] = {
     "validation.kinds": ("validation.field_types",),
     "validation.mistakes": ("validation.errors",),
     # Modules of the release at commit cef37169
-    "cli.explore_options": ("cli.options",),
+    "cli.explore_options": ("cli.options", "cli.ctl.chaos"),
     "cli.option_groups": ("cli.options",),
     "control.fault_message": ("control.messages",),
     "control.selectors": ("control.messages",),
@@ -97,6 +97,7 @@ MODULES: Mapping[str, tuple[str, ...]] = {
 """Each former module and the modules that now define its names, relative to `mockdriver`."""
 
 NAMES: Mapping[str, str] = {
+    "cli.options.pattern": "cli.ctl.chaos.pattern",
     "client.Clock": "client.control_client.Clock",
     "client.Cloud": "client.control_client.Cloud",
     "client.CloudCall": "control.v1.journal_pb2.CloudCall",

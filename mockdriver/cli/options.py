@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-import fnmatch
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, TypeVar
 
 import click
 
+from mockdriver.deprecated import forward_names
 from mockdriver.durations import ALLOWED, parse_duration
 from mockdriver.endpoint import TcpAddress, parse_host_port
-from mockdriver.explore.rpcs import RPCS
 from mockdriver.message_text import quoted
-from mockdriver.validation.errors import not_allowed, unknown_name
+from mockdriver.validation.errors import not_allowed
+
+forward_names(globals())
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
 
@@ -85,13 +86,6 @@ class Duration(click.ParamType):  # type: ignore[type-arg]  # not generic in cli
         if seconds is None:
             self.fail(not_allowed(value, ALLOWED), param, ctx)
         return seconds
-
-
-def pattern(text: str) -> str:
-    """Check an RPC name or wildcard. click shows this function's name in --help, as PATTERN."""
-    if not fnmatch.filter(RPCS, text):
-        raise click.BadParameter(unknown_name("RPC", text, RPCS))
-    return text
 
 
 def tcp_address(text: str) -> TcpAddress:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fnmatch
 import json
 from functools import partial
 from typing import Any
@@ -10,8 +11,10 @@ import click
 
 from mockdriver.cli.ctl.framework import Args, output_format, subcommand
 from mockdriver.cli.ctl.session import Session
-from mockdriver.cli.options import Duration, pattern
+from mockdriver.cli.options import Duration
+from mockdriver.explore.rpcs import RPCS
 from mockdriver.message_text import printable
+from mockdriver.validation.errors import unknown_name
 
 _LINES = {
     "started": "started {faults} faults with seed {seed}",
@@ -20,6 +23,13 @@ _LINES = {
     "removed": "removed {disk} from {instance}",
     "fired": "{rpc}: {times} {kind}",
 }
+
+
+def pattern(text: str) -> str:
+    """Check an RPC name or wildcard. click shows this function's name in --help, as PATTERN."""
+    if not fnmatch.filter(RPCS, text):
+        raise click.BadParameter(unknown_name("RPC", text, RPCS))
+    return text
 
 
 @subcommand("", "ctl chaos --seed 1 --duration 5m", "ctl chaos --duration 30s --rpc 'Node*'")
