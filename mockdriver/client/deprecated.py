@@ -255,7 +255,7 @@ def _watch(client: Any, *, timeout_seconds: float | None = None, **fields: Any) 
 
 
 def _client_alias(replacement: str, method: Callable[..., Any]) -> Attribute:
-    return Attribute(replacement, lambda calls: partial(method, *calls.args))
+    return Attribute(replacement, lambda bound: partial(method, *bound.args))
 
 
 CALLS = {
@@ -284,12 +284,21 @@ CALLS = {
 }
 
 
+@with_attributes(CALLS)
+class calls(partial[Any]):  # noqa: N801 - the warnings show this name, as in `calls.expect`
+    """`ControlClient.calls` bound to a client. Unlike a bound method, it can have properties."""
+
+
+class _CallsDescriptor:
+    """Binds a method as Python does, but as a `calls` object."""
+
+    def __init__(self, method: Callable[..., Any]) -> None:
+        self._method = method
+
+    def __get__(self, client: object, owner: type) -> Callable[..., Any]:
+        return self._method if client is None else calls(self._method, client)
+
+
 def with_journal_methods(method: _Function) -> _Function:
     """Add the deprecated methods, such as `control.calls.expect`, to `ControlClient.calls`."""
-    bound = with_attributes(CALLS)(type("calls", (partial,), {}))
-
-    class Descriptor:
-        def __get__(self, client: object, owner: type) -> Any:
-            return method if client is None else bound(method, client)
-
-    return cast(_Function, Descriptor())
+    return cast(_Function, _CallsDescriptor(method))
