@@ -97,8 +97,12 @@ class CsiRouter(Router):
     def _noting_timeouts(self, rpc: str, handler: Any) -> Method:
         """Wrap a unary handler, so that the journal learns if the call times out in the queue.
 
-        gRPC skips the handler of a unary call that has ended, but not that of a client-streaming
-        call. This costs about 5% of throughput, so calls that start promptly do without it.
+        If a unary call times out while it waits for a thread, gRPC drops it without running the
+        handler, and the journal never sees it. The handler of a client-streaming call always runs,
+        and reads the request itself. Both kinds look the same on the wire, so the wrapper is
+        declared as client-streaming, and notices the timeout when its read fails.
+
+        The wrapper costs about 5% of throughput, so `find` uses it only if the pool has a backlog.
         """
 
         def read_and_handle(requests: Iterator[bytes], context: grpc.ServicerContext) -> Any:

@@ -70,9 +70,11 @@ class ThreadPool(ThreadPoolExecutor):
         self._lock = runtime.lock()
         self._calls = CallQueue(max_threads)
         self._started: SimpleQueue[Call | None] = SimpleQueue()
-        self._workers: dict[object, Thread] = {}
+        """Idle threads wait here for a call to run. None tells one of them to exit."""
         self._size = 0
-        """The number of workers that have not been told to exit."""
+        """The number of threads that can run calls. It excludes those that were told to exit."""
+        self._threads_to_join: dict[object, Thread] = {}
+        """Only `shutdown` reads this. Each thread removes itself when it exits."""
         self._clock = WallRuntime()  # Users can stop the server's clock.
         self._has_queued = self._clock.event()
 
@@ -104,9 +106,10 @@ class ThreadPool(ThreadPoolExecutor):
         """Add a thread. Return False if the operating system refuses."""
         key = object()
         try:
-            self._workers[key] = self._runtime.start(partial(self._work, key), self._name)
+            thread = self._runtime.start(partial(self._work, key), self._name)
         except RuntimeError:
             return False
+        self._threads_to_join[key] = thread
         self._size += 1
         return True
 
@@ -140,13 +143,13 @@ class ThreadPool(ThreadPoolExecutor):
         """End the threads after all queued calls have run."""
         self.running.set()
         with self._lock:
-            workers = list(self._workers.values())
+            threads = list(self._threads_to_join.values())
             for call in self._calls.start_all():
                 self._started.put(call)
             self._shrink_to(0)
             self._has_queued.set()
         if wait:
-            for thread in workers:
+            for thread in threads:
                 thread.join()
 
     def _grow(self) -> bool:
@@ -185,22 +188,26 @@ class ThreadPool(ThreadPoolExecutor):
     def _work(self, key: object) -> None:
         if not self.running.is_set():
             self._runtime.wait(self.running)
-        call = None
-        while call := call or self._started.get():
-            current_thread.before_wait = partial(self._block, call)
-            try:
-                call()
-            except Exception:
-                _log.exception("a call in the %s thread pool failed", self._name)
-            current_thread.before_wait = None  # An idle thread must not keep the request alive.
-            with self._lock:
-                self._calls.finish(call)
-                # Taking the next call here avoids waking another thread.
-                call = self._calls.start_next(self._size)
-                if self._size > MAX_IDLE_THREADS:
-                    self._shrink_to(len(self._calls) + MAX_IDLE_THREADS)
+        while call := self._started.get():
+            while call:
+                call = self._run_and_take_next(call)
         with self._lock:
-            del self._workers[key]
+            del self._threads_to_join[key]
+
+    def _run_and_take_next(self, call: Call) -> Call | None:
+        """Run a call, and return the next one if it may start. That spares waking a thread."""
+        current_thread.before_wait = partial(self._block, call)
+        try:
+            call()
+        except Exception:
+            _log.exception("a call in the %s thread pool failed", self._name)
+        current_thread.before_wait = None  # An idle thread must not keep the request alive.
+        with self._lock:
+            self._calls.finish(call)
+            next_call = self._calls.start_next(self._size)
+            if self._size > MAX_IDLE_THREADS:
+                self._shrink_to(len(self._calls) + MAX_IDLE_THREADS)
+        return next_call
 
 
 def require_threads(runtime: Runtime) -> None:
