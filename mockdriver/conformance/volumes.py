@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
+from enum import Enum, auto
 from typing import Any
 
 from csi_spec import csi_pb2
@@ -34,33 +35,46 @@ class QuotaExceeded(Exception):
     """CreateVolume keeps returning RESOURCE_EXHAUSTED, which CSI prescribes for a full quota."""
 
 
+class State(Enum):
+    """What the cleanup knows about a test volume."""
+
+    MAY_EXIST = auto()
+    """The initial state. No DeleteVolume has succeeded."""
+    DELETED = auto()
+    """DeleteVolume succeeded, and ListVolumes has not contradicted it."""
+    STILL_LISTED = auto()
+    """DeleteVolume succeeded, but ListVolumes may still have the volume. It is deleted again."""
+    NOT_OURS = auto()
+    """CreateVolume seems to have returned another volume, which must never be deleted."""
+
+
 @dataclass(slots=True)
 class Volume:
     name: str
     id: str = ""
     context: dict[str, str] | None = None
+    state: State = State.MAY_EXIST
+    problem: str = "the cleanup did not reach it"
+    """For the report: why the volume is not DELETED."""
     needs_unpublish: bool = False
     """Set before the publish call, because a failed publish can still attach the volume."""
-    deleted: bool = False
-    not_ours: bool = False
-    """Whether CreateVolume seems to have returned another volume, which must not be deleted."""
     may_have_other_id: bool = False
     """Whether the driver may have created this volume under an ID that this run does not know.
 
     Set if CreateVolume fails other than with RESOURCE_EXHAUSTED or returns no ID, or if
     ControllerPublishVolume returns NOT_FOUND.
     """
-    problem: str = "the cleanup did not reach it"
-    """The reason why the volume may still exist. Empty once the volume is deleted."""
 
     @property
     def needs_cleanup(self) -> bool:
-        return self.needs_unpublish if self.not_ours else bool(self.problem)
+        if self.state is State.NOT_OURS:
+            return self.needs_unpublish
+        return self.state is not State.DELETED
 
     @property
     def was_refused(self) -> bool:
         """Whether every CreateVolume returned RESOURCE_EXHAUSTED, so the volume does not exist."""
-        return not (self.id or self.may_have_other_id or self.not_ours)
+        return self.state is State.MAY_EXIST and not self.id and not self.may_have_other_id
 
 
 class Volumes:
@@ -134,7 +148,7 @@ class Volumes:
         if not created:
             report.skip(["cleanup"], "no volume was created")
             return
-        remaining = [volume for volume in created if volume.problem]
+        remaining = [volume for volume in created if volume.state is not State.DELETED]
         redact = self._plugin.show.redact
         report.leftovers = [Leftover(v.name, redact(v.id), v.problem) for v in remaining]
         if remaining:
@@ -142,7 +156,7 @@ class Volumes:
             # cloud listings can be eventually consistent.
             report.add(
                 "cleanup",
-                "warn" if all(volume.deleted for volume in remaining) else "fail",
+                "warn" if all(v.state is State.STILL_LISTED for v in remaining) else "fail",
                 f"may remain: {', '.join(volume.name for volume in remaining)}",
             )
         else:
@@ -164,7 +178,7 @@ class Volumes:
                     timeouts = timeouts + 1 if error.code == TIMEOUT else 0
                     if timeouts == _MAX_CLEANUP_TIMEOUTS:
                         return
-            self._confirm_deletions([volume for volume in pending if not volume.problem])
+            self._confirm_deletions([v for v in pending if v.state is State.DELETED])
 
     def _delete(self, volume: Volume) -> None:
         if not volume.id:
@@ -176,13 +190,13 @@ class Volumes:
             except CallError as error:
                 if error.code != "NOT_FOUND":
                     raise
-        if volume.not_ours:
+        if volume.state is State.NOT_OURS:
             volume.needs_unpublish = False
             return
         # A canceled publish can finish late, attach the volume and make DeleteVolume fail.
         # `needs_unpublish` therefore stays set, so that each retry unpublishes first.
         self._call("DeleteVolume", volume)
-        volume.deleted, volume.problem = True, ""
+        volume.state = State.DELETED
 
     def _confirm_deletions(self, deleted: list[Volume]) -> None:
         try:
@@ -192,8 +206,10 @@ class Volumes:
         new = listed - self._known_ids
         for volume in deleted:
             if volume.id in listed:
+                volume.state = State.STILL_LISTED
                 volume.problem = "DeleteVolume succeeded, but ListVolumes still has it"
             elif new and volume.may_have_other_id:
+                volume.state = State.STILL_LISTED
                 volume.problem = f"it may be one of the new volumes {self._plugin.show.items(new)}"
 
     def _create(self, volume: Volume) -> None:
@@ -237,7 +253,7 @@ class Volumes:
             # an earlier CreateVolume returned the same ID, that call may also have returned someone
             # else's volume, so the cleanup must not delete it for either call.
             if suspect is volume or (suspect.id == created.volume_id and not self._can_list):
-                suspect.not_ours, suspect.problem = True, str(error)
+                suspect.state, suspect.problem = State.NOT_OURS, str(error)
         raise error
 
     def _unpublish(self, volume: Volume, meanwhile: Callable[[], None] | None = None) -> None:
