@@ -51,9 +51,8 @@ class WallRuntime(Runtime):
         self._start = time.monotonic()
         self._offset = 0.0
         self._stopped_at: float | None = None
-        # Incremented before and after each update of the two fields above, so it is odd during an
-        # update. `now` uses it to detect a concurrent update without locking (a seqlock).
-        self._changes = 0
+        self._is_adjusted = False
+        """Whether the clock has ever been stopped or advanced."""
         self._seed = seed
         self._mutex = threading.Lock()
         self._timed_waiters: set[threading.Event] = set()
@@ -62,17 +61,14 @@ class WallRuntime(Runtime):
     def now(self) -> float:
         """Return the seconds since this runtime was created, adjusted for advances and stops.
 
-        Every RPC reads the clock several times, so the fast path takes no lock. A read that
-        overlaps a clock change is repeated under the lock, which keeps readings monotonic.
+        Every RPC reads the clock several times, so it takes no lock until the first adjustment.
         """
-        changes, seconds = self._changes, self._stopped_at
-        # _read() is inlined here, because a function call costs as much as reading the clock.
-        if seconds is None:
-            seconds = time.monotonic() - self._start + self._offset
-        if changes & 1 or changes != self._changes:
-            with self._mutex:
-                return self._read()
-        return seconds
+        # Read the time before the flag, so that the result is never later than a concurrent stop.
+        seconds = time.monotonic() - self._start
+        if not self._is_adjusted:
+            return seconds
+        with self._mutex:
+            return self._read()
 
     def advance(self, seconds: float) -> None:
         with self._changing():
@@ -86,6 +82,8 @@ class WallRuntime(Runtime):
             self._stopped_at = self._read()
 
     def start_clock(self) -> None:
+        if not self._is_adjusted:  # Every reset calls this, and must not slow `now` down.
+            return
         with self._changing():
             if self._stopped_at is not None:
                 self._offset = self._stopped_at - (time.monotonic() - self._start)
@@ -102,11 +100,8 @@ class WallRuntime(Runtime):
     def _changing(self) -> Iterator[None]:
         """Guard a change to the clock, then wake timed waits so that they recheck it."""
         with self._mutex:
-            self._changes += 1
-            try:
-                yield
-            finally:
-                self._changes += 1
+            self._is_adjusted = True
+            yield
             timed = tuple(self._timed_waiters)
         for waiter in timed:
             waiter.set()
