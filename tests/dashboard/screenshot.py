@@ -15,7 +15,7 @@ from tests.waiting import TIMEOUT_SECONDS, wait_until
 from tools import chromium
 
 SCREENSHOT = ROOT / "docs" / "dashboard.png"
-SIZE: ViewportSize = {"width": 1440, "height": 900}
+SIZE: ViewportSize = {"width": 1440, "height": 1000}
 
 SCENARIO = """
 scenario: kep-6011-example
@@ -54,10 +54,15 @@ def main() -> None:
                 request = csi_pb2.ControllerGetNodeInfoRequest(node_id=node_id)
                 call(client.controller.ControllerGetNodeInfo, request)
             call(client.controller.CreateVolume, create("pvc-1"))
+            unpublish = csi_pb2.ControllerUnpublishVolumeRequest(
+                volume_id="vol-boot-2", node_id="i-worker-2"
+            )
+            call(client.controller.ControllerUnpublishVolume, unpublish)
             dashboard.call("Cloud/SetTransitions", {"attach": "held"})
             publishing = begin_publish(client, "vol-00000001", "i-worker-1")
             wait_until(lambda: "vol-00000001" in published_ids(client, "i-worker-1"), "the publish")
             expect(page.locator(".slot.attaching")).to_have_count(1)
+            expect(page.locator(".problem-group")).to_have_count(2)
             page.wait_for_timeout(1500)  # Let the entry animations finish.
             page.screenshot(path=SCREENSHOT, animations="disabled")
             publishing.cancel()

@@ -55,7 +55,7 @@ def test_instance_cards_show_slot_usage(tab: Tab) -> None:
     )
     expect(tab.card("i-1").locator(".slot")).to_have_text(["B", "N", "C", ""])
     expect(tab.card("i-1").locator(".used")).to_have_text("3 / 4")
-    expect(tab.page.locator("#range")).to_have_text("1 to 2 of 2 instances")
+    expect(tab.page.locator("#range")).to_have_text("2 instances")
     expect(tab.page.locator("#facts")).to_contain_text("instances2")
 
 
@@ -236,7 +236,7 @@ def test_faults_show_counters_and_can_be_toggled(tab: Tab) -> None:
         request = csi_pb2.ControllerGetNodeInfoRequest(node_id="i-2")
         assert call(client.controller.ControllerGetNodeInfo, request).code == "UNAVAILABLE"
         expect(fault).to_contain_text("fired 1 of 2, matched 1")
-        expect(tab.page.locator("#call-list > li").first).to_contain_text("fault flaky")
+        expect(tab.page.locator("#call-list > li").first).to_contain_text("fault: flaky")
 
         switch.click()
 
@@ -324,12 +324,12 @@ def test_large_cloud_can_be_searched_and_paginated(open_tab: OpenTab) -> None:
         )
 
         page.get_by_role("searchbox", name="Find").fill("c-1999")
-        expect(range_label).to_have_text("1 to 1 of 1 instance")
+        expect(range_label).to_have_text("1 instance")
         expect(tab.slots("c-1999")).to_have_attribute(
             "aria-label", "16 slots: 1 CSI volume, 15 free"
         )
         page.get_by_role("searchbox", name="Find").fill("m-200?")
-        expect(range_label).to_have_text("1 to 10 of 10 instances")
+        expect(range_label).to_have_text("10 instances")
         page.get_by_role("searchbox", name="Find").fill("nothing-like-that")
         expect(range_label).to_have_text("0 instances")
         expect(page.locator("#no-instances")).to_have_text("No matching instances.")

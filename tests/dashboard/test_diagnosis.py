@@ -49,7 +49,7 @@ def test_old_failure_is_traced_to_its_cause_among_5000_nodes(open_tab, tmp_path)
         cards, calls = page.locator("li.card"), page.locator("#call-list > li")
 
         expect(page.locator("#usage li")).to_have_text(
-            ["1 full", "4,999 below 80%", "5,002 of 15,000 slots in use"]
+            ["1 instance full", "4,999 instances less than 80% full"]
         )
         expect(cards.first.get_by_role("button")).to_have_text("node-4321")
         expect(calls).to_have_count(200)
@@ -121,7 +121,7 @@ def test_view_of_a_problem_can_be_linked_and_reloaded(open_tab):
         assert all(a["x"] + a["width"] <= b["x"] + 1 for a, b in pairwise(boxes))
         page.keyboard.press("Escape")
         expect(page.locator("#calls-text")).to_have_value(f"{MARKUP}&view=#")
-        expect(page.locator("#range")).to_have_text("1 to 21 of 21 instances")
+        expect(page.locator("#range")).to_have_text("21 instances")
 
         page.get_by_role("button", name="last", exact=True).click()
         page.reload()
@@ -141,9 +141,9 @@ def test_violation_and_long_error_are_shown_in_full_as_text(tab, tmp_path):
 
     expect(page.locator("#fault-list")).to_contain_text("waits 1ms to 2ms")
     shown = page.locator("#call-list .message").last
-    expect(shown).to_have_text(message)
+    expect(shown).to_have_text(f"{message}fault: slow")
     assert shown.evaluate("e => e.scrollWidth <= e.clientWidth && e.scrollHeight <= e.clientHeight")
-    expect(page.locator("#problems-count")).to_have_text("1 spec violation, 0 warnings, 2 errors")
+    expect(page.locator("#problems-count")).to_have_text("1 spec violation, 0 warnings, 1 error")
     page.screenshot(path=tmp_path / "violation.png")
     page.locator("#problem-list > li").first.get_by_role("button", name="1 call").click()
     expect(page.locator("#call-list .rpc")).to_have_text(["DeleteVolume"])

@@ -30,6 +30,8 @@ COLOR_PAIRS = [
     ("warn", "warn-ground"),
     ("on-boot", "boot"),
     ("on-interface", "interface"),
+    ("on-gpu", "gpu"),
+    ("on-local", "local"),
     ("on-csi", "csi"),
     ("on-out-of-band", "out-of-band"),
 ]

@@ -140,6 +140,7 @@ class Row {
     this.links = links;
     this.arrived = performance.now();
     this.message = h("span", { class: "message" });
+    this.number = h("span", { class: "number" });
     this.time = h("span", { class: "time" });
     this.rpc = h("span", { class: "rpc" });
     this.about = h("span", { class: "about" });
@@ -149,7 +150,10 @@ class Row {
     this.details = h(
       "details",
       { ontoggle: () => this.#fill() },
-      h("summary", {}, this.time, this.rpc, this.about, this.code, this.took, this.message),
+      h(
+        "summary", {}, this.number, this.time, this.rpc, this.about,
+        h("span", { class: "outcome" }, this.code, this.took), this.message,
+      ),
       this.body,
     );
     this.element = h("li", { class: "call" }, this.details);
@@ -159,18 +163,14 @@ class Row {
   show(item) {
     if (JSON.stringify(this.item) === JSON.stringify(item)) return;
     this.item = item;
+    setText(this.number, `call ${item.sequence}`);
     setText(this.time, timeOf(item.start));
     setText(this.rpc, item.rpc);
     setText(this.code, item.code === "RUNNING" ? "in flight" : item.code);
     this.code.dataset.kind =
       item.code === "OK" ? "ok" : item.code === "RUNNING" ? "running" : "error";
     setText(this.about, about(item));
-    const annotation = (kind, text) => h("span", { class: "annotation", "data-kind": kind }, text);
-    this.message.replaceChildren(
-      item.message,
-      ...item.notes.map((text) => annotation("violation", `spec violation: ${text}`)),
-      ...item.warnings.map((text) => annotation("warning", `warning: ${text}`)),
-    );
+    this.message.replaceChildren(onlyNamesFault(item) ? "" : item.message, ...annotations(item));
     this.tick();
     if (this.details.open) this.#fill();
   }
@@ -186,15 +186,12 @@ class Row {
     const { item } = this;
     const parts = [["Request", json(item.request)]];
     if (item.code === "OK") parts.push(["Response", json(item.response)]);
-    if (item.message) parts.push(["Message", item.message]);
-    if (item.notes.length) parts.push(["Spec violations", item.notes.join("\n")]);
     if (item.cloud_calls.length) {
       parts.push(["Cloud API calls", item.cloud_calls.map(cloudCall).join("\n")]);
     }
-    const facts = [`call ${item.sequence}`, `from ${item.peer === "unix:" ? "a local client" : item.peer}`];
+    const facts = [`from ${item.peer === "unix:" ? "a local client" : item.peer}`];
     const others = Number(item.calls_in_flight);
     if (others) facts.push(`${counted(others, "other call", "other calls")} in flight`);
-    if (item.faults.length) facts.push(`faults: ${item.faults.join(", ")}`);
     this.body.replaceChildren(
       h("p", { class: "muted" }, facts.join(" · ")),
       h("div", { class: "buttons" }, ...this.links({
@@ -210,10 +207,21 @@ class Row {
 
 function about(item) {
   const { volume_id: volume, node_id: node, name } = item.request ?? {};
-  const parts = [volume, name, node || item.node_id].filter(Boolean);
-  if (item.faults.length) parts.push(`fault ${item.faults.join(", ")}`);
-  return parts.join(" · ");
+  return [volume, name, node || item.node_id].filter(Boolean).join(" · ");
 }
+
+/** Return a label for each fault, violation and warning of a call. */
+export function annotations({ faults, notes, warnings }) {
+  return [
+    ["fault", "fault", faults],
+    ["violation", "spec violation", notes],
+    ["warning", "warning", warnings],
+  ].flatMap(([kind, heading, texts]) =>
+    texts.map((text) => h("span", { class: "annotation", "data-kind": kind }, `${heading}: ${text}`)));
+}
+
+/** Return whether a call has the default message of a fault, which its annotation would repeat. */
+export const onlyNamesFault = ({ faults, message }) => faults.some((name) => message === `fault ${name}`);
 
 function cloudCall({ api, ids, duration_seconds: seconds, error }) {
   return `${api} ${ids.join(", ")} ${duration(seconds)}${error ? ` ${error}` : ""}`;

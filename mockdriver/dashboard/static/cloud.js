@@ -2,7 +2,7 @@
 
 import { batch, isMissing, Refused } from "./api.js";
 import { byId, count, counted, debounced, h, setText, throttled } from "./dom.js";
-import { draw, formulaOf, keyOf, limitOf, slotsOf, usersOf } from "./slots.js";
+import { draw, formulaOf, keyOf, limitOf, placeOf, slotsOf, usersOf } from "./slots.js";
 import { showUsage } from "./usage.js";
 import { saveFields } from "./url.js";
 
@@ -144,22 +144,23 @@ export class Cloud {
     const total = Number(page.total);
     const first = this.#before(page) + 1;
     const last = first + page.instances.length - 1;
-    setText(
-      byId("range"),
-      page.instances.length
-        ? `${count(first)} to ${count(last)} of ${counted(total, "instance", "instances")}`
-        : counted(total, "instance", "instances"),
-    );
+    const all = counted(total, "instance", "instances");
+    const hasPages = this.tokens.length > 1 || page.next_page_token !== "";
+    byId("pages").hidden = !hasPages;
+    setText(byId("range"), hasPages && last >= first ? `${count(first)} to ${count(last)} of ${all}` : all);
     this.starts.set(this.tokens.at(-1), first - 1);
     this.starts.set(this.nextToken, last);
     enable(byId("first"), this.tokens.length > 1);
     enable(byId("previous"), this.tokens.length > 1);
     enable(byId("next"), page.next_page_token !== "");
     this.#showCards(page, infos);
+    showLegend();
     const none = byId("no-instances");
     none.hidden = page.instances.length > 0;
     const { id, type, zone, volume_id: volume } = this.#wanted();
-    setText(none, id || type || zone || volume ? "No matching instances." : "The cloud has no instances.");
+    setText(none, id || type || zone || volume
+      ? "No matching instances."
+      : "The cloud has no instances. Load a scenario, or run: mockdriver ctl call AddInstance i-1");
   }
 
   starts = new Map(); // how many instances come before a page, by its token
@@ -223,7 +224,7 @@ class Card {
     const slots = slotsOf(instance);
     const users = Number(instance.slot_users);
     const full = slots != null && users >= slots;
-    setText(this.place, [instance.type || "no type", instance.zone].filter(Boolean).join(" · "));
+    setText(this.place, placeOf(instance));
     this.stopped.hidden = instance.state !== "stopped";
     setText(this.used, slots == null ? `${count(users)} used` : `${count(users)} / ${count(slots)}`);
     this.used.dataset.level = full ? (users > slots ? "over" : "full") : "room";
@@ -237,11 +238,16 @@ class Card {
 
   /** Show the numbers of violations, warnings and errors. `counts` is null if there are none. */
   showProblems(counts) {
-    const kinds = Object.keys(PROBLEM_NAMES).filter((kind) => Number(counts?.[`${kind}s`]));
+    const numbers = {
+      violation: Number(counts?.violations),
+      warning: Number(counts?.warnings),
+      error: Number(counts?.errors) - Number(counts?.errors_with_findings),
+    };
+    const kinds = Object.keys(numbers).filter((kind) => numbers[kind]);
     this.element.dataset.problem = kinds[0] ?? "";
     this.problems.replaceChildren(...kinds.map((kind) => h(
       "span", { class: "annotation", "data-kind": kind },
-      counted(Number(counts[`${kind}s`]), PROBLEM_NAMES[kind], `${PROBLEM_NAMES[kind]}s`),
+      counted(numbers[kind], PROBLEM_NAMES[kind], `${PROBLEM_NAMES[kind]}s`),
     )));
   }
 
@@ -257,6 +263,13 @@ class Card {
     );
     this.info.title = "The number of volumes that a CO can publish on this node: "
       + "max_volumes_per_node minus the attachments made outside CSI";
+  }
+}
+
+/** List only the kinds of slot that a card shows. */
+function showLegend() {
+  for (const item of byId("legend").children) {
+    item.hidden = !byId("instances").querySelector(`.card:not(.compact) .${item.dataset.kind}`);
   }
 }
 

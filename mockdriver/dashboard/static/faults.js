@@ -138,21 +138,24 @@ export class Faults {
 class Row {
   constructor(name, { onSwitch, onDelete }) {
     this.enabled = true;
+    this.exhausted = false;
     this.switch = h("button", {
       type: "button",
       role: "switch",
       class: "switch",
       "aria-label": `Fault ${name}`,
-      onclick: () => onSwitch(!this.enabled),
+      onclick: () => { if (!this.exhausted) onSwitch(!this.enabled); },
     });
-    this.what = h("p", { class: "what" });
-    this.does = h("p", { class: "does" });
+    this.what = h("span");
+    this.does = h("span", { class: "does" });
     this.counters = h("p", { class: "counters" });
     this.element = h(
       "li", { class: "fault" },
       this.switch,
-      h("div", { class: "fault-text" }, h("h3", {}, name), this.what, this.does),
-      this.counters,
+      h(
+        "div", { class: "fault-text" },
+        h("h3", {}, name), this.counters, h("p", { class: "what" }, this.what, ": ", this.does),
+      ),
       h("button", {
         type: "button", class: "small", "aria-label": `Remove fault ${name}`, onclick: onDelete,
       }, "Remove"),
@@ -161,16 +164,26 @@ class Row {
 
   show(fault) {
     this.enabled = fault.enabled !== false;
-    this.switch.setAttribute("aria-checked", String(this.enabled));
-    this.element.dataset.enabled = String(this.enabled);
+    this.exhausted = isExhausted(fault);
+    const isActive = this.enabled && !this.exhausted;
+    this.switch.setAttribute("aria-checked", String(isActive));
+    this.switch.setAttribute("aria-disabled", String(this.exhausted));
+    this.switch.title = this.exhausted ? "This fault cannot fire again" : "";
+    this.element.dataset.active = String(isActive);
     setText(this.what, matchesWhat(fault));
     setText(this.does, doesWhat(fault));
     const acted = Number(fault.acted);
     const times = Number(fault.times);
     const left = times ? ` of ${count(times)}` : "";
-    setText(this.counters, `fired ${count(acted)}${left}, matched ${count(Number(fault.matched))}`);
-    this.element.dataset.spent = String(times > 0 && acted >= times);
+    const state = this.exhausted ? "exhausted: " : "";
+    setText(this.counters, `${state}fired ${count(acted)}${left}, matched ${count(Number(fault.matched))}`);
   }
+}
+
+/** Return whether a fault has used up its `times`, or passed the last position in its `calls`. */
+function isExhausted({ times, acted, calls, matched }) {
+  const lastCall = /from|every/.test(calls) ? undefined : calls.match(/\d+/g)?.at(-1);
+  return (Number(times) > 0 && Number(acted) >= Number(times)) || Number(matched) >= Number(lastCall);
 }
 
 function matchesWhat(fault) {

@@ -2,7 +2,7 @@
 
 import { batch, call, Refused } from "./api.js";
 import { byId, count, h, say, setText } from "./dom.js";
-import { draw, formulaOf, keyOf, limitOf, nameOf, pendingOf, usersOf } from "./slots.js";
+import { draw, formulaOf, keyOf, limitOf, nameOf, pendingOf, placeOf, usersOf } from "./slots.js";
 import { setParameters } from "./url.js";
 
 /** The dialog of an instance. `onChange` is called after something was done. */
@@ -85,9 +85,7 @@ export class InstanceDialog {
   #show(instance, info, type) {
     const accepted = Object.entries(type?.disk_types ?? {}).filter(([, most]) => Number(most))
       .map(([name, most]) => `${name} (up to ${most})`).sort().join(", ");
-    const facts = [
-      instance.type || "no type", instance.zone, instance.state, accepted && `accepts ${accepted}`,
-    ];
+    const facts = [placeOf(instance), instance.state, accepted && `accepts ${accepted}`];
     setText(byId("instance-facts"), facts.filter(Boolean).join(" · "));
     const stopped = instance.state === "stopped";
     for (const verb of ["stop", "start", "reboot"]) {

@@ -5,6 +5,7 @@ import { Calls } from "./calls.js";
 import { Cloud } from "./cloud.js";
 import { byId, count, h, say, setText } from "./dom.js";
 import { Faults } from "./faults.js";
+import { showFilters, startFilters } from "./filters.js";
 import { InstanceDialog } from "./instance.js";
 import { Problems } from "./problems.js";
 import { TimelineDialog } from "./timeline.js";
@@ -74,6 +75,7 @@ function startKeys() {
     const typing = event.target.closest("input, select, textarea, dialog");
     if (event.key === "/" && !typing && !event.ctrlKey && !event.metaKey && !event.altKey) {
       event.preventDefault();
+      showFilters("search-form");
       byId("search").focus();
     }
   });
@@ -117,6 +119,7 @@ startTheme();
 startKeys();
 startScenarios();
 restoreFields();
+startFilters();
 
 const timeline = new TimelineDialog();
 const links = (names) => timeline.links(names);
@@ -125,6 +128,7 @@ const problems = new Problems({
   links,
   onSearch: (filters) => {
     calls.search.set(filters);
+    showFilters("calls-form");
     byId("calls").focus();
   },
   onProblem: showProblem,

@@ -1,11 +1,26 @@
 // The violations, warnings and errors of the whole journal, grouped by cause.
 
 import { call } from "./api.js";
-import { byId, counted, h, setText, throttled } from "./dom.js";
+import { byId, count, counted, h, setText, throttled } from "./dom.js";
 
 const POLL_MILLISECONDS = 2500;
 const SOON_MILLISECONDS = 1000;
 const HEADINGS = { violation: "spec violation", warning: "warning", error: "error" };
+
+/** Count a failed call that has a violation or a warning only there, and not as an error too. */
+const ownCount = (group) => Number(group.count) - Number(group.with_findings);
+
+/** Describe the latest call. If the journal has dropped it, the message names the first one. */
+function latestOf({ sequence, rpc, message }) {
+  return Number(sequence) ? [`call ${sequence}, ${rpc}`, message].filter(Boolean).join(": ") : message;
+}
+
+/** Say how many calls of a group are both errors and violations or warnings. */
+function overlapOf({ errors, with_findings: above }) {
+  if (Number(above)) return `${count(Number(above))} of them counted above`;
+  return Object.entries(errors).sort()
+    .map(([code, calls]) => `${count(Number(calls))} failed with ${code}`).join(", ");
+}
 
 export class Problems {
   #handlers;
@@ -36,10 +51,11 @@ export class Problems {
     }
   }
 
-  #show({ problems, incomplete }) {
+  #show({ problems: groups, incomplete }) {
+    const problems = groups.filter(ownCount);
     const totals = Object.entries(HEADINGS).map(([kind, heading]) => {
-      const groups = problems.filter((group) => group.kind === kind);
-      return counted(groups.reduce((sum, group) => sum + Number(group.count), 0), heading, `${heading}s`);
+      const ofKind = problems.filter((group) => group.kind === kind);
+      return counted(ofKind.reduce((sum, group) => sum + ownCount(group), 0), heading, `${heading}s`);
     });
     setText(byId("problems-count"), totals.join(", ") + (incomplete && ` (${incomplete})`));
     const response = JSON.stringify(problems);
@@ -59,14 +75,15 @@ export class Problems {
         "div", { class: "buttons" },
         h("span", { class: "annotation", "data-kind": group.kind }, HEADINGS[group.kind]),
         h("b", {}, group.name),
-        h("span", {}, group.rpc),
         h(
           "button",
           { type: "button", class: "small", title: "List these calls", onclick: () => onSearch(search) },
           counted(Number(group.count), "call", "calls"),
         ),
+        h("span", { class: "muted" }, overlapOf(group)),
       ),
-      h("p", { class: "muted" }, group.message),
+      group.explanation ? h("p", {}, group.explanation) : null,
+      h("p", { class: "muted" }, latestOf(group)),
       h("div", { class: "buttons" }, ...links({
         volume: group.volume_id,
         volumeName: group.claim ? `PVC ${group.claim}` : group.volume_name,

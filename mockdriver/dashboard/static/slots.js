@@ -42,6 +42,8 @@ function devices(kind, number) {
 }
 
 export const slotsOf = (instance) => (instance.slots == null ? null : Number(instance.slots));
+export const placeOf = ({ type, zone }) =>
+  [type ? `type ${type}` : "no type", zone && `zone ${zone}`].filter(Boolean).join(" · ");
 export const nameOf = (user) => KINDS[user.kind].one;
 
 /** Say in words what uses the slots: "25 slots: 1 boot disk, 2 network interfaces, 14 free". */

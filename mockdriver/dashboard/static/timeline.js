@@ -1,7 +1,7 @@
 // The timeline dialog: the events of a volume or a node, on a time axis and as a list.
 
 import { call } from "./api.js";
-import { duration, timeOf } from "./calls.js";
+import { annotations, duration, onlyNamesFault, timeOf } from "./calls.js";
 import { byId, count, counted, debounced, h, setText } from "./dom.js";
 import { drawTimeAxis } from "./time-axis.js";
 import { parameter, saveFields, setParameters } from "./url.js";
@@ -173,6 +173,7 @@ export class TimelineDialog {
       node: byId("timeline-node").value.trim() ? "" : event.node_id,
       sequence: item?.sequence,
     });
+    const summary = item && onlyNamesFault(item) ? event.summary.replace(`: ${item.message}`, "") : event.summary;
     const current = item?.sequence === this.#sequence && "true";
     return h(
       "li", { class: "event", "data-style": style, "aria-current": current, tabindex: -1 },
@@ -181,7 +182,7 @@ export class TimelineDialog {
       h("span", { class: "muted" }, label),
       h(
         "div", { class: "event-text" },
-        h("p", {}, h("b", {}, event.rpc), ` ${event.summary}`),
+        h("p", {}, h("b", {}, event.rpc), ` ${summary}`),
         ...(item ? annotations(item) : []),
         h("div", { class: "buttons" }, ...links),
       ),
@@ -198,13 +199,4 @@ function appearance({ kind, call: item }) {
   const style = item.code === "OK" ? "ok" : "error";
   if (item.faults.length) return { style, symbol: "F" };
   return { style, symbol: style === "ok" ? "✓" : "×" };
-}
-
-function annotations(item) {
-  return [
-    ["fault", "fault", item.faults],
-    ["violation", "spec violation", item.notes],
-    ["warning", "warning", item.warnings],
-  ].flatMap(([kind, heading, texts]) =>
-    texts.map((text) => h("p", { class: "annotation", "data-kind": kind }, `${heading}: ${text}`)));
 }

@@ -1,30 +1,26 @@
 // The summary of slot usage across all instances.
 
-import { byId, count, h } from "./dom.js";
+import { byId, count, counted, h, setText } from "./dom.js";
 
 const LEVELS = {
   over_limit: "over the limit",
   full: "full",
   nearly_full: "at least 80% full",
-  available: "below 80%",
+  available: "less than 80% full",
   unlimited: "without a limit",
+  stopped: "stopped",
 };
 
+/** Draw the share of all slots that is in use, and count the instances at each level. */
 export function showUsage(usage) {
+  const slots = Number(usage.slots);
+  const used = Number(usage.slot_users);
+  byId("slot-usage").hidden = slots === 0;
+  setText(byId("slot-usage-text"), `${count(used)} of ${counted(slots, "slot", "slots")} in use`);
+  byId("slot-usage-bar").style.width = `${slots && Math.min(100, (100 * used) / slots)}%`;
   const levels = Object.keys(LEVELS).filter((level) => Number(usage[level]));
-  byId("usage-bar").replaceChildren(...levels.map((level) => {
-    const segment = h("span", { "data-level": level });
-    segment.style.flexGrow = usage[level];
-    return segment;
-  }));
-  const item = (number, text, level) => h(
-    "li", {},
-    level && h("span", { class: "dot", "data-level": level }),
-    h("b", {}, count(Number(number))), ` ${text}`,
-  );
-  byId("usage").replaceChildren(...[
-    ...levels.map((level) => item(usage[level], LEVELS[level], level)),
-    Number(usage.stopped) && item(usage.stopped, "stopped"),
-    Number(usage.slots) && item(usage.slot_users, `of ${count(Number(usage.slots))} slots in use`),
-  ].filter(Boolean));
+  byId("usage").replaceChildren(...levels.map((level) => h(
+    "li", { "data-level": level },
+    `${counted(Number(usage[level]), "instance", "instances")} ${LEVELS[level]}`,
+  )));
 }

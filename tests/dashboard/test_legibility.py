@@ -1,0 +1,172 @@
+"""What a newcomer must be able to read off the dashboard, in a browser."""
+
+import pytest
+from playwright.sync_api import expect
+
+from csi_spec import csi_pb2
+from mockdriver.co.calling import call
+from mockdriver.journal.explanations import EXPLANATIONS
+from tests.dashboard.client import serve_dashboard
+from tests.requests import is_ready, publish
+
+pytestmark = pytest.mark.browser
+
+LAPTOP = {"width": 1366, "height": 850}
+PHONE = {"width": 390, "height": 844}
+SCENARIO = """
+scenario: legible
+cloud:
+  instance_types: {t: {slots: 9}, g: {slots: 2, gpus: 1, local_disks: 1}}
+  instances:
+    - {id: i-a, type: t, zone: eu-1a, attached: 3}
+    - {id: i-b, type: t, zone: eu-1a}
+    - {id: i-full, type: g, zone: eu-1a}
+  disks: [{id: vol-1, zone: eu-1a}]
+"""
+
+
+@pytest.fixture
+def dashboard():
+    with serve_dashboard(scenario=SCENARIO) as dashboard:
+        yield dashboard
+
+
+@pytest.fixture
+def client(dashboard):
+    with dashboard.server.connect() as client:
+        yield client
+
+
+def add_fault(dashboard, **fields):
+    fault = {"rpc": "ControllerGetNodeInfo", "code": "UNAVAILABLE", **fields}
+    assert dashboard.call("Faults/CreateFault", {"fault": fault}).status == 200
+
+
+def look_up(client):
+    request = csi_pb2.ControllerGetNodeInfoRequest(node_id="i-a")
+    call(client.controller.ControllerGetNodeInfo, request)
+
+
+def test_usage_bar_shows_the_share_of_slots_in_use(open_tab, dashboard):
+    page = open_tab(dashboard).page
+
+    expect(page.locator("#slot-usage")).to_have_text("5 of 20 slots in use")
+    used, whole = (
+        page.locator(part).bounding_box()["width"] for part in ("#slot-usage-bar", ".usage-bar")
+    )
+    assert used / whole == pytest.approx(0.25, abs=0.01)
+    expect(page.locator("#usage li")).to_have_text(
+        ["1 instance full", "2 instances less than 80% full"]
+    )
+
+
+def test_call_that_is_a_violation_and_an_error_is_counted_once(open_tab, dashboard, client):
+    call(client.controller.CreateVolume, csi_pb2.CreateVolumeRequest(name="data"))
+    for _ in range(3):
+        call(client.controller.ControllerPublishVolume, publish("vol-1", "i-full"))
+    tab = open_tab(dashboard)
+    groups = tab.page.locator(".problem-group")
+
+    expect(groups.locator("b")).to_have_text(
+        ["exhausted-retry", "required-field", "RESOURCE_EXHAUSTED"]
+    )
+    expect(groups.nth(1)).to_contain_text(EXPLANATIONS["required-field"])
+    expect(groups.nth(1)).to_contain_text("1 failed with INVALID_ARGUMENT")
+    expect(groups.nth(2)).to_contain_text("2 of them counted above")
+    expect(tab.page.locator("#problems-count")).to_have_text(
+        "3 spec violations, 0 warnings, 1 error"
+    )
+    expect(tab.card("i-full").locator(".annotation")).to_have_text(["2 spec violations", "1 error"])
+
+
+def test_rows_show_the_call_numbers_that_messages_cite(open_tab, dashboard, client):
+    for _ in range(2):
+        call(client.controller.ControllerPublishVolume, publish("vol-1", "i-full"))
+    rows = open_tab(dashboard).page.locator("#call-list summary")
+
+    expect(rows.first).to_contain_text("the request repeats call 1,")
+    expect(rows.locator(".number")).to_have_text(["call 2", "call 1"])
+
+
+@pytest.mark.parametrize("faults", [2, 20])
+def test_adding_a_fault_needs_no_scrolling_on_a_laptop(open_tab, dashboard, client, faults):
+    for _ in range(faults):
+        add_fault(dashboard)
+    for _ in range(40):
+        is_ready(client)
+    page = open_tab(dashboard, viewport=LAPTOP).page
+    expect(page.locator("#call-list > li")).to_have_count(40)
+
+    expect(page.locator("#fault-list > li").nth(1)).to_be_in_viewport(ratio=0.99)
+    expect(page.get_by_text("Add a fault")).to_be_in_viewport(ratio=0.99)
+    page.get_by_text("Add a fault").click()
+    expect(page.get_by_role("button", name="Add", exact=True)).to_be_in_viewport(ratio=0.99)
+
+
+def test_call_names_its_fault_once(open_tab, dashboard, client):
+    add_fault(dashboard)
+    look_up(client)
+    page = open_tab(dashboard).page
+
+    row = page.locator("#call-list > li")
+    row.locator("summary").click()
+    expect(row).to_contain_text("Request")
+    assert row.inner_text().count("fault-1") == 1
+    page.locator("#open-timeline").click()
+    event = page.locator("#timeline-events > li").filter(has_text="call 1")
+    assert event.inner_text().count("fault-1") == 1
+
+
+def test_switch_of_an_exhausted_fault_is_off(open_tab, dashboard, client):
+    add_fault(dashboard, name="times", times=1)
+    add_fault(dashboard, name="first", calls="first 2")
+    add_fault(dashboard, name="range", calls="2-3")
+    add_fault(dashboard, name="from", calls="from 1")
+    for _ in range(4):
+        look_up(client)
+    page = open_tab(dashboard).page
+
+    off = page.locator(".fault").filter(has=page.get_by_role("switch", checked=False))
+    expect(off.locator("h3")).to_have_text(["times", "first"])
+    expect(off.first).to_contain_text("exhausted: fired 1 of 1")
+    expect(off.first.get_by_role("switch")).to_be_disabled()
+
+
+def test_card_labels_its_type_and_zone_and_each_kind_of_slot_has_a_color(open_tab, dashboard):
+    tab = open_tab(dashboard)
+
+    expect(tab.card("i-a").locator(".place")).to_have_text("type t · zone eu-1a")
+    expect(tab.page.locator("#legend li:visible")).to_have_text(
+        ["G GPU", "L local disk", "O out-of-band disk", "free"]
+    )
+    for scheme in ("light", "dark"):
+        tab.page.emulate_media(color_scheme=scheme)
+        colors = tab.page.locator("#legend .slot").evaluate_all(
+            "slots => slots.map((slot) => getComputedStyle(slot).backgroundColor)"
+        )
+        assert len(set(colors)) == 7
+    expect(tab.open("i-a").locator("#instance-facts")).to_contain_text("type t · zone eu-1a")
+
+
+def test_phone_shows_instances_before_filters_and_paging(open_tab, dashboard):
+    page = open_tab(dashboard, viewport=PHONE).page
+    cards = page.locator("li.card")
+    expect(cards).to_have_count(3)
+
+    above_cards = cards.first.bounding_box()["y"] - page.locator("#cloud").bounding_box()["y"]
+    assert above_cards < PHONE["height"] / 4
+    expect(page.get_by_role("button", name="Next")).to_be_hidden()
+    page.get_by_role("button", name="Instance filters").click()
+    page.get_by_label("Type").select_option("g")
+    expect(cards).to_have_count(1)
+    page.reload()
+    expect(page.get_by_label("Type")).to_be_visible()  # An active filter does not start hidden.
+    expect(page.locator("#calls-form")).to_be_hidden()
+
+
+def test_empty_cloud_says_how_to_add_an_instance(open_tab):
+    with serve_dashboard(scenario="scenario: empty") as dashboard:
+        page = open_tab(dashboard).page
+
+        expect(page.locator("#no-instances")).to_contain_text("ctl call AddInstance")
+        expect(page.locator("#slot-usage")).to_be_hidden()
