@@ -350,7 +350,8 @@ class Driver(ServerProcess):
             file = self._directory / "scenario.yaml"
             file.write_text(self._source.yaml, encoding="utf-8")
         timeout = self._options.get("start_timeout_seconds", START_TIMEOUT_SECONDS)
-        self._launch([*flags, f"--restarts={self._restarts}", "--scenario", str(file)], timeout)
+        flags += [f"--restarts={self._restarts}", f"--evidence-dir={self._directory / 'evidence'}"]
+        self._launch([*flags, "--scenario", str(file)], timeout)
 
     def _shut_down(self) -> None:
         for connection in (self._control, self._csi, *self._channels):
