@@ -15,7 +15,7 @@ from tests.waiting import TIMEOUT_SECONDS, wait_until
 from tools import chromium
 
 SCREENSHOT = ROOT / "docs" / "dashboard.png"
-SIZE: ViewportSize = {"width": 1440, "height": 1000}
+SIZE: ViewportSize = {"width": 1440, "height": 955}
 
 SCENARIO = """
 scenario: kep-6011-example

@@ -88,7 +88,7 @@ def test_rows_show_the_call_numbers_that_messages_cite(open_tab, dashboard, clie
     expect(rows.locator(".number")).to_have_text(["call 2", "call 1"])
 
 
-@pytest.mark.parametrize("faults", [2, 20])
+@pytest.mark.parametrize("faults", [2, pytest.param(20, marks=pytest.mark.extended)])
 def test_adding_a_fault_needs_no_scrolling_on_a_laptop(open_tab, dashboard, client, faults):
     for _ in range(faults):
         add_fault(dashboard)
@@ -164,6 +164,7 @@ def test_phone_shows_instances_before_filters_and_paging(open_tab, dashboard):
     expect(page.locator("#calls-form")).to_be_hidden()
 
 
+@pytest.mark.extended
 def test_empty_cloud_says_how_to_add_an_instance(open_tab):
     with serve_dashboard(scenario="scenario: empty") as dashboard:
         page = open_tab(dashboard).page
