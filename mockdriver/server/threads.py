@@ -188,8 +188,9 @@ class ThreadPool(ThreadPoolExecutor):
     def _work(self, key: object) -> None:
         if not self.running.is_set():
             self._runtime.wait(self.running)
+        call: Call | None
         while call := self._started.get():
-            while call:
+            while call is not None:
                 call = self._run_and_take_next(call)
         with self._lock:
             del self._threads_to_join[key]
