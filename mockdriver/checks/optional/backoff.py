@@ -39,8 +39,6 @@ class _Streak:
     retried_at: _Time | None = None
     """When the first call after the last failure began."""
     pauses: Pauses = field(default_factory=Pauses)
-    suspicion: Violations | None = None
-    """The finding to report unless the retries slow down."""
 
 
 class Backoff:
@@ -57,6 +55,8 @@ class Backoff:
         """The RPCs whose calls must be passed to `start` and `succeed`."""
         self._streaks: dict[str, OrderedDict[int, _Streak]] = {}
         """The requests whose last call failed, by RPC."""
+        self._suspicions: dict[int, Violations] = {}
+        """By a streak's first call, the finding to report unless its retries slow down."""
         self._refreshes_due = BoundedDict[str, int](MAX_RECORDS)
         """By node, the lookups that RESOURCE_EXHAUSTED calls for. They are not retries."""
 
@@ -69,7 +69,7 @@ class Backoff:
         self._take_refresh(call)
         streaks = self._streaks.get(call.rpc)
         if streaks and (streak := streaks.pop(request_key(call), None)):
-            if streak.suspicion and call.sequence > streak.newest_call:
+            if streak.first_call in self._suspicions and call.sequence > streak.newest_call:
                 self._judge_last_pause(streak)
             self._end(streak)
         if not streaks and not (call.rpc in _LOOKUPS and self._refreshes_due):
@@ -101,27 +101,25 @@ class Backoff:
 
     def suspicions(self) -> list[Violations]:
         """Return the findings that the unfinished streaks would have if they ended now."""
-        streaks = (streak for by_key in self._streaks.values() for streak in by_key.values())
-        return [streak.suspicion for streak in streaks if streak.suspicion]
+        return list(self._suspicions.values())
 
     def _judge_retry(self, call: Call, streak: _Streak) -> None:
-        pauses, earlier = streak.pauses, streak.suspicion
+        pauses, earlier = streak.pauses, self._suspicions.pop(streak.first_call, None)
         pauses.add(self._pause_seconds(streak))
         if not pauses.is_loop():
-            streak.suspicion = None
-        elif earlier and earlier.sequence > self._journal.cleared_through:
-            streak.suspicion = earlier._replace(times=earlier.times + 1)
+            return
+        if earlier and earlier.sequence > self._journal.cleared_through:
+            finding = earlier._replace(times=earlier.times + 1)
         else:
             detail = (
                 f"the request has failed {pauses.count + 1} times since call "
                 f"{streak.first_call}, and the retries do not slow down"
             )
-            streak.suspicion = Violations(
-                OptionalCheck.NO_BACKOFF, 1, call.sequence, call.rpc, detail
-            )
-        if streak.suspicion and pauses.is_long_loop():
-            self._report(streak.suspicion)
-            streak.suspicion = None
+            finding = Violations(OptionalCheck.NO_BACKOFF, 1, call.sequence, call.rpc, detail)
+        if pauses.is_long_loop():
+            self._report(finding)
+        else:
+            self._suspicions[streak.first_call] = finding
 
     def _judge_last_pause(self, streak: _Streak) -> None:
         """Drop a suspicion if the pause before the successful call shows a backoff."""
@@ -131,11 +129,11 @@ class Backoff:
             return
         streak.pauses.add(seconds)
         if not streak.pauses.is_loop():
-            streak.suspicion = None
+            del self._suspicions[streak.first_call]
 
     def _end(self, streak: _Streak) -> None:
-        if streak.suspicion:
-            self._report(streak.suspicion)
+        if finding := self._suspicions.pop(streak.first_call, None):
+            self._report(finding)
 
     def _take_refresh(self, call: Call) -> bool:
         """Return whether a call is a lookup that KEP-6011 asks for, and count it as made."""
