@@ -7,7 +7,7 @@ client calls CheckFaults with `forget`.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import count
 from typing import NamedTuple
 
@@ -33,6 +33,17 @@ class Usage:
     matched_in: int = -1
     """The last period in which the fault matched a call."""
     fired_in: int = -1
+    title: str = field(init=False)
+    """The start of the fault's warning. It is built once, because each `UsageRecord` needs it."""
+
+    def __post_init__(self) -> None:
+        self.amend(self.fault)
+
+    def amend(self, fault: FaultModel) -> None:
+        self.fault = fault
+        self.was_enabled |= fault.enabled
+        target = fault.rpc or fault.cloud_api
+        self.title = f"fault {quoted(fault.name or '')} on {target} never fired"
 
 
 class Unfired(NamedTuple):
@@ -118,9 +129,6 @@ class UsageTracker:
         return usage.was_enabled and not usage.fault.optional and usage.fired_in != self.period
 
     def _describe(self, usage: Usage) -> str:
-        fault = usage.fault
-        reason = "no call reached and matched it"
         if usage.matched_in == self.period:
-            reason = "`calls`, `times` or `probability` excluded every matching call"
-        target = fault.rpc or fault.cloud_api
-        return f"fault {quoted(fault.name or '')} on {target} never fired: {reason}"
+            return f"{usage.title}: `calls`, `times` or `probability` excluded every matching call"
+        return f"{usage.title}: no call reached and matched it"
