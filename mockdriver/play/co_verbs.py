@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from csi_spec import csi_pb2
@@ -120,12 +120,8 @@ def publish(session: StorySession, step: Publish) -> Callable[[], Outcome]:
         ]
         method = session.controller.controller.ControllerPublishVolume
         for request in requests:
-            session.records.remember(step.node, request.volume_id, published=False)
-        results = []
-        for request, result in _call_each(session, method, requests, concurrent=step.concurrent):
-            if result.ok:
-                session.records.remember(step.node, request.volume_id, published=True)
-            results.append(result)
+            _record_attempt(session, request)
+        results = _call_each(session, method, requests, concurrent=step.concurrent)
         only_result = results[0] if len(results) == 1 and results[0].ok else None
         fields = (
             {"publish_context": dict(only_result.response.publish_context)} if only_result else {}
@@ -159,13 +155,7 @@ def unpublish(session: StorySession, step: Unpublish) -> Outcome:
         for volume_id in volume_ids
     ]
     method = session.controller.controller.ControllerUnpublishVolume
-    results = []
-    for request, result in _call_each(session, method, requests, concurrent=step.concurrent):
-        nodes = [node_id] if node_id else session.records.nodes_with(request.volume_id)
-        for node in nodes if result.ok else ():
-            session.records.forget(node, request.volume_id)
-        results.append(result)
-    return _outcome(results)
+    return _outcome(_call_each(session, method, requests, concurrent=step.concurrent))
 
 
 def call(session: StorySession, step: CallRpc) -> Outcome:
@@ -176,7 +166,8 @@ def call(session: StorySession, step: CallRpc) -> Outcome:
     kind, field = _CREATED.get(step.rpc, ("", ""))
     if kind:
         session.names.on_request(kind, request.name)
-    result = session.call(client.rpc(step.service, step.rpc), request)
+    _record_attempt(session, request)
+    [result] = _call_each(session, client.rpc(step.service, step.rpc), [request], concurrent=False)
     if kind and result.ok:
         resource = getattr(result.response, field)
         session.names.record(kind, request.name, getattr(resource, f"{field}_id"))
@@ -185,11 +176,32 @@ def call(session: StorySession, step: CallRpc) -> Outcome:
 
 def _call_each(
     session: StorySession, method: Stub, requests: list[Any], *, concurrent: bool
-) -> Iterator[tuple[Any, CallResult]]:
-    """Send requests sequentially or concurrently, and yield each request with its result."""
+) -> list[CallResult]:
+    """Send requests sequentially or concurrently, and update the CO's records as they succeed."""
+    results = []
     for batch in [requests] if concurrent else [[request] for request in requests]:
-        results = session.call_all([(method, request) for request in batch])
-        yield from zip(batch, results, strict=True)
+        batch_results = session.call_all([(method, request) for request in batch])
+        for request, result in zip(batch, batch_results, strict=True):
+            if result.ok:
+                _record_success(session, request)
+        results += batch_results
+    return results
+
+
+def _record_attempt(session: StorySession, request: Any) -> None:
+    """Make a volume the CO's own on a node before its publish is sent, whatever the result."""
+    if isinstance(request, csi_pb2.ControllerPublishVolumeRequest) and request.volume_id:
+        session.records.remember(request.node_id, request.volume_id, published=False)
+
+
+def _record_success(session: StorySession, request: Any) -> None:
+    records = session.records
+    if isinstance(request, csi_pb2.ControllerPublishVolumeRequest):
+        records.remember(request.node_id, request.volume_id, published=True)
+    elif isinstance(request, csi_pb2.ControllerUnpublishVolumeRequest):
+        nodes = [request.node_id] if request.node_id else records.nodes_with(request.volume_id)
+        for node in nodes:
+            records.forget(node, request.volume_id)
 
 
 def _topology_of_node(session: StorySession, node_id: str) -> Mapping[str, str] | None:

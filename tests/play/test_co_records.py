@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.play.stories import assert_passes
 
 CLOUD = """
@@ -139,6 +141,38 @@ def test_unpublish_by_count_prefers_successfully_published_volumes() -> None:
         # Only the record of the failed publish remains, and it can be unpublished too.
         - unpublish: {node: i-1, count: 1}
           expect: {OK: 1, cloud_calls: {detach: 1}}
+        """,
+        CLOUD,
+    )
+
+
+def raw(rpc: str, request: str) -> str:
+    return f"call: {{rpc: Controller{rpc}Volume, request: {{volume_id: vol-x, {request}}}}}"
+
+
+BLOCK = "volume_capability: {block: {}, access_mode: {mode: SINGLE_NODE_WRITER}}"
+PUBLISHES = ("publish: {node: i-2, volume: vol-x}", raw("Publish", f"node_id: i-2, {BLOCK}"))
+UNPUBLISHES = (
+    *("unpublish: {node: i-2, volume: vol-x}", "unpublish: {node: i-2, count: 1}"),
+    *(raw("Unpublish", "node_id: i-2"), raw("Unpublish", "")),
+)
+
+
+@pytest.mark.parametrize("unpublish", UNPUBLISHES)
+@pytest.mark.parametrize("publish", PUBLISHES)
+def test_volume_is_the_cos_from_any_publish_attempt_until_an_unpublish_succeeds(
+    publish: str, unpublish: str
+) -> None:
+    assert_passes(
+        f"""
+        - add_fault: {{rpc: ControllerPublishVolume, when: after, code: UNAVAILABLE}}
+        - add_fault: {{rpc: ControllerUnpublishVolume, times: 1, code: UNAVAILABLE}}
+        - {{{publish}, expect: {{code: UNAVAILABLE}}}}
+        - {{{unpublish}, expect: {{code: UNAVAILABLE}}}}
+        - {{refresh: {{node: i-2}}, expect: {{published_volumes: 2, effective_limit: 2}}}}
+        - {unpublish}
+        - attach: {{instance: i-2, disk: vol-x}}
+        - {{refresh: {{node: i-2}}, expect: {{published_volumes: 2, effective_limit: 1}}}}
         """,
         CLOUD,
     )
