@@ -14,9 +14,10 @@ import grpc
 from google.protobuf.message import Message
 
 from mockdriver.client.names_of_rpcs import CodeName, OtherCode, RpcName
-from mockdriver.control.v1 import faults_pb2
+from mockdriver.control.v1 import faults_pb2, journal_pb2
 from mockdriver.durations import format_duration, parse_duration
 from mockdriver.message_text import nearest
+from mockdriver.validation.keys import keyword
 
 _Message = TypeVar("_Message", bound=Message)
 
@@ -69,9 +70,9 @@ def code(value: CodeFilter) -> str:
     if isinstance(value, grpc.StatusCode):
         return value.name
     text = str(value)
-    name, spellings = text.removeprefix("!"), get_args(CodeName)
-    if not text.isdecimal() and name not in spellings:
-        one_of("status code", name, (*filter(str.isupper, spellings), "RUNNING"))
+    name, spellings = text.removeprefix("!"), (*get_args(CodeName), "RUNNING")
+    if not text.isdecimal() and name.lower() not in map(str.lower, spellings):
+        one_of("status code", name, [*filter(str.isupper, spellings)])
     return text
 
 
@@ -84,7 +85,8 @@ def one_of(kind: str, name: str, known: Sequence[str]) -> None:
 
 
 def rpc_name(rpc: str) -> str:
-    """Return an RPC name or glob pattern unchanged. Raises ValueError for an unknown name."""
+    """Return an RPC name in its usual letter case, or a pattern. Raises ValueError if unknown."""
+    rpc = keyword(rpc, get_args(RpcName))
     if rpc and not any(character in rpc for character in "*?["):
         one_of("RPC", rpc, get_args(RpcName))
     return rpc
@@ -96,6 +98,15 @@ def as_strings(values: Mapping[str, object]) -> dict[str, str]:
         path: str(value).lower() if isinstance(value, bool) else str(value)
         for path, value in values.items()
     }
+
+
+def watch_warnings(count: journal_pb2.CountCallsResponse) -> list[str]:
+    """Return the warnings about a stream's filter, from counting the calls that it selects.
+
+    A stream waits for future calls, so unknown names and lost calls do not matter.
+    """
+    irrelevant = {count.restart_gap, *(item.warning for item in count.unknown_names)}
+    return [text for text in count.warnings if text not in irrelevant]
 
 
 def as_json(values: Mapping[str, object]) -> dict[str, str]:
@@ -161,6 +172,7 @@ _FAULT_FIELDS = {
 
 def fault_message(target: str, fields: Mapping[str, object]) -> faults_pb2.Fault:
     """Return a fault for a CSI RPC or, if `target` is lowercase, for a cloud API."""
+    target = keyword(target, (*get_args(RpcName), *get_args(ApiName)))
     fault = encoded(faults_pb2.Fault(), "fault", fields, _FAULT_FIELDS, _FAULT_ENCODERS)
     if target.islower():
         one_of("cloud API", target, get_args(ApiName))

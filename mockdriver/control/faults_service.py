@@ -20,7 +20,15 @@ from mockdriver.control.v1 import faults_pb2 as pb
 from mockdriver.driver.in_flight import MAX_WAITING
 from mockdriver.faults.engine import FaultEngine, FaultState
 from mockdriver.faults.fault_model import FaultModel
-from mockdriver.faults.targets import CLOUD_FIELDS, Call, cloud_call, rpc_call, rpcs, short_rpc_name
+from mockdriver.faults.targets import (
+    CLOUD_FIELDS,
+    Call,
+    cloud_api_name,
+    cloud_call,
+    rpc_call,
+    rpcs,
+    short_rpc_name,
+)
 from mockdriver.runtime import Runtime
 from mockdriver.validation.errors import InvalidInput, not_allowed, unknown_name
 from mockdriver.validation.field_types import Seconds
@@ -139,7 +147,8 @@ def _parse_call(request: pb.ExplainFaultsRequest) -> Call:
         raise InvalidInput(("rpc",), f"exactly one of rpc and cloud_api is required, got {actual}")
     fields = _parse_json(request.request or "{}", "request")
     if request.cloud_api:
-        known = CLOUD_FIELDS.get(request.cloud_api)
+        api = cloud_api_name(request.cloud_api)
+        known = CLOUD_FIELDS.get(api)
         if known is None:
             problem = unknown_name("cloud API", request.cloud_api, CLOUD_FIELDS)
             raise InvalidInput(("cloud_api",), problem)
@@ -147,9 +156,7 @@ def _parse_call(request: pb.ExplainFaultsRequest) -> Call:
             allowed = f"a mapping from {', '.join(known)} to strings"
             raise InvalidInput(("request",), not_allowed(request.request, allowed))
         defaults = {"instance": request.node_id} if request.node_id and "instance" in known else {}
-        return cloud_call(
-            request.cloud_api, {**defaults, **{key: str(fields[key]) for key in fields}}
-        )
+        return cloud_call(api, {**defaults, **{key: str(fields[key]) for key in fields}})
     rpc = short_rpc_name(request.rpc)
     if rpc not in rpcs():
         raise InvalidInput(("rpc",), unknown_name("RPC", request.rpc, rpcs()))

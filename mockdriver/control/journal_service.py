@@ -92,6 +92,7 @@ class JournalService:
             verdict,
             nearest=_within_size_limit(verdict.nearest, self._runtime),
             warnings=(),
+            unknown_names=(),
             restart_gap="",
         )
 

@@ -1,4 +1,4 @@
-"""Warns about names in faults and call filters that match nothing.
+"""Warns about names and conditions in faults and call filters that match nothing.
 
 A misspelled name makes a `never` assertion pass and keeps a fault from firing. It is not an error,
 because the resource may be created later, or be unknown on purpose.
@@ -9,7 +9,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import chain
-from typing import Any
+from typing import Any, NamedTuple
 
 from mockdriver.cloud.store import Store
 from mockdriver.control.messages import selectors, to_dict
@@ -18,13 +18,14 @@ from mockdriver.driver import new_volumes, snapshots
 from mockdriver.faults.matching import has_node
 from mockdriver.faults.pattern import Pattern
 from mockdriver.faults.targets import rpc_matcher, rpcs
+from mockdriver.faults.unmatchable import unmatchable
 from mockdriver.journal import Entry
 from mockdriver.journal.contradictions import contradictions
 from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.violations import NOTE_NAMES, Hazard
 from mockdriver.message_text import quoted
 from mockdriver.state.server_state import ServerState
-from mockdriver.validation.errors import Path, format_path, unknown_name_error
+from mockdriver.validation.errors import Path, format_path, unknown_name, unknown_name_error
 from mockdriver.validation.id_fields import GROUP, NODE, SNAPSHOT, VOLUME, kind_of
 
 _log = logging.getLogger(__name__)
@@ -44,19 +45,38 @@ _TABLES: Mapping[str, Callable[[Store], Any]] = {
 
 
 def add_warnings(rpc: str, request: Any, response: Any, state: ServerState) -> None:
-    """Add a warning for each name that matches nothing, if the response has a `warnings` field."""
-    if hasattr(response, "warnings"):
-        for path, problem in _problems(rpc, request, state):
-            response.warnings.append(f"{format_path(path)}: {problem}")
-            if rpc in _LOGGED_RPCS:
-                _log.warning("%s: %s", rpc, response.warnings[-1])
+    """Warn about each condition that matches nothing, if the response has a `warnings` field."""
+    if not hasattr(response, "warnings"):
+        return
+    for path, problem in _problems(rpc, request, state):
+        where = format_path(path)
+        warning = f"{where}: {problem}"
+        response.warnings.append(warning)
+        if isinstance(problem, _Unknown) and hasattr(response, "unknown_names"):
+            response.unknown_names.add(
+                warning=warning, path=where, kind=problem.kind, name=problem.name
+            )
+        if rpc in _LOGGED_RPCS:
+            _log.warning("%s: %s", rpc, warning)
+
+
+class _Unknown(NamedTuple):
+    kind: str
+    name: str
+    known: list[str]
+
+    def __str__(self) -> str:
+        return unknown_name(self.kind, self.name, self.known)
 
 
 def _problems(rpc: str, request: Any, state: ServerState) -> Iterator[tuple[Path, object]]:
     for path, selector in [((), request)] if rpc == "ListMounts" else selectors(request):
         for field, kind, name in _references(selector):
             if (known := _known_names_if_unmatched(kind, name, state)) is not None:
-                yield (*path, *field), unknown_name_error(kind, name, known)
+                yield (*path, *field), _Unknown(kind, name, known)
+        for warning in unmatchable(selector):
+            if not _has_matched(selector, warning.path, state):
+                yield (*path, *warning.path), warning.text
         if path != ("fault",):  # A fault may name a volume that the CO has yet to create.
             yield from _filter_problems(selector, path, state)
         if isinstance(selector, journal_pb2.CallFilter):
@@ -70,6 +90,15 @@ def _problems(rpc: str, request: Any, state: ServerState) -> Iterator[tuple[Path
             reason := state.journal.outside_window(selector.after)
         ):
             yield (*path, "after"), reason
+
+
+def _has_matched(selector: Any, path: Path, state: ServerState) -> bool:
+    """Return whether a call meets one condition of a filter, which is then meant literally."""
+    if not isinstance(selector, journal_pb2.CallFilter):
+        return False
+    name = ".".join(map(str, path))
+    [condition] = (item for item in CallFilter(**to_dict(selector)).conditions if item.name == name)
+    return any(map(condition.is_met, state.journal.calls()))
 
 
 def _filter_problems(
@@ -133,9 +162,9 @@ def _known_names_if_unmatched(kind: str, name: str, state: ServerState) -> list[
     """Return None if `name` matches something, or else the known names to suggest instead.
 
     `kind` is a kind of resource, or "fault". A bare wildcard always counts as a match.
-    So do removed resources and faults, and the names in the journal.
+    So do removed resources and faults, nodes that may join, and the names in the journal.
     """
-    if not name.strip("*"):
+    if not name.strip("*") or (kind == NODE and state.driver.joining.may_join(name)):
         return None
     if kind == "fault":
         known = state.faults.names()

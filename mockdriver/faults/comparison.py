@@ -11,7 +11,11 @@ from mockdriver.validation import proto_json
 from mockdriver.validation.errors import InvalidInput, not_allowed
 from mockdriver.validation.field_types import INT64_MAX
 
-_BOUND = re.compile(r"\s*([<>]=?)\s*(\S.*)")
+_OPERATORS = "<, <=, > and >="
+COMPARISON = f'a comparison such as ">10" or ">=2,<5"; the operators are {_OPERATORS}'
+ONLY_INTEGERS = f"only integer fields have operators ({_OPERATORS})"
+
+_BOUND = re.compile(r"\s*([<>]=?)\s*([^\s<>=].*)")
 _INTEGER_TYPES = (FieldDescriptor.CPPTYPE_INT32, FieldDescriptor.CPPTYPE_INT64)
 
 
@@ -26,10 +30,14 @@ class Comparison(NamedTuple):
         return text is not None and text.removeprefix("-").isdecimal() and int(text) in self.numbers
 
 
-def is_comparison(field: FieldDescriptor, text: str) -> bool:
-    """Return whether `text` is meant as a comparison. For a string field, it is always literal."""
+def is_integer(field: FieldDescriptor) -> bool:
     is_wrapper = getattr(field.message_type, "full_name", "") == "google.protobuf.Int64Value"
-    return text.startswith(("<", ">")) and (is_wrapper or field.cpp_type in _INTEGER_TYPES)
+    return is_wrapper or field.cpp_type in _INTEGER_TYPES
+
+
+def starts_with_operator(text: str) -> bool:
+    """Return whether `text` starts with an operator, which need not be one that exists."""
+    return text.lstrip().startswith(("<", ">", "=", "!", "~"))
 
 
 def parse_comparison(field: FieldDescriptor, text: str) -> Comparison:
@@ -38,7 +46,7 @@ def parse_comparison(field: FieldDescriptor, text: str) -> Comparison:
     for bound in text.split(","):
         match = _BOUND.fullmatch(bound)
         if match is None:
-            raise InvalidInput((), not_allowed(text, 'a comparison such as ">10" or ">=2,<5"'))
+            raise InvalidInput((), not_allowed(text, f"a number, or {COMPARISON}"))
         operator, number = match[1], int(proto_json.item_json(field, match[2].strip()))
         if operator.startswith(">"):
             start = max(start, number if operator == ">=" else number + 1)

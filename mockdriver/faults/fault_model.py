@@ -12,7 +12,7 @@ from typing import Annotated, Any, Literal
 from pydantic import AfterValidator, BeforeValidator, Field, PositiveInt
 
 from mockdriver.faults import call_numbers
-from mockdriver.faults.targets import ERROR_NAMES, short_rpc_name
+from mockdriver.faults.targets import ERROR_NAMES, cloud_api_name, short_rpc_name
 from mockdriver.validation.errors import not_allowed
 from mockdriver.validation.field_types import (
     INT64_MAX,
@@ -38,9 +38,10 @@ class ActionKind(Enum):
 
 
 def _call_numbers(value: object) -> str:
-    if call_numbers.parse(str(value)) is None:
+    text = str(value).lower()
+    if call_numbers.parse(text) is None:
         raise ValueError(not_allowed(value, call_numbers.ALLOWED))
-    return str(value)
+    return text
 
 
 CallNumbers = Annotated[
@@ -63,7 +64,7 @@ class FaultModel(Model):
     """The fault's name. Default: `fault-1`, `fault-2` and so on."""
     rpc: Annotated[str, AfterValidator(short_rpc_name)] | None = None
     """The RPC to match. Supports `*` and `?`. Set either this or `cloud_api`."""
-    cloud_api: str | None = None
+    cloud_api: Annotated[str, AfterValidator(cloud_api_name)] | None = None
     """The cloud API to match. Supports `*` and `?`. Set either this or `rpc`."""
     node_id: str | None = None
     """The node to match. Supports `*` and `?`."""

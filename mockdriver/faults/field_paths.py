@@ -22,12 +22,19 @@ from google.protobuf.descriptor import Descriptor, FieldDescriptor, OneofDescrip
 from google.protobuf.message import Message
 
 from mockdriver.descriptors import is_map, is_repeated
-from mockdriver.faults.comparison import Comparison, is_comparison, parse_comparison
+from mockdriver.faults.comparison import (
+    COMPARISON,
+    ONLY_INTEGERS,
+    Comparison,
+    is_integer,
+    parse_comparison,
+    starts_with_operator,
+)
 from mockdriver.faults.pattern import Pattern
 from mockdriver.faults.secret_fields import SERVICE_ACCOUNT_TOKENS, is_secret
 from mockdriver.validation import proto_json
 from mockdriver.validation.errors import InvalidInput, UnknownName, not_allowed, unknown_name_error
-from mockdriver.validation.keys import by_fold, fold
+from mockdriver.validation.keys import by_fold, fold, keyword
 from mockdriver.validation.scalars import as_text
 
 MAX_PATH_CHARACTERS = 1_000
@@ -43,6 +50,7 @@ _NAME = re.compile(r"\w*")
 # the index that it sets.
 _INDEX = re.compile(r"\[(\d{1,3}|\*)\]|\.(\d{1,3}|\*)(?=[.\[]|$)")
 _KEY = re.compile(r"""\.(.+)|\[(["'])(.*)\2\]""", re.DOTALL)
+_NOT_MATCHABLE = "secret fields cannot be matched"
 _KEP_FIELD = re.compile(r"published_?volume_?ids(.*)", re.IGNORECASE)
 
 
@@ -59,6 +67,14 @@ class FieldPath(NamedTuple):
     problem: ProblemText | None = None
     oneof: OneofDescriptor | None = None
     is_composite: bool = False
+
+    @property
+    def is_map_value(self) -> bool:
+        return bool(self.fields) and is_map(self.fields[-1]) and not self.is_composite
+
+    @property
+    def is_integer(self) -> bool:
+        return bool(self.fields) and self.oneof is None and is_integer(self.fields[-1])
 
     def strings(self, data: Mapping[str, Any]) -> Iterator[str | None]:
         """Yield each value at this path as a string, or None if the value is unset."""
@@ -130,9 +146,21 @@ def parse(text: str, schema: Schema) -> FieldPath:
             or in_map
             or is_repeated(field) != bool(subscript)
         ):
-            example = f'{name}["key"]' if in_map else f"{name}[0]" if is_repeated(field) else "a.b"
-            return path._replace(problem=not_allowed(text, f"a path such as {example}"))
+            return path._replace(problem=_continuation_problem(path, text, offset))
         type_, offset = cast(Descriptor, field.message_type), offset + 1
+
+
+def _continuation_problem(path: FieldPath, text: str, offset: int) -> str:
+    """Explain why `text` cannot continue at `offset`, after the valid part `path`."""
+    start, field = text[:offset], path.fields[-1]
+    if is_secret(field):
+        return _NOT_MATCHABLE
+    if starts_with_operator(text[offset:]):
+        rule = f"its value can be {COMPARISON}" if path.is_integer else ONLY_INTEGERS
+        return not_allowed(text, f"the path {start} without an operator; {rule}")
+    if is_repeated(field) and path.steps[-1] == field.name and path.is_composite:
+        start += '["key"]' if is_map(field) else "[0]"
+    return not_allowed(text, f"a path such as {start}")
 
 
 def _from_kep_name(text: str) -> str:
@@ -197,8 +225,7 @@ def parse_condition(
 
 def _expectation(path: FieldPath, pattern: Pattern) -> Pattern | Comparison:
     """Return what the field's values are matched with. Raises InvalidInput."""
-    is_exact_field = pattern.is_exact and path.fields and path.oneof is None
-    if is_exact_field and is_comparison(path.fields[-1], pattern.text):
+    if path.is_integer and pattern.is_exact and starts_with_operator(pattern.text):
         return parse_comparison(path.fields[-1], pattern.text)
     return Pattern(_canonical_text(path, pattern))
 
@@ -213,6 +240,7 @@ def _canonical_text(path: FieldPath, pattern: Pattern) -> str:
         return text
     if path.oneof is not None:
         members = [field.name for field in path.oneof.fields]
+        text = keyword(text, members)
         if text not in members:
             raise InvalidInput((), unknown_name_error("value", text, members))
         return text
@@ -232,9 +260,11 @@ def _pattern_problem(path: FieldPath, pattern: Pattern) -> ProblemText | None:
     if path.is_composite:
         return None if expected in ("", "*") else not_allowed(expected, '"*" (set) or "" (not set)')
     if any(map(is_secret, path.fields)) or path.steps[-1:] == (SERVICE_ACCOUNT_TOKENS,):
-        return "secret fields cannot be matched"
+        return _NOT_MATCHABLE
     try:
         _expectation(path, pattern)
     except InvalidInput as invalid:
+        if starts_with_operator(expected) and not path.is_integer:
+            return not_allowed(expected, f"a value without an operator, because {ONLY_INTEGERS}")
         return invalid.problems[0][1]
     return None

@@ -12,6 +12,7 @@ from google.protobuf.message import Message
 from csi_spec import csi_pb2
 from mockdriver.faults.field_paths import to_json_dict
 from mockdriver.faults.pattern import Pattern
+from mockdriver.validation.keys import keyword
 
 CLOUD_FIELDS: Mapping[str, tuple[str, ...]] = {
     "describe_instances": ("instance",),
@@ -68,7 +69,7 @@ CLOUD_ERRORS: Mapping[str, tuple[str, ...]] = {
     "delete_disk": ("DiskNotFound", "DiskInUse", "BootDiskInUse", "Throttled"),
     "modify_disk": ("DiskNotFound", "DiskSizeNotAllowed", "ZoneFull", "Throttled"),
     "create_snapshot": ("DiskNotFound", "Throttled"),
-    "delete_snapshot": ("DiskSnapshotNotFound", "Throttled"),
+    "delete_snapshot": ("DiskSnapshotNotFound", "DiskSnapshotInUse", "Throttled"),
     "describe_snapshots": ("DiskSnapshotNotFound", "Throttled"),
 }
 """The errors that each cloud API can return, as class names from cloud/errors.py."""
@@ -88,17 +89,22 @@ def rpcs() -> Mapping[str, MethodDescriptor]:
 
 def rpc_matcher(text: str) -> Callable[[str | None], bool]:
     """Return a predicate on RPC names. `text` may include the service, as in `/csi.v1.Node/*`."""
-    pattern = Pattern(text)
-    if "/" not in text and "." not in text:
+    pattern = Pattern(short_rpc_name(text))
+    if "/" not in pattern.text and "." not in pattern.text:
         return pattern.matches
     names = {name for name in rpcs() if any(map(pattern.matches, _qualified_names(name)))}
     return names.__contains__
 
 
 def short_rpc_name(text: str) -> str:
-    """Shorten `/csi.v1.Identity/Probe` to `Probe`. Other strings are returned unchanged."""
-    name = text.replace(".", "/").rpartition("/")[2]
-    return name if name in rpcs() and text in _qualified_names(name) else text
+    """Convert `/csi.v1.Identity/Probe` or `probe` to `Probe`. Other strings stay as they are."""
+    name = keyword(text.replace(".", "/").rpartition("/")[2], rpcs())
+    spellings = [name, *_qualified_names(name)] if name in rpcs() else []
+    return name if keyword(text, spellings) in spellings else text
+
+
+def cloud_api_name(text: str) -> str:
+    return keyword(text, CLOUD_FIELDS)
 
 
 def _qualified_names(rpc: str) -> list[str]:

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Mapping
 from heapq import nlargest
 from typing import Any
 
+from csi_spec import csi_pb2
 from mockdriver.faults.field_paths import parse_condition
 from mockdriver.faults.matching import Condition, parse_conditions, size_problems
 from mockdriver.faults.pattern import Pattern
@@ -15,6 +16,7 @@ from mockdriver.journal.journal import BEFORE_FIRST_CALL
 from mockdriver.journal.older_calls import DroppedKind
 from mockdriver.message_text import quoted
 from mockdriver.validation.errors import not_allowed, raise_if_any, unknown_code
+from mockdriver.validation.keys import keyword
 from mockdriver.validation.status_codes import STATUS_CODES, code_name
 
 NO_FIELDS: Mapping[str, str] = {}
@@ -54,8 +56,8 @@ class CallFilter:
         message: str = "",
         note: str = "",
     ) -> None:
-        service = service.removeprefix("csi.v1.")
-        self.code, self.after = code_name(code), after
+        service = keyword(service.removeprefix("csi.v1."), csi_pb2.DESCRIPTOR.services_by_name)
+        self.code, self.after = keyword(code_name(code), (RUNNING, f"!{RUNNING}")), after
         field_conditions, problems = parse_conditions(rpc, service, request, response)
         problems += size_problems(
             node_id=node_id, code=code, fault=fault, message=message, note=note

@@ -9,6 +9,7 @@ from mockdriver.cloud.resources import GENERIC_PROVIDER
 from mockdriver.faults.fault_model import FaultModel
 from mockdriver.faults.matching import compile_fault
 from mockdriver.faults.node_references import node_references
+from mockdriver.faults.unmatchable import unmatchable
 from mockdriver.message_text import quoted
 from mockdriver.scenario.build import build_from_plan
 from mockdriver.scenario.cloud_model import CloudModel
@@ -82,6 +83,11 @@ def _warn_about_surprises(report: Report, model: ScenarioModel) -> None:
     cloud = model.cloud
     if model.driver.provider_capabilities and cloud.provider == GENERIC_PROVIDER:
         report.warn(("driver", "provider_capabilities"), "has no effect without cloud.provider")
+    for index, option in enumerate(model.driver.ignored_mount_options):
+        if (names := _mount_option_names(option)) != [option]:
+            text = f"{quoted(option)} is not the name of a mount option, so nothing is ignored"
+            hint = f"; write [{', '.join(map(quoted, names))}]" if names else ""
+            report.warn(("driver", "ignored_mount_options", index), text + hint)
     for name, type_ in cloud.instance_types.items():
         if text := lost_limit_warning(cloud.provider, name, type_):
             report.warn(("cloud", "instance_types", name), text)
@@ -89,6 +95,12 @@ def _warn_about_surprises(report: Report, model: ScenarioModel) -> None:
         if instance.count is None and NUMBER_PLACEHOLDER in (instance.id or ""):
             text = f"{NUMBER_PLACEHOLDER} is replaced only if the instance has a count"
             report.warn(("cloud", "instances", index, "id"), text)
+
+
+def _mount_option_names(text: str) -> list[str]:
+    """Return the names in text such as `-o tls,port=1`. Patterns such as `x-*` are not names."""
+    names = (word.partition("=")[0] for word in text.replace(",", " ").split())
+    return [name for name in names if name not in ("", "-o") and not {*name} & {*'*?"'}]
 
 
 def _build_checked(model: CloudModel, report: Report) -> Cloud | None:
@@ -113,6 +125,8 @@ def _check_faults(report: Report, faults: Sequence[FaultModel]) -> None:
     for index, fault in enumerate(faults):
         if (key := repr(fault)) not in problems:
             problems[key] = compile_fault(fault)[1]
+            for warning in () if problems[key] else unmatchable(fault):
+                report.warn(("faults", index, *warning.path), warning.text)
         report.add_all(("faults", index), problems[key])
         report.node_references += node_references(fault, "faults", index)
         if fault.name is not None and fault.name in names:

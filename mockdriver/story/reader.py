@@ -15,6 +15,7 @@ from mockdriver.control.messages import fault_to_message, selectors, to_dict
 from mockdriver.control.v1.faults_pb2 import CreateFaultRequest
 from mockdriver.faults.matching import compile_fault
 from mockdriver.faults.node_references import node_references
+from mockdriver.faults.unmatchable import unmatchable
 from mockdriver.journal.filters import CallFilter
 from mockdriver.message_text import quoted
 from mockdriver.scenario import instance_types
@@ -71,6 +72,12 @@ _CREATES = {
     "add_zone": ("zone", "name"),
 }
 """Verbs that create a resource, with the resource's kind and the argument that names it."""
+
+
+class FilterWarning(str):
+    """A warning about a call filter that the server repeats, unless a call proves it wrong."""
+
+    __slots__ = ()
 
 
 class _Parsed(NamedTuple):
@@ -201,7 +208,15 @@ class StoryReader:
                     self._filters.add(selector.SerializeToString())
         if len(self._report.errors) == errors:
             self._parsed[key] = parsed
+            if parsed.requests:
+                self._check_conditions(parsed.requests[0].message, path)
         return parsed
+
+    def _check_conditions(self, request: Any, path: Path) -> None:
+        for subpath, selector in selectors(request):
+            for warning in unmatchable(selector):
+                text = warning.text if subpath == ("fault",) else FilterWarning(warning.text)
+                self._report.warn((*path, *subpath, *warning.path), text)
 
     def _starting_step(self, verb: str, arguments: Mapping[str, Any], path: Path) -> str:
         """Return the step name in the `after` argument, or "" if `after` is absent or a number."""
@@ -249,7 +264,7 @@ class StoryReader:
             if isinstance(name, str) and known is not None and name not in known:
                 if kind == "instance type":
                     self._resolve_type(name, (*path, key))
-                else:
+                elif not (kind == "instance" and self._report.may_join(name)):
                     self._report.add((*path, key), unknown_name_error(kind, name, known))
 
     def _resolve_type(self, name: str, path: Path) -> None:

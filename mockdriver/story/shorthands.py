@@ -91,8 +91,7 @@ def _add_instance(verb: str, arguments: _Arguments) -> _Calls:
 
 def _set_quota(verb: str, arguments: _Arguments) -> _Calls:
     if "api" in arguments:
-        validate(ApiName, arguments["api"], "api")
-        yield verb, arguments
+        yield verb, arguments | {"api": validate(ApiName, arguments["api"], "api")}
     else:
         for api, quota in validate(Quotas, arguments).items():
             yield verb, {"api": api, "quota": quota.model_dump(exclude_defaults=True)}

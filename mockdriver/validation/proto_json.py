@@ -25,7 +25,7 @@ from mockdriver.validation.errors import (
     unknown_name_error,
 )
 from mockdriver.validation.field_types import Bytes, Int64, Integer, Seconds, UtcTime
-from mockdriver.validation.keys import by_fold, respell
+from mockdriver.validation.keys import by_fold, keyword, respell
 from mockdriver.validation.models import validate
 from mockdriver.validation.proto_scalars import parse_scalar
 from mockdriver.validation.scalars import as_text
@@ -109,6 +109,7 @@ def _nested_json(descriptor: Any, value: object) -> Any:
 def _enum_json(enum: Any, text: str) -> str | int:
     if re.fullmatch("-?[0-9]+", text):
         return int(validate(_Int32, text))
+    text = keyword(text, enum.values_by_name)
     if text not in enum.values_by_name:
         raise InvalidInput((), unknown_name_error("value", text, enum.values_by_name))
     return text

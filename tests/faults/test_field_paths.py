@@ -103,7 +103,7 @@ def test_booleans_wrappers_and_timestamps_are_read_as_scalars() -> None:
         ("", 'unknown CreateVolumeRequest field ""'),
         (".name", "unknown CreateVolumeRequest field"),
         ("capacity_range.", "unknown CapacityRange field"),
-        ("capacity_range[0]", "expected a path such as a.b"),
+        ("capacity_range[0]", "expected a path such as capacity_range"),
         ("volume_capabilities[0]x", "expected a path such as"),
         ("volume_capabilities[0][0]", "expected a path such as"),
         ("name.x", "expected a path such as"),

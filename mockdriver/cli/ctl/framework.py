@@ -189,8 +189,11 @@ def call_and_print(session: Session, name: str, args: Args) -> None:
 
 
 def follow_calls(session: Session, args: Args) -> None:
-    method: Any = session.rpc("WatchCalls")
-    with method(read_request(session, "WatchCalls", args)) as responses:
+    request = read_request(session, "WatchCalls", args)
+    count = session.rpc("CountCalls")(filter=request.filter)
+    session.warnings += request_warnings.before_stream(count)
+    session.report_warnings()  # The stream does not end by itself.
+    with session.rpc("WatchCalls")(request) as responses:
         views.follow(map(views.to_dict, responses), output_format())
 
 

@@ -32,6 +32,13 @@ def before_call(rpc: str, data: Data) -> list[str]:
     ]
 
 
+def before_stream(count: Any) -> list[str]:
+    """Return the warnings about a stream's filter, given the CountCalls response for it."""
+    from mockdriver.client.encoding import watch_warnings  # noqa: PLC0415 - keeps --help fast
+
+    return watch_warnings(count)
+
+
 def after_call(request: Any, response: Any) -> list[str]:
     """Return the server's warnings, and the reasons why a query's result is incomplete."""
     from mockdriver.client.timeline import missing_events  # noqa: PLC0415 - keeps --help fast

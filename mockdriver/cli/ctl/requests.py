@@ -115,6 +115,11 @@ def _stages(request: Descriptor, args: Iterable[str], positional: Sequence[str])
             _put(data, request, path, value)
         elif _is_boolean(request, arg):
             _put(data, request, arg, "true")
+        elif arg.startswith(("request.", "response.")) and arg.split(".")[0] in fields_of(request):
+            raise click.BadParameter(
+                f"{quoted(arg)} has no value; expected PATH=VALUE. For an integer field, the value "
+                "can start with <, <=, > or >=, and the shell then needs quotes around the argument"
+            )
         elif remaining:
             is_list = is_repeated(fields_of(request)[remaining[0]][1])
             _put(data, request, remaining[0] if is_list else remaining.pop(0), arg)

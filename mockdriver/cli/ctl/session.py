@@ -71,7 +71,9 @@ class Session:
     def rpc(self, name: str) -> Any:
         """Look up an RPC by name. The service prefix is required only if the name is ambiguous."""
         matches = [
-            qualified for qualified in self.rpcs if name in (qualified, qualified.partition(".")[2])
+            qualified
+            for qualified in self.rpcs
+            if name.lower() in (qualified.lower(), qualified.partition(".")[2].lower())
         ]
         if len(matches) == 1:
             return self.rpcs[matches[0]]
@@ -81,6 +83,18 @@ class Session:
             self.rpcs if "." in name else [qualified.partition(".")[2] for qualified in self.rpcs]
         )
         raise click.UsageError(unknown_name("RPC", name, known))
+
+    def report_warnings(self) -> None:
+        """Print the warnings so far. Raises CommandError if there are any in strict mode."""
+        has_warnings = bool(self.warnings)
+        self.print_warnings()
+        if has_warnings and setting(click.get_current_context(), "strict"):
+            raise CommandError("warnings are errors in strict mode")
+
+    def print_warnings(self) -> None:
+        for warning in dict.fromkeys(self.warnings):
+            click.echo(f"warning: {printable(warning)}", err=True)
+        self.warnings.clear()
 
     def close(self) -> None:
         for connection in self._connections:
@@ -107,15 +121,13 @@ def connected() -> Iterator[Session]:
     session = Session(setting(click.get_current_context(), "endpoint"))
     try:
         yield session
-        if session.warnings and setting(click.get_current_context(), "strict"):
-            raise CommandError("warnings are errors in strict mode")
+        session.report_warnings()
     except CallFailed as error:
         _raise_command_error(error)
     except KeyboardInterrupt:
         sys.exit(INTERRUPTED)
     finally:
-        for warning in dict.fromkeys(session.warnings):
-            click.echo(f"warning: {printable(warning)}", err=True)
+        session.print_warnings()
         session.close()
 
 
