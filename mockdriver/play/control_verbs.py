@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
+from contextlib import nullcontext
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
-from mockdriver.message_text import nearest, quoted
+from mockdriver.control.messages import selectors
+from mockdriver.message_text import nearest
 from mockdriver.play import references
 from mockdriver.play.outcome import Outcome
 from mockdriver.play.references import Reference
@@ -14,11 +18,11 @@ from mockdriver.play.session import StorySession
 from mockdriver.state.server_state import PARTS
 from mockdriver.story.model import Step
 from mockdriver.story.shorthands import count_of
-from mockdriver.validation.errors import format_path, plural, unknown_name_error
-from mockdriver.validation.id_fields import VOLUME
+from mockdriver.validation.errors import Path, format_path, plural, unknown_name
+from mockdriver.validation.id_fields import NODE, VOLUME
 
 _FAULT_VERBS = ("create_fault", "update_fault")
-_COUNTING_VERBS = ("list_calls", "count_calls", "list_mounts")
+_REPLACING_VERBS = ("load_scenario", "reset", "restore_snapshot")
 
 
 def run(session: StorySession, step: Step) -> Outcome:
@@ -33,14 +37,18 @@ def run(session: StorySession, step: Step) -> Outcome:
         return _attach_or_detach(session, step)
     outcome = Outcome(cloud_code="OK")
     for verb, written in step.requests:
-        request = references.replace_in_message(written, session.names.resolve, verb)
+        is_filter = hasattr(written, "filter")
+        resolve = session.names.resolve_in_filter if is_filter else session.names.resolve
+        request = references.replace_in_message(written, resolve, verb)
         if step.after:
             getattr(request, "filter", request).after = session.sequence_after(step.after)
-        warnings = _name_warnings(session, verb, written, has_start=bool(step.after))
-        response = session.control(verb, request)
-        _track_changes(session, step, verb, written, response)
-        if verb not in _FAULT_VERBS:  # A fault's unknown names are reported if it never fires.
-            warnings += _server_warnings(session, verb, written, response)
+        warnings = [] if is_filter else _unknown_name_warnings(session, verb, written)
+        response = _call(session, step, verb, request, written)
+        if is_filter:
+            warnings += _ambiguous_name_warnings(session, request, written)
+        # The reader has checked a fault, and its unknown names are reported if it never fires.
+        if verb not in _FAULT_VERBS:
+            warnings += _server_warnings(session, response)
         if verb == "expect_calls" and step.expect.count is not None:
             count = session.control("count_calls", filter=request.filter)
             outcome = _with_result(outcome, "count_calls", count)
@@ -65,65 +73,87 @@ def _with_result(outcome: Outcome, verb: str, response: Any) -> Outcome:
     return outcome
 
 
-def _track_changes(
-    session: StorySession, step: Step, verb: str, written: Any, response: Any
-) -> None:
-    """Update the session after a call that replaced state, or added an instance or a fault.
+def _call(session: StorySession, step: Step, verb: str, request: Any, written: Any) -> Any:
+    """Make a call, and update the session if it replaces state or adds an instance or a fault.
 
     `written` is the request as it appears in the story, before names were replaced with IDs.
     """
-    replaced: Any = ()
-    if verb in ("load_scenario", "reset", "restore_snapshot"):
-        replaced = getattr(written, "parts", None) or PARTS
+    replaced: Collection[str] = ()
+    if verb in _REPLACING_VERBS:
+        replaced = [part.lower() for part in getattr(request, "parts", ())] or PARTS
+    keeps_calls = "journal" not in replaced
+    if "cloud" in replaced and keeps_calls:
+        session.names.look_up_pending()
+    may_forget = verb in (*_REPLACING_VERBS, "check_faults")
+    with session.faults.keeping_results() if may_forget else nullcontext():
+        response = session.control(verb, request)
     if "cloud" in replaced:
-        session.on_cloud_replaced()
+        session.on_cloud_replaced(keeps_calls=keeps_calls)
     if verb == "load_scenario":
         session.faults.watch_all(session.diagnostic(step, ""))
-    elif "faults" in replaced:
-        session.faults.on_faults_restored()
     elif verb in _FAULT_VERBS:
         session.faults.watch(response, session.diagnostic(step, ""), written.fault)
     elif verb == "add_instance":
-        for name in written.published:
-            volume_id = session.names.resolve(Reference((), VOLUME, name))
-            session.records.remember(written.id, volume_id, published=True)
+        for volume_id in request.published:
+            session.records.remember(request.id, volume_id, published=True)
+    if verb in (*_FAULT_VERBS, "enable_fault"):
+        session.faults.learn_numbers()
+    return response
 
 
-def _name_warnings(session: StorySession, verb: str, written: Any, *, has_start: bool) -> list[str]:
-    """Warn about unknown or ambiguous volume and snapshot names, which the server does not check.
-
-    `has_start` is true if the step sets `after`, which limits it to the calls since a named step.
-    """
+def _unknown_name_warnings(session: StorySession, verb: str, written: Any) -> list[str]:
+    """Warn about the unknown volume and snapshot names that the server does not check."""
+    if verb in (*_FAULT_VERBS, "list_mounts", "add_instance"):
+        return []
     warnings = []
     for reference in references.in_message(written, verb):
-        where = format_path(reference.path)
-        if hasattr(written, "filter"):
-            if session.names.is_reused(reference) and not has_start:
-                name = quoted(reference.value)
-                warnings.append(f"{where}: only the newest {reference.kind} named {name} matches")
-        elif verb not in (*_FAULT_VERBS, *_COUNTING_VERBS, "add_instance"):
-            # Call `names.problem` even if its result is unused, because it remembers the IDs that
-            # exist. If this step removes the resource, later steps get no warning about its ID.
-            problem = session.names.problem(reference)
-            if problem and (verb == "release" or verb.startswith("list_")):
-                warnings.append(f"{where}: {problem}")
+        # Call `names.problem` even if its result is unused, because it remembers the IDs that
+        # exist. If this step removes the resource, later steps get no warning about its ID.
+        problem = session.names.problem(reference)
+        if problem and (verb == "release" or verb.startswith("list_")):
+            warnings.append(f"{format_path(reference.path)}: {problem}")
     return warnings
 
 
-def _server_warnings(session: StorySession, verb: str, written: Any, response: Any) -> list[str]:
+def _ambiguous_name_warnings(session: StorySession, request: Any, written: Any) -> list[str]:
+    """Warn about each name in a filter whose ID misses calls of that name, or selects others."""
+    warnings = []
+    for (path, resolved), (_, named) in zip(selectors(request), selectors(written), strict=True):
+        for reference in references.in_message(named):
+            if session.names.resolve_in_filter(reference) == reference.value:
+                continue
+            count = partial(_count_calls, session, resolved, request.filter.after, reference.path)
+            if problem := session.names.history.problem(reference.kind, reference.value, count):
+                warnings.append(f"{format_path((*path, *reference.path))}: {problem}")
+    return warnings
+
+
+def _count_calls(
+    session: StorySession, selector: Any, start: int, path: Path, id: str, after: int
+) -> int:
+    """Count the calls since `start` and `after` that a filter selects with `id` at `path`."""
+    variant = references.replace_in_message(
+        selector, lambda item: id if item.path == path else item.value
+    )
+    variant.after = max(variant.after, start, after)
+    # Unlike CountCalls, ListCalls does not log its warnings.
+    return int(session.control("list_calls", filter=variant, limit=1).total)
+
+
+def _server_warnings(session: StorySession, response: Any) -> list[str]:
     """Return a response's warnings, with suggestions from the story's volume and snapshot names.
 
     The server cannot suggest those names, because only the player resolves them.
     """
-    warnings = list(getattr(response, "warnings", ()))
-    for path, kind, value in references.in_message(written, verb) if warnings else ():
-        known = [name for name in session.names.known(kind) if name != value]
-        problem = unknown_name_error(kind, value, known)
-        start = f"{format_path(path)}: {problem.text}"
-        if nearest(value, known):
-            better = f"{format_path(path)}: {problem}"
-            warnings = [better if text.startswith(start) else text for text in warnings]
-    return warnings
+    warnings = {text: text for text in getattr(response, "warnings", ())}
+    for unknown in getattr(response, "unknown_names", ()):
+        known = [name for name in session.names.known(unknown.kind) if name != unknown.name]
+        if unknown.kind == NODE and unknown.name in session.reported_nodes:
+            del warnings[unknown.warning]
+        elif nearest(unknown.name, known):
+            problem = unknown_name(unknown.kind, unknown.name, known)
+            warnings[unknown.warning] = f"{unknown.path}: {problem}"
+    return list(warnings.values())
 
 
 def _attach_or_detach(session: StorySession, step: Step) -> Outcome:

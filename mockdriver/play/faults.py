@@ -1,22 +1,19 @@
-"""Tracks a story's faults: replaces volume names in them with IDs, and records which fired."""
+"""Replaces the volume names in a story's faults with IDs, and locates those that never fired."""
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any
 
 from mockdriver.client import ControlError
-from mockdriver.durations import format_duration, parse_duration
 from mockdriver.message_text import quoted
 from mockdriver.play import references
 from mockdriver.play.names import Names
 from mockdriver.play.references import Reference
 from mockdriver.story.load import PlayableScenario
 from mockdriver.validation.errors import Diagnostic, format_path
-
-_MIN_LIFETIME_SECONDS = 0.001
 
 
 @dataclass
@@ -25,22 +22,26 @@ class _Fault:
 
     name: str
     origin: Diagnostic
-    installed_at: float = 0.0
-    was_enabled: bool = False
-    has_fired: bool = False
+    has_references: bool = False
     unknown: list[Reference] = field(default_factory=list)
     """The volume and snapshot names in the fault that matched no resource when it was added."""
 
 
 class StoryFaults:
-    """The faults that a story added. Faults that other clients added are ignored."""
+    """The faults that a story added. Faults that other clients added are ignored.
+
+    The server knows which faults have fired, and CheckFaults identifies the others by number.
+    """
 
     def __init__(self, control: Callable[..., Any], names: Names) -> None:
         self._control = control
         self._names = names
-        self._all: list[_Fault] = []
         self._by_name: dict[str, _Fault] = {}
-        self._installed: dict[str, _Fault] = {}
+        self._by_number: dict[int, _Fault] = {}
+        self._listed: set[int] = set()
+        """The numbers that CheckFaults has listed so far, for any client's faults."""
+        self._unfired: list[_Fault] = []
+        """The faults that have not fired, and that the server no longer knows."""
         self._written: dict[tuple[str, Reference], str] = {}
         """The CSI names that were replaced with IDs in faults, keyed by (fault name, ID)."""
 
@@ -50,6 +51,7 @@ class StoryFaults:
         A remote server that kept its own state did not load the scenario, so it may lack some of
         them. Those are later reported as never fired.
         """
+        self._listed = {item.number for item in self._check() if item.removed}
         listed = list(self._control("list_faults").faults) if loaded.faults else []
         for model, origin in zip(loaded.faults, loaded.fault_origins, strict=True):
             for index, fault in enumerate(listed):
@@ -58,68 +60,67 @@ class StoryFaults:
                     self.watch(listed.pop(index), origin)
                     break
             else:
-                name = model.name or model.rpc or model.cloud_api or ""
-                self._all.append(_Fault(name, origin, was_enabled=model.enabled))
+                if model.enabled:
+                    name = model.name or model.rpc or model.cloud_api or ""
+                    self._unfired.append(_Fault(name, origin))
+        self.learn_numbers()
 
     def watch_all(self, origin: Diagnostic) -> None:
         """Watch the faults of a scenario that a step has loaded."""
         self._by_name.clear()
-        self._installed.clear()
         for fault in self._control("list_faults").faults:
             self.watch(fault, origin)
+        self.learn_numbers()
 
     def watch(self, fault: Any, origin: Diagnostic, written: Any = None) -> None:
         """Watch an installed fault. `written` is the fault before its names were resolved."""
-        watched = _Fault(fault.name, origin, self._now(), was_enabled=fault.enabled)
+        watched = self._by_name[fault.name] = _Fault(fault.name, origin)
         for reference in references.in_message(written or fault):
+            watched.has_references = True
             self._resolve(fault.name, reference)
             if reference.path[0] == "request" and self._names.problem(reference):
                 watched.unknown.append(reference)
-        if not fault.optional:
-            self._all.append(watched)
-        self._by_name[fault.name] = self._installed[fault.name] = watched
 
-    def on_faults_restored(self) -> None:
-        """Handle a reset or a snapshot restore, which reinstalls faults with new lifetimes."""
-        now = self._now()
-        self._installed = dict(self._by_name)
-        for watched in self._installed.values():
-            watched.installed_at = now
+    def learn_numbers(self) -> None:
+        """Find the server's numbers for the faults that were just added or enabled."""
+        for item in self._check():
+            if item.number not in self._listed and item.name in self._by_name:
+                self._by_number[item.number] = self._by_name[item.name]
+            self._listed.add(item.number)
 
-    def update(self) -> None:
-        """Record which faults fired, and put the IDs of new volumes and snapshots into faults."""
-        if not self._installed:
-            return
-        listed = {fault.name: fault for fault in self._control("list_faults").faults}
-        for name, watched in list(self._installed.items()):
-            if fault := listed.get(name):
-                watched.was_enabled |= fault.enabled
-                watched.has_fired |= fault.acted > 0
-                self._rebind(watched, fault)
-                continue
-            del self._installed[name]
-            if not watched.has_fired:  # the fault may have fired and expired within one step
-                pattern = re.sub(r"[*?\\]", r"\\\g<0>", name)
-                calls = self._control("list_calls", filter={"fault": pattern}, limit=1).calls
-                watched.has_fired = bool(calls) and self._is_only_one_named(name)
+    @contextmanager
+    def keeping_results(self) -> Iterator[None]:
+        """Remember which faults have fired, across a call that makes the server forget it."""
+        before = self._still_unfired()
+        yield
+        self._by_number = before
+        self._by_number = self._still_unfired()
+        self._unfired += [before[number] for number in before if number not in self._by_number]
+
+    def resolve_names(self) -> None:
+        """Put the IDs of new volumes and snapshots into the faults that name them."""
+        names = {fault.name for fault in self._by_name.values() if fault.has_references}
+        for fault in self._control("list_faults").faults if names else ():
+            if fault.name in names:
+                self._rebind(fault)
 
     def never_fired(self) -> Iterator[Diagnostic]:
-        for watched in self._all:
-            if watched.was_enabled and not watched.has_fired:
-                hints = [
-                    f"; {format_path(reference.path)}: {problem}"
-                    for reference in watched.unknown
-                    if (problem := self._names.problem(reference))
-                ]
-                text = f"fault {quoted(watched.name)} never fired{''.join(hints)}"
-                yield watched.origin._replace(text=text)
+        unfired = [*self._unfired, *self._still_unfired().values()]
+        for watched in sorted(unfired, key=lambda fault: fault.origin.position):
+            hints = [
+                f"; {format_path(reference.path)}: {problem}"
+                for reference in watched.unknown
+                if (problem := self._names.problem(reference))
+            ]
+            text = f"fault {quoted(watched.name)} never fired{''.join(hints)}"
+            yield watched.origin._replace(text=text)
 
-    def _is_only_one_named(self, name: str) -> bool:
-        """Return True unless an earlier fault with this name has fired.
+    def _check(self) -> Any:
+        return self._control("check_faults").unfired
 
-        The journal records only a fault's name, so its entries could belong to that earlier fault.
-        """
-        return not any(item.name == name and item.has_fired for item in self._all)
+    def _still_unfired(self) -> dict[int, _Fault]:
+        numbers = {item.number for item in self._check()} if self._by_number else set()
+        return {number: fault for number, fault in self._by_number.items() if number in numbers}
 
     def _resolve(self, fault_name: str, reference: Reference) -> str:
         name = self._written.get((fault_name, reference), reference.value)
@@ -128,26 +129,12 @@ class StoryFaults:
             self._written[fault_name, reference._replace(value=id)] = name
         return id
 
-    def _rebind(self, watched: _Fault, fault: Any) -> None:
-        """Update a fault whose volume or snapshot names now resolve to different IDs.
-
-        The fault keeps its remaining `times` and its remaining lifetime.
-        """
+    def _rebind(self, fault: Any) -> None:
         updated = references.replace_in_message(fault, lambda item: self._resolve(fault.name, item))
-        if updated == fault or 0 < fault.times <= fault.acted:
+        if updated == fault:
             return
-        if fault.times:
-            updated.times -= fault.acted
-        now = self._now()
-        if fault.lifetime:
-            remaining = (parse_duration(fault.lifetime) or 0.0) - (now - watched.installed_at)
-            updated.lifetime = format_duration(max(remaining, _MIN_LIFETIME_SECONDS))
-        watched.installed_at = now
         try:
-            self._control("update_fault", fault=updated)
+            self._control("update_fault", fault=updated, keep_counters=True)
         except ControlError as error:
             if error.error != "FaultNotFound":  # the fault may have just expired
                 raise
-
-    def _now(self) -> float:
-        return float(self._control("get_clock").seconds)

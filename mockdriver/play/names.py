@@ -9,6 +9,7 @@ from typing import Any
 from mockdriver.client import ControlError
 from mockdriver.faults.pattern import Pattern
 from mockdriver.message_text import COMPARED_NAMES
+from mockdriver.play.name_history import NameHistory
 from mockdriver.play.references import Reference
 from mockdriver.validation.errors import UnknownName, unknown_name_error
 from mockdriver.validation.id_fields import GROUP, SNAPSHOT, VOLUME
@@ -28,11 +29,10 @@ class Names:
 
     def __init__(self, control: Callable[..., Any]) -> None:
         self._control = control
-        self._ids: dict[tuple[str, str], str] = {}
+        self.history = NameHistory()
         self._requested: dict[tuple[str, str], bool] = {}
         """Each (kind, name) that the story has tried to create. The value is False if its ID still
         has to be looked up in the cloud."""
-        self._reused: set[tuple[str, str]] = set()
         self._seen: set[tuple[str, str]] = set()
         """The (kind, ID) of each resource that is known to exist now or to have existed earlier."""
 
@@ -42,20 +42,22 @@ class Names:
 
     def record(self, kind: str, name: str, id: str) -> None:
         if id:
-            if self._ids.get((kind, name), id) != id:
-                self._reused.add((kind, name))
-            self._ids[kind, name] = id
+            self.history.record(kind, name, id)
             self._requested[kind, name] = True
             self._seen.add((kind, id))
 
-    def on_cloud_replaced(self) -> None:
-        """Forget all IDs after the cloud's state was replaced.
+    def look_up_pending(self) -> None:
+        """Find the IDs that lost responses held, before a reset removes their resources."""
+        for (kind, name), is_known in list(self._requested.items()):
+            if not is_known:
+                self._look_up(kind, name)
 
-        The names are kept and looked up again, because a restored state may contain their
-        resources.
+    def on_cloud_replaced(self, last_call: int | None) -> None:
+        """Look up all names again, because a restored state may contain their resources.
+
+        `last_call` is the journal's newest call, or None if the journal was cleared too.
         """
-        self._ids.clear()
-        self._reused.clear()
+        self.history.start_period(last_call)
         self._requested = dict.fromkeys(list(self._requested), False)
 
     def resolve(self, reference: Reference) -> str:
@@ -66,13 +68,16 @@ class Names:
         _, kind, name = reference
         if self._requested.get((kind, name)) is False:
             self._look_up(kind, name)
-        if (kind, name) in self._ids and not self._exists(kind, name):
-            return self._ids[kind, name]
-        return name
+        id = self.history.current_id(kind, name)
+        return id if id and not self._exists(kind, name) else name
 
-    def is_reused(self, reference: Reference) -> bool:
-        """Return whether the name has belonged to several resources."""
-        return (reference.kind, reference.value) in self._reused
+    def resolve_in_filter(self, reference: Reference) -> str:
+        """Like `resolve`, but a name keeps its ID after a reset of the cloud, as its calls do."""
+        _, kind, name = reference
+        if (id := self.resolve(reference)) != name:
+            return id
+        earlier = self.history.newest_id(kind, name)
+        return earlier if earlier and not self._exists(kind, name) else name
 
     def known(self, kind: str) -> list[str]:
         return [name for other, name in list(self._requested) if other == kind]

@@ -19,12 +19,12 @@ from mockdriver.play.session import StorySession
 from mockdriver.play.targets import MissingEndpoint, PrivateTarget, StoryTarget
 from mockdriver.story.load import PlayableScenario
 from mockdriver.story.model import CO_VERBS, Expect, Step
-from mockdriver.validation.errors import Diagnostic, format_path
+from mockdriver.story.reader import FilterWarning
+from mockdriver.validation.errors import Diagnostic, UnknownName, format_path
 
 _CLOUD_ERRORS = frozenset(kind.__name__ for kind in CloudError.__subclasses__())
 
 _STEP_PATH = re.compile(r"story\[([0-9]+)\]", re.IGNORECASE)
-_UNKNOWN_NAME = re.compile(r'unknown [a-z ]+ "(?:[^"\\]|\\.)*"')
 
 
 @dataclass(frozen=True)
@@ -57,14 +57,19 @@ def play(
     Raises ControlError if the target is unreachable or cannot load the scenario.
     """
     file_warnings = _by_step(loaded.warnings)
-    reported = {_subject(warning) for warning in loaded.warnings}
     with StorySession(target or PrivateTarget(loaded), loaded.file) as session:
         session.faults.watch_scenario(loaded)
+        session.reported_nodes.update(
+            warning.text.name
+            for warning in loaded.warnings
+            if isinstance(warning.text, UnknownName)
+        )
         for index, step in enumerate(loaded.story):
             outcome, cloud_calls, problems = _play_step(session, step)
-            found = {_subject(item): item for item in _diagnostics(session, step, outcome)}
             warnings = file_warnings.get(index, [])
-            warnings += [item for subject, item in found.items() if subject not in reported]
+            if outcome.warnings or not outcome.problem:  # A wait that times out has no response.
+                warnings = [item for item in warnings if not isinstance(item.text, FilterWarning)]
+            warnings += [session.diagnostic(step, text) for text in dict.fromkeys(outcome.warnings)]
             if index == len(loaded.story) - 1:
                 warnings += session.faults.never_fired()
             if strict:
@@ -80,19 +85,6 @@ def _by_step(warnings: Iterable[Diagnostic]) -> dict[int, list[Diagnostic]]:
         match = _STEP_PATH.match(warning.path)
         by_step.setdefault(int(match[1]) if match else 0, []).append(warning)
     return by_step
-
-
-def _diagnostics(session: StorySession, step: Step, outcome: Outcome) -> list[Diagnostic]:
-    return [session.diagnostic(step, text) for text in outcome.warnings]
-
-
-def _subject(warning: Diagnostic) -> str:
-    """Return the key by which duplicate warnings are removed.
-
-    The story reader and the server may both warn about the same unknown name.
-    """
-    match = _UNKNOWN_NAME.search(str(warning.text))
-    return match[0] if match else str(warning)
 
 
 def _play_step(session: StorySession, step: Step) -> tuple[Outcome, Mapping[str, int], list[str]]:
@@ -115,7 +107,7 @@ def _play_step(session: StorySession, step: Step) -> tuple[Outcome, Mapping[str,
         elif expect.cloud_calls:
             problem = "the cloud calls are unknown: the journal lacks some of the step's calls"
             outcome = replace(outcome, problem=problem)
-    session.faults.update()
+    session.faults.resolve_names()
     if step.name:
         session.mark(step.name)
     if not outcome.codes.keys() - {"OK"}:  # a failed call already reveals the unknown name

@@ -46,6 +46,8 @@ class StorySession:
         self.records = VolumeRecords()
         self.names = Names(self.control)
         self.faults = StoryFaults(self.control, self.names)
+        self.reported_nodes: set[str] = set()
+        """The unknown nodes that the file's own warnings already name."""
         self.cloud_resets = 0
         self._marks: dict[str, int] = {}
         """Maps a step's name to the journal's latest sequence number at the end of that step."""
@@ -186,9 +188,9 @@ class StorySession:
     def cloud_calls(self) -> Mapping[str, int]:
         return {api.name: api.calls for api in self.control("list_apis").apis}
 
-    def on_cloud_replaced(self) -> None:
+    def on_cloud_replaced(self, *, keeps_calls: bool) -> None:
         """Discard the names and records of the previous cloud, and load those of the new one."""
-        self.names.on_cloud_replaced()
+        self.names.on_cloud_replaced(self._last_sequence() if keeps_calls else None)
         self.cloud_resets += 1
         self._load_records()
 

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from collections import Counter
+from random import Random
+
 import pytest
 
 from mockdriver.play import play
 from mockdriver.story.load import loads
+from tests.seeds import seeds
 
 CREATE = "- create_volume: {name: data}\n"
 SNAPSHOT = "- call: {rpc: CreateSnapshot, request: {name: data, source_volume_id: data}}\n"
@@ -94,3 +98,54 @@ def test_filter_warns_if_a_volume_name_was_reused():
     [warning] = results(CREATE + DELETE + CREATE + never, strict=False)[-1].warnings
 
     assert 'only the newest volume named "data" matches' in str(warning)
+
+
+def test_reused_name_warns_only_if_the_filter_misses_calls():
+    again = "- {name: deleted, advance: 1ms}\n" + CREATE + DELETE
+    count = "- calls: {rpc: DeleteVolume, request: {volume_id: data}, exactly: 1, after: %s}\n"
+    story = "- {name: start, advance: 1ms}\n" + CREATE + DELETE + again
+
+    since_start, since_deleted = results(story + count % "start" + count % "deleted", strict=False)[
+        -2:
+    ]
+
+    assert (len(since_start.warnings), len(since_deleted.warnings)) == (1, 0)
+
+
+def test_name_selects_its_calls_after_a_reset_of_the_cloud():
+    count = "- calls: {rpc: DeleteVolume, request: {volume_id: data}, exactly: 1}"
+
+    assert results(f"{CREATE}{DELETE}- reset: {{parts: [Cloud]}}\n{count}", strict=True)[-1].passed
+
+
+EVENTS = {
+    "reset: {parts: [cloud]}": False,
+    "reset: {parts: [cloud, driver]}": False,
+    "restart_driver:": False,
+    "reset:": True,
+    "clear_calls:": True,
+    "restore_snapshot: empty": True,
+}
+"""Steps that replace some state, and whether they clear the journal."""
+
+
+@pytest.mark.parametrize("seed", seeds(40))
+def test_filter_counts_the_calls_of_a_name_or_warns(seed):
+    random = Random(seed)
+    steps, deletions = ["save_snapshot: empty"], Counter()
+    for _ in range(8):
+        name = random.choice("abc")
+        steps += [f"create_volume: {{name: {name}}}", f"delete_volume: {{volume: {name}}}"]
+        deletions[name] += 1
+        if random.random() < 0.6:
+            event = random.choices(list(EVENTS), [6, 2, 1, 1, 1, 1])[0]
+            steps.append(event)
+            if EVENTS[event]:
+                deletions.clear()
+        name = random.choice("abc")
+        conditions = f"rpc: DeleteVolume, request: {{volume_id: {name}}}"
+        steps.append(f"calls: {{{conditions}, exactly: {deletions[name]}}}")
+
+    played = results("".join(f"- {step}\n" for step in steps), strict=False)
+
+    assert [item.step.line for item in played if not (item.passed or item.warnings)] == []
