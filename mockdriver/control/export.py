@@ -92,8 +92,11 @@ def _contents(
 
 def _driver(config: DriverConfig, provider_name: str) -> dict[str, Any]:
     data = data_without_defaults(config, DriverModel, exclude={"capabilities", "topology_keys"})
+    inherited = provider(provider_name).complete_driver(
+        DriverModel(provider_capabilities=config.provider_capabilities)
+    )
     data["max_volume_id_bytes"] = config.max_volume_id_bytes
-    if config.max_volume_id_bytes == provider(provider_name).max_volume_id_bytes:
+    if config.max_volume_id_bytes == inherited.max_volume_id_bytes:
         del data["max_volume_id_bytes"]
     if "node_info_reply" in data:
         data["node_info_reply"] = str(config.node_info_reply)
@@ -102,7 +105,8 @@ def _driver(config: DriverConfig, provider_name: str) -> dict[str, Any]:
     overrides: dict[str, dict[str, bool]] = {}
     for capability in ALL:
         enabled = capability in config.capabilities
-        if enabled != is_on_by_default(capability):
+        switches = getattr(inherited.capabilities, capability.service)
+        if enabled != switches.get(capability.name, is_on_by_default(capability)):
             overrides.setdefault(capability.service, {})[capability.name] = enabled
     if overrides:
         data["capabilities"] = overrides

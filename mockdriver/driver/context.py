@@ -53,6 +53,7 @@ class DriverConfig:
     targets: Targets = field(default_factory=DirectoryTargets)
     contents: Contents = field(default_factory=Contents)
     mutable_parameters: tuple[str, ...] | None = None
+    provider_capabilities: bool = False
     reject_unknown_parameters: bool = False
     reject_multi_node_file_systems: bool = False
     topology_keys: TopologyKeys | None = None

@@ -171,7 +171,7 @@ class NodeService:
                 self._require_usable(disk, request.volume_capability)
                 self._require_staged(table, disk.id, staging)
             target = self._target(path, disk, use)
-            _require_no_conflicting_target(table, target)
+            self._require_no_conflicting_target(table, target)
             entry = Published(disk.id, use, None, target.follow_symlinks)
             with table.published.changing(path, entry):
                 created = targets.publish(target)
@@ -356,6 +356,30 @@ class NodeService:
                 f"{single_quoted(staging)}"
             )
 
+    def _require_no_conflicting_target(self, table: MountTable, target: Target) -> None:
+        """Reject a second target on this node unless both access modes allow it."""
+        for path in table.target_paths_of(target.volume_id):
+            for mode in (table.published[path].use.access_mode, target.use.access_mode):
+                if path != target.path and not self._allows_several_targets(mode):
+                    raise NotUsable(
+                        f"target_path: volume {single_quoted(target.volume_id)} is already "
+                        f"published at {single_quoted(path)}, and {access.name_of(mode)} allows "
+                        "only one target"
+                    )
+
+    def _allows_several_targets(self, mode: int) -> bool:
+        """Return whether an access mode lets several pods of a node share a volume.
+
+        For a driver without SINGLE_NODE_MULTI_WRITER, the kubelet publishes a ReadWriteOnce volume
+        to each pod as SINGLE_NODE_WRITER. CSI forbids that, but the real drivers accept it.
+        """
+        return mode in access.SEVERAL_TARGETS or (
+            mode == _Mode.SINGLE_NODE_WRITER
+            and self._config.provider_capabilities
+            and NODE_SINGLE_NODE_MULTI_WRITER not in self._capabilities
+            and self._metadata.real_driver_lacks(NODE_SINGLE_NODE_MULTI_WRITER)
+        )
+
     def _disk(self, volume_id: str) -> Disk:
         # Raise first if the scenario has no instance, so that this error takes precedence over
         # DiskNotFound.
@@ -436,18 +460,6 @@ def _require_compatible_repeat(
                 f"target_path: volume {single_quoted(existing.volume_id)} is already published at "
                 f"{single_quoted(path)} with a different {field}"
             )
-
-
-def _require_no_conflicting_target(table: MountTable, target: Target) -> None:
-    """Reject a second target on this node unless both access modes allow it."""
-    for path in table.target_paths_of(target.volume_id):
-        for mode in (table.published[path].use.access_mode, target.use.access_mode):
-            if path != target.path and mode not in access.SEVERAL_TARGETS:
-                raise NotUsable(
-                    f"target_path: volume {single_quoted(target.volume_id)} is already "
-                    f"published at {single_quoted(path)}, and {access.name_of(mode)} allows only "
-                    "one target"
-                )
 
 
 def _require_expandable(

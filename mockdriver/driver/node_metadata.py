@@ -10,9 +10,11 @@ from __future__ import annotations
 from csi_spec import csi_pb2
 from mockdriver.cloud import Attachment, Cloud, Disk, Instance, InstanceState, InstanceType
 from mockdriver.cloud.errors import DiskNotFound
+from mockdriver.driver.capabilities import Capability
 from mockdriver.driver.topology import TopologyBuilder
 from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import NodeStopped, NotUsable
+from mockdriver.scenario.provider_model import provider
 
 NO_INSTANCE = "the scenario has no instance for this Node service to run on"
 
@@ -45,6 +47,11 @@ class NodeMetadata:
 
     def zone_topology(self, zone: str) -> csi_pb2.Topology:
         return self._topology.of_zone(zone)
+
+    def real_driver_lacks(self, capability: Capability) -> bool:
+        """Return whether the cloud has a provider, and its driver lacks a capability."""
+        listed = provider(self._cloud.settings.provider).capabilities
+        return bool(listed) and capability.name not in listed.get(capability.service, ())
 
     def require_running(self) -> None:
         require_running(self._cloud, self.node_id())

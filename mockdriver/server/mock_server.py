@@ -128,6 +128,7 @@ def driver_config(driver: DriverModel, overrides: DriverOverrides = NO_OVERRIDES
         size_unit_bytes=overrides.size_unit_bytes or driver.size_unit_bytes,
         error_mapping=driver.error_mapping,
         mutable_parameters=driver.mutable_parameters,
+        provider_capabilities=driver.provider_capabilities,
         reject_unknown_parameters=driver.reject_unknown_parameters,
         reject_multi_node_file_systems=driver.reject_multi_node_file_systems,
         node_credentials=driver.node_credentials,

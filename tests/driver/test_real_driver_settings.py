@@ -7,7 +7,7 @@ from mockdriver.scenario.loader import loads
 from mockdriver.scenario.provider_model import provider
 from mockdriver.scenario.providers import FILES
 from tests.driver.scenario_driver import ScenarioDriver
-from tests.driver.small_driver import assert_ok
+from tests.driver.small_driver import assert_ok, capability
 
 STRICT = {"reject_unknown_parameters": True, "reject_multi_node_file_systems": True}
 
@@ -108,3 +108,37 @@ def test_each_provider_lists_consistent_capabilities(name):
 def test_provider_capabilities_without_a_provider_get_a_warning():
     (warning,) = loads("{scenario: s, driver: {provider_capabilities: true}}").warnings
     assert warning.text == "has no effect without cloud.provider"
+
+
+def second_target(driver, tmp_path):
+    """Publish a ReadWriteOnce volume to two pods, as the kubelet does, and return the last code."""
+    volume = assert_ok(driver.create("v")).volume.volume_id
+    assert_ok(driver.publish(volume))
+    fields = {
+        "volume_id": volume,
+        "staging_target_path": str(tmp_path),
+        "volume_capability": capability(),
+    }
+    assert_ok(driver.call_with_fields("NodeStageVolume", **fields))
+    assert_ok(driver.call_with_fields("NodePublishVolume", target_path=f"{tmp_path}/1", **fields))
+    return driver.call_with_fields("NodePublishVolume", target_path=f"{tmp_path}/2", **fields).code
+
+
+@pytest.mark.parametrize(
+    ("name", "is_on", "switches", "code"),
+    [
+        ("aws", True, {}, "OK"),
+        ("gcp", True, {}, "OK"),
+        ("alibaba", True, {}, "OK"),
+        ("azure", True, {}, "FAILED_PRECONDITION"),
+        ("aws", True, {"SINGLE_NODE_MULTI_WRITER": True}, "FAILED_PRECONDITION"),
+        ("aws", False, {"SINGLE_NODE_MULTI_WRITER": False}, "FAILED_PRECONDITION"),
+        ("generic", True, {"SINGLE_NODE_MULTI_WRITER": False}, "FAILED_PRECONDITION"),
+    ],
+)
+def test_two_pods_share_a_volume_as_with_the_real_driver(tmp_path, name, is_on, switches, code):
+    settings = {"provider_capabilities": is_on, "capabilities": {"node": switches}}
+    original = ScenarioDriver(settings, provider=name, instances={"id": "i-1"})
+    driver = ScenarioDriver(text=original.control("State.ExportScenario").yaml)
+    assert second_target(driver, tmp_path) == code
+    assert "second-target" in str(driver.control("Journal.VerifyRules").warnings)
