@@ -373,10 +373,10 @@ class CloudApi:
             ]
 
     def delete_snapshots(self, ids: list[str], caller: CallContext) -> None:
-        """Delete snapshots atomically. Raises DiskSnapshotNotFound if any id is unknown."""
-        with self._begin_call("delete_snapshot", caller) as store:
+        """Delete snapshots atomically. Raises DiskSnapshotNotFound or DiskSnapshotInUse."""
+        with self._begin_call("delete_snapshot", caller):
             for id in ids:
-                store.snapshots.remove(id)
+                self._core.remove_snapshot(id)
 
     def describe_snapshot(self, id: str, caller: CallContext) -> DiskSnapshot:
         with self._begin_call("describe_snapshots", caller) as store:

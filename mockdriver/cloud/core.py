@@ -8,8 +8,15 @@ from typing import Any
 
 from mockdriver.cloud import attaching
 from mockdriver.cloud.call_context import CallContext
-from mockdriver.cloud.errors import ZoneFull
-from mockdriver.cloud.resources import Attachment, Disk, DiskSnapshot, Region, to_gib
+from mockdriver.cloud.errors import DiskSnapshotInUse, ZoneFull
+from mockdriver.cloud.resources import (
+    SOURCE_SNAPSHOT_TAG,
+    Attachment,
+    Disk,
+    DiskSnapshot,
+    Region,
+    to_gib,
+)
 from mockdriver.cloud.store import Store
 from mockdriver.runtime import Runtime
 from mockdriver.runtime.utc import timestamp
@@ -140,6 +147,14 @@ class CloudCore:
         snapshot = DiskSnapshot(id, disk, **fields)
         store.snapshots.add(snapshot)
         return snapshot
+
+    def remove_snapshot(self, id: str, *, force: bool = False) -> None:
+        """Remove a snapshot. Raises DiskSnapshotNotFound, and DiskSnapshotInUse unless forced."""
+        store = self.store
+        store.snapshots.remove(id)
+        is_protected = store.region.snapshots_have_dependents and not force
+        if is_protected and (disks := store.disks_tagged((SOURCE_SNAPSHOT_TAG, id))):
+            raise DiskSnapshotInUse(id, [disk.id for disk in disks])
 
     def read(self, attachment: Attachment) -> None:
         if attachment.pending is not None:

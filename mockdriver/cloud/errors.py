@@ -247,6 +247,12 @@ class DiskSnapshotNotReady(CloudError):
     text = "snapshot {id} is not ready to use"
 
 
+class DiskSnapshotInUse(CloudError):
+    id: str
+    disks: Sequence[str]
+    text = "snapshot {id} cannot be deleted before the disks that were restored from it: {disks}"
+
+
 class DiskSnapshotElsewhere(CloudError):
     """The snapshot cannot be restored in the requested zone."""
 

@@ -335,9 +335,9 @@ class Operator:
         with self._core:
             return self._core.take_snapshot(id, disk, **fields)
 
-    def remove_snapshot(self, id: str) -> None:
-        with self._core as store:
-            store.snapshots.remove(id)
+    def remove_snapshot(self, id: str, *, force: bool = False) -> None:
+        with self._core:
+            self._core.remove_snapshot(id, force=force)
 
     # --------------------------------------------------------------------------------- attachments
 

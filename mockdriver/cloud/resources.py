@@ -15,6 +15,9 @@ from mockdriver.cloud.transitions import NO_WAITING, Pending, Transitions
 
 NO_TAGS: Mapping[str, str] = {}
 
+SOURCE_SNAPSHOT_TAG = "csi-source-snapshot"
+"""The disk tag that holds the id of the snapshot from which the disk was restored."""
+
 GIB = 1024**3
 
 Gib = int | float
@@ -65,6 +68,7 @@ class Region:
     new_instance_lag_seconds: float = 0.0
     one_operation_per_instance: bool = False
     clones_stay_in_zone: bool = False
+    snapshots_have_dependents: bool = False
 
     def default_boot_disk(self, instance: Instance) -> str | None:
         """Return the id of the boot disk that the provider gives a new instance, if any."""

@@ -469,7 +469,7 @@ class CloudService:
         try:
             self._state.driver.contents.copy({snapshot.disk: snapshot.id})
         except DriverError:
-            self._operator.remove_snapshot(snapshot.id)
+            self._operator.remove_snapshot(snapshot.id, force=True)
             raise
         return self._describe(lambda _: snapshot)
 
@@ -477,7 +477,7 @@ class CloudService:
         self, request: pb.RemoveDiskSnapshotRequest, caller: CallContext
     ) -> None:
         required(request, "id")
-        self._operator.remove_snapshot(request.id)
+        self._operator.remove_snapshot(request.id, force=request.force)
         self._state.driver.contents.remove(request.id)
 
     # ---------------------------------------------------------------------------------- attachments

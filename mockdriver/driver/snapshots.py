@@ -40,7 +40,7 @@ def take(
 
 
 def delete(context: DriverContext, ids: list[str], caller: RpcContext) -> None:
-    """Delete snapshots and their contents; raises DiskSnapshotNotFound."""
+    """Delete snapshots and their contents; raises DiskSnapshotNotFound or DiskSnapshotInUse."""
     with context.deleting(ids) as token:
         context.client.delete_snapshots(ids, caller, token=token)
 

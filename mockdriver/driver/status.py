@@ -58,6 +58,7 @@ CODES: dict[type[Exception], grpc.StatusCode] = {
     cloud.ZoneMismatch: Code.FAILED_PRECONDITION,
     cloud.BootDiskInUse: Code.FAILED_PRECONDITION,
     cloud.DiskInUse: Code.FAILED_PRECONDITION,
+    cloud.DiskSnapshotInUse: Code.FAILED_PRECONDITION,
     cloud.ZoneInUse: Code.FAILED_PRECONDITION,
     cloud.InstanceTypeInUse: Code.FAILED_PRECONDITION,
     cloud.DiskTypeInUse: Code.FAILED_PRECONDITION,

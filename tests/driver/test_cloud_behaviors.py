@@ -2,6 +2,7 @@
 
 import pytest
 
+from mockdriver.cloud.errors import DiskSnapshotInUse
 from mockdriver.cloud.resources import GIB
 from tests.driver.scenario_driver import ScenarioDriver
 from tests.driver.small_driver import assert_ok
@@ -92,3 +93,51 @@ def test_a_disk_type_can_have_its_own_capacity():
     assert driver.call_with_fields("ControllerExpandVolume", **larger).code == "RESOURCE_EXHAUSTED"
     driver.control("ChangeDiskType", name="slow", no_capacity_gib=True)
     assert free_gib("slow") == 90
+
+
+def restored_from(driver, snapshot_id):
+    source = {"snapshot": {"snapshot_id": snapshot_id}}
+    return assert_ok(driver.create("restored", volume_content_source=source)).volume.volume_id
+
+
+def delete_snapshot(driver, id):
+    return driver.call_with_fields("DeleteSnapshot", snapshot_id=id)
+
+
+SNAPSHOTS = [{"id": "used", "size_gib": 1}, {"id": "unused", "size_gib": 1}]
+
+
+def test_snapshot_with_a_dependent_stays_until_the_restored_volume_is_gone():
+    original = ScenarioDriver(snapshots_have_dependents=True, snapshots=SNAPSHOTS)
+    volume = restored_from(original, "used")
+    driver = exported(original)
+    assert_ok(delete_snapshot(driver, "unused"))
+    refused = delete_snapshot(driver, "used")
+    assert (refused.code, volume in refused.message) == ("FAILED_PRECONDITION", True)
+    assert_ok(driver.delete(volume))
+    assert_ok(delete_snapshot(driver, "used"))
+    assert not driver.control("ListDiskSnapshots").snapshots
+
+
+def test_administrator_needs_force_to_remove_a_snapshot_with_a_dependent():
+    driver = ScenarioDriver(snapshots=SNAPSHOTS)
+    restored_from(driver, "used")
+    driver.control("ChangeCloudSettings", snapshots_have_dependents=True)
+    with pytest.raises(DiskSnapshotInUse):
+        driver.control("RemoveDiskSnapshot", id="used")
+    driver.control("RemoveDiskSnapshot", id="used", force=True)
+    assert_ok(delete_snapshot(driver, "used"))
+
+
+def test_one_dependent_keeps_the_whole_group_snapshot():
+    driver = ScenarioDriver(snapshots_have_dependents=True, disks=[{"id": "a"}, {"id": "b"}])
+    group = assert_ok(
+        driver.call_with_fields("CreateVolumeGroupSnapshot", name="g", source_volume_ids=["a", "b"])
+    ).group_snapshot
+    ids = [item.snapshot_id for item in group.snapshots]
+    restored_from(driver, ids[-1])
+    result = driver.call_with_fields(
+        "DeleteVolumeGroupSnapshot", group_snapshot_id=group.group_snapshot_id, snapshot_ids=ids
+    )
+    assert result.code == "FAILED_PRECONDITION"
+    assert [item.id for item in driver.control("ListDiskSnapshots").snapshots] == ids

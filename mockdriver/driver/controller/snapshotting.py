@@ -61,7 +61,10 @@ class SnapshotRpcs(ControllerBase):
     def DeleteSnapshot(
         self, request: csi_pb2.DeleteSnapshotRequest, caller: RpcContext
     ) -> csi_pb2.DeleteSnapshotResponse:
-        """Delete a snapshot unless it belongs to a group. A missing snapshot counts as deleted."""
+        """Delete a snapshot unless it belongs to a group. A missing snapshot counts as deleted.
+
+        It returns FAILED_PRECONDITION if the cloud keeps the snapshot for a restored volume.
+        """
         with suppress(DiskSnapshotNotFound):
             snapshot = self._cloud.describe_snapshot(request.snapshot_id, caller)
             if group := snapshot.tags.get(snapshots.GROUP_TAG):
