@@ -2,25 +2,16 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from datetime import UTC
 
-from mockdriver.client.calls import Call
 from mockdriver.client.control_rpcs import Diagnostics
 from mockdriver.client.partial_results import EvidenceMissing
 from mockdriver.control.v1 import diagnostics_pb2
 from mockdriver.message_text import printable
 
-MAX_RELEVANT = 3
-"""How many volumes, and how many nodes, `relevant_timelines` selects."""
-
+_MAX_FAILURE_CHARACTERS = 100_000
 _LABELS = {"change": "out-of-band", "fault": "fault"}
-_NAMED = 3
-"""The rank of a volume or node that the failure message names.
-
-It is higher than any result of `_severity`, so these timelines come first.
-"""
 _INDENT = " " * 27
 
 
@@ -88,61 +79,12 @@ def _event_lines(event: diagnostics_pb2.TimelineEvent) -> Iterator[str]:
 def relevant_timelines(
     diagnostics: Diagnostics, failure: str, *, after: int = 0, limit: int = 0
 ) -> list[Timeline]:
-    """Return the timelines that are most likely to explain a failure.
-
-    Volumes and nodes that the `failure` message names come first, then those with a violation, a
-    warning, an error or a fault. If none qualifies, the most recently used are selected.
-    """
-    words = {word.rstrip(".") for word in re.split(r"""[\s'",:;()\[\]{}<>=]+""", failure)}
-    volumes: dict[str, tuple[int, int]] = {}
-    nodes: dict[str, tuple[int, int]] = {}
-    for position, event in enumerate(diagnostics.GetTimeline(after=after).events):
-        severity = _severity(event)
-        # An event that involves a volume already appears in the volume's timeline. It counts for
-        # the node too only if the node is the problem, because it has no free slot.
-        about_node = not event.volume_id or event.call.code == "RESOURCE_EXHAUSTED"
-        for ranks, name, rank in (
-            (volumes, event.volume_id, _NAMED if words & _aliases(event) else severity),
-            (nodes, event.node_id, severity if about_node else 0),
-        ):
-            if name:
-                current = (_NAMED if name in words else rank, position)
-                ranks[name] = max(ranks.get(name, current), current)
-    ranked = [
-        (field, name, ranks[name][0])
-        for field, ranks in (("volume", volumes), ("node", nodes))
-        for name in sorted(ranks, key=ranks.__getitem__, reverse=True)[:MAX_RELEVANT]
-    ]
-    chosen = [item for item in ranked if item[2]] or [
-        item for item in ranked if item[0] == ranked[0][0]
-    ]
+    """Return the timelines that the server chooses to explain the message `failure`."""
+    # A message can quote large values, and characters that protobuf cannot encode.
+    text = failure[:_MAX_FAILURE_CHARACTERS].encode(errors="replace").decode()
+    chosen = diagnostics.ChooseTimelines(failure=text, after=after)
+    get = diagnostics.GetTimeline
     return [
-        Timeline(
-            diagnostics.GetTimeline(
-                volume_id=name if field == "volume" else "",
-                node_id=name if field == "node" else "",
-                after=after,
-                limit=limit,
-            )
-        )
-        for field, name, _ in chosen
+        *(Timeline(get(volume_id=id, after=after, limit=limit)) for id in chosen.volume_ids),
+        *(Timeline(get(node_id=id, after=after, limit=limit)) for id in chosen.node_ids),
     ]
-
-
-def _aliases(event: diagnostics_pb2.TimelineEvent) -> set[str]:
-    """Return other names by which a failure message may refer to an event's volume.
-
-    These are the `name` in a CreateVolume or CreateSnapshot request, and the new snapshot's ID.
-    """
-    if event.rpc not in ("CreateVolume", "CreateSnapshot"):
-        return set()
-    call = Call(event.call)
-    snapshot_id = call.response.get("snapshot", {}).get("snapshot_id", "")
-    return {call.request.get("name", ""), snapshot_id} - {""}
-
-
-def _severity(event: diagnostics_pb2.TimelineEvent) -> int:
-    call = event.call
-    if call.notes or call.warnings:
-        return 2
-    return int(event.kind == "call" and (call.code != "OK" or bool(call.faults)))

@@ -209,9 +209,29 @@ def test_volume_name_or_snapshot_id_in_a_failure_message_selects_the_volumes_tim
     response = mockdriver.csi.controller.CreateSnapshot(name="s", source_volume_id=volume)
     new_volume(mockdriver, "pvc-2")
 
-    for name in ("pvc-1", response.snapshot.snapshot_id):
-        [timeline] = relevant_timelines(mockdriver.control.diagnostics, f"'{name}' remains")
+    for name in ("pvc-1", "s", response.snapshot.snapshot_id):
+        [timeline] = relevant_timelines(mockdriver.control.diagnostics, f"'{name}' remains \udc80")
         assert timeline.original.title == f"volume {volume} (pvc-1)"
+
+
+def test_timelines_are_chosen_by_name_then_by_problem_then_by_latest_use(mockdriver):
+    def chosen(**request):
+        response = mockdriver.control.diagnostics.ChooseTimelines(**request)
+        return [*response.volume_ids], [*response.node_ids]
+
+    mockdriver.fail("ControllerPublishVolume", node_id="i-*", times=1, delay=0.001, enabled=False)
+    assert chosen() == ([], [])
+    mockdriver.csi.controller.ControllerGetNodeInfo(node_id="i-2")
+    assert chosen() == ([], ["i-2"])
+    a, b, c, d = (new_volume(mockdriver, name) for name in "abcd")
+    assert chosen() == ([d, c, b], [])
+
+    for volume in (a, b, c):  # The node has two slots.
+        try_publish(mockdriver, volume, "i-1")
+
+    assert chosen() == ([c], ["i-1"])
+    assert chosen(failure=f'volume_id:\\"{a}\\" is not on i-2.') == ([a, c], ["i-2", "i-1"])
+    assert chosen(after=mockdriver.mark()) == ([], [])
 
 
 def test_search_calls_filters_the_journal_and_list_problems_groups_repeated_errors(mockdriver):

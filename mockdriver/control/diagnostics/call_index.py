@@ -83,6 +83,10 @@ class CallIndex(NamedTuple):
     sources: dict[str, list[str]]
     """Source volumes by snapshot ID."""
 
+    def since(self, after: int) -> CallIndex:
+        """Return the index of the calls after the one with this sequence number."""
+        return self._replace(calls=[call for call in self.calls if call.entry.sequence > after])
+
 
 class Indexer:
     """Builds indexes of the journal, and decodes each completed call only once."""

@@ -23,6 +23,7 @@ from mockdriver.control.diagnostics.call_index import (
 from mockdriver.control.diagnostics.changes import FAULT_RPCS, Change, ChangeLog
 from mockdriver.control.diagnostics.instances import rank_instances
 from mockdriver.control.diagnostics.problems import claim_of, group_problems, problems_by_node
+from mockdriver.control.diagnostics.relevance import choose_timelines
 from mockdriver.control.diagnostics.timeline import Event, Selection
 from mockdriver.control.journal_service import DEFAULT_LIMIT, Mark, call_to_message, newest_calls
 from mockdriver.control.name_warnings import known_ids
@@ -69,8 +70,7 @@ class DiagnosticsService:
         limit = validate(Count, request.limit, "limit") or DEFAULT_LIMIT
         changes, changes_gap = self._changes.view(after)
         index = self._indexer.index(changes)
-        recent = index._replace(calls=[call for call in index.calls if call.entry.sequence > after])
-        selection = Selection(recent, request.volume_id, request.node_id, self._type_of)
+        selection = Selection(index.since(after), request.volume_id, request.node_id, self._type_of)
         events = selection.events(changes)
         shown = [
             event
@@ -86,6 +86,17 @@ class DiagnosticsService:
             incomplete="; ".join(filter(None, (calls_gap, changes_gap))),
             warnings=self._unknown_names(request, index, changes),
         )
+
+    def ChooseTimelines(
+        self, request: pb.ChooseTimelinesRequest, caller: CallContext
+    ) -> pb.ChooseTimelinesResponse:
+        after = max(0, validate(Mark, request.after, "after"))
+        changes, _ = self._changes.view(after)
+        index = self._indexer.index(changes)
+        events = Selection(index.since(after), "", "", self._type_of).events(changes)
+        shown = (item for item in events if isinstance(item, Change) or not item.is_routine_polling)
+        volumes, nodes = choose_timelines(shown, index, request.failure)
+        return pb.ChooseTimelinesResponse(volume_ids=volumes, node_ids=nodes)
 
     def ListProblems(
         self, request: pb.ListProblemsRequest, caller: CallContext
