@@ -12,6 +12,7 @@ from mockdriver.cli.ctl import ctl
 from mockdriver.client import ControlError, CsiError
 from mockdriver.client.timeline import relevant_timelines
 from mockdriver.control.diagnostics import changes
+from mockdriver.control.services import DESCRIPTORS
 from tests.control.small_server import SmallServer
 from tests.requests import create, publish
 from tests.waiting import wait_until
@@ -266,3 +267,11 @@ def test_instances_are_ranked_by_slot_usage():
     assert [item.id for item in search(unsorted=True).instances] == ["i-1", "i-2", "i-3"]
     usage = first.usage
     assert (usage.over_limit, usage.full, usage.unlimited, usage.slot_users) == (1, 1, 1, 9)
+
+
+def test_every_cloud_rpc_except_the_reads_is_recorded_as_a_change():
+    names = DESCRIPTORS["Cloud"].methods_by_name
+
+    assert {name for name in names if not name.startswith(("Get", "List"))} == {
+        *changes.CLOUD_CHANGES
+    }

@@ -94,7 +94,7 @@ class ChangeLog:
             response = invoke()
             self._clear()
             return response
-        changes_cloud = service == "Cloud" and not rpc.startswith(("Get", "List"))
+        changes_cloud = service == "Cloud" and rpc in CLOUD_CHANGES
         if not (changes_cloud or rpc in FAULT_RPCS or rpc in _STATE_RPCS):
             return invoke()
         change = self._begin(rpc, request)
@@ -134,7 +134,7 @@ class ChangeLog:
                     return _with_fault(change, item.fault)
         if rpc in FAULT_RPCS or rpc in _STATE_RPCS:
             return change
-        return state.cloud.inspect(lambda store: _with_resources(change, request, store))
+        return state.cloud.inspect(lambda store: CLOUD_CHANGES[rpc](change, request, store))
 
     def _complete(self, change: Change, request: Any, response: Any) -> Change:
         if change.rpc in ("CreateFault", "UpdateFault"):
@@ -186,23 +186,57 @@ def _with_fault(change: Change, fault: Any) -> Change:
     return replace(change, fault=fault.name, fault_rpc=fault.rpc, node=node, volume=volume)
 
 
-def _with_resources(change: Change, request: Any, store: Store) -> Change:
-    rpc = change.rpc
-    if rpc in ("ChangeInstanceType", "RemoveInstanceType"):
-        return replace(change, instance_type=request.name)
-    node = request.id if rpc.endswith("Instance") else getattr(request, "instance", "")
-    volume = request.id if rpc.endswith("Disk") else getattr(request, "disk", "")
-    if rpc.endswith("DiskSnapshot"):
-        existing = store.snapshots.get(request.id)
-        return replace(change, snapshot=request.id, volume=existing.disk if existing else volume)
-    change = replace(change, node=node, volume=volume)
-    if volume and not node:
-        nodes = tuple(item.instance for item in store.attachments_of(volume))
-        return replace(change, affected_nodes=nodes)
-    if rpc.endswith("Instance"):
-        disks = tuple(item.disk for item in store.attachments_on(node))
-        return replace(change, affected_volumes=disks)
+def _of_cloud(change: Change, request: Any, store: Store) -> Change:
     return change
+
+
+def _of_instance_type(change: Change, request: Any, store: Store) -> Change:
+    return replace(change, instance_type=request.name)
+
+
+def _of_instance(change: Change, request: Any, store: Store) -> Change:
+    disks = tuple(item.disk for item in store.attachments_on(request.id))
+    return replace(change, node=request.id, affected_volumes=disks)
+
+
+def _of_interface(change: Change, request: Any, store: Store) -> Change:
+    return replace(change, node=request.instance)
+
+
+def _of_disk(change: Change, request: Any, store: Store) -> Change:
+    return _on_all_nodes(change, request.id, store)
+
+
+def _of_snapshot(change: Change, request: Any, store: Store) -> Change:
+    existing = store.snapshots.get(request.id)
+    disk = existing.disk if existing else getattr(request, "disk", "")
+    return replace(change, snapshot=request.id, volume=disk)
+
+
+def _of_attachment(change: Change, request: Any, store: Store) -> Change:
+    if request.instance:
+        return replace(change, node=request.instance, volume=request.disk)
+    return _on_all_nodes(change, request.disk, store)
+
+
+def _on_all_nodes(change: Change, disk: str, store: Store) -> Change:
+    nodes = tuple(item.instance for item in store.attachments_of(disk))
+    return replace(change, volume=disk, affected_nodes=nodes)
+
+
+CLOUD_CHANGES: Mapping[str, Callable[[Change, Any, Store], Change]] = {
+    **dict.fromkeys(("ChangeCloudSettings", "SetTransitions", "SetQuota"), _of_cloud),
+    **dict.fromkeys(("AddZone", "RemoveZone", "AddInstanceType"), _of_cloud),
+    **dict.fromkeys(("AddDiskType", "ChangeDiskType", "RemoveDiskType"), _of_cloud),
+    **dict.fromkeys(("ChangeInstanceType", "RemoveInstanceType"), _of_instance_type),
+    **dict.fromkeys(("AddInstance", "ChangeInstance", "RemoveInstance"), _of_instance),
+    **dict.fromkeys(("StopInstance", "StartInstance", "RebootInstance"), _of_instance),
+    **dict.fromkeys(("AddNetworkInterface", "RemoveNetworkInterface"), _of_interface),
+    **dict.fromkeys(("AddDisk", "ChangeDisk", "RemoveDisk"), _of_disk),
+    **dict.fromkeys(("AddDiskSnapshot", "RemoveDiskSnapshot"), _of_snapshot),
+    **dict.fromkeys(("Attach", "Detach", "ChangeAttachment", "Release"), _of_attachment),
+}
+"""Maps each RPC that changes the cloud to a function that adds the resources that it affects."""
 
 
 def _usage(store: Store, node: str) -> str:
