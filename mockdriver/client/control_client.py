@@ -129,6 +129,7 @@ class ControlClient:
         Calling an RPC directly reports nothing: its warnings are only a field of the response.
         """
         connection = Connection(endpoint, deadline_seconds, ControlError)
+        self._is_closed = False
         self.endpoint = connection.endpoint
         """The server address, for example `unix:///run/csi.sock`."""
         self.channel: grpc.Channel = connection.channel
@@ -211,6 +212,7 @@ class ControlClient:
 
     def close(self) -> None:
         """Close the connection; calls in flight end with CANCELLED."""
+        self._is_closed = True
         self.channel.close()
 
     def __enter__(self) -> Self:

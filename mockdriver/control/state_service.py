@@ -10,6 +10,7 @@ import mockdriver
 from mockdriver.cloud import CallContext
 from mockdriver.control.errors import ScenarioRefused
 from mockdriver.control.export import export
+from mockdriver.control.journal_service import Mark
 from mockdriver.control.messages import required
 from mockdriver.control.v1 import state_pb2 as pb
 from mockdriver.faults.pattern import Pattern
@@ -57,9 +58,6 @@ class StateService:
     def LoadScenario(
         self, request: pb.LoadScenarioRequest, caller: CallContext
     ) -> pb.LoadScenarioResponse:
-        if bool(request.name) == bool(request.yaml):
-            actual = "both" if request.name else "neither"
-            raise InvalidInput(("name",), f"exactly one of name and yaml is required, got {actual}")
         with collector_paused():
             loaded = _load_scenario(request)
             kept = self._state.load(loaded, caller)
@@ -70,7 +68,17 @@ class StateService:
         return pb.Scenario(name=name, yaml=export(name, *self._state.current()))
 
     def Reset(self, request: pb.ResetRequest, caller: CallContext) -> pb.ResetResponse:
-        return pb.ResetResponse(warnings=self._state.reset(request.parts, caller))
+        if not request.HasField("next_test"):
+            return pb.ResetResponse(warnings=self._state.reset(request.parts, caller))
+        if request.parts:
+            raise InvalidInput(("parts",), "next_test resets every part, so omit parts")
+        test = request.next_test
+        last_sequence = validate(Mark, test.last_sequence, "next_test", "last_sequence")
+        with collector_paused():
+            scenario = _load_scenario(test.scenario) if test.HasField("scenario") else None
+            self._state.begin_test(scenario, last_sequence, caller)
+        _flush_log()
+        return pb.ResetResponse()
 
     def SaveSnapshot(self, request: pb.SaveSnapshotRequest, caller: CallContext) -> pb.Snapshot:
         required(request, "name")
@@ -110,8 +118,7 @@ class StateService:
         return pb.ClearMountsResponse(mounts=[pb.Mount(**item._asdict()) for item in records])
 
     def FlushLog(self, request: pb.FlushLogRequest, caller: CallContext) -> None:
-        for handler in logging.getLogger().handlers:
-            handler.flush()
+        _flush_log()
 
     def RestartDriver(self, request: pb.RestartDriverRequest, caller: CallContext) -> None:
         self._state.restart_driver(caller)
@@ -154,6 +161,7 @@ class ClockService:
     """Controls the monotonic clock used by transitions, rate limits and delays."""
 
     def __init__(self, server_state: ServerState) -> None:
+        self._state = server_state
         self._runtime = server_state.runtime
 
     def GetClock(self, request: pb.GetClockRequest, caller: CallContext) -> pb.ClockReading:
@@ -162,7 +170,7 @@ class ClockService:
     def AdvanceClock(self, request: pb.AdvanceClockRequest, caller: CallContext) -> pb.ClockReading:
         required(request, "by")
         by_seconds = validate(Seconds, request.by, "by")
-        if self._runtime.now() + by_seconds > MAX_CLOCK_SECONDS:
+        if self._reading().seconds + by_seconds > MAX_CLOCK_SECONDS:
             raise InvalidInput(("by",), not_allowed(request.by, _CLOCK_RANGE))
         self._runtime.advance(by_seconds)
         return self._reading()
@@ -179,9 +187,14 @@ class ClockService:
         seconds = self._runtime.now()
         return pb.ClockReading(
             now=_timestamp(self._runtime.epoch_seconds + seconds),
-            seconds=seconds,
+            seconds=seconds - self._state.started_seconds,
             stopped=self._runtime.clock_is_stopped(),
         )
+
+
+def _flush_log() -> None:
+    for handler in logging.getLogger().handlers:
+        handler.flush()
 
 
 def _timestamp(epoch_seconds: float) -> Timestamp:
@@ -193,6 +206,9 @@ def _timestamp(epoch_seconds: float) -> Timestamp:
 
 def _load_scenario(request: pb.LoadScenarioRequest) -> LoadedScenario:
     """Load the requested scenario. `name` selects a built-in scenario and is never a file path."""
+    if bool(request.name) == bool(request.yaml):
+        actual = "both" if request.name else "neither"
+        raise InvalidInput(("name",), f"exactly one of name and yaml is required, got {actual}")
     try:
         if not request.name:
             text = decode(request.yaml.encode(), "scenario")

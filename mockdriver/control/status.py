@@ -13,7 +13,12 @@ from mockdriver.control import errors
 from mockdriver.driver import status
 from mockdriver.faults import errors as faults
 from mockdriver.journal import waiting as journal
-from mockdriver.state.server_state import SnapshotNotFound, TooManySnapshots, VolumesMounted
+from mockdriver.state.server_state import (
+    SnapshotNotFound,
+    StillInUse,
+    TooManySnapshots,
+    VolumesMounted,
+)
 from mockdriver.validation.errors import InvalidInput
 
 Code = grpc.StatusCode
@@ -35,6 +40,7 @@ CODES: dict[type[Exception], grpc.StatusCode] = {
     errors.ScenarioRefused: Code.INVALID_ARGUMENT,
     errors.StateNotSayable: Code.FAILED_PRECONDITION,
     SnapshotNotFound: Code.NOT_FOUND,
+    StillInUse: Code.FAILED_PRECONDITION,
     VolumesMounted: Code.FAILED_PRECONDITION,
     TooManySnapshots: Code.RESOURCE_EXHAUSTED,
 }

@@ -47,6 +47,12 @@ class Runtime(Protocol):
     def start_clock(self) -> None:
         """Resume the clock from its current reading."""
 
+    def reset_date(self) -> None:
+        """Change `epoch_seconds` so that stopping and advancing no longer affect the date.
+
+        `now` stays monotonic. By default this does nothing, as a simulated clock has no real date.
+        """
+
     def clock_is_stopped(self) -> bool:
         """Return whether the clock is stopped."""
 

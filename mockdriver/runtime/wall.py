@@ -89,6 +89,9 @@ class WallRuntime(Runtime):
                 self._offset = self._stopped_at - (time.monotonic() - self._start)
                 self._stopped_at = None
 
+    def reset_date(self) -> None:
+        self.epoch_seconds = time.time() - self.now()
+
     def clock_is_stopped(self) -> bool:
         return self._stopped_at is not None
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Collection, Iterator
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from mockdriver.checks.co_checks import CoChecks
 from mockdriver.cloud import CallContext, Cloud, CloudSnapshot
@@ -36,6 +36,7 @@ MAX_SNAPSHOTS = 100
 """Bounds memory use: a snapshot of 5,000 instances takes several megabytes."""
 
 _MAX_NAMED_RECORDS = 5
+_STILL_CALLING = "a client of the previous test is still calling"
 
 SwitchCallback = Callable[[Driver, LoadedScenario], None]
 """A callback that routes the sockets to a new driver, possibly for a new scenario."""
@@ -45,6 +46,10 @@ _log = logging.getLogger("mockdriver")
 
 class VolumesMounted(Exception):
     """The cloud cannot be replaced while agents have volumes mounted."""
+
+
+class StillInUse(Exception):
+    """Something that the previous test left behind could affect the next one."""
 
 
 class SnapshotNotFound(Exception):
@@ -115,7 +120,10 @@ class ServerState:
         self._local_nodes: list[str] = []
         self._missed_nodes: set[str] = set()
         self._initial = self._snapshot()
+        self._starting_scenario = loaded
         self._snapshots: dict[str, StateSnapshot] = {}
+        self.started_seconds = 0.0
+        """The clock's reading when the server or the current test started."""
 
     def on_switch(self, switch: SwitchCallback) -> None:
         self._switch_callbacks.append(switch)
@@ -148,16 +156,20 @@ class ServerState:
         gone = self._departed_nodes()
         self._require_no_agent_mounts()
         with self._changing, self._driver_stopped(loaded, caller):
-            with self.checks.replacing_cloud():
-                self.cloud.load(loaded.start)
-            self.mounts.restore({}, self.driver.targets)
-            kept = self.driver.contents.reset(())
-            self.faults.load(loaded.faults)
-            self.journal.clear()
+            kept = self._load(loaded, gone)
             self.runtime.start_clock()
-            self._initial = self._snapshot()
-            self._snapshots.clear()
-            self._rejoin(loaded, gone)
+        return kept
+
+    def _load(self, loaded: LoadedScenario, gone: Collection[str]) -> list[str]:
+        with self.checks.replacing_cloud():
+            self.cloud.load(loaded.start)
+        self.mounts.restore({}, self.driver.targets)
+        kept = self.driver.contents.reset(())
+        self.faults.load(loaded.faults)
+        self.journal.clear()
+        self._initial = self._snapshot()
+        self._snapshots.clear()
+        self._rejoin(loaded, gone)
         return kept
 
     def reset(self, parts: Collection[str], caller: CallContext) -> list[str]:
@@ -186,6 +198,53 @@ class ServerState:
                 self.journal.clear()
             if "clock" in selected:
                 self.runtime.start_clock()
+        return kept
+
+    def begin_test(
+        self, scenario: LoadedScenario | None, last_sequence: int, caller: CallContext
+    ) -> None:
+        """Return to the starting state, so that no earlier test can affect the next one.
+
+        `scenario` replaces the starting scenario. `last_sequence` is the number of the newest call
+        when the previous test ended, or 0 if it is unknown. Raises StillInUse.
+        """
+        if last_sequence and self.journal.sequence > max(last_sequence, 0):
+            raise StillInUse(_STILL_CALLING)
+        loaded = scenario or self._starting_scenario
+        gone = self._departed_nodes()
+        self._require_no_agent_mounts()
+        newest = self.journal.sequence
+        running = [entry for entry in self.journal.entries() if not entry.ended]
+        with self._changing, self._driver_stopped(loaded, caller):
+            # A client that waited for a call which the stop has ended is likely to retry it.
+            is_calling = self.journal.sequence > newest or any(
+                entry.code == "UNAVAILABLE" and not entry.timed_out for entry in running
+            )
+            kept = self._start_over(loaded, gone)
+            self._starting_scenario = loaded
+        if is_calling or self.journal.violations()[1]:
+            raise StillInUse(_STILL_CALLING)
+        if kept:
+            raise StillInUse("; ".join(kept))
+
+    def _start_over(self, loaded: LoadedScenario, gone: Collection[str]) -> list[str]:
+        """Replace all state while the driver is stopped. Returns the warnings about kept data."""
+        self.runtime.start_clock()
+        self.runtime.reset_date()
+        self.started_seconds = self.runtime.now()
+        if loaded is self.loaded:  # Restoring a cloud is much faster than loading it.
+            kept = self._restore_cloud(self._initial, gone, keep=())
+            # Restored faults would remember that an earlier test enabled them.
+            self.faults.load(loaded.faults)
+            self._initial = replace(self._initial, faults=self.faults.snapshot())
+            self._snapshots.clear()
+        else:
+            kept = self._load(loaded, gone)
+        self.faults.check_unfired(forget=True)
+        self.journal.clear()
+        with self.cloud.core as store:
+            if not self.cloud.core.run_id:  # With a seed, every test must get the same IDs.
+                store.last_id = loaded.start.store.last_id
         return kept
 
     def save(self, name: str) -> StateSnapshot:

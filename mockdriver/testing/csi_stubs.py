@@ -35,6 +35,7 @@ class CsiStubs:
         module: Any = _csi_module()
         self._module = module
         self._nodes = nodes
+        self._is_closed = False
         self._connections: dict[str, Connection] = {}
         connection = self._connection("", endpoint)
         self.identity: csi_rpcs.Identity = module.Identity(connection)
@@ -51,6 +52,7 @@ class CsiStubs:
         return node
 
     def close(self) -> None:
+        self._is_closed = True
         for connection in self._connections.values():
             connection.channel.close()
 

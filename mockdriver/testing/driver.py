@@ -26,6 +26,7 @@ from mockdriver.client.faults import Target
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
 from mockdriver.client.rpc import Connection, open_channel
 from mockdriver.client.warning_reporter import WarningReporter
+from mockdriver.control.v1 import state_pb2
 from mockdriver.deprecated import Attribute, with_attributes
 from mockdriver.testing.csi_stubs import CsiStubs, socket_of
 from mockdriver.testing.explored import ExploredProcess, NotExplored
@@ -84,6 +85,11 @@ class Driver(ServerProcess):
         super().__init__()
         self._options = options
         self._source = source
+        self._starting_source = source
+        """The scenario to which the server returns for the next test."""
+        self._start_timeout_seconds = options.get("start_timeout_seconds", START_TIMEOUT_SECONDS)
+        self._last_sequence = 0
+        """The result of `mark()` when the previous test ended."""
         self._control: ControlClient | None = None
         self._csi: CsiStubs | None = None
         self._channels: list[grpc.Channel] = []
@@ -256,12 +262,32 @@ class Driver(ServerProcess):
             return list(response.warnings)
         return []
 
-    def _begin_test(self, strict: bool | None) -> None:
-        """Forget the faults of earlier tests, and set strict mode on or off for the new test."""
-        self._query_unfired(forget=True)
-        self._unfired_before_restart, self._restarted_in_test = [], False
+    # ------------------------------------------------------------------------------- between tests
+
+    def _set_strict(self, strict: bool | None) -> None:
         self._strict = strict
         self.control.warnings.set_strict(strict)
+
+    def _end_test(self) -> None:
+        """Clear the faults, which releases any held calls. Raises ControlError."""
+        # The next test must not inherit a client that this one has closed.
+        if self._control is not None and self._control._is_closed:
+            self._control = None
+        if self._csi is not None and self._csi._is_closed:
+            self._csi = None
+        self._last_sequence = self.mark()
+        self.control.faults.ClearFaults()
+
+    def _begin_test(self, source: ScenarioSource) -> None:
+        """Return to the starting state of a scenario after `_end_test`. Raises ControlError."""
+        test = state_pb2.NextTest(last_sequence=self._last_sequence)
+        if source != self._starting_source:
+            test.scenario.name, test.scenario.yaml = source.name, source.yaml
+        self.control.state.Reset.within(self._start_timeout_seconds)(next_test=test)
+        self._source = self._starting_source = source
+        self._log_start = self._log.stat().st_size
+        self._restarts = 0
+        self._unfired_before_restart, self._restarted_in_test = [], False
 
     # --------------------------------------------------------------------------------------- state
 
@@ -275,12 +301,9 @@ class Driver(ServerProcess):
         Raises ControlError with the validation errors if the scenario is invalid.
         """
         source = scenario if isinstance(scenario, ScenarioSource) else scenario_source(scenario)
-        self.control.warnings.report(self._load(source))
-
-    def _load(self, source: ScenarioSource) -> Sequence[str]:
         response = self.control.state.LoadScenario(name=source.name, yaml=source.yaml)
         self._source = source
-        return response.warnings
+        self.control.warnings.report(response.warnings)
 
     # ------------------------------------------------------------------------------------- process
 
@@ -349,8 +372,9 @@ class Driver(ServerProcess):
         if file is None:
             file = self._directory / "scenario.yaml"
             file.write_text(self._source.yaml, encoding="utf-8")
-        timeout = self._options.get("start_timeout_seconds", START_TIMEOUT_SECONDS)
-        self._launch([*flags, f"--restarts={self._restarts}", "--scenario", str(file)], timeout)
+        flags += [f"--restarts={self._restarts}", "--scenario", str(file)]
+        self._launch(flags, self._start_timeout_seconds)
+        self._starting_source = self._source
 
     def _shut_down(self) -> None:
         for connection in (self._control, self._csi, *self._channels):
@@ -363,6 +387,10 @@ class Driver(ServerProcess):
 
 class ExploredDriver(Driver, ExploredProcess):
     """A driver whose process belongs to `mockdriver explore`."""
+
+    def _query_unfired(self, *, added_only: bool = False, forget: bool = False) -> list[str]:
+        # The fault that explore injects may never fire, or may keep the test's own from firing.
+        return []
 
 
 def explored_driver(source: ScenarioSource, options: ServeOptions) -> Driver | None:

@@ -9,11 +9,7 @@ from mockdriver.testing.options import ScenarioSource, ServeOptions
 MAX_IDLE = 8
 """The maximum number of idle drivers that are kept for reuse."""
 
-_MARKER_SNAPSHOT = "as lent to a test"
-"""The name of a state snapshot that the pool saves to detect a change of scenario.
-
-Loading a scenario deletes all snapshots, so if this one is missing, a test has loaded a scenario.
-"""
+_SCENARIO_ERRORS = ("ScenarioRefused", "InvalidInput")
 
 
 class Pool:
@@ -31,7 +27,7 @@ class Pool:
         options = options.copy()
         strict = options.pop("strict", None)
         driver = explored_driver(source, options) or self._reuse_or_start(source, options)
-        driver._begin_test(strict)
+        driver._set_strict(strict)
         return driver
 
     def _reuse_or_start(self, source: ScenarioSource, options: ServeOptions) -> Driver:
@@ -39,21 +35,20 @@ class Pool:
         # A driver that was started with one of them can be reused only for the same scenario.
         serves_nodes = options.keys() & {"nodes", "node", "serve_options"}
         for driver in reversed(self._idle):
-            if driver._options == options and (not serves_nodes or driver._source == source):
+            has_nodes = not serves_nodes or driver._starting_source == source
+            if driver._options == options and has_nodes:
                 self._idle.remove(driver)
                 try:
-                    _prepare(driver, source)
+                    driver._begin_test(source)
                 except ControlError as error:
-                    # The driver has exited, cannot be reset or has rejected the scenario, so
+                    # The driver has exited, is still in use or has rejected the scenario, so
                     # discard it. A rejected scenario is the caller's error, and is raised.
                     driver._discard()
-                    if error.rpc == "LoadScenario" and error.error:
+                    if error.error in _SCENARIO_ERRORS:
                         raise
                 else:
                     return driver
-        driver = Driver(source, options)
-        driver.control.state.SaveSnapshot(name=_MARKER_SNAPSHOT)
-        return driver
+        return Driver(source, options)
 
     def give_back(self, driver: Driver) -> None:
         """Return a driver to the pool, and clear its faults, which releases any held calls.
@@ -63,7 +58,7 @@ class Pool:
         if isinstance(driver, ExploredDriver):
             return  # `explore` has yet to examine it, and starts a new one for the next test.
         try:
-            driver.control.faults.ClearFaults()
+            driver._end_test()
         except ControlError:
             driver._discard()
         else:
@@ -74,18 +69,3 @@ class Pool:
     def close(self) -> None:
         while self._idle:
             self._idle.pop()._discard()
-
-
-def _prepare(driver: Driver, source: ScenarioSource) -> None:
-    """Reset a driver to the initial state of a scenario. Raises ControlError."""
-    driver.clear_log()
-    state = driver.control.state
-    state.Reset()
-    snapshots = [snapshot.name for snapshot in state.ListSnapshots().snapshots]
-    if _MARKER_SNAPSHOT in snapshots and driver._source == source:
-        for name in snapshots:
-            if name != _MARKER_SNAPSHOT:
-                state.DeleteSnapshot(name=name)
-    else:
-        driver._load(source)
-        state.SaveSnapshot(name=_MARKER_SNAPSHOT)

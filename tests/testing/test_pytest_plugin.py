@@ -40,7 +40,7 @@ def test_driver_is_reused_and_reset_between_tests(pytester: Pytester) -> None:
             assert control.calls().count == 0
             assert not control.clock.GetClock().stopped
             assert control.state.GetServer().scenario == "kep-6011-example"
-            assert len(control.state.ListSnapshots().snapshots) == 1
+            assert not control.state.ListSnapshots().snapshots
 
             mockdriver.cloud.attach("i-worker-1", "vol-by-hand")
             mockdriver.fail("Probe", code="UNAVAILABLE")
