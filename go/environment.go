@@ -55,3 +55,16 @@ func settingNames(environment []string) []string {
 	}
 	return names
 }
+
+// optionValue returns the value of a flag such as "scenario" or of its variable, or "" if neither is set.
+func optionValue(options []string, name string) string {
+	value := os.Getenv(settingPrefix + strings.ToUpper(strings.ReplaceAll(name, "-", "_")))
+	for index, option := range options {
+		if joined, found := strings.CutPrefix(option, "--"+name+"="); found {
+			value = joined
+		} else if index > 0 && options[index-1] == "--"+name {
+			value = option
+		}
+	}
+	return value
+}

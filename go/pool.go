@@ -1,28 +1,21 @@
 package mockdriver
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 )
 
-const (
-	// maxIdle is the number of idle servers that are kept for reuse.
-	maxIdle = 8
-	// markerSnapshot detects a change of scenario, because loading one deletes all state snapshots.
-	markerSnapshot = "as lent to a test"
-)
+// maxIdle is the number of idle servers that are kept for reuse.
+const maxIdle = 8
 
 // pooledServer is a server that tests use in turn.
 type pooledServer struct {
 	*server
-	key        string // see poolKey
-	scenario   string // the YAML of the scenario that it started with
-	reloadable bool   // whether loading that YAML restores the initial state
+	key      string // see poolKey
+	lastCall int64  // the sequence number of the newest call when the previous test ended
 }
 
 // pool holds the idle servers, least recently used first.
@@ -38,12 +31,13 @@ var pool struct {
 // every client of Driver.Endpoint before the test ends, or its calls will reach the next test.
 func Reuse(t testing.TB, options ...string) *Driver {
 	t.Helper()
-	if explored := exploredServer(t, options); explored != nil {
-		return explored.lend(t)
+	if driver := exploredDriver(t, options); driver != nil {
+		return driver
 	}
 	borrowed, err := borrow(options)
 	check(t, err)
 	t.Cleanup(borrowed.giveBack)
+	dependOn(t, borrowed.scenarioPath)
 	return borrowed.lend(t)
 }
 
@@ -53,44 +47,25 @@ func borrow(options []string) (*pooledServer, error) {
 		if idle.reset() == nil {
 			return idle, nil
 		}
-		idle.stop() // It has exited or cannot be reset.
+		idle.stop() // It has exited, or the previous test still uses it.
 	}
 	started, err := startServer(options)
 	if err != nil {
 		return nil, err
 	}
-	var scenario struct{ YAML string }
-	if err = started.control("State/GetScenario", Fields{}, &scenario); err == nil {
-		err = started.control("State/SaveSnapshot", Fields{"name": markerSnapshot}, nil)
-	}
-	if err != nil {
+	if err := started.control("State/GetServer", Fields{}, nil); err != nil {
 		started.stop()
 		return nil, fmt.Errorf("a reused server needs the control API on its CSI endpoint: %w", err)
 	}
-	// Without --scenario, a server adds the nodes that other settings name, which the YAML lacks.
-	reloadable := scenarioOption(options) != "" || len(options)+len(settings(os.Environ())) == 0
-	return &pooledServer{server: started, key: key, scenario: scenario.YAML, reloadable: reloadable}, nil
+	return &pooledServer{server: started, key: key}, nil
 }
 
 // poolKey describes everything that a server reads at startup.
 func poolKey(options []string) string {
 	program, _ := findProgram() // startServer reports the error
 	directory, _ := os.Getwd()
-	content, _ := os.ReadFile(scenarioOption(options)) // A built-in scenario is not a file.
+	content, _ := os.ReadFile(optionValue(options, "scenario")) // A built-in scenario is not a file.
 	return fmt.Sprintf("%q %q %q %q %q", program, directory, options, settings(os.Environ()), content)
-}
-
-// scenarioOption returns the value of --scenario or its variable, or "" if neither is set.
-func scenarioOption(options []string) string {
-	scenario := os.Getenv(settingPrefix + "SCENARIO")
-	for index, option := range options {
-		if value, found := strings.CutPrefix(option, "--scenario="); found {
-			scenario = value
-		} else if index > 0 && options[index-1] == "--scenario" {
-			scenario = option
-		}
-	}
-	return scenario
 }
 
 func takeIdle(key string) *pooledServer {
@@ -107,7 +82,11 @@ func takeIdle(key string) *pooledServer {
 
 // giveBack clears the faults, which releases any held calls, and returns the server to the pool.
 func (pooled *pooledServer) giveBack() {
-	if pooled.control("Faults/ClearFaults", Fields{}, nil) != nil {
+	var err error
+	if pooled.lastCall, err = pooled.lastSequence(); err == nil {
+		err = pooled.control("Faults/ClearFaults", Fields{}, nil)
+	}
+	if err != nil {
 		pooled.stop()
 	} else if evicted := addIdle(pooled); evicted != nil {
 		evicted.stop()
@@ -126,47 +105,7 @@ func addIdle(pooled *pooledServer) (evicted *pooledServer) {
 
 // reset removes every trace of the previous test.
 func (pooled *pooledServer) reset() error {
-	if err := pooled.control("State/Reset", Fields{}, nil); err != nil {
-		return err
-	}
-	if err := pooled.restoreScenario(); err != nil {
-		return err
-	}
-	if err := pooled.control("Faults/CheckFaults", Fields{"forget": true}, nil); err != nil {
-		return err
-	}
-	var calls struct{ Count string }
-	if err := pooled.control("Journal/CountCalls", Fields{}, &calls); err != nil {
-		return err
-	}
-	if calls.Count != "0" {
-		return errors.New("a client of the previous test is still calling")
-	}
-	return pooled.clearLog()
-}
-
-// restoreScenario deletes the previous test's state snapshots, and undoes its LoadScenario.
-func (pooled *pooledServer) restoreScenario() error {
-	var listed struct{ Snapshots []struct{ Name string } }
-	if err := pooled.control("State/ListSnapshots", Fields{}, &listed); err != nil {
-		return err
-	}
-	sameScenario := false
-	for _, snapshot := range listed.Snapshots {
-		if snapshot.Name == markerSnapshot {
-			sameScenario = true
-		} else if err := pooled.control("State/DeleteSnapshot", Fields{"name": snapshot.Name}, nil); err != nil {
-			return err
-		}
-	}
-	if sameScenario {
-		return nil
-	}
-	if !pooled.reloadable {
-		return errors.New("only a new server has the initial scenario")
-	}
-	if err := pooled.control("State/LoadScenario", Fields{"yaml": pooled.scenario}, nil); err != nil {
-		return err
-	}
-	return pooled.control("State/SaveSnapshot", Fields{"name": markerSnapshot}, nil)
+	err := pooled.control("State/Reset", Fields{"next_test": Fields{"last_sequence": pooled.lastCall}}, nil)
+	pooled.logStart = pooled.logSize()
+	return err
 }

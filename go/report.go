@@ -18,7 +18,24 @@ const (
 	maxLogCharacters  = 10_000
 )
 
-// recordProblem keeps the message of a failed assertion for the report.
+// maxFailureCharacters limits the failure messages from which the server chooses the timelines.
+const maxFailureCharacters = 100_000
+
+// reportStart is where a test's part of a shared server's records begins.
+type reportStart struct {
+	after    int64 // the sequence number of the newest earlier call in the journal, or 0
+	problems int   // the number of earlier problems
+	log      int   // an offset in the log
+}
+
+// fail fails the test with a message that also selects the timelines of the report.
+func (driver *Driver) fail(t testing.TB, problem string) {
+	t.Helper()
+	driver.recordProblem(problem) // This comes first, because Errorf ends a Ginkgo spec.
+	t.Errorf("%s", problem)
+}
+
+// recordProblem keeps the message of a failed helper for the report.
 func (driver *Driver) recordProblem(problem string) {
 	if current := driver.loan(); current != nil {
 		current.mutex.Lock()
@@ -27,25 +44,46 @@ func (driver *Driver) recordProblem(problem string) {
 	}
 }
 
+// markReported keeps the driver's owner from repeating the report of a test that shares it.
+func (current *loan) markReported() {
+	current.mutex.Lock()
+	defer current.mutex.Unlock()
+	current.reported = true
+}
+
+func (current *loan) hasReported() bool {
+	current.mutex.Lock()
+	defer current.mutex.Unlock()
+	return current.reported
+}
+
 // report logs the relevant timelines, the last calls and the server's log.
-func (current *loan) report(t testing.TB) {
+func (current *loan) report(t testing.TB, start reportStart) {
 	t.Helper()
 	current.mutex.Lock()
-	failure := strings.Join(current.problems, "\n")
+	failure := strings.Join(current.problems[start.problems:], "\n")
 	current.mutex.Unlock()
 
-	server := current.server
-	var timeline struct{ Events []Event }
-	if err := server.control("Diagnostics/GetTimeline", Fields{}, &timeline); err != nil {
+	server, after := current.server, max(start.after, 0)
+	request := Fields{"failure": fmt.Sprintf("%.*s", maxFailureCharacters, failure), "after": after}
+	var chosen struct {
+		Volumes []string `json:"volume_ids"`
+		Nodes   []string `json:"node_ids"`
+	}
+	if err := server.control("Diagnostics/ChooseTimelines", request, &chosen); err != nil {
 		t.Logf("calls of mockdriver:\nunavailable, so the server may have exited: %v", err)
 	} else {
-		for _, subject := range relevantSubjects(timeline.Events, failure) {
-			t.Log(server.ctl("timeline", subject.field+"="+subject.id, fmt.Sprint("limit=", maxTimelineEvents)))
+		since, limit := fmt.Sprint("after=", after), fmt.Sprint("limit=", maxTimelineEvents)
+		for _, id := range chosen.Volumes {
+			t.Log(server.ctl("timeline", "volume_id="+id, since, limit))
 		}
-		t.Logf("calls of mockdriver:\n%s", server.ctl("calls", fmt.Sprint("limit=", maxCalls)))
+		for _, id := range chosen.Nodes {
+			t.Log(server.ctl("timeline", "node_id="+id, since, limit))
+		}
+		t.Logf("calls of mockdriver:\n%s", server.ctl("calls", since, fmt.Sprint("limit=", maxCalls)))
 		_ = server.control("State/FlushLog", Fields{}, nil) // On failure, the log may lack its last calls.
 	}
-	t.Logf("log of mockdriver:\n%s", tail(server.log()))
+	t.Logf("log of mockdriver:\n%s", tail(server.log(start.log)))
 }
 
 // ctl returns the output of a `mockdriver ctl` command, or the reason why there is none.

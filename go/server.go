@@ -4,12 +4,13 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
+	"strconv"
 	"sync"
 	"time"
 
@@ -20,10 +21,22 @@ import (
 // housekeepingTimeout keeps a hung server from blocking a failure report or the pool.
 const housekeepingTimeout = 20 * time.Second
 
+const (
+	// defaultGrace is how long the calls in flight may take to finish when a server stops.
+	defaultGrace = time.Second
+	// stopTimeout is how long a server may take to exit after its grace period.
+	stopTimeout = 5 * time.Second
+)
+
+// StartTimeout is how long Start and Reuse wait for a new server. Change it before any test runs.
+var StartTimeout = time.Minute
+
 // server is a `mockdriver serve` process, which may serve several tests in turn.
 type server struct {
 	endpoint string
 	explored bool // whether `mockdriver explore` owns the process
+
+	scenarioPath string // the absolute path of --scenario, which is no file for a built-in name
 
 	logPath  string
 	logStart int // the offset at which the current test's part of the log starts
@@ -50,71 +63,72 @@ func (server *server) launch(options []string) error {
 	if err != nil {
 		return err
 	}
-	// t.TempDir() can exceed the 107-byte limit on socket paths.
-	directory, err := os.MkdirTemp("", "mockdriver-")
+	directory, err := newPrivateDirectory(program)
 	if err != nil {
 		return err
 	}
-	inUse, err := server.removeWhenUnused(directory, program)
-	if err != nil {
-		os.Remove(directory)
-		return err
-	}
-	socket := filepath.Join(directory, "csi.sock")
-	server.endpoint, server.logPath = "unix://"+socket, filepath.Join(directory, "log")
+	server.onStop(directory.remove)
+	socket := filepath.Join(directory.path, "csi.sock")
+	server.endpoint, server.logPath = "unix://"+socket, filepath.Join(directory.path, "log")
+	server.scenarioPath = absolute(optionValue(options, "scenario"))
 	log, err := os.Create(server.logPath)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
 
-	process := exec.Command(program,
-		append([]string{"serve", "--endpoint", socket, "--until-stdin-closes"}, options...)...)
-	process.Env, process.Stderr, process.ExtraFiles = serverEnvironment(), log, []*os.File{inUse}
-	stdout, err := server.run(process)
+	arguments, grace := []string{"serve", "--endpoint", socket, "--until-stdin-closes"}, defaultGrace
+	if value := optionValue(options, "grace-seconds"); value == "" {
+		arguments = append(arguments, fmt.Sprint("--grace-seconds=", grace.Seconds()))
+	} else {
+		number, _ := strconv.ParseFloat(value, 64) // The server reports an invalid value.
+		grace = time.Duration(number * float64(time.Second))
+	}
+	process := exec.Command(program, append(arguments, options...)...)
+	process.Env, process.Stderr, process.ExtraFiles = serverEnvironment(), log, []*os.File{directory.inUse}
+	stdout, err := server.run(process, grace)
 	if err != nil {
 		return fmt.Errorf("cannot run %s: %w; %s", program, err, programHint)
 	}
-	// The server prints its first line when it is ready.
-	if !bufio.NewScanner(stdout).Scan() {
-		return fmt.Errorf("mockdriver failed to start with flags %q and variables %q; its log:\n%s",
-			options, settingNames(process.Env), server.log())
+	banner, err := readBanner(stdout)
+	if err != nil {
+		process.Process.Kill()
+		return errors.Join(checkProgramVersion(program),
+			fmt.Errorf("mockdriver failed to start with flags %q and variables %q: %w; its log:\n%s",
+				options, settingNames(process.Env), err, tail(server.log(0))))
 	}
-	if err := linkVolumes(directory, options); err != nil {
+	if err := checkVersion(program, banner); err != nil {
+		return err
+	}
+	if err := linkVolumes(directory.path, options); err != nil {
 		return err
 	}
 	return server.connect()
 }
 
-// linkVolumes tells the cleanup to unmount the volumes in --volumes-dir, unless a later server or an
-// agent can still use them. See VOLUMES_LINK in mockdriver/mounts/private_directory.py.
-func linkVolumes(directory string, options []string) error {
-	volumes := optionValue(options, "volumes-dir")
-	if volumes == "" || optionValue(options, "state") != "" || optionValue(options, "agents") != "" {
-		return nil
-	}
-	volumes, err := filepath.Abs(volumes)
-	if err != nil {
-		return err
-	}
-	return os.Symlink(volumes, filepath.Join(directory, "volumes-dir"))
-}
-
-// optionValue returns the value of a flag such as "scenario" or of its variable, or "" if neither is set.
-func optionValue(options []string, name string) string {
-	value := os.Getenv(settingPrefix + strings.ToUpper(strings.ReplaceAll(name, "-", "_")))
-	for index, option := range options {
-		if joined, found := strings.CutPrefix(option, "--"+name+"="); found {
-			value = joined
-		} else if index > 0 && options[index-1] == "--"+name {
-			value = option
+// readBanner returns the first line of a server's output, which it prints when it is ready.
+func readBanner(stdout io.Reader) (string, error) {
+	lines := make(chan string, 1)
+	go func() {
+		defer close(lines)
+		if scanner := bufio.NewScanner(stdout); scanner.Scan() {
+			lines <- scanner.Text()
 		}
+	}()
+	select {
+	case line, isReady := <-lines:
+		if !isReady {
+			return "", errors.New("it exited before it was ready")
+		}
+		return line, nil
+	case <-time.After(StartTimeout):
+		return "", fmt.Errorf("it was not ready within %g s", StartTimeout.Seconds())
 	}
-	return value
 }
 
 // run starts a process that exits when its standard input closes, and returns its standard output.
-func (server *server) run(process *exec.Cmd) (io.Reader, error) {
+// stop kills the process if it outlasts its grace period.
+func (server *server) run(process *exec.Cmd, grace time.Duration) (io.Reader, error) {
 	stdin, err := process.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -128,42 +142,11 @@ func (server *server) run(process *exec.Cmd) (io.Reader, error) {
 	}
 	server.onStop(func() {
 		stdin.Close()
+		timer := time.AfterFunc(grace+stopTimeout, func() { process.Process.Kill() })
+		defer timer.Stop()
 		process.Wait()
 	})
 	return stdout, nil
-}
-
-// cleanupScript waits for the end of its input, and removes the directory $1. It never removes
-// recursively, which could delete the files of a mounted volume. If anything but the server's own
-// files is left, the program $2 unmounts the volumes and removes the rest, or says why it cannot.
-const cleanupScript = `trap '' HUP INT TERM; read -r line
-command -p rm -f -- "$1/log" "$1/csi.sock"
-command -p rmdir -- "$1" 2>/dev/null || [ ! -e "$1" ] || exec "$2" serve --remove-private-directory "$1"`
-
-// removeWhenUnused removes a directory once every process has closed the returned file. stop closes
-// this process's copy, and waits for the removal.
-//
-// Go runs no code when a test binary exits, times out or is killed, so a shell does the waiting.
-func (server *server) removeWhenUnused(directory, program string) (*os.File, error) {
-	reader, writer, err := os.Pipe()
-	if err != nil {
-		return nil, err
-	}
-	defer reader.Close()
-	shell := exec.Command("/bin/sh", "-c", cleanupScript, "mockdriver-cleanup", directory, program)
-	// `go test` reads the binary's output to its end, so it also waits for the shell.
-	shell.Stdin, shell.Stderr = reader, os.Stderr
-	if err := shell.Start(); err != nil {
-		writer.Close()
-		return nil, fmt.Errorf("cannot start the shell that removes %s: %w", directory, err)
-	}
-	server.onStop(func() {
-		// The newline ends the wait even if a child of the server still has the file open.
-		writer.WriteString("\n")
-		writer.Close()
-		shell.Wait()
-	})
-	return writer, nil
 }
 
 func (server *server) onStop(cleanup func()) {
@@ -202,23 +185,29 @@ func (server *server) control(method string, request Fields, response any) error
 	return invoke(ctx, server.connection, &server.services, controlPackage+method, string(text), response)
 }
 
-// log returns what the server has logged since clearLog.
-func (server *server) log() string {
+// lastSequence returns the sequence number of the newest call, or -1 before the first.
+func (server *server) lastSequence() (int64, error) {
+	var counted struct {
+		Last int64 `json:"last_sequence,string"`
+	}
+	err := server.control("Journal/CountCalls", Fields{}, &counted)
+	return counted.Last, err
+}
+
+// log returns what the server has logged, starting at an offset from logSize.
+func (server *server) log(start int) string {
 	text, err := os.ReadFile(server.logPath)
 	if err != nil {
 		return fmt.Sprintf("unavailable: %v", err)
 	}
-	return string(text[min(server.logStart, len(text)):])
+	return string(text[min(start, len(text)):])
 }
 
-// clearLog drops everything that has been logged so far from log.
-func (server *server) clearLog() error {
-	if err := server.control("State/FlushLog", Fields{}, nil); err != nil {
-		return err
-	}
+// logSize returns 0 if the log is unavailable, which log reports.
+func (server *server) logSize() int {
 	file, err := os.Stat(server.logPath)
-	if err == nil {
-		server.logStart = int(file.Size())
+	if err != nil {
+		return 0
 	}
-	return err
+	return int(file.Size())
 }

@@ -27,6 +27,7 @@ func (driver *Driver) LoadScenario(t testing.TB, scenario string) {
 	case strings.Contains(scenario, "\n"), strings.HasPrefix(start, "{"), strings.HasPrefix(start, "scenario:"):
 		request = Fields{"yaml": scenario}
 	case strings.Contains(scenario, "/"), slices.Contains([]string{".yaml", ".yml", ".json"}, filepath.Ext(scenario)):
+		dependOn(t, scenario)
 		content, err := os.ReadFile(scenario)
 		check(t, err)
 		request = Fields{"yaml": string(content)}
