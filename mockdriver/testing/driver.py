@@ -372,8 +372,8 @@ class Driver(ServerProcess):
         if file is None:
             file = self._directory / "scenario.yaml"
             file.write_text(self._source.yaml, encoding="utf-8")
-        flags += [f"--restarts={self._restarts}", "--scenario", str(file)]
-        self._launch(flags, self._start_timeout_seconds)
+        flags += [f"--restarts={self._restarts}", f"--evidence-dir={self._directory / 'evidence'}"]
+        self._launch([*flags, "--scenario", str(file)], self._start_timeout_seconds)
         self._starting_source = self._source
 
     def _shut_down(self) -> None:

@@ -13,10 +13,14 @@ from mockdriver.cloud import CloudSnapshot
 from mockdriver.cloud.store import Store
 from mockdriver.state import persistence
 from mockdriver.state.ownership.agent_registry import RECORD_TYPES
+from mockdriver.state.record_json import deserialize, serialize
 from tests.control.persisted_server import PersistedServer
 from tests.control.small_server import SmallServer
 from tests.seeds import seeds
 from tests.state.records import consistent_store, value_of
+
+AUTO_JOIN = "{scenario: s, cloud: {instance_template: {auto_join: '*'}}}"
+"""A scenario whose export includes the IDs of removed instances."""
 
 STORED_TYPES = [
     *(table.type for table in Store().tables),
@@ -30,7 +34,7 @@ STORED_TYPES = [
 def test_stored_record_keeps_its_values_and_their_types(kind):
     for seed in seeds(50):
         record = value_of(kind, Random(seed))
-        assert repr(persistence._deserialize(kind, persistence._serialize(record))) == repr(record)
+        assert repr(deserialize(kind, serialize(record))) == repr(record)
 
 
 def exported_records(server):
@@ -53,7 +57,7 @@ def test_cloud_survives_a_restart_and_an_export(tmp_path, seed):
     server = PersistedServer(tmp_path / "state.db", "scenario: empty")
     server.cloud.load(CloudSnapshot(0.0, store, []))
 
-    restarted = PersistedServer(server.crash(), "scenario: empty")
+    restarted = PersistedServer(server.crash(), AUTO_JOIN)
     assert repr(restarted.contents()) == repr(server.contents())
     for name in ("Apis", "Instances", "InstanceTypes", "Disks", "Attachments", "DiskSnapshots"):
         assert restarted.call(f"Cloud.List{name}") == server.call(f"Cloud.List{name}")
