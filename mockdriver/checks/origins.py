@@ -283,6 +283,15 @@ class Origins:
         with self._lock:
             self._records, self.discarded = {}, discarded
 
+    def start_over(self) -> None:
+        """Forget what `discarding` recorded, because the journal numbers calls from 1 again."""
+        with self._marking:
+            if self.persist is not None and (self._marked or any(self.discarded)):
+                marks = {(UNACKNOWLEDGED, sequence): None for sequence in self._marked}
+                self.persist({DISCARDED: Discarded(), **marks})
+            self._marked = set()
+        self.discarded, self.newest_earlier_call = Discarded(), 0
+
     def _select(self, after: int, also: Container[int]) -> list[tuple[Resource, Origin]]:
         with self._lock:
             return [

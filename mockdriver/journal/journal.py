@@ -292,6 +292,20 @@ class Journal:
             self.unread = {}
             return len(entries) - len(carried_over)
 
+    def start_over(self, newest: int) -> bool:
+        """Restart the sequence numbers at 1, after `clear`.
+
+        Returns False instead if a call is in flight, or has arrived since the call `newest`.
+        """
+        with self._lock:
+            if self._in_flight or self.sequence != newest:
+                return False
+            if self.persist_clear is not None:
+                self.persist_clear(0, frozenset())
+            self.sequence = self.window_start = self.cleared_through = 0
+            self.carried_over = frozenset()
+            return True
+
     def in_flight(self) -> int:
         with self._lock:
             return self._in_flight

@@ -28,6 +28,7 @@ from mockdriver.scenario.model import LoadedScenario
 from mockdriver.state.ownership.agent_presence import AgentPresence
 from mockdriver.state.ownership.agent_registry import AgentRegistry, DataLocation
 from mockdriver.validation.errors import InvalidInput, unknown_name_error
+from mockdriver.validation.keys import keyword
 
 PARTS = ("cloud", "driver", "faults", "journal", "clock")
 """The parts that can be reset individually."""
@@ -178,6 +179,7 @@ class ServerState:
         The mount tables are reset with the cloud. Resetting the clock resumes it if it is stopped,
         but never moves it backwards. Returns a warning for each volume whose data had to be kept.
         """
+        parts = [keyword(part, PARTS) for part in parts]
         for index, part in enumerate(parts):
             if part not in PARTS:
                 raise InvalidInput(("parts", index), unknown_name_error("part", part, PARTS))
@@ -216,13 +218,14 @@ class ServerState:
         newest = self.journal.sequence
         running = [entry for entry in self.journal.entries() if not entry.ended]
         with self._changing, self._driver_stopped(loaded, caller):
-            # A client that waited for a call which the stop has ended is likely to retry it.
-            is_calling = self.journal.sequence > newest or any(
-                entry.code == "UNAVAILABLE" and not entry.timed_out for entry in running
-            )
             kept = self._start_over(loaded, gone)
             self._starting_scenario = loaded
-        if is_calling or self.journal.violations()[1]:
+            # A client that waited for a call which the stop has ended is likely to retry it.
+            will_retry = any(item.code == "UNAVAILABLE" and not item.timed_out for item in running)
+            is_renumbered = self.journal.start_over(newest)
+            if is_renumbered:
+                self.checks.origins.start_over()
+        if will_retry or not is_renumbered:
             raise StillInUse(_STILL_CALLING)
         if kept:
             raise StillInUse("; ".join(kept))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -95,8 +96,9 @@ class Driver(ServerProcess):
         self._channels: list[grpc.Channel] = []
         self._restarts = 0
         self._strict = options.get("strict")
-        self._restarted_in_test = False
-        self._unfired_before_restart: list[str] = []
+        self._lost_faults: list[str] = []
+        """The warnings about the faults that restarts have discarded before they fired."""
+        self._reported_lost_faults = Counter[str]()
         try:
             self._start()
         except BaseException:
@@ -247,19 +249,18 @@ class Driver(ServerProcess):
         WarningReporter(self._strict).report(self._unfired_faults())
 
     def _unfired_faults(self) -> list[str]:
-        earlier, self._unfired_before_restart = self._unfired_before_restart, []
-        # After a restart, skip the scenario's faults: they may have fired in the previous process.
-        return [*earlier, *self._query_unfired(added_only=self._restarted_in_test)]
+        """Return the warnings about unfired faults. One that a restart discarded appears once."""
+        warnings = Counter(self._query_unfired() if self.is_running else self._lost_faults)
+        warnings -= self._reported_lost_faults
+        self._reported_lost_faults = Counter(self._lost_faults)
+        return list(warnings.elements())
 
-    def _query_unfired(self, *, added_only: bool = False, forget: bool = False) -> list[str]:
+    def _query_unfired(self, *, added_only: bool = False) -> list[str]:
         """Return the warnings about unfired faults, or [] if the server is unreachable."""
-        if not self.is_running:
-            return []
         # Use a separate connection, because the test may have closed `self.control`.
         connection = Connection(self.control_endpoint, _FLUSH_SECONDS, ControlError)
         with connection.channel, suppress(ControlError):
-            response = Faults(connection).CheckFaults(added_only=added_only, forget=forget)
-            return list(response.warnings)
+            return list(Faults(connection).CheckFaults(added_only=added_only).warnings)
         return []
 
     # ------------------------------------------------------------------------------- between tests
@@ -287,7 +288,7 @@ class Driver(ServerProcess):
         self._source = self._starting_source = source
         self._log_start = self._log.stat().st_size
         self._restarts = 0
-        self._unfired_before_restart, self._restarted_in_test = [], False
+        self._lost_faults, self._reported_lost_faults = [], Counter()
 
     # --------------------------------------------------------------------------------------- state
 
@@ -336,11 +337,10 @@ class Driver(ServerProcess):
 
         To restart only the driver and keep the cloud, call `driver.control.state.RestartDriver()`.
         """
-        self._unfired_before_restart += self._query_unfired(added_only=True)
-        self._restarted_in_test = True
         self._shut_down()
         self._restarts += 1
         self._start()
+        self._lost_faults = self._query_unfired(added_only=True)
 
     def stop(self) -> None:
         """Check the faults, stop the process and remove its directory. This is idempotent."""
@@ -388,7 +388,7 @@ class Driver(ServerProcess):
 class ExploredDriver(Driver, ExploredProcess):
     """A driver whose process belongs to `mockdriver explore`."""
 
-    def _query_unfired(self, *, added_only: bool = False, forget: bool = False) -> list[str]:
+    def _query_unfired(self, *, added_only: bool = False) -> list[str]:
         # The fault that explore injects may never fire, or may keep the test's own from firing.
         return []
 

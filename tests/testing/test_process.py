@@ -232,3 +232,19 @@ def test_sockets_work_with_a_long_temporary_directory_path(
 
     with start(TWO_NODES, nodes="*") as driver:
         assert driver.csi.node_of("i-2").NodeGetInfo().node_id == "i-2"
+
+
+@pytest.mark.slow
+def test_fault_that_a_crash_discarded_is_reported_once_even_if_the_driver_is_dead():
+    with start(strict=True) as driver:
+        driver.fail("NodeGetInfo", code="ABORTED", name="unused")
+        driver.fail("Probe", delay=0.001, name="used")
+        driver.csi.identity.Probe()
+        driver.kill()
+        driver.restart()
+        driver.kill()
+
+        with pytest.raises(StrictModeError, match='"unused"') as error:
+            driver.check_faults()
+        assert '"used"' not in str(error.value)
+        driver.restart()

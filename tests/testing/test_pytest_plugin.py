@@ -330,3 +330,42 @@ def test_plugin_does_not_import_grpc_unless_a_fixture_is_used(pytester: Pytester
     result = pytester.runpytest_subprocess("--strict-markers")
 
     result.assert_outcomes(passed=1)
+
+
+@pytest.mark.slow
+def test_state_file_and_restarts_of_one_test_do_not_reach_the_next(pytester: Pytester) -> None:
+    pytester.makepyfile("""
+        import pytest
+
+        MOUNT = {"mount": {}, "access_mode": {"mode": "SINGLE_NODE_WRITER"}}
+        seen = []
+
+        @pytest.mark.mockdriver(seed=1, strict=True, serve_options=["--state", "state.db"])
+        @pytest.mark.parametrize("nth", [1, 2])
+        def test_it(mockdriver, nth):
+            assert mockdriver.mark() == -1
+            mockdriver.calls("CreateVolume").expect(never=True)
+            mockdriver.csi.controller.CreateVolume(name="a", volume_capabilities=[MOUNT])
+            mockdriver.restart()
+            with pytest.raises(AssertionError, match="created by call 1,") as leak:
+                mockdriver.expect_no_leaks()
+            seen.append((mockdriver.socket, str(leak.value)))
+            assert seen[0] == seen[-1]
+    """)
+
+    assert_passes(pytester, 2)
+
+
+def test_next_test_does_not_inherit_closed_clients(pytester: Pytester) -> None:
+    pytester.makepyfile("""
+        import pytest
+
+        @pytest.mark.parametrize("nth", [1, 2])
+        def test_it(mockdriver, nth):
+            mockdriver.csi.identity.Probe()
+            assert mockdriver.mark() == 1
+            mockdriver.csi.close()
+            mockdriver.control.close()
+    """)
+
+    assert_passes(pytester, 2)
