@@ -43,7 +43,7 @@ class Session:
 
     def __init__(self, endpoint: str | None, deadline_seconds: float = DEADLINE_SECONDS) -> None:
         self.endpoint = endpoint or DEFAULT_ENDPOINT
-        self._deadline_seconds = deadline_seconds
+        self.deadline_seconds = deadline_seconds
         self._connections: list[Connection] = []
         self.warnings: list[str] = []
         """The warnings to print when the command ends."""
@@ -61,7 +61,7 @@ class Session:
 
         rpcs = {}
         for module, error in ((control_rpcs, ControlError), (csi_rpcs, CsiError)):
-            connection = Connection(self.endpoint, self._deadline_seconds, error)
+            connection = Connection(self.endpoint, self.deadline_seconds, error)
             self._connections.append(connection)
             for service in module.SERVICES:
                 for name, rpc in vars(service(connection)).items():
