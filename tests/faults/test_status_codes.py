@@ -14,7 +14,7 @@ def test_every_spelling_of_a_code_normalizes_to_one_name(spelling: object) -> No
     assert code_name(spelling) == "RESOURCE_EXHAUSTED"
 
 
-@pytest.mark.parametrize("spelling", ["", "!", "NOTFOUND", "17", "-1", "08", "NOT_*", "8.0"])
+@pytest.mark.parametrize("spelling", ["", "!", "NOT FOUND", "17", "-1", "08", "NOT_*", "8.0"])
 def test_unrecognized_status_code_name_is_returned_unchanged(spelling: str) -> None:
     assert code_name(spelling) == spelling
 
