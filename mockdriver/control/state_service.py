@@ -47,6 +47,7 @@ class StateService:
             capabilities=map(str, config.capabilities),
             scenario=server_state.loaded.name,
             node_id=endpoints.node_id or "",
+            serves_nodes=endpoints.serves_nodes,
             control_endpoint=endpoints.control,
             shipped_scenarios=shipped.names(),
         )

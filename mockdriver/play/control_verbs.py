@@ -89,7 +89,7 @@ def _call(session: StorySession, step: Step, verb: str, request: Any, written: A
         response = session.control(verb, request)
     if "cloud" in replaced:
         session.on_cloud_replaced(keeps_calls=keeps_calls)
-    if verb == "load_scenario":
+    if verb == "load_scenario" or (verb == "reset" and request.HasField("next_test")):
         session.faults.watch_all(session.diagnostic(step, ""))
     elif verb in _FAULT_VERBS:
         session.faults.watch(response, session.diagnostic(step, ""), written.fault)

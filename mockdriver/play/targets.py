@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from pathlib import Path
-from tempfile import TemporaryDirectory
+from tempfile import mkdtemp
 from typing import Any, Self
 from urllib.parse import quote
 
@@ -18,6 +18,7 @@ from mockdriver.endpoint import (
     socket_temp_root,
 )
 from mockdriver.journal.entry import RUNNING
+from mockdriver.mounts.private_directory import remove_private_directory
 from mockdriver.runtime import Runtime, VirtualRuntime, WallRuntime
 from mockdriver.scenario.build import build
 from mockdriver.scenario.model import LoadedScenario
@@ -75,16 +76,16 @@ class _Target:
         self._client.close()
 
 
-class _SocketDirectory(TemporaryDirectory[str]):
+class _SocketDirectory:
     """A temporary directory that is also removed if the process exits abruptly."""
 
     def __init__(self, parent: str) -> None:
-        super().__init__(prefix="mockdriver-", dir=parent)
+        self.path = Path(mkdtemp(prefix="mockdriver-", dir=parent))
         REMOVE_ON_EXIT.add(self)
 
     def remove(self) -> None:
         REMOVE_ON_EXIT.discard(self)
-        self.cleanup()
+        remove_private_directory(self.path)
 
 
 class PrivateTarget(_Target):
@@ -138,7 +139,7 @@ class PrivateTarget(_Target):
     def _socket(self, node_id: str | None) -> Path:
         path = self._sockets.get(node_id)
         if path is None:
-            path = Path(self._directory.name) / f"{len(self._sockets)}.sock"
+            path = self._directory.path / f"{len(self._sockets)}.sock"
             self._server.listen(path, node_id)
             self._sockets[node_id] = path
         return path
@@ -179,7 +180,8 @@ class RemoteTarget(_Target):
         server = self._server
         if node_id in server.node_endpoints:
             return CsiClient(parse_address(server.node_endpoints[node_id]))
-        others = [server.endpoint] if server.node_id else list(server.node_endpoints.values())
+        is_main = server.node_id or server.serves_nodes
+        others = [server.endpoint] if is_main else list(server.node_endpoints.values())
         if not others:
             raise MissingEndpoint(f"the server at {self._endpoint} has no node endpoint")
         return _RoutedNodeClient(parse_address(others[0]), node_id)

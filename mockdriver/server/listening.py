@@ -175,6 +175,7 @@ class Listening:
             node_id=None if plan.endpoint is None or plan.role is Role.CONTROLLER else plan.node_id,
             nodes={id: _endpoint(path) for id, path in plan.node_sockets.items()},
             control=_endpoint(plan.control),
+            serves_nodes=plan.endpoint is not None and plan.role is not Role.CONTROLLER,
         )
         if plan.endpoint is not None:
             is_control = plan.control == plan.endpoint

@@ -73,6 +73,8 @@ class Endpoints:
     node_id: str | None = None
     nodes: dict[str, str] = field(default_factory=dict)
     control: str = ""
+    serves_nodes: bool = False
+    """Whether `endpoint` has a Node service. In an empty cloud, it has one but no `node_id`."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -180,3 +180,11 @@ def test_story_clears_existing_faults(server: ServerHandle) -> None:
         control.faults.add(rpc="ControllerGetNodeInfo", code="INTERNAL")
 
     assert failures(server, load_story("- refresh: {node: i-remote}", CLOUD)) == []
+
+
+def test_node_that_is_added_to_an_empty_cloud_is_served(tmp_path: Path) -> None:
+    story = load_story("- add_instance: {id: late}\n- register: {node: late}", "zones: [a]")
+    (tmp_path / "empty.yaml").write_text(story.text)
+    with serving("--scenario", str(tmp_path / "empty.yaml")) as server:
+        assert failures(server, story) == []
+        assert failures(server, story) == []
