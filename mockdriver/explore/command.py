@@ -1,4 +1,4 @@
-"""Runs one of the user's commands in a process group of its own."""
+"""Runs one of the user's commands in a session of its own."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import IO, NamedTuple
 
+from mockdriver.explore.leftovers import owned_session
 from mockdriver.message_text import printable
 
 MAX_OUTPUT_BYTES = 1024 * 1024
 SHOWN_OUTPUT_LINES = 20
-_GRACE_SECONDS = 2.0
 
 _CRASH_SIGNALS = (signal.SIGSEGV, signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL)
 _SHELL_SIGNAL_BASE = 128
@@ -33,8 +33,8 @@ _OTHER_ENDPOINT_VARIABLES = {
 }
 """Other variables that tell a mockdriver command which server to use.
 
-An inherited value may name another server. It is replaced with the value of the variable on the
-right, or removed.
+If the user has set one for another server, a `mockdriver ctl` inside the command would miss the
+explored driver. Each therefore gets the value of the variable that it maps to. None removes it.
 """
 
 
@@ -93,7 +93,7 @@ class Process:
 def started(command: Sequence[str], variables: Mapping[str, str]) -> Iterator[Process]:
     """Start a command. Raises OSError if it cannot start.
 
-    The command's process group is terminated only when the `with` block exits. Until then,
+    The command's session is terminated only when the `with` block exits. Until then,
     background processes that it started can go on cleaning up volumes.
     """
     with tempfile.TemporaryFile() as log:
@@ -105,24 +105,17 @@ def started(command: Sequence[str], variables: Mapping[str, str]) -> Iterator[Pr
             stderr=subprocess.STDOUT,
             start_new_session=True,
         )
-        try:
+        with owned_session(process):
             yield Process(process, log)
-        finally:
-            _stop_group(process)
 
 
 def _environment(variables: Mapping[str, str]) -> dict[str, str]:
-    environment = {**os.environ, **variables}
-    for name, replacement in _OTHER_ENDPOINT_VARIABLES.items():
-        if environment.pop(name, None) and replacement and replacement in variables:
-            environment[name] = variables[replacement]
-    return environment
-
-
-def _stop_group(process: subprocess.Popen[bytes]) -> None:
-    with suppress(ProcessLookupError, subprocess.TimeoutExpired):
-        os.killpg(process.pid, signal.SIGTERM)
-        process.wait(_GRACE_SECONDS)
-    with suppress(ProcessLookupError):
-        os.killpg(process.pid, signal.SIGKILL)
-    process.wait()
+    inherited = {
+        name: value for name, value in os.environ.items() if name not in _OTHER_ENDPOINT_VARIABLES
+    }
+    redirected = {
+        name: variables[source]
+        for name, source in _OTHER_ENDPOINT_VARIABLES.items()
+        if os.environ.get(name) and source is not None
+    }
+    return {**inherited, **redirected, **variables}
