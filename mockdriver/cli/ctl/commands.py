@@ -18,9 +18,8 @@ from mockdriver.cli.ctl.framework import (
     read_request,
     subcommand,
 )
-from mockdriver.cli.ctl.session import (
-    Session,
-)
+from mockdriver.cli.ctl.session import DEADLINE_SECONDS, Session
+from mockdriver.cli.options import Duration
 from mockdriver.scenario.document.source import is_path, read_text
 
 
@@ -372,11 +371,18 @@ def _complete_rpc(ctx: click.Context, args: Args, incomplete: str) -> Iterable[s
     "ctl call 7  # show call 7 from the journal",
     complete=_complete_rpc,
 )
-def call(session: Session, args: Args) -> None:
+@click.option(
+    "--deadline",
+    type=Duration(positive=True),
+    help=f"How long to wait for the response of a unary RPC.  [default: {DEADLINE_SECONDS:g}s]",
+)
+def call(session: Session, args: Args, deadline: float | None) -> None:
     """Call any control API or CSI RPC, or list the RPCs.
 
     `ctl call RPC --help` describes the fields of an RPC.
     """
+    if deadline is not None:
+        session.deadline_seconds = deadline
     if not args:
         rpcs = [
             {"rpc": name, "fields": [*field_help.input_fields(rpc)]}

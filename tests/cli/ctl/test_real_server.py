@@ -9,11 +9,13 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
 from csi_spec import csi_pb2
 from mockdriver.client import ControlClient
+from mockdriver.client.rpc import Connection
 from tests.cli.ctl.runner import CommandResult, ctl
 from tests.serving import ServerHandle, environment, serving
 from tests.waiting import wait_until
@@ -205,3 +207,13 @@ def test_follow_reports_server_shutdown(tmp_path: Path) -> None:
     assert process.returncode == 3
     assert errors.startswith(b"Error: cannot reach unix://")
     assert len(errors.splitlines()) == 1
+
+
+def test_deadline_option_limits_a_held_call(server: ServerHandle) -> None:
+    run_ok(server, "hold", "Probe")
+
+    with mock.patch("mockdriver.client.rpc.Connection", wraps=Connection) as connect:
+        result = ctl("call", "Probe", "--deadline", "50ms", "--endpoint", str(server.path))
+
+    assert (result.exit_code, "DEADLINE_EXCEEDED" in result.stderr) == (1, True)
+    assert {call.args[1] for call in connect.call_args_list} == {0.05}
