@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import mockdriver
 from mockdriver.checks.co_checks import CoChecks
@@ -128,6 +128,7 @@ def driver_config(driver: DriverModel, overrides: DriverOverrides = NO_OVERRIDES
         size_unit_bytes=overrides.size_unit_bytes or driver.size_unit_bytes,
         error_mapping=driver.error_mapping,
         mutable_parameters=driver.mutable_parameters,
+        provider_capabilities=driver.provider_capabilities,
         reject_unknown_parameters=driver.reject_unknown_parameters,
         reject_multi_node_file_systems=driver.reject_multi_node_file_systems,
         node_credentials=driver.node_credentials,
@@ -163,6 +164,7 @@ def make_server(
 
     def make_driver(loaded: LoadedScenario, mounts: MountTables, checks: CoChecks) -> Driver:
         config = driver_config(loaded.driver, overrides)
+        config = replace(config, instance_template=loaded.instance_template)
         return Driver(config, cloud, runtime, journal, faults, end_process, mounts, checks)
 
     state = ServerState(runtime, loaded, cloud, journal, faults, make_driver, agents)
