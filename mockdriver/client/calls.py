@@ -21,6 +21,7 @@ from mockdriver.client.encoding import (
     normalize_struct,
     one_of,
     rpc_name,
+    watch_warnings,
 )
 from mockdriver.client.errors import CallsNotAsExpected as CallsNotAsExpected  # noqa: PLC0414 - its import path in earlier releases
 from mockdriver.client.names_of_rpcs import RpcName, RpcPattern
@@ -166,7 +167,7 @@ class Calls:
         if 0 < len(calls) < min(response.total, limit or response.total):
             # A response has a size limit, so the older calls come from a stream.
             first = calls[0].sequence
-            with self.watch(from_start=True, timeout_seconds=_REPLAY_SECONDS) as stream:
+            with self._stream(from_start=True, timeout_seconds=_REPLAY_SECONDS) as stream:
                 calls[:0] = takewhile(lambda call: call.sequence < first, stream)
             calls = calls[-limit:]
             has_gap = bool(response.incomplete) and self._has_dropped_since(calls[0])
@@ -294,6 +295,12 @@ class Calls:
 
         `from_start` replays the journal first. By default, the stream has no timeout.
         """
+        self._warnings.report(watch_warnings(self._count()))
+        with self._stream(from_start, timeout_seconds) as calls:
+            yield calls
+
+    @contextmanager
+    def _stream(self, from_start: bool, timeout_seconds: float | None) -> Iterator[Iterator[Call]]:
         watch = self._journal.WatchCalls.within(timeout_seconds)
         with watch(filter=self._filter, from_start=from_start) as stream:
             yield map(Call, stream)

@@ -29,7 +29,7 @@ EXPLANATIONS: Mapping[str, str] = {
     Rule.UNIQUE_PATH: "The client staged a volume at two paths, or gave two volumes one target.",
     Rule.FOREIGN_VOLUME: "The client acted on a volume that only someone else has attached.",
     Rule.OFFLINE_EXPANSION: (
-        "The client expanded a volume in use, although the driver lacks the ONLINE capability."
+        "The client expanded a volume in use, although the driver supports only OFFLINE expansion."
     ),
     Rule.GROUP_SNAPSHOT: "The client deleted a snapshot that belongs to a group.",
     Rule.UNCHANGED_RETRY: "The client repeated a request after an error that forbids a retry.",
@@ -46,4 +46,6 @@ EXPLANATIONS: Mapping[str, str] = {
     Hazard.SHARED_STAGING_PATH: "The client staged two volumes at one path.",
     Hazard.UNUSABLE_PATH: "The client sent a path that is wrong, relative or too long.",
     Hazard.FUTILE_RETRY: "The client repeated a request that the driver had rejected as invalid.",
+    Hazard.UNKNOWN_NODE: "The client unpublished a volume from a node that never existed.",
+    Hazard.SMALL_RESTORE: "The client requested a volume that is smaller than its snapshot.",
 }

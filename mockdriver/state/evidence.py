@@ -8,6 +8,7 @@ is stored in the state file. A fixture without a state file names a directory fo
 from __future__ import annotations
 
 import logging
+import os
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import replace
@@ -69,7 +70,10 @@ def keep_evidence_in_directory(state: ServerState, directory: Path) -> None:
 
     def write(name: str, record: object) -> None:
         directory.mkdir(mode=0o700, exist_ok=True)
-        # If the process is killed during the write, the next one ignores the invalid file.
-        (directory / name).write_text(serialize(record) or "", encoding="utf-8")
+        # Emptying a file before a write would make ext4 flush it, which takes milliseconds. If the
+        # process is killed during the write, the next one ignores the invalid file.
+        with open(os.open(directory / name, os.O_WRONLY | os.O_CREAT, 0o600), "wb") as file:
+            file.write((serialize(record) or "").encode())
+            file.truncate()
 
     keep_evidence(state, stored, write, has_origins=False)
