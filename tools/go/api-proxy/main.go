@@ -1,0 +1,70 @@
+// Command api-proxy injects one fault at a time between components and the local cluster's API server.
+//
+// A component uses https://ADDRESS/COMPONENT as its server, with its own token. The proxy listens
+// on loopback, and takes its fault from the Unix socket of -control:
+//
+//	POST /run?fault=TARGET:POSITION:KIND
+//
+// That request starts a run, and returns what the previous run observed. e2e/explore/api_faults.py
+// describes the faults.
+package main
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"flag"
+	"log"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+)
+
+func main() {
+	server := flag.String("server", "", "the API server's URL, on loopback")
+	certificate := flag.String("certificate", "", "the API server's certificate, which the proxy also serves")
+	key := flag.String("key", "", "the key of that certificate")
+	tokenFile := flag.String("token-file", "", "a token that may annotate any object, to cause conflicts")
+	control := flag.String("control", "", "the Unix socket to create for control requests")
+	flag.Parse()
+
+	upstream := must(url.Parse(*server))
+	if !net.ParseIP(upstream.Hostname()).IsLoopback() {
+		log.Fatalf("-server is %q; it must have a loopback address", *server)
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(must(os.ReadFile(*certificate)))
+	transport := &http.Transport{
+		TLSClientConfig:    &tls.Config{RootCAs: roots},
+		ForceAttemptHTTP2:  true,
+		DisableCompression: true,
+	}
+	token := strings.TrimSpace(string(must(os.ReadFile(*tokenFile))))
+	proxy := newProxy(upstream, transport, token)
+
+	listener := must(net.Listen("tcp", "127.0.0.1:0"))
+	controls := http.NewServeMux()
+	controls.HandleFunc("GET /address", func(w http.ResponseWriter, _ *http.Request) {
+		respond(w, listener.Addr().String())
+	})
+	controls.HandleFunc("POST /run", func(w http.ResponseWriter, r *http.Request) {
+		respond(w, proxy.runs.start(r.URL.Query().Get("fault")))
+	})
+	go func() { log.Fatal(http.Serve(must(net.Listen("unix", *control)), controls)) }()
+	log.Fatal(http.ServeTLS(listener, proxy, *certificate, *key))
+}
+
+func respond(w http.ResponseWriter, value any) {
+	if err := json.NewEncoder(w).Encode(value); err != nil {
+		log.Print(err)
+	}
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return value
+}

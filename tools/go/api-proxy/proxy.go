@@ -1,0 +1,126 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"time"
+)
+
+// The kinds of fault.
+const (
+	delayedWatch     = "delayed-watch"
+	failedWrite      = "failed-write"
+	lostWrite        = "lost-write"
+	conflictingWrite = "conflicting-write"
+)
+
+// proxy forwards requests to the API server, and injects the current run's fault.
+type proxy struct {
+	http.Handler
+	runs      runs
+	upstream  *url.URL
+	transport http.RoundTripper
+	token     string
+}
+
+func newProxy(upstream *url.URL, transport http.RoundTripper, token string) *proxy {
+	p := &proxy{upstream: upstream, transport: transport, token: token}
+	p.runs.start("")
+	p.Handler = &httputil.ReverseProxy{
+		Rewrite:       func(r *httputil.ProxyRequest) { r.SetURL(upstream) },
+		Transport:     p,
+		FlushInterval: -1,
+	}
+	return p
+}
+
+// RoundTrip removes the component's name from the path, and sends the request.
+func (p *proxy) RoundTrip(original *http.Request) (*http.Response, error) {
+	r := original.Clone(original.Context())
+	component, path, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
+	r.URL.Path, r.URL.RawPath = "/"+path, ""
+	parsed := parse(r)
+	target := component + "/" + parsed.verb + "/" + parsed.resource
+	if parsed.verb != "" && parsed.verb != "watch" {
+		return p.write(r, parsed, target)
+	}
+	response, err := p.transport.RoundTrip(r)
+	if err == nil && parsed.verb == "watch" {
+		response.Body = delay(response.Body, func() bool { return p.runs.watchEvent(target) })
+	}
+	return response, err
+}
+
+func (p *proxy) write(r *http.Request, parsed request, target string) (*http.Response, error) {
+	kinds := []string{failedWrite, lostWrite}
+	if canConflict, err := hasPrecondition(r); err != nil {
+		return nil, err
+	} else if canConflict {
+		kinds = append(kinds, conflictingWrite)
+	}
+	kind := p.runs.write(target, kinds)
+	if kind != "" {
+		log.Printf("%s: %s %s", kind, target, parsed.object)
+		p.runs.markReached()
+	}
+	switch kind {
+	case failedWrite:
+		return status(http.StatusInternalServerError, "InternalError"), nil
+	case lostWrite:
+		response, err := p.transport.RoundTrip(r)
+		if err != nil {
+			return nil, err
+		}
+		response.Body.Close()
+		return status(http.StatusGatewayTimeout, "Timeout"), nil
+	case conflictingWrite:
+		if err := p.annotate(parsed.object); err != nil {
+			return nil, err
+		}
+	}
+	return p.transport.RoundTrip(r)
+}
+
+// hasPrecondition returns whether the write depends on the object's resourceVersion.
+func hasPrecondition(r *http.Request) (bool, error) {
+	if r.Method != http.MethodPatch || r.Body == nil {
+		return r.Method == http.MethodPut, nil
+	}
+	body, err := io.ReadAll(r.Body)
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	return bytes.Contains(body, []byte("resourceVersion")), err
+}
+
+// annotate changes an object as another client would, so that the API server reports a conflict.
+// A made-up conflict would be unfair to a component that waits for the newer version to arrive.
+func (p *proxy) annotate(object string) error {
+	patch := fmt.Sprintf(`{"metadata":{"annotations":{"e2e.mockdriver.example.com/conflict":"%d"}}}`, time.Now().UnixNano())
+	r, err := http.NewRequest(http.MethodPatch, p.upstream.JoinPath(object).String(), strings.NewReader(patch))
+	if err != nil {
+		return err
+	}
+	r.Header.Set("Authorization", "Bearer "+p.token)
+	r.Header.Set("Content-Type", "application/merge-patch+json")
+	response, err := p.transport.RoundTrip(r)
+	if err != nil {
+		return err
+	}
+	return response.Body.Close()
+}
+
+// status returns an error response in the API server's format.
+func status(code int, reason string) *http.Response {
+	body := fmt.Sprintf(`{"kind":"Status","apiVersion":"v1","status":"Failure","message":"injected fault","reason":%q,"code":%d}`, reason, code)
+	return &http.Response{
+		StatusCode:    code,
+		Header:        http.Header{"Content-Type": {"application/json"}},
+		Body:          io.NopCloser(strings.NewReader(body)),
+		ContentLength: int64(len(body)),
+	}
+}
