@@ -125,8 +125,9 @@ def parse(text: str, schema: Schema) -> FieldPath:
         offset += len(name)
         name = by_fold([*type_.fields_by_name, *type_.oneofs_by_name]).get(fold(name), name)
         field, oneof = type_.fields_by_name.get(name), type_.oneofs_by_name.get(name)
-        if field is None and oneof is not None and offset == len(text):
-            return path._replace(oneof=oneof, is_composite=False)
+        if field is None and oneof is not None:
+            path = path._replace(oneof=oneof, is_composite=False)
+            return path._replace(problem=_continuation_problem(path, text, offset))
         if field is None:
             unknown = unknown_name_error(f"{type_.name} field", name, type_.fields_by_name)
             return path._replace(problem=unknown)
@@ -138,10 +139,8 @@ def parse(text: str, schema: Schema) -> FieldPath:
             steps = (*steps, key if in_map else ANY if key == "*" else int(key))
             fields, is_composite = (*fields, field), not in_map and is_json_object(field)
         path = FieldPath(steps, fields, is_composite=is_composite)
-        if offset == len(text):
-            return path
         if (
-            text[offset] != "."
+            not text.startswith(".", offset)
             or not is_json_object(field)
             or in_map
             or is_repeated(field) != bool(subscript)
@@ -150,15 +149,17 @@ def parse(text: str, schema: Schema) -> FieldPath:
         type_, offset = cast(Descriptor, field.message_type), offset + 1
 
 
-def _continuation_problem(path: FieldPath, text: str, offset: int) -> str:
-    """Explain why `text` cannot continue at `offset`, after the valid part `path`."""
-    start, field = text[:offset], path.fields[-1]
-    if is_secret(field):
+def _continuation_problem(path: FieldPath, text: str, offset: int) -> str | None:
+    """Explain why `text` cannot continue at `offset`, after `path`. None means that it ends."""
+    if offset == len(text):
+        return None
+    start = text[:offset]
+    if any(map(is_secret, path.fields)):
         return _NOT_MATCHABLE
     if starts_with_operator(text[offset:]):
         rule = f"its value can be {COMPARISON}" if path.is_integer else ONLY_INTEGERS
         return not_allowed(text, f"the path {start} without an operator; {rule}")
-    if is_repeated(field) and path.steps[-1] == field.name and path.is_composite:
+    if path.is_composite and is_repeated(field := path.fields[-1]) and path.steps[-1] == field.name:
         start += '["key"]' if is_map(field) else "[0]"
     return not_allowed(text, f"a path such as {start}")
 

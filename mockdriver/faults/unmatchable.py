@@ -24,6 +24,7 @@ _OPERATOR_IN_VALUE = re.compile(r"\s*(?!<[^<>]*>\Z)([<>!=]|~=).", re.DOTALL)
 """Matches a value that starts with an operator, except for a placeholder such as `<none>`."""
 
 _OPERATOR_IN_KEY = re.compile(r"[<>=]|[!~\s]\Z")
+_PLAIN_VALUE = re.compile(r"[\w/][^*?]*")
 _NOT_IN_A_NUMBER = re.compile(r"[^-0-9*?]")
 
 
@@ -41,6 +42,8 @@ def unmatchable(selector: Any) -> Iterator[Unmatchable]:
         yield Unmatchable(("code",), f"{quoted(code.text)} matches no status code")
     for side in ("request", "response"):
         for name, value in sorted(getattr(selector, side, {}).items()):
+            if _PLAIN_VALUE.fullmatch(value) and not _OPERATOR_IN_KEY.search(name):
+                continue  # Most conditions need not be parsed again.
             paths, _, _ = field_paths.parse_condition(name, value, _schemas(selector, side))
             problems = [_problem(name, path, Pattern(value)) for path in paths.values()]
             if problems and all(problems):

@@ -107,7 +107,7 @@ def test_booleans_wrappers_and_timestamps_are_read_as_scalars() -> None:
         ("volume_capabilities[0]x", "expected a path such as"),
         ("volume_capabilities[0][0]", "expected a path such as"),
         ("name.x", "expected a path such as"),
-        ("volume_capabilities[0].access_type.mount", "unknown VolumeCapability field"),
+        ("volume_capabilities[0].access_type.mount", "expected a path such as volume_"),
         ("volume_capabilities.mount", "expected a path such as volume_capabilities[0]"),
         ("volume_capabilities[-1]", "expected a path such as volume_capabilities[0]"),
         ("volume_capabilities[1000]", "expected a path such as volume_capabilities[0]"),
