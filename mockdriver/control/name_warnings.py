@@ -25,7 +25,7 @@ from mockdriver.journal.filters import CallFilter
 from mockdriver.journal.violations import NOTE_NAMES, Hazard
 from mockdriver.message_text import quoted
 from mockdriver.state.server_state import ServerState
-from mockdriver.validation.errors import Path, format_path, unknown_name, unknown_name_error
+from mockdriver.validation.errors import Path, format_path, unknown_name
 from mockdriver.validation.id_fields import GROUP, NODE, SNAPSHOT, VOLUME, kind_of
 
 _log = logging.getLogger(__name__)
@@ -61,19 +61,21 @@ def add_warnings(rpc: str, request: Any, response: Any, state: ServerState) -> N
 
 
 class _Unknown(NamedTuple):
+    """A name that matches nothing so far, with the text of its warning."""
+
     kind: str
     name: str
-    known: list[str]
+    text: str
 
     def __str__(self) -> str:
-        return unknown_name(self.kind, self.name, self.known)
+        return self.text
 
 
 def _problems(rpc: str, request: Any, state: ServerState) -> Iterator[tuple[Path, object]]:
     for path, selector in [((), request)] if rpc == "ListMounts" else selectors(request):
         for field, kind, name in _references(selector):
             if (known := _known_names_if_unmatched(kind, name, state)) is not None:
-                yield (*path, *field), _Unknown(kind, name, known)
+                yield (*path, *field), _Unknown(kind, name, unknown_name(kind, name, known))
         for warning in unmatchable(selector):
             if not _has_matched(selector, warning.path, state):
                 yield (*path, *warning.path), warning.text
@@ -82,7 +84,7 @@ def _problems(rpc: str, request: Any, state: ServerState) -> Iterator[tuple[Path
         if isinstance(selector, journal_pb2.CallFilter):
             yield from _blind_spots(CallFilter(**to_dict(selector)), path, state)
         if problem := _note_problem(getattr(selector, "note", ""), state):
-            yield (*path, "note"), problem
+            yield (*path, "note"), _Unknown("note", selector.note, problem)
         # `after` can be a stale sequence number, from before the journal was cleared or the server
         # restarted. An assertion with an upper bound, such as `never`, then fails with its own
         # error. Other assertions check only the retained calls, so they need a warning.
@@ -115,7 +117,8 @@ def _filter_problems(
         known = [request["name"] for request in requests if request and "name" in request]
         known += state.cloud.inspect(_csi_names)
         if name.strip("*") and not any(map(Pattern(name).matches, known)):
-            yield (*path, "request", "name"), unknown_name_error("name", name, dict.fromkeys(known))
+            text = unknown_name("name", name, dict.fromkeys(known))
+            yield (*path, "request", "name"), _Unknown("name", name, text)
 
 
 def _blind_spots(
@@ -215,4 +218,4 @@ def _note_problem(note: str, state: ServerState) -> str:
     entries = state.journal.entries()
     if any(pattern.matches(text) for item in entries for text in item.notes + item.former_notes):
         return ""
-    return f"no note contains {quoted(note)}: {unknown_name_error('rule', note, rules)}"
+    return f"no note contains {quoted(note)}: {unknown_name('rule', note, rules)}"

@@ -132,6 +132,11 @@ def _put(data: Data, request: Descriptor, path: str, text: str) -> None:
     name, _, rest = path.partition(".")
     known = fields_of(request)
     if name not in known:
+        if (bare := name.rstrip("<>! ")) in known:
+            raise click.BadParameter(
+                f"{quoted(name)} is not a field; expected {bare}=VALUE. An operator starts the "
+                "value: ! for code, and <, <=, > or >= for an integer field of request or response"
+            )
         raise click.BadParameter(unknown_name("field", name, known))
     parent, field = known[name]
     if parent:
