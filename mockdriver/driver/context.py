@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from enum import StrEnum
@@ -14,6 +14,7 @@ from mockdriver.cloud.resources import GIB
 from mockdriver.driver.capabilities import VOLUME_ACCESSIBILITY_CONSTRAINTS, Capabilities
 from mockdriver.driver.cloud_client import CloudClient
 from mockdriver.driver.in_flight import RpcContext
+from mockdriver.driver.parameters import without_misspelled_keys
 from mockdriver.driver.region_info import RegionInfo
 from mockdriver.driver.topology import TopologyBuilder, TopologyKeys
 from mockdriver.faults.engine import FaultEngine
@@ -89,6 +90,20 @@ class DriverContext:
         self.mounts = mounts
         self.targets = config.targets
         self.contents = config.contents
+
+    @property
+    def uses_real_codes(self) -> bool:
+        """Whether errors have the status codes of the cloud provider's real driver."""
+        return self.config.error_mapping == self.region.settings.provider
+
+    def effective_parameters(self, parameters: Mapping[str, str]) -> Mapping[str, str]:
+        """Return the volume parameters that have an effect.
+
+        A strict driver ignores a key in the wrong letter case if the real driver does.
+        """
+        if not self.config.reject_unknown_parameters:
+            return parameters
+        return without_misspelled_keys(self.region.provider.parameters, parameters)
 
     def describe_volume(self, volume_id: str, caller: RpcContext) -> DiskDescription:
         """Describe a volume's disk. Raises DiskNotFound, also for a boot disk."""

@@ -10,14 +10,15 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 
 from csi_spec import csi_pb2
-from mockdriver.cloud import Region
+from mockdriver.cloud import Disk, DiskSnapshot, Region
 from mockdriver.cloud.resources import GENERIC_PROVIDER
 from mockdriver.driver import access
 from mockdriver.driver.new_volumes import KUBERNETES_PREFIX, MAX_ATTACHMENTS, lowercase_keys
+from mockdriver.driver.topology import TopologyKeys
 from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import InvalidField
 from mockdriver.scenario.driver_model import DEFAULT_MUTABLE_PARAMETERS
-from mockdriver.scenario.parameter_rules import Rejection, ValueFormat, ValueRule
+from mockdriver.scenario.parameter_rules import KeyRules, Rejection, ValueFormat, ValueRule
 from mockdriver.scenario.provider_model import provider
 
 _VALUE_FORMATS = {
@@ -38,19 +39,57 @@ _VALUE_FORMATS = {
 """The format of each kind of value that has one."""
 
 
+class RealDriverError(InvalidField):
+    """An invalid field that the real driver reports with another code than INVALID_ARGUMENT."""
+
+    def __init__(self, field: str, problem: str, code: str) -> None:
+        super().__init__(field, problem)
+        self.code = code
+
+
+def invalid_field(field: str, problem: str, code: str | None) -> InvalidField:
+    return InvalidField(field, problem) if code is None else RealDriverError(field, problem, code)
+
+
+def without_misspelled_keys(rules: KeyRules, parameters: Mapping[str, str]) -> dict[str, str]:
+    """Drop the keys that the real driver would read only in another letter case."""
+    return {
+        key: value
+        for key, value in parameters.items()
+        if _find(key, rules.exact_keys, ignore_case=False)
+        or not _find(key, rules.exact_keys, ignore_case=True)
+    }
+
+
 def check_known(
     region: Region, parameters: Mapping[str, str], mutable: Sequence[str] | None
 ) -> None:
     """Raise InvalidField for a key or value that neither the real driver nor the scenario knows."""
-    known = provider(region.provider).parameters.known
+    rules = provider(region.provider).parameters
     own = [region.disk_type_parameter, *region.regional_parameters, MAX_ATTACHMENTS]
     if mutable is None and region.provider == GENERIC_PROVIDER:
         mutable = DEFAULT_MUTABLE_PARAMETERS
-    supported = list(dict.fromkeys(key.lower() for key in (*own, *known, *(mutable or ()))))
-    for key in sorted(parameters):
-        if not key.startswith(KUBERNETES_PREFIX) and not _find(key, supported, ignore_case=True):
-            raise _unknown_key("parameters", key, supported)
-    _check_values(region, "parameters", parameters)
+    supported = list(dict.fromkeys(key.lower() for key in (*own, *rules.known, *(mutable or ()))))
+    _check_keys(parameters, supported, rules.exact_keys)
+    _check_values(region, "parameters", without_misspelled_keys(rules, parameters))
+
+
+def check_snapshot(rules: KeyRules, parameters: Mapping[str, str], *, real_codes: bool) -> None:
+    """Raise InvalidField for a snapshot parameter that the real driver rejects."""
+    code = rules.unknown_key_code if real_codes else None
+    _check_keys(parameters, rules.known, rules.exact_keys, code)
+    for key, value in sorted(without_misspelled_keys(rules, parameters).items()):
+        if match := _find(key, rules.values, ignore_case=True):
+            _check_value(f"parameters[{key}]", value, rules.values[match])
+
+
+def _check_keys(
+    keys: Iterable[str], any_case: Sequence[str], exact: Sequence[str], code: str | None = None
+) -> None:
+    for key in sorted(keys):
+        is_known = _find(key, any_case, ignore_case=True) or _find(key, exact, ignore_case=False)
+        if not is_known and not key.startswith(KUBERNETES_PREFIX):
+            raise _unknown_key("parameters", key, (*any_case, *exact), code)
 
 
 def _check_values(region: Region, field: str, values: Mapping[str, str]) -> None:
@@ -96,24 +135,45 @@ def check_allowed_at_creation(region: Region, mutable_keys: Iterable[str]) -> No
             raise InvalidField(f"mutable_parameters[{key}]", problem)
 
 
-def rejection_reason(
-    rejections: Sequence[Rejection], request: csi_pb2.CreateVolumeRequest, disk_type: str | None
-) -> str | None:
-    """Return why the real driver rejects a request for a disk of this type, or None."""
-    values = lowercase_keys(request.parameters) | lowercase_keys(request.mutable_parameters)
-    values["$disk_type"] = disk_type or ""
-    values["$source"] = request.volume_content_source.WhichOneof("type") or ""
+def disk_facts(
+    disk_type: str | None, replicas: int, source: Disk | DiskSnapshot | None
+) -> dict[str, str]:
+    """Return the `$` keys of a Rejection that describe the new disk and its source."""
+    facts = {"$disk_type": disk_type or "", "$replicas": str(replicas)}
+    if isinstance(source, DiskSnapshot):
+        facts["$source"] = "snapshot"
+    elif isinstance(source, Disk):
+        facts["$source"] = "volume"
+        facts["$source_replicas"] = str(len(source.zones))
+        facts["$changes_type"] = str(source.type not in (None, disk_type))
+    return facts
+
+
+def topology_facts(keys: TopologyKeys, requirement: csi_pb2.TopologyRequirement) -> dict[str, str]:
+    """Return the `$` keys of a Rejection that describe the requested topologies."""
+    zones = {keys.zone_in(item) for item in (*requirement.requisite, *requirement.preferred)}
+    return {"$requested_zones": str(len(zones - {None})), "$lacks_zone": str(None in zones)}
+
+
+def find_rejection(
+    rejections: Sequence[Rejection],
+    capabilities: Iterable[csi_pb2.VolumeCapability],
+    facts: Mapping[str, str],
+) -> Rejection | None:
+    """Return the first rejection that matches. `facts` has the parameters and the `$` keys."""
+    values = dict(facts)
 
     def matches(conditions: Mapping[str, str]) -> Iterator[bool]:
         for key, pattern in conditions.items():
             yield bool(re.fullmatch(pattern, values.get(key, ""), re.IGNORECASE | re.DOTALL))
 
-    for capability in request.volume_capabilities:
+    for capability in capabilities:
         values["$access_mode"] = access.name_of(capability.access_mode.mode)
         values["$fs_type"] = capability.mount.fs_type
+        values["$format"] = "block" if capability.HasField("block") else capability.mount.fs_type
         for rejection in rejections:
             if all(matches(rejection.when)) and not any(matches(rejection.unless)):
-                return rejection.reason
+                return rejection
     return None
 
 
@@ -146,7 +206,8 @@ def _check_value(field: str, value: str, rule: ValueRule) -> None:
         raise InvalidField(field, f"must be {format_.expected}, got {single_quoted(value)}")
 
 
-def _unknown_key(field: str, key: str, supported: Iterable[str]) -> InvalidField:
-    return InvalidField(
-        field, f"unknown key {single_quoted(key)}; supported keys: {', '.join(supported) or 'none'}"
-    )
+def _unknown_key(
+    field: str, key: str, supported: Iterable[str], code: str | None = None
+) -> InvalidField:
+    problem = f"unknown key {single_quoted(key)}; supported keys: {', '.join(supported) or 'none'}"
+    return invalid_field(field, problem, code)

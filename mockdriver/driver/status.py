@@ -13,6 +13,7 @@ import grpc
 
 from mockdriver import request_errors as driver
 from mockdriver.cloud import errors as cloud
+from mockdriver.driver.parameters import RealDriverError
 from mockdriver.faults.errors import InjectedFailure
 from mockdriver.message_text import truncated
 from mockdriver.scenario.provider_model import provider
@@ -110,11 +111,13 @@ def _by_class(deviations: Mapping[str, str]) -> Codes:
 def status_of(error: Exception, rpc: str, codes: Codes = CODES) -> tuple[grpc.StatusCode, str]:
     """Return the status code and message for `error`.
 
-    An injected failure carries its own code. Any other unmapped error is a bug in mockdriver, so
-    its details are logged and not sent to the client.
+    InjectedFailure and RealDriverError carry their own codes. Any other unmapped error is a bug in
+    mockdriver, so its details are logged and not sent to the client.
     """
     if isinstance(error, InjectedFailure):
         return grpc.StatusCode[error.code], str(error)
+    if isinstance(error, RealDriverError):
+        return grpc.StatusCode[error.code], truncate(str(error))
     code = codes.get((rpc, type(error))) or codes.get(type(error))
     if code is not None:
         return code, truncate(str(error))

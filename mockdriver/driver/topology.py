@@ -74,6 +74,12 @@ class TopologyKeys:
         )
         return csi_pb2.Topology(segments={key: value for key, value in segments if key and value})
 
+    def zone_in(self, topology: csi_pb2.Topology) -> str | None:
+        """Return the zone that a topology names under one of these keys, if it does."""
+        segments = dict(_segments(topology))
+        zone_keys = (key.lower() for key in (self.zone, *self.zone_aliases))
+        return next((segments[key] for key in zone_keys if key in segments), None)
+
     def check_known(
         self, requirement: csi_pb2.TopologyRequirement, is_extra: Callable[[str], bool]
     ) -> None:

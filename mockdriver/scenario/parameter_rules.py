@@ -1,4 +1,4 @@
-"""How a provider's real driver reads StorageClass parameters, as written in a provider file."""
+"""How a provider's real driver reads parameters, as written in a provider file."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from typing import Literal
 
 from pydantic import Field
 
+from mockdriver.validation.field_types import StatusCode
 from mockdriver.validation.models import Model
 
 ValueKind = Literal["string", "integer", "quantity", "boolean", "tag", "disk_type"]
@@ -27,8 +28,14 @@ class Rejection(Model):
     """A kind of CreateVolume request that the real driver rejects.
 
     `when` and `unless` map keys to case-insensitive regular expressions. A key is a parameter, or
-    one of `$access_mode`, `$fs_type`, `$disk_type` and `$source` (`snapshot` or `volume`). The
-    value of a missing key is the empty string.
+    one of the following. The value of a missing key is the empty string.
+
+    * `$access_mode`, `$fs_type` and `$format` (`block` or the `fs_type`), for each capability.
+    * `$disk_type`, and `$replicas`, the number of zones that the disk spans.
+    * `$source` (`snapshot` or `volume`). For a clone, also `$source_replicas`, and `$changes_type`,
+      which is `true` if the source has another disk type.
+    * `$requested_zones`, the number of zones that the requested topologies name, and `$lacks_zone`,
+      which is `true` if one of those topologies has no zone key of the driver.
     """
 
     when: dict[str, str]
@@ -36,6 +43,10 @@ class Rejection(Model):
     unless: dict[str, str] = Field(default_factory=dict)
     """The request is accepted if any of these matches."""
     reason: str
+    field: str | None = None
+    """The request field that the error names. Default: `parameters` or `volume_capabilities`."""
+    code: StatusCode | None = None
+    """The real driver's code, for `driver.error_mapping`, if it is not INVALID_ARGUMENT."""
 
 
 # Some values of the disk type parameter do not name one type. They make the driver choose among
@@ -49,15 +60,24 @@ class TypeChoice(Model):
     """The parameter whose value is the parameter to try first."""
 
 
-# The `parameters` section of a provider file. "Key" means the name of a StorageClass parameter or,
-# in the `mutable` fields, of a VolumeAttributesClass parameter.
-class ParameterRules(Model):
-    """Keys are lowercase, except for mutable ones. In a list or map of keys, `*` is a wildcard."""
+class KeyRules(Model):
+    """The parameters that `driver.reject_unknown_parameters` accepts. `*` is a wildcard in keys."""
 
     known: tuple[str, ...] = ()
-    """The keys that `driver.reject_unknown_parameters` accepts besides the scenario's own."""
+    """The keys that the real driver accepts in any letter case."""
+    exact_keys: tuple[str, ...] = ()
+    """The keys that it reads only as they are spelled here. Another spelling is an unknown key."""
     values: dict[str, ValueRule] = Field(default_factory=dict)
-    """The values that `driver.reject_unknown_parameters` accepts, for mutable parameters too."""
+    """The accepted values, by lowercase key. They apply to mutable parameters too."""
+    unknown_key_code: StatusCode | None = None
+    """The real driver's code, for `driver.error_mapping`, if it is not INVALID_ARGUMENT."""
+
+
+# The `parameters` section of a provider file. "Key" means the name of a StorageClass parameter or,
+# in the `mutable` fields, of a VolumeAttributesClass parameter.
+class ParameterRules(KeyRules):
+    """Keys are lowercase, except for mutable ones. In a list or map of keys, `*` is a wildcard."""
+
     rejected_combinations: tuple[Rejection, ...] = ()
     """The other requests that `driver.reject_unknown_parameters` rejects."""
     rejected_access: tuple[Rejection, ...] = ()

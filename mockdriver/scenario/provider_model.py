@@ -24,7 +24,7 @@ from mockdriver.scenario.cloud_model import (
 from mockdriver.scenario.document.reader import read_document
 from mockdriver.scenario.driver_model import DriverModel, IdSizeLimit, TopologyKeysModel
 from mockdriver.scenario.instance_rules import InstanceRule
-from mockdriver.scenario.parameter_rules import ParameterRules
+from mockdriver.scenario.parameter_rules import KeyRules, ParameterRules
 from mockdriver.scenario.providers import FILES
 from mockdriver.validation.field_types import MAX_CSI_BYTES, OneOf, StatusCode
 from mockdriver.validation.models import Model, validate
@@ -66,6 +66,10 @@ class Provider(Model):
     capabilities: dict[str, tuple[str, ...]] = Field(default_factory=dict)
     """The real driver's capabilities, by service, for `driver.provider_capabilities`."""
     parameters: ParameterRules = Field(default_factory=ParameterRules.model_construct)
+    snapshot_parameters: KeyRules | None = None
+    """The rules for the parameters of a VolumeSnapshotClass."""
+    clones_ignore_topology: bool = False
+    """Whether a clone goes to its source's zone even if the request excludes that zone."""
     read_only_many_file_systems: bool = False
     """Whether `driver.reject_multi_node_file_systems` still allows MULTI_NODE_READER_ONLY."""
     slot_rules: InstanceTypeModel = Field(default_factory=InstanceTypeModel.model_construct)

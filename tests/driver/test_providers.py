@@ -121,7 +121,7 @@ def test_aws_volume_limits_match_figures_from_public_bug_reports(instance, type_
         ("spec", "RESOURCE_EXHAUSTED", "UNAVAILABLE"),
         ("aws", "RESOURCE_EXHAUSTED", "INTERNAL"),
         ("gcp", "INVALID_ARGUMENT", "RESOURCE_EXHAUSTED"),
-        ("alibaba", "INTERNAL", "UNAVAILABLE"),
+        ("alibaba", "INTERNAL", "NOT_FOUND"),
     ],
 )
 def test_provider_error_codes_are_opt_in(mapping, full, throttled):

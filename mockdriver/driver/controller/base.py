@@ -54,5 +54,7 @@ class ControllerBase:
         self, values: Mapping[str, str], volume_capabilities: Sequence[csi_pb2.VolumeCapability]
     ) -> int:
         return new_volumes.read_max_attachments(
-            values, access.wants_many_nodes(volume_capabilities), self._region.provider.parameters
+            self._context.effective_parameters(values),
+            access.wants_many_nodes(volume_capabilities),
+            self._region.provider.parameters,
         )

@@ -44,8 +44,9 @@ class DiskAttempts:
         requirement = request.accessibility_requirements
         if len(types) > 1 and requirement.preferred and context.has_topology:
             types = placement.attachable_first(context, types, requirement.preferred[0])
-        zones = _zones_for(context, request, source)
         source_zone = _zone_of_clone(context, request, source)
+        ignores_request = source_zone is not None and context.region.provider.clones_ignore_topology
+        zones = () if ignores_request else _zones_for(context, request, source)
         if source_zone is not None:
             zones = list(dict.fromkeys([source_zone, *zones]))
         self._leaves_full_zones = context.config.error_mapping == "spec"
@@ -88,7 +89,7 @@ def _candidates(
 def parameter_zones(context: DriverContext, parameters: Mapping[str, str]) -> list[str]:
     """Return the zones that a StorageClass lists, if the provider has a parameter for that."""
     key = context.region.provider.parameters.zones
-    value = lowercase_keys(parameters).get(key, "") if key else ""
+    value = lowercase_keys(context.effective_parameters(parameters)).get(key, "") if key else ""
     return [zone for zone in dict.fromkeys(value.split(",")) if zone]
 
 
@@ -159,12 +160,14 @@ def _zone_of_clone(
     request: csi_pb2.CreateVolumeRequest,
     source: Disk | DiskSnapshot | None,
 ) -> str | None:
-    """Return the source volume's zone if the cloud keeps clones there and the request allows it."""
+    """Return the source volume's zone if the cloud keeps clones there and the driver may use it."""
     is_bound = context.has_topology and context.region.settings.clones_stay_in_zone
     if not is_bound or not isinstance(source, Disk) or len(source.zones) > 1:
         return None
     if listed := parameter_zones(context, request.parameters):
         return source.zone if source.zone in listed else None
+    if context.region.provider.clones_ignore_topology:
+        return source.zone
     requisite = request.accessibility_requirements.requisite
     is_allowed = not requisite or placement.accessible(context, source.zones, requisite)
     return source.zone if is_allowed else None

@@ -15,6 +15,8 @@ from mockdriver.driver.disk_types import MIN_REGIONAL_ZONES, Choices
 from mockdriver.driver.topology import check_preferred
 from mockdriver.request_errors import NoAccessibleZone
 
+_WELL_KNOWN_ZONE = "topology.kubernetes.io/zone"
+
 
 def check(context: DriverContext, requirement: csi_pb2.TopologyRequirement) -> None:
     """Raise InvalidField for a requirement that is invalid or has an unknown topology key."""
@@ -99,6 +101,17 @@ def _without_ignored_keys(
     return {(key, value) for key, value in extra if key in node_keys or is_declared([key])}
 
 
+def _well_known_zone(context: DriverContext, extra: set[tuple[str, str]]) -> str | None:
+    """Return the zone under Kubernetes' own zone label, if the driver would ignore that key.
+
+    Ignoring it would put the disk in a zone that the StorageClass excludes.
+    """
+    zone = dict(extra).get(_WELL_KNOWN_ZONE)
+    if zone is None or _without_ignored_keys(context, {(_WELL_KNOWN_ZONE, zone)}):
+        return None
+    return zone if zone in context.region.zones() or context.region.new_zones([zone]) else None
+
+
 def _without_extra_keys(
     context: DriverContext, topologies: Iterable[csi_pb2.Topology]
 ) -> list[csi_pb2.Topology]:
@@ -117,7 +130,10 @@ def _without_extra_keys(
         extra = {(key, segments.pop(key)) for key in segments.keys() - driver_keys}
         if not extra:
             result.append(topology)
-        elif not (extra := _without_ignored_keys(context, extra)):
+            continue
+        if not zone_keys & segments.keys() and (zone := _well_known_zone(context, extra)):
+            segments[keys.zone.lower()] = zone
+        if not (extra := _without_ignored_keys(context, extra)):
             result.append(csi_pb2.Topology(segments=segments))
         elif zone_keys & segments.keys():
             if context.region.has_topology_keys(key for key, _ in extra if key not in node_keys):

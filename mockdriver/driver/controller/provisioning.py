@@ -26,6 +26,7 @@ from mockdriver.driver.in_flight import RpcContext
 from mockdriver.driver.new_volumes import DEFAULT_SIZE_GIB, choose_size_gib
 from mockdriver.message_text import single_quoted
 from mockdriver.request_errors import IncompatibleRepeat, InvalidField, NotUsable
+from mockdriver.scenario.parameter_rules import Rejection
 
 
 class ProvisioningRpcs(ControllerBase):
@@ -111,9 +112,12 @@ class ProvisioningRpcs(ControllerBase):
         if source is not None:
             self._context.contents.check(request.volume_capabilities, source.id)
         context = self._context
-        types = self._region.choose_disk_types(request.parameters, request.mutable_parameters)
+        types = self._region.choose_disk_types(
+            context.effective_parameters(request.parameters), request.mutable_parameters
+        )
         attempts = DiskAttempts(context, request, source, types)
-        self._check_as_real_driver(request, attempts.best()[0])
+        type_, zones = attempts.best()
+        self._check_as_real_driver(request, source, type_, len(zones))
         default_gib = DEFAULT_SIZE_GIB if source is None else source.size_gib
         size_gib = choose_size_gib(
             request.capacity_range, default_gib, context.config.size_unit_bytes
@@ -146,23 +150,36 @@ class ProvisioningRpcs(ControllerBase):
                     raise
 
     def _check_as_real_driver(
-        self, request: csi_pb2.CreateVolumeRequest, disk_type: str | None
+        self,
+        request: csi_pb2.CreateVolumeRequest,
+        source: Disk | DiskSnapshot | None,
+        disk_type: str | None,
+        replicas: int,
     ) -> None:
         """Apply the provider's checks of a new volume that the `reject_*` settings turn on."""
-        config, rules = self._context.config, self._region.provider.parameters
-        self._check_applies(request.mutable_parameters, disk_type)
+        context, rules = self._context, self._region.provider.parameters
+        config = context.config
+        if not (config.reject_unknown_parameters or config.reject_multi_node_file_systems):
+            return
+        facts = new_volumes.lowercase_keys(context.effective_parameters(request.parameters))
+        facts |= new_volumes.lowercase_keys(request.mutable_parameters)
+        facts |= parameters.disk_facts(disk_type, replicas, source)
+        if context.has_topology:
+            requirement = request.accessibility_requirements
+            facts |= parameters.topology_facts(context.topology.keys, requirement)
+
+        def check(rejections: Sequence[Rejection], field: str, setting: str) -> None:
+            if found := parameters.find_rejection(rejections, request.volume_capabilities, facts):
+                code = found.code if context.uses_real_codes else None
+                problem = f"{found.reason} (driver.{setting})"
+                raise parameters.invalid_field(found.field or field, problem, code)
+
         if config.reject_unknown_parameters:
+            self._check_applies(request.mutable_parameters, disk_type)
             parameters.check_allowed_at_creation(self._region.settings, request.mutable_parameters)
-            if reason := parameters.rejection_reason(
-                rules.rejected_combinations, request, disk_type
-            ):
-                raise InvalidField("parameters", f"{reason} (driver.reject_unknown_parameters)")
-        if config.reject_multi_node_file_systems and (
-            reason := parameters.rejection_reason(rules.rejected_access, request, disk_type)
-        ):
-            raise InvalidField(
-                "volume_capabilities", f"{reason} (driver.reject_multi_node_file_systems)"
-            )
+            check(rules.rejected_combinations, "parameters", "reject_unknown_parameters")
+        if config.reject_multi_node_file_systems:
+            check(rules.rejected_access, "volume_capabilities", "reject_multi_node_file_systems")
 
     def _source(
         self, request: csi_pb2.CreateVolumeRequest, caller: RpcContext
@@ -206,7 +223,8 @@ class ProvisioningRpcs(ControllerBase):
         if disk.zone in parameter_zones(self._context, request.parameters):
             return True  # The StorageClass takes precedence over the requirement.
         is_clone = request.volume_content_source.HasField("volume")
-        if is_clone and not requirement.requisite and self._region.settings.clones_stay_in_zone:
+        is_free = not requirement.requisite or self._region.provider.clones_ignore_topology
+        if is_clone and is_free and self._region.settings.clones_stay_in_zone:
             # A clone stays in its source's zone, regardless of the preferred topologies.
             return True
         # If there are requisite topologies, any of them is acceptable, preferred or not.

@@ -135,7 +135,9 @@ class QueryRpcs(ControllerBase):
         self._check_modes_supported(request.volume_capabilities)
         self._check_parameters(request.parameters)
         self._max_attachments(request.parameters, request.volume_capabilities)
-        types = self._region.choose_disk_types(request.parameters, {})
+        types = self._region.choose_disk_types(
+            self._context.effective_parameters(request.parameters), {}
+        )
         zones = self._region.zones()
         if request.HasField("accessible_topology") and self._context.has_topology:
             requested = [request.accessible_topology]

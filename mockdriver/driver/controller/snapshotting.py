@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from csi_spec import csi_pb2
 from mockdriver.cloud.errors import DiskSnapshotNotFound
-from mockdriver.driver import snapshots, topology
+from mockdriver.driver import parameters, snapshots, topology
 from mockdriver.driver.capabilities import SNAPSHOT_ACCESSIBILITY_CONSTRAINTS
 from mockdriver.driver.controller import paging, placement
 from mockdriver.driver.controller.base import ControllerBase
@@ -28,6 +28,10 @@ class SnapshotRpcs(ControllerBase):
         It returns NOT_FOUND for a missing source, and ALREADY_EXISTS if the name is in use for
         another volume.
         """
+        rules = self._region.provider.snapshot_parameters
+        if rules is not None and self._context.config.reject_unknown_parameters:
+            real_codes = self._context.uses_real_codes
+            parameters.check_snapshot(rules, request.parameters, real_codes=real_codes)
         zones = self._snapshot_zones(request)
         volume_id = request.source_volume_id
         found = self._cloud.find_snapshots(snapshots.NAME_TAG, request.name, caller)

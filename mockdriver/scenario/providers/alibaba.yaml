@@ -30,6 +30,8 @@ read_only_many_file_systems: true
 # getDiskVolumeOptions, validateDiskType and parseMutableParameters in pkg/disk/utils.go.
 parameters:
   known: ["*"]  # The real driver ignores unknown keys.
+  exact_keys: [multiAttach, performanceLevel, provisionedIops, restrictToHpnZone, storageClusterId,
+    type, volumeDeleteSnapshotRetentionDays, zoneId, zoneid]
   values:
     zoneid: {pattern: .+, expected: a comma-separated list of zones}
     performancelevel:
@@ -58,6 +60,8 @@ parameters:
     burstingEnabled: boolean
     diskTags/*: string
     -diskTags/*: string
+# parseSnapshotParameters in pkg/disk/controllerserver.go.
+snapshot_parameters: {known: ["*"], exact_keys: [retentionDays], values: {retentiondays: integer}}
 # NodeGetInfo in pkg/disk/nodeserver.go.
 slot_rules: {network_interfaces_share_slots: false, boot_disk_uses_slot: true}
 # The driver has neither a table nor a default: it asks the ECS API for each type's limit.
@@ -108,4 +112,6 @@ rpc_error_codes:
   DeleteVolume: *internal
   CreateSnapshot: *internal
   DeleteSnapshot: *internal
+  # Unreleased: pkg/disk/node_info.go in huww98/alibaba-cloud-csi-driver at 3074ae4f.
+  ControllerGetNodeInfo: {Throttled: NOT_FOUND}
   ControllerExpandVolume: {Throttled: INTERNAL, DiskNotFound: INTERNAL}

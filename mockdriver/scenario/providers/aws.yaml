@@ -29,14 +29,22 @@ parameters:
   known: [allowautoiopsincreaseonmodify, allowautoiopspergbincrease, blockattachuntilinitialized,
     blockexpress, blocksize, bytesperinode, encrypted, ext4bigalloc, ext4clustersize,
     ext4encryptionsupport, fstype, inodesize, iops, iopspergb, kmskeyid, numberofinodes,
-    tagspecification*, throughput, volumeinitializationrate]
+    throughput, volumeinitializationrate]
+  exact_keys: [tagSpecification*]
   # CreateVolume in pkg/driver/controller.go.
   values:
     iops: integer
     iopspergb: integer
     throughput: integer
     volumeinitializationrate: integer
-    tagspecification*: tag
+    # The reserved keys are in validateExtraTags in pkg/driver/validation.go.
+    tagspecification*: &tag
+      pattern: '(?s)(?!CSIVolume(Snapshot)?Name=|kubernetes\.io|ebs\.csi\.aws\.com/)[^=]+=.*'
+      expected: a tag in the form key=value, whose key is not CSIVolumeName or CSIVolumeSnapshotName
+        and does not start with kubernetes.io or ebs.csi.aws.com/
+    tagdeletion*:
+      pattern: '(?s)(?!CSIVolume(Snapshot)?Name$|kubernetes\.io|ebs\.csi\.aws\.com/).*'
+      expected: a tag key that the driver does not reserve
     blocksize: &alphanumeric {pattern: '[a-zA-Z0-9]*', expected: letters and digits}
     bytesperinode: *alphanumeric
     ext4clustersize: *alphanumeric
@@ -49,6 +57,23 @@ parameters:
     - when: {$source: volume, encrypted: .+}
       unless: {encrypted: "true"}
       reason: a clone cannot be unencrypted
+    # CreateDisk in pkg/cloud/cloud.go.
+    - when: {iops: &positive '\+?0*[1-9]\d*', iopspergb: *positive}
+      reason: iops and iopsPerGB cannot be combined
+      code: ABORTED
+    # validateFormattingOption in pkg/driver/controller.go, and FileSystemConfigs in constants.go.
+    - &sizes
+      when: {blocksize: .+, $format: block|ntfs}
+      reason: blockSize and inodeSize do not apply to block volumes or ntfs
+    - {<<: *sizes, when: {inodesize: .+, $format: block|ntfs}}
+    - &inodes
+      when: {bytesperinode: .+, $format: block|ntfs|xfs}
+      reason: bytesPerInode and numberOfInodes require ext3 or ext4
+    - {<<: *inodes, when: {numberofinodes: .+, $format: block|ntfs|xfs}}
+    - &ext4
+      when: {ext4bigalloc: "true", $format: block|ntfs|xfs|ext3}
+      reason: ext4BigAlloc and ext4EncryptionSupport require ext4
+    - {<<: *ext4, when: {ext4encryptionsupport: "true", $format: block|ntfs|xfs|ext3}}
   # isValidCapability in pkg/driver/controller.go, and CreateDisk in pkg/cloud/cloud.go.
   rejected_access:
     - when: {$access_mode: '.*_READER_ONLY|MULTI_NODE_SINGLE_WRITER'}
@@ -66,6 +91,19 @@ parameters:
     allowautoiopsincreaseonmodify: string
     tagSpecification*: tag
     tagDeletion*: string
+# CreateSnapshot in pkg/driver/controller.go.
+snapshot_parameters:
+  known: [fastsnapshotrestoreavailabilityzones, lockcooloffperiod, lockduration, lockexpirationdate,
+    lockmode, outpostarn]
+  exact_keys: [tagSpecification*]
+  values:
+    lockcooloffperiod: integer
+    lockduration: integer
+    lockexpirationdate:
+      pattern: '\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d([.,]\d+)?(Z|[-+]\d\d:\d\d)'
+      expected: a time such as 2030-01-31T12:00:00Z
+    outpostarn: {pattern: 'arn:([^:]*:){4}.*', expected: an ARN}
+    tagspecification*: *tag
 # getVolumesLimit in pkg/driver/node.go.
 slot_rules: {network_interfaces_share_slots: true, boot_disk_uses_slot: true}
 # The size is the number before "xlarge" or "xl", or 1 without one.

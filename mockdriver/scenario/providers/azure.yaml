@@ -40,10 +40,10 @@ parameters:
     enableperformanceplus: boolean
     perfprofile: {pattern: '(?i)none|basic|advanced', expected: "none, basic or advanced"}
     cachingmode: {pattern: 'None|ReadOnly|ReadWrite|', expected: "None, ReadOnly or ReadWrite"}
-    networkaccesspolicy:
+    networkaccesspolicy: &network_access
       pattern: 'AllowAll|AllowPrivate|DenyAll|'
       expected: AllowAll, AllowPrivate or DenyAll
-    publicnetworkaccess: {pattern: 'Enabled|Disabled|', expected: Enabled or Disabled}
+    publicnetworkaccess: &public_access {pattern: 'Enabled|Disabled|', expected: Enabled or Disabled}
     diskencryptiontype:
       pattern: 'EncryptionAtRestWith(CustomerKey|PlatformKey|PlatformAndCustomerKeys)|'
       expected: EncryptionAtRestWithCustomerKey, EncryptionAtRestWithPlatformKey or
@@ -91,6 +91,21 @@ parameters:
     userAgent: string
     writeAcceleratorEnabled: string
     zoned: string
+# CreateSnapshot in pkg/azuredisk/controllerserver.go.
+snapshot_parameters:
+  known: [dataaccessauthmode, incremental, instantaccessdurationminutes, location,
+    networkaccesspolicy, publicnetworkaccess, resourcegroup, subscriptionid, tags, tagvaluedelimiter,
+    useragent]
+  unknown_key_code: INTERNAL
+  values:
+    dataaccessauthmode: {pattern: 'None|AzureActiveDirectory|', expected: None or AzureActiveDirectory}
+    instantaccessdurationminutes:
+      pattern: '\+?0*([6-9]\d|[12]\d\d|300)'
+      expected: an integer from 60 to 300
+    networkaccesspolicy: *network_access
+    publicnetworkaccess: *public_access
+# CreateVolume there replaces the requested zone with that of the source disk.
+clones_ignore_topology: true
 # Azure counts data disks only (NodeGetInfo).
 slot_rules: {network_interfaces_share_slots: false, boot_disk_uses_slot: false}
 # The size is the number of vCPUs before any constraint: 8 in Standard_E8-4s_v5. The driver also

@@ -43,7 +43,7 @@ parameters:
     provisioned-throughput-on-create: quantity
     enable-confidential-storage: &boolean {pattern: '(?i)true|false', expected: true or false}
     enable-multi-zone-provisioning: *boolean
-    labels:
+    labels: &labels
       pattern: '(\s*[^\W\dA-Z_][^\sA-Z=,./:]{0,62}\s*=\s*+[^\sA-Z=,./:]{0,63}\s*(,(?!$)|$))*'
       expected: lowercase labels in the form key1=value1,key2=value2
   # Also createVolumeInternal in pkg/gce-pd-csi-driver/controller.go.
@@ -59,6 +59,18 @@ parameters:
       reason: hyperdisk-type, pd-type and disk-type-preference require the type dynamic
     - {<<: *dynamic, when: {pd-type: .+}}
     - {<<: *dynamic, when: {disk-type-preference: .+}}
+    # getZoneFromSegment and pickZonesFromTopology there, without --fallback-requisite-zones.
+    - when: {$lacks_zone: "true"}
+      field: accessibility_requirements
+      reason: every topology must have the driver's zone key, by default topology.gke.io/zone
+    - when: {$replicas: "2", $requested_zones: "1"}
+      field: accessibility_requirements
+      reason: a regional disk requires topologies in two zones
+    # createSingleDisk there.
+    - when: {$changes_type: "true"}
+      reason: a clone must have the disk type of its source
+    - when: {$replicas: "1", $source_replicas: "2"}
+      reason: a clone of a regional disk must be regional
   rejected_access:
     - when: {$access_mode: MULTI_NODE_SINGLE_WRITER}
       reason: MULTI_NODE_SINGLE_WRITER is not supported
@@ -79,6 +91,15 @@ parameters:
   mutable_disk_types:
     iops: [hyperdisk-balanced, hyperdisk-extreme]
     throughput: [hyperdisk-balanced, hyperdisk-throughput, hyperdisk-ml]
+# ExtractAndDefaultSnapshotParameters in pkg/parameters.
+snapshot_parameters:
+  known: [image-family, labels, resource-tags, snapshot-type, storage-locations]
+  values:
+    labels: *labels
+    snapshot-type: [snapshots, images]
+    storage-locations:
+      pattern: '(?i)\s*[a-z]+(-[a-z]+[0-9]{1,2})?\s*'
+      expected: one region or multi-region, such as us-central1 or us
 # The driver's figures have already subtracted the boot disk.
 slot_rules: {network_interfaces_share_slots: false, boot_disk_uses_slot: false}
 # The size is the number of vCPUs, or of GPUs in a name such as a4x-highgpu-4g.
