@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from mockdriver.journal.violations import Deviation, Violations
+from mockdriver.journal.violations import Deviation, Violations, merge
 
 
 @dataclass(frozen=True)
@@ -64,7 +64,8 @@ class Summary:
 
     def set_provisional(self, findings: Iterable[Violations]) -> None:
         """Store the findings that a later call can withdraw. A restart makes them final."""
-        if (provisional := tuple(findings)) != self._provisional:
+        provisional = tuple(item._replace(times=1) for item in merge(findings))
+        if provisional != self._provisional:
             self._provisional = provisional
             self._store()
 

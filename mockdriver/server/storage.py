@@ -64,7 +64,7 @@ class Storage:
                 self._claim.acquire()
         if self._persister is not None:
             self._persister.start()
-        else:
+        elif self._evidence_dir is not None:
             keep_evidence_in_directory(self._state, self._evidence_dir)
 
 
