@@ -148,7 +148,8 @@ class Capabilities:
             if capability in self and required not in self:
                 yield f"{capability.name} is on without {required.name}{reason}"
         can_expand = EXPAND_VOLUME in self or NODE_EXPAND_VOLUME in self
-        if can_expand == self._on.isdisjoint((ONLINE, OFFLINE)):
+        has_expansion_mode = ONLINE in self or OFFLINE in self
+        if can_expand != has_expansion_mode:
             yield (
                 "EXPAND_VOLUME requires ONLINE or OFFLINE, and vice versa "
                 "(CSI spec, VolumeExpansion)"

@@ -9,7 +9,7 @@ from google.protobuf.message import Message
 
 from csi_spec import csi_pb2
 from mockdriver.driver.field_checks import RequestParser
-from mockdriver.driver.rpcs import RPCS
+from mockdriver.driver.rpcs import RPCS, Rpc
 from mockdriver.request_errors import InvalidField
 from tests.driver.request_fields import complete_request
 from tests.driver.small_driver import Mode, capability, request_class
@@ -27,20 +27,51 @@ def validation_error(message: Message, *required: str) -> str | None:
 # ------------------------------------------------------------------------------- required fields
 
 
-def required_fields() -> list[tuple[str, str]]:
-    """Return an (RPC, field) pair for each required field in the RPC table."""
-    return [(rpc.name, field) for rpc in RPCS for field in rpc.required]
+REQUIRED = {
+    "CreateVolume": "name volume_capabilities",
+    "DeleteVolume": "volume_id",
+    "ControllerPublishVolume": "volume_id node_id volume_capability",
+    "ControllerUnpublishVolume": "volume_id",
+    "ValidateVolumeCapabilities": "volume_id volume_capabilities",
+    "ControllerGetVolumeHealth": "volume_id",
+    "ControllerGetVolume": "volume_id",
+    "ControllerModifyVolume": "volume_id",
+    "ControllerGetNodeInfo": "node_id",
+    "ControllerExpandVolume": "volume_id capacity_range",
+    "CreateSnapshot": "source_volume_id name",
+    "DeleteSnapshot": "snapshot_id",
+    "GetSnapshot": "snapshot_id",
+    "NodeStageVolume": "volume_id staging_target_path volume_capability",
+    "NodeUnstageVolume": "volume_id staging_target_path",
+    "NodePublishVolume": "volume_id target_path volume_capability",
+    "NodeUnpublishVolume": "volume_id target_path",
+    "NodeGetVolumeStats": "volume_id volume_path",
+    "NodeGetVolumeHealth": "volume_id",
+    "NodeExpandVolume": "volume_id volume_path",
+    "CreateVolumeGroupSnapshot": "name source_volume_ids",
+    "DeleteVolumeGroupSnapshot": "group_snapshot_id",
+    "GetVolumeGroupSnapshot": "group_snapshot_id",
+    "GetMetadataAllocated": "snapshot_id",
+    "GetMetadataDelta": "base_snapshot_id target_snapshot_id",
+}
+"""The fields that CSI 1.14.0 marks as REQUIRED, with three kinds of exception.
+
+`readonly` and `starting_offset` have valid zero values. csi-sanity omits `mutable_parameters`. The
+`snapshot_ids` of a group are compared with its members instead.
+"""
 
 
-@pytest.mark.parametrize(("rpc", "field"), required_fields())
-def test_missing_required_field_is_named_in_the_error(rpc: str, field: str) -> None:
-    row = next(row for row in RPCS if row.name == rpc)
-    request = complete_request(rpc)
-    assert validation_error(request, *row.required) is None
-    request.ClearField(field)
-    error = validation_error(request, *row.required)
-    assert error is not None
-    assert error.startswith(f"{field}: is required")
+@pytest.mark.parametrize("rpc", RPCS, ids=lambda rpc: rpc.name)
+def test_exactly_the_required_fields_are_reported_as_missing(rpc: Rpc) -> None:
+    assert validation_error(complete_request(rpc.name), *rpc.required) is None
+    errors = {}
+    for field in request_class(rpc.name).DESCRIPTOR.fields_by_name:
+        request = complete_request(rpc.name)
+        request.ClearField(field)
+        if error := validation_error(request, *rpc.required):
+            errors[field] = error
+    assert set(errors) == set(REQUIRED.get(rpc.name, "").split())
+    assert all(error.startswith(f"{field}: is required") for field, error in errors.items())
 
 
 def test_empty_capacity_range_is_rejected() -> None:
