@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from mockdriver.cloud import Instance, Transition
+from mockdriver.cloud import Transition
 from mockdriver.co.calling import CallResult
 from mockdriver.driver.capabilities import (
     NODE_SINGLE_NODE_MULTI_WRITER,
     STAGE_UNSTAGE_VOLUME,
 )
 from mockdriver.mounts.targets import Targets
-from tests.cloud.small_region import ZONE, SmallRegion
+from tests.cloud.small_region import SmallRegion
 from tests.driver.small_driver import AccessMode, Mode, SmallDriver, assert_ok, capability
 from tests.driver.small_node import BLOCK, SmallNode
 
@@ -201,9 +201,7 @@ def test_unpublishing_an_unknown_volume_leaves_another_volumes_target_intact(
 def test_volume_calls_fail_on_a_node_without_an_instance(
     call: Callable[..., CallResult], tmp_path: Path
 ) -> None:
-    driver = SmallDriver(node=None)
-    driver.operator.add_instance(Instance(id="i-1", zone=ZONE))
-    result = call(SmallNode(tmp_path, driver=driver), node=None)
+    result = call(SmallNode(tmp_path, driver=SmallDriver(node=None), with_volume=False), node=None)
     assert result.code == "FAILED_PRECONDITION"
     assert "no instance" in result.message
 
