@@ -1,9 +1,9 @@
-"""Executes the user's commands for one run: the command, the --while-held action and the check."""
+"""Executes the user's commands for one run: the command, its action and its checks."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from contextlib import AbstractContextManager, ExitStack
+from collections.abc import Mapping, Sequence
+from contextlib import ExitStack
 from datetime import UTC
 
 from mockdriver.client import Call, ControlClient
@@ -12,6 +12,7 @@ from mockdriver.explore.cloud_changes import filled_node
 from mockdriver.explore.command import Exit, Process, started
 from mockdriver.explore.driver_requests import DriverRequests
 from mockdriver.explore.kinds import Injection, injected
+from mockdriver.explore.rpcs import RPCS
 from mockdriver.explore.run import ExploreError, Held, Timeout
 from mockdriver.runtime import Event, WallRuntime
 
@@ -21,14 +22,9 @@ REACTION_SECONDS = 0.1
 """How long a call stays held after the action, so that the driver notices a killed caller."""
 
 BACKOFF_FACTOR = 5
-"""The longest pause before a retry, as a multiple of the time until the last error.
+"""The longest pause before a retry, as a multiple of the time until the last call.
 
 With exponential backoff, each pause is proportional to the time that the CO has already waited.
-"""
-
-Launch = Callable[[Mapping[str, str]], AbstractContextManager[Process]]
-"""Starts the command with these environment variables, or lets it continue. Exiting the
-context stops its background processes.
 """
 
 
@@ -43,6 +39,7 @@ class Execution(ExitStack):
         stop: Event,
         variables: Mapping[str, str],
         requests: DriverRequests,
+        after: int,
     ) -> None:
         super().__init__()
         self._control = control
@@ -51,18 +48,27 @@ class Execution(ExitStack):
         self._stop = stop
         self._clock = WallRuntime()
         self._variables = {**_endpoint_variables(control), **variables}
-        self._requests = requests
-        self.after = control.journal.CountCalls().last_sequence
+        self.requests = requests
+        self._faults = self.enter_context(ExitStack())
+        self.after = after
+        """The sequence number of the last call before the run."""
         self.held: Held | None = None
         """The call that was held, once the kind's action has been applied."""
 
-    def run_command(self, launch: Launch, injection: Injection | None, lifetime: str) -> Exit:
-        """Run the command with a fault, and remove the fault when it exits or times out."""
-        with ExitStack() as faults, ExitStack() as filling:
-            faults.enter_context(injected(self._control, injection, self._fault_name, lifetime))
-            process = self.enter_context(launch(self._variables | self._requests.variables))
+    def inject(self, injection: Injection | None, lifetime: str) -> None:
+        """Install the fault, which stays until `supervise` returns."""
+        self._faults.enter_context(injected(self._control, injection, self._fault_name, lifetime))
+
+    def start(self, command: Sequence[str]) -> Process:
+        """Start the command, with this run's driver in its environment."""
+        return self.enter_context(started(command, self._variables | self.requests.variables))
+
+    def supervise(self, process: Process, injection: Injection | None) -> Exit:
+        """Wait until the command exits or times out, and then remove the fault."""
+        with self._faults as faults, ExitStack() as filling:
             self._variables["MOCKDRIVER_RUN_PID"] = str(process.pid)
             began, limit = self._clock.now(), self._timeout.seconds
+            limit += injection.kind.extra_seconds if injection else 0
             if injection is not None and injection.kind.holds:
                 limit += self._act_while_held(injection, process, began + limit, filling)
                 faults.close()
@@ -73,16 +79,17 @@ class Execution(ExitStack):
                 # A CO may also retry forever, so leave it half of the time to finish.
                 self._wait(process, began + limit / 2)
                 faults.close()
-            if not self._wait(process, began + limit) and self._timeout.allows_backoff:
-                self._wait(process, began + limit + BACKOFF_FACTOR * self._last_error(began))
+            if not self._wait(process, began + limit) and self._timeout.is_flexible:
+                self._wait(process, began + limit + BACKOFF_FACTOR * self._last_activity(began))
             return process.result(self._clock.now() - began)
 
     def run_check(self, script: str, exit_code: int) -> Exit:
         return self._shell(script, {"MOCKDRIVER_RUN_EXIT_CODE": str(exit_code)})
 
-    def raise_if_stopped(self) -> None:
-        if self._stop.is_set():
-            raise ExploreError("the exploration was stopped")
+    def run_settle_command(self, script: str) -> None:
+        result = self._shell(script, {})
+        if result.code != 0:
+            raise ExploreError(f"the --settle-command {result.with_output()}")
 
     def _act_while_held(
         self, injection: Injection, process: Process, deadline: float, filling: ExitStack
@@ -113,13 +120,13 @@ class Execution(ExitStack):
                 return Call(self._control.journal.GetCall(sequence=barrier.calls[0]))
         return None
 
-    def _last_error(self, began: float) -> float:
-        """Return how many seconds after `began` the last failed call arrived, or 0."""
-        failed = journal_pb2.CallFilter(after=self.after, code="!OK")
-        calls = self._control.journal.ListCalls(filter=failed, limit=1).calls
+    def _last_activity(self, began: float) -> float:
+        """Return how many seconds after `began` the last call arrived, except for polling, or 0."""
+        listed = self._control.journal.ListCalls(filter=journal_pb2.CallFilter(after=self.after))
+        calls = [call for call in listed.calls if call.code != "OK" or call.rpc in RPCS]
         if not calls:
             return 0.0
-        age = self._control.clock.GetClock().now.ToDatetime(tzinfo=UTC) - Call(calls[0]).start
+        age = self._control.clock.GetClock().now.ToDatetime(tzinfo=UTC) - Call(calls[-1]).start
         return self._clock.now() - began - age.total_seconds()
 
     def _shell(self, script: str, variables: Mapping[str, str]) -> Exit:
@@ -133,11 +140,16 @@ class Execution(ExitStack):
     def _wait(self, process: Process, deadline: float) -> bool:
         """Wait for one poll interval or until `deadline`. Return whether the process has exited."""
         while not process.wait(POLL_SECONDS):
-            self.raise_if_stopped()
-            self._requests.poll()
+            raise_if_stopped(self._stop)
+            self.requests.poll()
             if self._clock.now() >= deadline:
                 return False
         return True
+
+
+def raise_if_stopped(stop: Event) -> None:
+    if stop.is_set():
+        raise ExploreError("the exploration was stopped")
 
 
 def _endpoint_variables(control: ControlClient) -> dict[str, str]:

@@ -9,18 +9,20 @@ from contextlib import AbstractContextManager, closing, contextmanager
 from dataclasses import replace
 from functools import partial
 
-from mockdriver.client import ControlClient
-from mockdriver.explore.explorer import Explorer, Plan, require_calls
+from mockdriver.client import ControlError
+from mockdriver.explore.explorer import Explorer
 from mockdriver.explore.fixture_runner import FixtureRunner
+from mockdriver.explore.plan import Plan, require_calls
 from mockdriver.explore.pool import Pool
 from mockdriver.explore.report import Report
 from mockdriver.explore.run import ExploreError, NothingToInject, Settings
-from mockdriver.explore.runner import CommandRunner, Runner
+from mockdriver.explore.runner import CommandRunner, ExploredDriver, Runner
 from mockdriver.message_text import printable
 from mockdriver.runtime import Event
+from mockdriver.testing import StartFailed
 from mockdriver.validation.errors import unknown_name
 
-Connect = Callable[[], AbstractContextManager[ControlClient]]
+Connect = Callable[[], AbstractContextManager[ExploredDriver]]
 """Starts a private driver or connects to a shared one."""
 
 _MAX_NAME_CHARACTERS = 60
@@ -37,27 +39,44 @@ class Explorations:
         self.reports: list[Report] = []
         """The results so far, which remain available if an exploration is interrupted."""
 
-    def explore_command(self, connect: Connect) -> None:
-        """Explore the command with the driver that `connect` provides.
+    def explore(self, connect: Connect, driver_flags: Sequence[str]) -> None:
+        """Explore the command with the driver that `connect` provides, or else its tests.
 
-        Raises UsesFixtures after the first run if only the drivers of its tests got CSI calls.
+        `driver_flags` names the options that the user set for that driver. They are an error if
+        the tests start their own drivers.
         """
 
         @contextmanager
         def open_runner(stop: Event) -> Iterator[Runner]:
-            with connect() as control:
-                yield CommandRunner(control, self._settings, stop)
+            with (
+                connect() as driver,
+                closing(CommandRunner(driver, self._settings, stop)) as runner,
+            ):
+                yield runner
 
         explorer = Explorer(self._plan, self._show_progress)
         self.reports = [explorer.report]
         with Pool(open_runner, self._jobs) as pool:
-            explorer.explore(pool)
+            discovery = explorer.discover(pool)
+            if discovery.was_called and not self._settings.tests:
+                explorer.explore(pool, discovery)
+                return
+        if not discovery.tests and not self._settings.tests:
+            raise ExploreError(
+                "the command made no CSI call; it must connect to $CSI_ENDPOINT, or get a driver "
+                "from the pytest fixtures or the Go helpers"
+            )
+        if driver_flags:
+            raise ExploreError(
+                f"{driver_flags[0]} does not apply, because the command starts its own drivers"
+            )
+        self._explore_tests(sorted(discovery.tests))
 
-    def explore_tests(self, tests: Sequence[str]) -> None:
-        """Explore the selected tests, or all. Raises ExploreError if one cannot be explored.
+    def _explore_tests(self, tests: Sequence[str]) -> None:
+        """Explore the selected tests, or all. Raises ExploreError at the end if one had an error.
 
-        That does not stop the other explorations. A test that makes no call that the faults apply
-        to is an error only if no other test makes one.
+        A test that makes no call to inject a fault into, such as one that only calls Probe, is
+        skipped. It is an error if every test is skipped.
         """
         if self._settings.tests and not tests:
             raise ExploreError("--test does not apply, because no test used a fixture")
@@ -70,7 +89,7 @@ class Explorations:
                 self._explore_test(test, tests)
             except NothingToInject as error:
                 self.reports[-1].skip_reason = str(error)
-            except ExploreError as error:
+            except (ExploreError, ControlError, StartFailed) as error:
                 errors.append(f"cannot explore {printable(test or 'the command')}: {error}")
         if errors:
             raise ExploreError("\n".join(errors))
@@ -85,14 +104,14 @@ class Explorations:
         if len(tests) > 1:
             plan = replace(plan, directory=plan.directory / _directory_name(test))
             self._show_progress(f"Exploring {printable(test)}")
-        explorer = Explorer(plan, self._show_progress)
+        explorer = Explorer(plan, self._show_progress, test)
         explorer.report.test = test if len(tests) > 1 else None
         self.reports.append(explorer.report)
         with Pool(partial(self._open_runner, test), self._jobs) as pool:
-            explorer.explore(pool)
+            explorer.explore(pool, explorer.discover(pool))
 
     def _open_runner(self, test: str, stop: Event) -> AbstractContextManager[Runner]:
-        return closing(FixtureRunner(test, self._settings, stop))
+        return closing(FixtureRunner(self._settings, stop, test))
 
 
 def _directory_name(test: str) -> str:
