@@ -170,7 +170,7 @@ def test_duration_accepts_seconds_a_string_or_a_timedelta(
         ({"lifetime": True}, "invalid duration"),
         ({"rpc": "ControllerGetNodInfo"}, "did you mean 'ControllerGetNodeInfo'?"),
         ({"rpc": "atach"}, "unknown cloud API 'atach'; did you mean 'attach'?"),
-        ({"code": "notfound"}, "did you mean 'NOT_FOUND'?"),
+        ({"code": "notfund"}, "did you mean 'NOT_FOUND'?"),
         ({"code": "x"}, "valid names: OK, CANCELLED"),
         ({"timez": 2}, "unknown fault field 'timez'; valid fields: name, "),
         ({"times": "x"}, "times='x': "),

@@ -61,7 +61,8 @@ class Backoff:
         """By node, the lookups that RESOURCE_EXHAUSTED calls for. They are not retries."""
 
     def start(self, call: Call) -> None:
-        streak = self._streaks.get(call.rpc, {}).get(request_key(call))
+        streaks = self._streaks.get(call.rpc)
+        streak = streaks.get(request_key(call)) if streaks else None
         if streak and streak.retried_at is None and call.sequence > streak.newest_call:
             streak.retried_at = self._now()
 

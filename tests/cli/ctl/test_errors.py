@@ -109,6 +109,8 @@ def test_met_expectation_exits_with_0(fake: FakeControl) -> None:
         "problem": "",
         "nearest": [],
         "warnings": [],
+        "restart_gap": "",
+        "unknown_names": [],
     }
 
 

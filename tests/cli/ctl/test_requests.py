@@ -117,7 +117,8 @@ def test_command_sends_the_expected_request(
 ) -> None:
     result = ctl(*shlex.split(args), "--output", output, at=fake)
 
-    [(called_rpc, message)] = fake.requests
+    *earlier, (called_rpc, message) = fake.requests
+    assert [name for name, _ in earlier] == (["CountCalls"] if rpc == "WatchCalls" else [])
     assert (called_rpc, MessageToDict(message, preserving_proto_field_name=True)) == (rpc, request_)
     assert result.exit_code == (1 if rpc == "ExpectCalls" else 0), result.stderr
 
