@@ -35,3 +35,15 @@ func TestMissingHistoryIsReported(t *testing.T) {
 	record(t, func(t testing.TB) { driver.Calls(t, "*", nil) }).expectFailure("incomplete", "dropped")
 	record(t, func(t testing.TB) { driver.Timeline(t, nil) }).expectFailure("incomplete", "dropped")
 }
+
+func TestBlankValueMatchesAnUnsetFieldUnlessItIsAnID(t *testing.T) {
+	driver := mockdriver.ReuseStrict(t, threeZones...)
+	publish(t, driver, "vol-shared", "i-a")
+	expectBlank := func(t testing.TB, path string) {
+		conditions := mockdriver.Fields{"request": mockdriver.Fields{path: ""}}
+		driver.ExpectCalls(t, "ControllerPublishVolume", conditions, mockdriver.Exactly(1))
+	}
+
+	expectBlank(t, "volume_capability.block")
+	record(t, func(t testing.TB) { expectBlank(t, "volume_id") }).expectFailure("request.volume_id is blank")
+}

@@ -19,14 +19,13 @@ cloud:
   disks: [{id: vol}]
 faults:
   - {name: dormant, rpc: NodeGetInfo, code: ABORTED, enabled: false}
-  - {name: coin, rpc: Probe, code: ABORTED, probability: 0.5, times: 3, lifetime: 1h}
+  - {name: coin, rpc: Probe, code: ABORTED, probability: 0.5, times: 3}
 """
 OTHER = """\
 scenario: other
 driver: {name: other.example.com, capabilities: {controller: {LIST_VOLUMES: false}}}
 cloud: {instances: [{id: i-9}]}
 """
-CENTURY = f"{99 * 365 * 24}h"
 
 
 @pytest.fixture
@@ -66,7 +65,7 @@ def observe(server):
         "name": server.call("Faults.CreateFault", fault={"rpc": "Probe", "delay": "1ms"}).name,
         "rules": server.call("Journal.VerifyRules", enable=["all"]),
         "leaks": server.call("Journal.ExpectNoLeaks"),
-        "can_advance": bool(server.call("Clock.AdvanceClock", by=CENTURY)),
+        "advanced": server.call("Clock.AdvanceClock", by="8760h").seconds // 3600,
     }
 
 
@@ -89,7 +88,9 @@ CHANGES = {
     "mount": use_volume,
     "violation": violate,
     "cloud": lambda server: server.call("Cloud.RemoveInstance", id="i-1"),
-    "rate limit": lambda server: server.call("Cloud.SetQuota", api="create_disk", burst=0),
+    "rate limit": lambda server: server.call(
+        "Cloud.SetQuota", api="create_disk", quota={"burst": 0}
+    ),
     "stopped clock": lambda server: server.call("Clock.StopClock"),
     "snapshot": lambda server: server.call("State.SaveSnapshot", name="saved"),
     "scenario": lambda server: server.call("State.LoadScenario", yaml=OTHER),

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 import subprocess
 import sys
+from collections import defaultdict
 from pathlib import Path
 
 from tests.go.go_client import EXAMPLE
@@ -53,9 +55,9 @@ def output_of(directory: Path, *command: str | Path, **variables: str) -> str:
     return result.stdout
 
 
-def copy_example(directory: Path, extra_files: Path) -> Path:
-    """Copy the example module and the contents of `extra_files` into `directory`."""
-    for source in (EXAMPLE, extra_files):
+def copy_example(directory: Path, extra_files: Path, example: Path = EXAMPLE) -> Path:
+    """Copy an example module and the contents of `extra_files` into `directory`."""
+    for source in (example, extra_files):
         shutil.copytree(source, directory, dirs_exist_ok=True)
     output_of(directory, "go", "mod", "edit", f"-replace=example.com/mockdriver={ROOT / 'go'}")
     return directory
@@ -65,6 +67,19 @@ def go_test(directory: Path, *arguments: str, **variables: str) -> str:
     """Run Go tests that must pass, and return their verbose output."""
     # -count=1 disables Go's test cache, which does not know that mockdriver has changed.
     return output_of(directory, "go", "test", "-vet=off", "-count=1", "-v", *arguments, **variables)
+
+
+def subtest_results(module: Path, pattern: str) -> tuple[dict[str, str], dict[str, str]]:
+    """Run the tests that match a pattern. Return the outcome and output of each direct subtest."""
+    result = run(module, "go", "test", "-vet=off", "-count=1", "-json", f"-run={pattern}")
+    outcomes, output = {}, defaultdict[str, str](str)
+    for event in (json.loads(line) for line in result.stdout.splitlines() if line.startswith("{")):
+        _, name, *nested = (*event.get("Test", "").split("/"), "")
+        output[name] += event.get("Output", "")
+        if name and not any(nested) and event["Action"] in ("pass", "fail"):
+            outcomes[name] = event["Action"]
+    assert outcomes, result.stdout
+    return outcomes, output
 
 
 def assert_formatted_and_vetted(module: Path, packages: str = "./...") -> None:

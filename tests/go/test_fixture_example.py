@@ -9,4 +9,4 @@ pytestmark = [pytest.mark.go, pytest.mark.slow]
 
 
 def test_go_example_passes() -> None:
-    assert go_test(EXAMPLE, "./...").count("--- PASS: Test") == 5
+    assert go_test(EXAMPLE, "./...").count("--- PASS: Test") == 6

@@ -1,11 +1,10 @@
 """The helpers of the Go fixture fail or warn when they should, and pass the Go linters."""
 
-import json
 from pathlib import Path
 
 import pytest
 
-from tests.go.go_commands import assert_formatted_and_vetted, copy_example, run
+from tests.go.go_commands import assert_formatted_and_vetted, copy_example, subtest_results
 
 pytestmark = [pytest.mark.go, pytest.mark.slow]
 
@@ -41,16 +40,9 @@ def module(tmp_path_factory):
 
 
 def test_go_fixture_helpers_report_the_expected_failures_and_warnings(module):
-    result = run(module, "go", "test", "-vet=off", "-count=1", "-json", "-run=TestHelpers")
-    events = [json.loads(line) for line in result.stdout.splitlines() if line.startswith("{")]
+    outcomes, output = subtest_results(module, "TestHelpers")
 
-    outcomes, output = {}, dict.fromkeys(OUTCOMES, "")
-    for event in events:
-        if name := event.get("Test", "").partition("/")[2]:
-            output[name] += event.get("Output", "")
-            if event["Action"] in ("pass", "fail"):
-                outcomes[name] = event["Action"]
-    assert outcomes == {name: outcome for name, (outcome, _) in OUTCOMES.items()}, result.stdout
+    assert outcomes == {name: outcome for name, (outcome, _) in OUTCOMES.items()}, output
     assert "warning" not in output["correct"]
     assert {
         name: output[name] for name, (_, text) in OUTCOMES.items() if text not in output[name]

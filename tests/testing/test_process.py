@@ -15,7 +15,7 @@ import pytest
 
 from csi_spec import csi_pb2, csi_pb2_grpc
 from mockdriver.client import ControlClient, ControlError, CsiError
-from mockdriver.testing import Scenario, StartFailed, start
+from mockdriver.testing import Scenario, StartFailed, StrictModeError, start
 from tests.waiting import TIMEOUT_SECONDS, wait_until
 
 TWO_NODES = {"scenario": "two", "cloud": {"instances": [{"id": "i-1"}, {"id": "i-2"}]}}
