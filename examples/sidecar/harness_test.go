@@ -2,6 +2,7 @@ package sidecar
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -28,8 +29,8 @@ type cluster struct {
 	kubeconfig string
 }
 
-// startCluster starts an empty cluster, which stops when the test ends.
-func startCluster(t *testing.T) *cluster {
+// startCluster starts a cluster with the CRDs in the given directories. It stops when the test ends.
+func startCluster(t testing.TB, crdDirectories ...string) *cluster {
 	t.Helper()
 	env := &envtest.Environment{
 		UseExistingCluster: new(false), // overrides USE_EXISTING_CLUSTER
@@ -37,6 +38,9 @@ func startCluster(t *testing.T) *cluster {
 			APIServer: &envtest.APIServer{Path: wrapAsset(t, "kube-apiserver")},
 			Etcd:      &envtest.Etcd{Path: wrapAsset(t, "etcd")},
 		},
+		CRDDirectoryPaths:        crdDirectories,
+		CRDInstallOptions:        envtest.CRDInstallOptions{MaxTime: timeout},
+		ErrorIfCRDPathMissing:    true,
 		ControlPlaneStartTimeout: timeout,
 		ControlPlaneStopTimeout:  timeout,
 	}
@@ -56,7 +60,7 @@ func startCluster(t *testing.T) *cluster {
 // wrapAsset returns a script that runs a program from KUBEBUILDER_ASSETS until the test binary
 // exits. envtest gives each program its own process group, so it would otherwise survive Ctrl-C,
 // a test timeout, or a kill by `mockdriver explore`.
-func wrapAsset(t *testing.T, name string) string {
+func wrapAsset(t testing.TB, name string) string {
 	t.Helper()
 	if _, err := exec.LookPath(os.Getenv("KUBEBUILDER_ASSETS") + "/" + name); err != nil {
 		t.Fatalf("run `make test`, or set KUBEBUILDER_ASSETS to a directory with %s: %v", name, err)
@@ -72,9 +76,9 @@ exec setpriv --pdeathsig KILL "$KUBEBUILDER_ASSETS/%s" "$@"
 }
 
 // startSidecar runs a sidecar until the test ends, and prints its log if the test fails.
-func (c *cluster) startSidecar(t *testing.T, program string, flags ...string) {
+func (c *cluster) startSidecar(t testing.TB, program string, flags ...string) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), program, append(flags, "--kubeconfig="+c.kubeconfig)...)
+	cmd := exec.Command(program, append(flags, "--kubeconfig="+c.kubeconfig)...)
 	// Some sidecars prefer KUBECONFIG to the flag, and it may name a real cluster.
 	cmd.Env = append(os.Environ(), "KUBECONFIG="+c.kubeconfig)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -82,7 +86,8 @@ func (c *cluster) startSidecar(t *testing.T, program string, flags ...string) {
 	cmd.Stdout, cmd.Stderr = &log, &log
 	check(t, cmd.Start())
 	t.Cleanup(func() {
-		err := cmd.Wait() // the end of t.Context() has killed it
+		_ = cmd.Process.Kill() // It may have exited already.
+		err := cmd.Wait()
 		if t.Failed() {
 			t.Logf("log of %s (%v):\n%s", program, err, &log)
 		}
@@ -90,29 +95,29 @@ func (c *cluster) startSidecar(t *testing.T, program string, flags ...string) {
 }
 
 // create creates objects in order.
-func (c *cluster) create(t *testing.T, objects ...client.Object) {
+func (c *cluster) create(t testing.TB, objects ...client.Object) {
 	t.Helper()
 	for _, object := range objects {
-		check(t, c.Create(t.Context(), object))
+		check(t, c.Create(context.Background(), object))
 	}
 }
 
 // waitFor rereads an object until it exists and the condition holds.
-func (c *cluster) waitFor(t *testing.T, object client.Object, condition func() bool) {
+func (c *cluster) waitFor(t testing.TB, object client.Object, condition func() bool) {
 	t.Helper()
 	c.poll(t, object, func(exists bool) bool { return exists && condition() })
 }
 
 // waitForDeletion waits until an object is gone, which requires the removal of its finalizers.
-func (c *cluster) waitForDeletion(t *testing.T, object client.Object) {
+func (c *cluster) waitForDeletion(t testing.TB, object client.Object) {
 	t.Helper()
 	c.poll(t, object, func(exists bool) bool { return !exists })
 }
 
-func (c *cluster) poll(t *testing.T, object client.Object, done func(exists bool) bool) {
+func (c *cluster) poll(t testing.TB, object client.Object, done func(exists bool) bool) {
 	t.Helper()
 	for start := time.Now(); time.Since(start) < timeout; time.Sleep(20 * time.Millisecond) {
-		err := c.Get(t.Context(), client.ObjectKeyFromObject(object), object)
+		err := c.Get(context.Background(), client.ObjectKeyFromObject(object), object)
 		check(t, client.IgnoreNotFound(err))
 		if done(err == nil) {
 			return
@@ -121,7 +126,7 @@ func (c *cluster) poll(t *testing.T, object client.Object, done func(exists bool
 	t.Fatalf("timed out after %v; last state: %v", timeout, object)
 }
 
-func check(t *testing.T, err error) {
+func check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

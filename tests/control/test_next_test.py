@@ -89,7 +89,7 @@ CHANGES = {
     "violation": violate,
     "cloud": lambda server: server.call("Cloud.RemoveInstance", id="i-1"),
     "rate limit": lambda server: server.call(
-        "Cloud.SetQuota", api="create_disk", quota={"burst": 0}
+        "Cloud.SetQuota", api="create_disk", quota={"burst": 1, "delay": "1h"}
     ),
     "stopped clock": lambda server: server.call("Clock.StopClock"),
     "snapshot": lambda server: server.call("State.SaveSnapshot", name="saved"),
