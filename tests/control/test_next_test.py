@@ -84,13 +84,16 @@ def violate(server):
         call_ok(server.csi.controller.DeleteVolume, csi_pb2.DeleteVolumeRequest())
 
 
+def exhaust_rate_limit(server):
+    server.call("Cloud.SetQuota", api="create_disk", quota={"burst": 1, "per_second": 0.001})
+    call_ok(server.csi.controller.CreateVolume, create("last"))
+
+
 CHANGES = {
     "mount": use_volume,
     "violation": violate,
     "cloud": lambda server: server.call("Cloud.RemoveInstance", id="i-1"),
-    "rate limit": lambda server: server.call(
-        "Cloud.SetQuota", api="create_disk", quota={"burst": 1, "delay": "1h"}
-    ),
+    "rate limit": exhaust_rate_limit,
     "stopped clock": lambda server: server.call("Clock.StopClock"),
     "snapshot": lambda server: server.call("State.SaveSnapshot", name="saved"),
     "scenario": lambda server: server.call("State.LoadScenario", yaml=OTHER),
