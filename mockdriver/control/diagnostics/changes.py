@@ -89,7 +89,7 @@ class ChangeLog:
     def record(self, service: str, rpc: str, request: Any, invoke: Callable[[], Any]) -> Any:
         """Invoke an RPC, and record it if it changes something."""
         if rpc in _CLEARING_RPCS or (
-            rpc == "Reset" and "journal" in (request.parts or ["journal"])
+            rpc == "Reset" and "journal" in map(str.lower, request.parts or ["journal"])
         ):
             response = invoke()
             self._clear()
