@@ -349,12 +349,11 @@ def _plan(options: dict[str, Any]) -> Plan:
     catalog = _parsed(
         "--custom-kind", partial(Catalog, options["while_held"]), options["custom_kind"]
     )
+    command = options["workload"] or options["command"]
     defaults = THOROUGH_KINDS if options["thorough"] else DEFAULT_KINDS
     return Plan(
         directory=options["directory"],
-        owner=repr(
-            [options["workload"] or options["command"], *map(options.get, _IDENTIFYING_OPTIONS)]
-        ),
+        owner=repr([command, *map(options.get, _IDENTIFYING_OPTIONS)]),
         known=_read_known(options),
         must_reach=bool(options["strict"] or options["known"]),
         criteria=Criteria(options["strict"], options["thorough"], options["ignore"]),
@@ -436,14 +435,8 @@ def _print_reports(
             json.dumps(output.to_dict(reports, outdated, reproduce) | {"error": error}, indent=2)
         )
     else:
-        for line in output.text_lines(reports, reproduce):
+        for line in (*output.text_lines(reports, reproduce), *output.outdated_lines(outdated)):
             click.echo(line)
-        if outdated:
-            click.echo(
-                "\n".join(
-                    ["Known findings that no longer occur:", *output.outdated_lines(outdated)]
-                )
-            )
 
 
 def _reproduce(options: dict[str, Any], test: str | None, injection: Injection | None) -> str:

@@ -46,6 +46,8 @@ def text_lines(reports: Sequence[Report], reproduce: Reproduce) -> Iterator[str]
 
 
 def outdated_lines(outdated: Sequence[Outdated]) -> Iterator[str]:
+    if outdated:
+        yield "Known findings that no longer occur:"
     for entry, fault, problems in outdated:
         run = f"{entry.test} {fault}".strip()
         yield printable(f"  {run}: {', '.join(problems)}")
