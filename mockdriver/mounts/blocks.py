@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import errno
 import os
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from heapq import merge
 from pathlib import Path
 from zlib import crc32
@@ -65,15 +65,30 @@ def changed(base: Path | None, target: Path | None, start: int) -> Iterator[Exte
 
 
 def _blocks_that_differ(base: Path, target: Path, start: int) -> Iterator[int]:
-    position = start
     with base.open("rb") as base_file, target.open("rb") as target_file:
-        for begin, size in merge(allocated(base, start), allocated(target, start)):
-            for first in range(max(position, begin), begin + size, _READ_BYTES):
-                position = min(first + _READ_BYTES, begin + size)
-                old, new = (
-                    os.pread(file.fileno(), position - first, first).ljust(position - first, b"\0")
-                    for file in (base_file, target_file)
-                )
-                for index in range(0, position - first, BLOCK_BYTES) if old != new else ():
-                    if old[index : index + BLOCK_BYTES] != new[index : index + BLOCK_BYTES]:
-                        yield first + index
+        for offset, size in _chunks(merge(allocated(base, start), allocated(target, start))):
+            old = _read(base_file.fileno(), offset, size)
+            new = _read(target_file.fileno(), offset, size)
+            if old != new:
+                yield from _differing_blocks(old, new, offset)
+
+
+def _chunks(extents: Iterable[Extent]) -> Iterator[Extent]:
+    """Split sorted extents, which may overlap, into disjoint pieces of at most _READ_BYTES."""
+    position = 0
+    for begin, size in extents:
+        for offset in range(max(position, begin), begin + size, _READ_BYTES):
+            position = min(offset + _READ_BYTES, begin + size)
+            yield offset, position - offset
+
+
+def _read(file: int, offset: int, size: int) -> bytes:
+    """Read a chunk. The part beyond the end of the file reads as zeros."""
+    return os.pread(file, size, offset).ljust(size, b"\0")
+
+
+def _differing_blocks(old: bytes, new: bytes, offset: int) -> Iterator[int]:
+    """Compare two chunks that were read at `offset`, and yield the offset of each changed block."""
+    for index in range(0, len(old), BLOCK_BYTES):
+        if old[index : index + BLOCK_BYTES] != new[index : index + BLOCK_BYTES]:
+            yield offset + index

@@ -7,6 +7,34 @@ mockdriver/mounts/ownership.py).
 
 A server that starts without the tokens, as with --reset-state, adopts the data of a directory that
 names it as the owner. It then deletes that data like the data of any other deleted volume.
+
+A volume whose token is in the server's state is always kept. The other volumes are "unclaimed". If
+there are none, or all have an agent's token, the server starts. Otherwise, the first row that
+matches decides:
+
+| Recorded owner | Server                                 | Start   | Adoptable unclaimed volumes |
+|----------------|----------------------------------------|---------|-----------------------------|
+| This server    | `resets`                               | allowed | deleted                     |
+| TEMPORARY      | any                                    | allowed | deleted or moved; see below |
+| This server    | `resumes`                              | allowed | kept, with a warning        |
+| This server    | `has_agents`, and lost its state file  | allowed | kept, with a warning        |
+| Empty          | `resumes` or `resets`                  | allowed | kept, with a warning        |
+| Any            | any                                    | refused | unchanged                   |
+
+With `is_default`, the directory's name shows its owner, so it counts as this server's if the server
+has a state file or the recorded owner is empty.
+
+After a TEMPORARY owner, the scenario's disks keep their data unless the server `resumes` or
+`resets`. Other volumes are deleted if the directory `is_default` and they have a token. The rest
+move to `orphaned.*` unless they are mounted.
+
+An unclaimed volume that is not adoptable is kept, with a warning:
+
+| Token      | Adoptable                                                     |
+|------------|---------------------------------------------------------------|
+| An agent's | never                                                         |
+| A server's | unless the server `has_agents` and no mounts were recorded    |
+| None       | like a server's token, but only if the directory has an owner |
 """
 
 from __future__ import annotations
