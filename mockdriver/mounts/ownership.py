@@ -2,7 +2,8 @@
 
 The controller issues a random token for each pair of a volume and a volumes directory
 (`--volumes-dir`). The server or agent that stores the volume writes this token to a file next to
-the data. It later uses or deletes the data only if the stored token matches.
+the data. It later uses or deletes the data only if the stored token matches. The token is written,
+and checked before a deletion, under the lock of the volume's directory.
 
 `delete` is the only function that deletes the data of a volume or snapshot.
 """
@@ -10,6 +11,7 @@ the data. It later uses or deletes the data only if the stored token matches.
 from __future__ import annotations
 
 import os
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -77,10 +79,16 @@ def foreign_data_error(id: str, place: str) -> NotUsable:
 
 def acquire(directory: Path, id: str, token: str) -> None:
     """Create a volume's directory if necessary. Raises NotUsable if it holds foreign data."""
-    require_not_foreign(directory, id, token)
-    if stored_token(directory) != token:
-        directory.mkdir(mode=0o700, exist_ok=True)
-        store_token(directory, token)
+    require_not_foreign(directory, id, token)  # A file or a symlink cannot be locked.
+    with ExitStack() as stack:
+        while True:
+            directory.mkdir(mode=0o700, exist_ok=True)
+            with suppress(FileNotFoundError):  # An earlier volume with this ID was being deleted.
+                stack.enter_context(locked(directory))
+                break
+        require_not_foreign(directory, id, token)
+        if stored_token(directory) != token:
+            store_token(directory, token)
 
 
 def delete(directory: Path, token: str | None, mounts: VolumeMounts) -> Kept | None:
@@ -89,17 +97,23 @@ def delete(directory: Path, token: str | None, mounts: VolumeMounts) -> Kept | N
     The token must match, and the volume must have no mount that is recorded next to the data or
     visible to this process. The state file is not consulted about mounts, because it can be stale.
     """
+    foreign = Kept(directory, "it holds the data of another volume", is_foreign=True)
     try:
-        if is_foreign(directory, token):
-            return Kept(directory, "it holds the data of another volume", is_foreign=True)
-        if directory.exists():
-            with locked(directory):
-                if reason := mounts.describe_use(directory):
-                    return Kept(directory, reason)
-                # Remove the token last, so that an interrupted deletion can be retried.
-                for path in (*_data_in(directory), directory / mount_records.DIRECTORY):
-                    discard(path)
-                remove(directory)
+        if is_foreign(directory, token):  # A file or a symlink cannot be locked.
+            return foreign
+        with ExitStack() as stack:
+            try:
+                stack.enter_context(locked(directory))
+            except FileNotFoundError:
+                return None
+            if is_foreign(directory, token):
+                return foreign
+            if reason := mounts.describe_use(directory):
+                return Kept(directory, reason)
+            # Remove the token last, so that an interrupted deletion can be retried.
+            for path in (*_data_in(directory), directory / mount_records.DIRECTORY):
+                discard(path)
+            remove(directory)
     except OSError as error:
         return Kept(directory, describe_error(error))
     return None

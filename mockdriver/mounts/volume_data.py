@@ -269,7 +269,14 @@ def _opened(directory: Path) -> AbstractContextManager[int]:
 
 @contextmanager
 def locked(directory: Path) -> Iterator[None]:
-    """Lock a volume's directory, to serialize mounting, copying, growing and deleting its data."""
-    with _opened(directory) as fd:
-        fcntl.flock(fd, fcntl.LOCK_EX)
-        yield
+    """Lock a volume's directory, to serialize mounting, copying, growing and deleting its data.
+
+    Raises FileNotFoundError if the directory does not exist, or is deleted during the wait.
+    """
+    while True:
+        with _opened(directory) as fd:
+            fcntl.flock(fd, fcntl.LOCK_EX)
+            # The previous holder may have deleted the directory, and its ID may have been reused.
+            if os.path.samestat(os.fstat(fd), directory.stat()):
+                yield
+                return

@@ -1,6 +1,8 @@
 """Which mount records block a deletion, and which data a starting server may adopt and delete."""
 
+import fcntl
 import os
+import shutil
 import subprocess
 
 import pytest
@@ -8,6 +10,7 @@ import pytest
 from mockdriver.mounts import mount_records, ownership
 from mockdriver.mounts.targets import Target, VolumeAccess
 from mockdriver.mounts.volumes_directory import VolumesDirectory
+from mockdriver.request_errors import NotUsable
 from mockdriver.runtime import WallRuntime
 from mockdriver.state.ownership.data_guard import DataGuard
 from mockdriver.state.ownership.ledger import SERVER, OwnershipLedger
@@ -173,3 +176,44 @@ def test_start_that_discards_the_cloud_frees_the_volumes_that_the_server_had_mou
     start(new_server(directory), owner, **options)
 
     assert [path.name for path in directory.path.glob("[!.]*")] == left
+
+
+def while_waiting_for_the_lock(monkeypatch, action):
+    """Run `action` once, as the process that holds a volume's lock just before the caller does."""
+    flock = fcntl.flock
+
+    def wait(*arguments):
+        monkeypatch.setattr(fcntl, "flock", flock)
+        action()
+        flock(*arguments)
+
+    monkeypatch.setattr(fcntl, "flock", wait)
+
+
+def reuse_id(directory):
+    shutil.rmtree(directory.path / "vol")
+    stored(directory, "new")
+
+
+def test_deletion_keeps_a_volume_that_reused_the_id_while_it_waited(directory, monkeypatch):
+    volume = stored(directory, "old")
+    while_waiting_for_the_lock(monkeypatch, lambda: reuse_id(directory))
+
+    assert ownership.delete(volume, "old", directory.mounts).is_foreign
+    assert (volume / "files").exists()
+
+
+def test_token_does_not_replace_one_that_was_written_while_it_waited(directory, monkeypatch):
+    while_waiting_for_the_lock(monkeypatch, lambda: reuse_id(directory))
+
+    with pytest.raises(NotUsable, match="the data of another volume"):
+        ownership.acquire(directory.path / "vol", "vol", "other")
+    assert ownership.stored_token(directory.path / "vol") == "new"
+
+
+def test_token_is_written_after_the_deletion_that_it_waited_for(directory, monkeypatch):
+    while_waiting_for_the_lock(monkeypatch, (directory.path / "vol").rmdir)
+
+    ownership.acquire(directory.path / "vol", "vol", "new")
+
+    assert ownership.stored_token(directory.path / "vol") == "new"
