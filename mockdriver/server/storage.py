@@ -9,10 +9,12 @@ from __future__ import annotations
 import logging
 import os
 from contextlib import ExitStack, suppress
+from dataclasses import replace
 from pathlib import Path
 
-from mockdriver.endpoint import DEFAULT_ENDPOINT, TcpAddress, parse_address
+from mockdriver.endpoint import DEFAULT_ENDPOINT, EndpointError, TcpAddress, parse_address
 from mockdriver.server.config import BIND, OptionError, ServerConfig, option_errors
+from mockdriver.state.ownership.missing_data import describe_missing_data
 from mockdriver.state.ownership.owned_volumes import OwnedVolumes
 from mockdriver.state.ownership.volume_claim import TEMPORARY, ForeignVolumes, VolumeClaim
 from mockdriver.state.persistence import StatePersister
@@ -50,6 +52,8 @@ class Storage:
             )
             with option_errors("--volumes-dir", ForeignVolumes):
                 self._claim.check()
+        # Look now, because restoring a mount creates an empty volume if its data is missing.
+        self._warnings = [] if config.resets_state else _missing_data(config, state)
 
     def open(self, stack: ExitStack) -> None:
         """Apply --reset-state, then write every change to the state file until `stack` closes."""
@@ -62,6 +66,21 @@ class Storage:
                 self._claim.acquire()
         if self._persister is not None:
             self._persister.start()
+        for warning in self._warnings:
+            _log.warning("%s", warning)
+
+
+def _missing_data(config: ServerConfig, state: ServerState) -> list[str]:
+    default = None
+    with suppress(OptionError, EndpointError):  # A TCP endpoint has no default directory.
+        default = volumes_dir(replace(config, volumes_dir=None))
+    return describe_missing_data(
+        state.agents,
+        state.content_ids,
+        directory=volumes_dir(config) if config.node_mounts == BIND else None,
+        default_directory=default,
+        has_agents=config.agents_address is not None,
+    )
 
 
 def volumes_dir(config: ServerConfig) -> Path:
