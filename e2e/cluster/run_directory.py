@@ -19,6 +19,7 @@ from pathlib import Path
 from e2e.cluster import cgroups, loop_devices
 from e2e.cluster.signals import signals_blocked
 from mockdriver.endpoint import socket_temp_root
+from mockdriver.mounts.private_directory import remove_private_directory
 from tools.bootstrap import CACHE
 
 SAVED_LOGS = CACHE / "kubernetes" / "logs"
@@ -91,4 +92,4 @@ def _remove(path: Path) -> None:
     """Remove a run's directory, and the cgroups and loop devices that its real nodes leaked."""
     cgroups.remove(path.name)
     loop_devices.detach(path)
-    shutil.rmtree(path, ignore_errors=True)
+    remove_private_directory(path)
