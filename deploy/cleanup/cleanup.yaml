@@ -19,6 +19,7 @@ spec:
         app.kubernetes.io/name: mockdriver-cleanup
     spec:
       automountServiceAccountToken: false
+      hostPID: true  # to see the mounts of the kubelet and of other pods
       terminationGracePeriodSeconds: 1
       nodeSelector:
         kubernetes.io/os: linux
@@ -27,26 +28,13 @@ spec:
       initContainers:
         - name: delete-data
           image: mockdriver:dev
-          # Each mount has a record next to its data, with the ID of the current boot.
-          command:
-            - sh
-            - -c
-            - |
-              boot=$(cat /proc/sys/kernel/random/boot_id)
-              if grep -sH "$boot" /local/*/volumes/*/mounts/* /shared/*/volumes/*/mounts/* | grep .; then
-                echo "Keeping all data, because these volumes may be mounted. Install the driver and"
-                echo "delete their pods. If they are not mounted, remove these records or reboot."
-                exit 1
-              fi
-              rm -rf /local/* /shared/*
+          command: [python, -m, mockdriver.agent.cleanup, /local, /shared]
           resources:
-            requests: {cpu: 10m, memory: 8Mi}
+            requests: {cpu: 10m, memory: 48Mi}
           securityContext:
-            allowPrivilegeEscalation: false
+            privileged: true  # to ask the loop devices which images they use
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL], add: [DAC_OVERRIDE, FOWNER]}
             runAsUser: 0
-            seLinuxOptions: {type: spc_t}  # the kubelet does not relabel hostPath volumes
           terminationMessagePolicy: FallbackToLogsOnError
           volumeMounts:
             - {name: local, mountPath: /local}

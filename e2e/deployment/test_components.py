@@ -94,12 +94,16 @@ def test_cleanup_keeps_the_data_of_a_mounted_volume(cluster, environment, instal
     cluster.kubectl("apply", "-k", str(ROOT / "deploy/cleanup"))
 
     path = "-o=jsonpath={.items[*].status.initContainerStatuses[*].lastState.terminated.message}"
-    message = wait_until(
-        lambda: cluster.kubectl("-n", "mockdriver-cleanup", "get", "pods", path), "the refusal"
-    )
+    volume = workloads.volume_id("mounted")
+
+    def refusal():
+        messages = cluster.kubectl("-n", "mockdriver-cleanup", "get", "pods", path)
+        return volume in messages and messages
+
+    message = wait_until(refusal, "the refusal")
     cluster.kubectl("-n", "mockdriver-cleanup", "delete", "daemonset", "mockdriver-cleanup")
     assert "Keeping all data" in message
-    assert workloads.volume_id("mounted") in message
+    assert f"{volume}: it is still mounted at" in message  # The pod sees the node's mounts.
     assert workloads.shell("mounted", "cat /volumes/mounted/file") == "precious\n"
 
 
