@@ -10,9 +10,21 @@ from tests.docs.blocks import ROOT, blocks_of
 from tests.docs.transcripts import commands_of, mismatches
 
 KINDS = "namespaces,pv,storageclasses,csidrivers,clusterroles,clusterrolebindings,leases"
-*STEPS, KEP_OVERLAY = (
+*STEPS, FULL_OVERLAY, KEP_OVERLAY = (
     block for block in blocks_of("docs/deploy.md") if "cluster" in block.attributes
 )
+
+SNAPSHOT = """
+kubectl apply -f deploy/examples/pod.yaml
+kubectl wait --for=condition=Ready pod/demo --timeout=5m
+kubectl apply -f - <<END
+apiVersion: snapshot.storage.k8s.io/v1
+kind: VolumeSnapshot
+metadata: {name: demo}
+spec: {volumeSnapshotClassName: mock, source: {persistentVolumeClaimName: demo}}
+END
+kubectl wait volumesnapshot/demo --for=jsonpath={.status.readyToUse}=true --timeout=5m
+"""
 
 
 def follow(run, blocks):
@@ -30,6 +42,15 @@ def follow(run, blocks):
 
 def test_kep_6011_overlay_fails_with_the_documented_error(start):
     follow(start_cluster(start, "--empty"), [KEP_OVERLAY])
+
+
+def test_full_overlay_takes_a_snapshot_after_the_documented_commands(start):
+    run = start_cluster(start, "--empty")
+
+    follow(run, [FULL_OVERLAY])
+
+    result = run.run_script(f"cd {shlex.quote(str(ROOT))}\n{SNAPSHOT}")
+    assert result.returncode == 0, result.stdout
 
 
 def test_deployment_guide_prints_the_documented_output_and_leaves_nothing(start, work_directory):
