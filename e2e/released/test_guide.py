@@ -1,13 +1,16 @@
 """Follow docs/deploy.md, with the unmodified manifests, on the cluster that it starts."""
 
+import json
 import re
 import shlex
 import signal
+import subprocess
 
 from e2e.cluster.installation import DRIVER_NAME
 from e2e.released.clusters import start_cluster
 from tests.docs.blocks import ROOT, blocks_of
 from tests.docs.transcripts import commands_of, mismatches
+from tools.go_toolchain import go, go_environment
 
 KINDS = "namespaces,pv,storageclasses,csidrivers,clusterroles,clusterrolebindings,leases"
 *STEPS, FULL_OVERLAY, KEP_OVERLAY = (
@@ -27,11 +30,22 @@ kubectl wait volumesnapshot/demo --for=jsonpath={.status.readyToUse}=true --time
 """
 
 
+def go_exports():
+    """The shell has its own HOME, so give it the Go that built the sidecars, and its modules."""
+    command = [go(), "env", "-json", "GOENV", "GOMODCACHE", "GOPATH", "GOTOOLCHAIN"]
+    settings = json.loads(subprocess.check_output(command, env=go_environment()))
+    return [
+        f"export PATH=$PATH:{shlex.quote(str(go().parent))}",
+        *(f"export {name}={shlex.quote(value)}" for name, value in settings.items()),
+    ]
+
+
 def follow(run, blocks):
     """Run each block in a new shell, and stop at the first one whose output differs."""
     commands = [command.text for block in blocks for command in commands_of(block)]
     before = [
         *re.findall(r"^export .*", run.output(), re.MULTILINE),
+        *go_exports(),
         f"ln -s {shlex.quote(str(ROOT / 'deploy'))} .",
         *(command for command in commands if command.startswith("ctl()")),
     ]
