@@ -184,6 +184,7 @@ def test_documented_serve_options_exist_and_have_environment_variables() -> None
         tuple(option.opts): option.envvar
         for name in ("serve", "wait")
         for option in (main.get_command(click.Context(main), name) or main).params
+        if option.name != "remove_private_directory"  # No inherited variable may delete files.
     }
     named = {code.split()[0] for code in codes_in(text_of(SERVE)) if code.startswith("--")}
 
