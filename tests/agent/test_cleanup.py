@@ -62,6 +62,23 @@ def test_unrecorded_mount_keeps_everything(tmp_path, name):
     assert f"{name}: it is still mounted at {tmp_path}/pod" in refusal(tmp_path)
 
 
+def test_mount_of_the_host_is_seen_from_the_namespace_of_the_pod(tmp_path):
+    subprocess.run(["mount", "--bind", "local/a/volumes/old/files", "pod"], check=True)
+    (tmp_path / "in-pod").mkdir()
+    script = 'umount pod; mount --bind local in-pod; "$0" -m mockdriver.agent.cleanup in-pod shared'
+
+    result = subprocess.run(
+        ["unshare", "--mount", "sh", "-ec", script, sys.executable],
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+
+    assert result.returncode == 1
+    assert f"in-pod/a/volumes/old: it is still mounted at {tmp_path}/pod" in result.stderr
+    assert (tmp_path / "pod/file").exists()
+
+
 def test_loop_device_keeps_everything(tmp_path):
     image = tmp_path / "local/a/volumes/raw/block"
     image.parent.mkdir()
