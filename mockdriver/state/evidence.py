@@ -72,7 +72,7 @@ def keep_evidence_in_directory(state: ServerState, directory: Path) -> None:
         directory.mkdir(mode=0o700, exist_ok=True)
         # Emptying a file before a write would make ext4 flush it, which takes milliseconds. If the
         # process is killed during the write, the next one ignores the invalid file.
-        with open(os.open(directory / name, os.O_WRONLY | os.O_CREAT, 0o600), "wb") as file:
+        with os.fdopen(os.open(directory / name, os.O_WRONLY | os.O_CREAT, 0o600), "wb") as file:
             file.write((serialize(record) or "").encode())
             file.truncate()
 
