@@ -48,6 +48,7 @@ class Execution(ExitStack):
         self._timeout = timeout
         self._stop = stop
         self._clock = WallRuntime()
+        self._began = self._clock.now()
         self._variables = {**_endpoint_variables(control), **variables}
         self.requests = requests
         self._faults = self.enter_context(ExitStack())
@@ -96,11 +97,8 @@ class Execution(ExitStack):
         self, injection: Injection, process: Process, deadline: float, filling: ExitStack
     ) -> float:
         """Wait until the call is held, and act. Return how many seconds the action took."""
-        waiting_since = self._clock.now()
         while not (call := self._held_call()):
-            # Ask less often as time passes, because a real workload takes seconds to get there.
-            pause = min((self._clock.now() - waiting_since) / 10, _LONGEST_POLL_SECONDS)
-            if self._wait(process, self._clock.now() + pause) or self._clock.now() >= deadline:
+            if self._wait(process, self._clock.now()) or self._clock.now() >= deadline:
                 return 0.0
         began = self._clock.now()
         variables = _held_variables(call)
@@ -143,12 +141,18 @@ class Execution(ExitStack):
 
     def _wait(self, process: Process, deadline: float) -> bool:
         """Wait for one poll interval or until `deadline`. Return whether the process has exited."""
-        while not process.wait(POLL_SECONDS):
+        while not process.wait(self._poll_seconds()):
             raise_if_stopped(self._stop)
             self.requests.poll()
             if self._clock.now() >= deadline:
                 return False
         return True
+
+    def _poll_seconds(self) -> float:
+        """Poll less often as a run goes on, unless its tests wait for responses to requests."""
+        if self.requests.tests:
+            return POLL_SECONDS
+        return min(POLL_SECONDS + (self._clock.now() - self._began) / 10, _LONGEST_POLL_SECONDS)
 
 
 def raise_if_stopped(stop: Event) -> None:

@@ -85,6 +85,10 @@ def test_output_that_is_also_an_input_is_refused(command, output):
     ],
 )
 def test_file_that_an_option_implies_is_not_overwritten(command, file):
+    if command.startswith("explore"):  # It replaces only the directories that it has saved.
+        Path(file).parent.mkdir(parents=True)
+        Path(file).with_name(".sha256sums").touch()
+
     assert_refused(command, file, "is already used for")
 
 
