@@ -1,18 +1,43 @@
 """Follow docs/deploy.md, with the unmodified manifests, on the cluster that it starts."""
 
+import json
 import re
 import shlex
 import signal
+import subprocess
 
 from e2e.cluster.installation import DRIVER_NAME
 from e2e.released.clusters import start_cluster
 from tests.docs.blocks import ROOT, blocks_of
 from tests.docs.transcripts import commands_of, mismatches
+from tools.go_toolchain import go, go_environment
 
 KINDS = "namespaces,pv,storageclasses,csidrivers,clusterroles,clusterrolebindings,leases"
-*STEPS, KEP_OVERLAY = (
+*STEPS, FULL_OVERLAY, KEP_OVERLAY = (
     block for block in blocks_of("docs/deploy.md") if "cluster" in block.attributes
 )
+
+SNAPSHOT = """
+kubectl apply -f deploy/examples/pod.yaml
+kubectl wait --for=condition=Ready pod/demo --timeout=5m
+kubectl apply -f - <<END
+apiVersion: snapshot.storage.k8s.io/v1
+kind: VolumeSnapshot
+metadata: {name: demo}
+spec: {volumeSnapshotClassName: mock, source: {persistentVolumeClaimName: demo}}
+END
+kubectl wait volumesnapshot/demo --for=jsonpath={.status.readyToUse}=true --timeout=5m
+"""
+
+
+def go_exports():
+    """The shell has its own HOME, so give it the Go that built the sidecars, and its modules."""
+    command = [go(), "env", "-json", "GOENV", "GOMODCACHE", "GOPATH", "GOTOOLCHAIN"]
+    settings = json.loads(subprocess.check_output(command, env=go_environment()))
+    return [
+        f"export PATH=$PATH:{shlex.quote(str(go().parent))}",
+        *(f"export {name}={shlex.quote(value)}" for name, value in settings.items()),
+    ]
 
 
 def follow(run, blocks):
@@ -20,6 +45,7 @@ def follow(run, blocks):
     commands = [command.text for block in blocks for command in commands_of(block)]
     before = [
         *re.findall(r"^export .*", run.output(), re.MULTILINE),
+        *go_exports(),
         f"ln -s {shlex.quote(str(ROOT / 'deploy'))} .",
         *(command for command in commands if command.startswith("ctl()")),
     ]
@@ -30,6 +56,15 @@ def follow(run, blocks):
 
 def test_kep_6011_overlay_fails_with_the_documented_error(start):
     follow(start_cluster(start, "--empty"), [KEP_OVERLAY])
+
+
+def test_full_overlay_takes_a_snapshot_after_the_documented_commands(start):
+    run = start_cluster(start, "--empty")
+
+    follow(run, [FULL_OVERLAY])
+
+    result = run.run_script(f"cd {shlex.quote(str(ROOT))}\n{SNAPSHOT}")
+    assert result.returncode == 0, result.stdout
 
 
 def test_deployment_guide_prints_the_documented_output_and_leaves_nothing(start, work_directory):
